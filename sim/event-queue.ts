@@ -4,7 +4,7 @@ type Event = { readonly at: number; readonly order: number; readonly run: () => 
 export class EventQueue {
   now = 0;
   readonly #heap: Event[] = [];
-  #planned = 0;
+  #scheduledCount = 0;
 
   get size(): number {
     return this.#heap.length;
@@ -16,8 +16,8 @@ export class EventQueue {
   }
 
   after(delay: number, run: () => void): void {
-    this.#planned += 1;
-    this.#heap.push({ at: this.now + delay, order: this.#planned, run });
+    this.#scheduledCount += 1;
+    this.#heap.push({ at: this.now + delay, order: this.#scheduledCount, run });
     this.#siftUp(this.#heap.length - 1);
   }
 

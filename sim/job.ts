@@ -1,9 +1,9 @@
 import { getHeapStatistics } from "node:v8";
 import { messageOf } from "../src/lib/index.ts";
-import { named, simulations, type Totals } from "./simulations.ts";
+import { findByName, simulations, type Totals } from "./simulations.ts";
 
 /** A range of seeds that one worker runs in order, stopping at the first failure. */
-export type Job = {
+export type SimJob = {
   /** The name of the simulation. */
   readonly simulation: string;
   readonly first: number;
@@ -12,24 +12,24 @@ export type Job = {
   readonly bug?: string;
 };
 
-export type Failure = { readonly seed: number; readonly why: string; readonly stack: string };
+export type SeedFailure = { readonly seed: number; readonly why: string; readonly stack: string };
 
-export type JobResult = {
-  readonly job: Job;
+export type SimJobResult = {
+  readonly job: SimJob;
   readonly runs: number;
   readonly cpuMs: number;
   /** Heap usage of the worker after the job. */
   readonly heapBytes: number;
   readonly totals: Totals;
-  readonly failure: Failure | undefined;
+  readonly failure: SeedFailure | undefined;
 };
 
-export async function runJob(job: Job): Promise<JobResult> {
-  const simulation = named(simulations, job.simulation);
+export async function runJob(job: SimJob): Promise<SimJobResult> {
+  const simulation = findByName(simulations, job.simulation);
   const startCpu = process.threadCpuUsage();
   let totals: Totals = {};
   let runs = 0;
-  let failure: Failure | undefined;
+  let failure: SeedFailure | undefined;
   // Outside the try block, so that a bug that cannot be planted does not count as found.
   if (job.bug !== undefined) await simulation.prepare(job.bug);
   for (let seed = job.first; seed < job.first + job.count && failure === undefined; seed += 1) {

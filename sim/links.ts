@@ -5,8 +5,8 @@ import type { PeerMessage, RaftTransport } from "../src/raft/index.ts";
 import { NetworkError, type PeerNetwork, type PeerStream } from "../src/transport/index.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "../src/transport/memory-stream.ts";
 import type { EventQueue } from "./event-queue.ts";
-import type { Machine } from "./gossip/machine.ts";
-import { SimNetwork, type Weather } from "./gossip/network.ts";
+import type { SimProcess } from "./gossip/machine.ts";
+import { type NetworkConditions, SimNetwork } from "./gossip/network.ts";
 
 const proposeProtocol = "/skein/propose/1";
 /** Simulated TCP retransmission delay. */
@@ -14,7 +14,7 @@ const resendMs = 300;
 /** Simulated TCP timeout of a half-open connection. */
 const brokenAfterMs = 15_000;
 
-type Stream = { readonly ends: readonly [Machine, Machine]; readonly pair: MemoryStreamPair };
+type Stream = { readonly ends: readonly [SimProcess, SimProcess]; readonly pair: MemoryStreamPair };
 
 type Sent = {
   readonly from: NodeId;
@@ -23,17 +23,17 @@ type Sent = {
 };
 
 /** The handlers that one process has registered. */
-type Served = {
-  readonly machine: Machine;
+type Handlers = {
+  readonly process: SimProcess;
   onMessages: (from: NodeId, messages: readonly PeerMessage[]) => void;
   onStream: (from: NodeId, stream: PeerStream) => Promise<void>;
 };
 
-export type LinksOptions = {
+export type SimClusterNetworkOptions = {
   readonly queue: EventQueue;
   readonly random: Random;
-  readonly weather: Weather;
-  readonly note: (text: () => string) => void;
+  readonly conditions: NetworkConditions;
+  readonly trace: (text: () => string) => void;
 };
 
 /** Duplication and reordering of Raft messages, in addition to loss and delay. */
@@ -45,46 +45,46 @@ export type Disorder = {
 };
 
 /** Extends the gossip simulation's network with Raft messages and streams. */
-export class Links {
-  readonly #options: LinksOptions;
+export class SimClusterNetwork {
+  readonly #options: SimClusterNetworkOptions;
   readonly #gossip: SimNetwork;
-  readonly #served = new Map<NodeId, Served>();
+  readonly #served = new Map<NodeId, Handlers>();
   readonly #arrivals = new Map<string, number>();
   readonly #cuts = new Set<string>();
   disorder: Disorder | undefined;
   #streams = new Set<Stream>();
 
-  constructor(options: LinksOptions) {
+  constructor(options: SimClusterNetworkOptions) {
     this.#options = options;
-    this.#gossip = new SimNetwork({ ...options, note: () => undefined });
+    this.#gossip = new SimNetwork({ ...options, trace: () => undefined });
   }
 
-  get weather(): Weather {
-    return this.#gossip.weather;
+  get conditions(): NetworkConditions {
+    return this.#gossip.conditions;
   }
 
-  set weather(weather: Weather) {
-    this.#gossip.weather = weather;
+  set conditions(conditions: NetworkConditions) {
+    this.#gossip.conditions = conditions;
   }
 
   get requests(): number {
     return this.#gossip.sent.requests;
   }
 
-  join(machine: Machine, admits: (node: NodeId) => boolean): PeerNetwork {
-    return this.#gossip.join(machine, admits);
+  join(process: SimProcess, admits: (node: NodeId) => boolean): PeerNetwork {
+    return this.#gossip.join(process, admits);
   }
 
   admissionChanged(id: NodeId): void {
     this.#gossip.admissionChanged(id);
   }
 
-  leave(machine: Machine, isDark: boolean): void {
-    if (this.#served.get(machine.id)?.machine === machine) this.#served.delete(machine.id);
-    this.#gossip.leave(machine.id, isDark);
+  leave(process: SimProcess, isPoweredOff: boolean): void {
+    if (this.#served.get(process.id)?.process === process) this.#served.delete(process.id);
+    this.#gossip.leave(process.id, isPoweredOff);
     for (const stream of this.#streams) {
-      if (!stream.ends.includes(machine)) continue;
-      this.#breakIn(isDark ? brokenAfterMs : this.#delayMs(), stream);
+      if (!stream.ends.includes(process)) continue;
+      this.#breakIn(isPoweredOff ? brokenAfterMs : this.#delayMs(), stream);
     }
   }
 
@@ -115,15 +115,15 @@ export class Links {
   }
 
   /** Creates the Raft transport of one process. */
-  transport(machine: Machine, network: PeerNetwork): RaftTransport {
-    const served: Served = {
-      machine,
+  transport(process: SimProcess, network: PeerNetwork): RaftTransport {
+    const served: Handlers = {
+      process,
       onMessages: () => undefined,
       onStream: () => Promise.reject(new NetworkError("refused", "No handler is registered yet.")),
     };
-    this.#served.set(machine.id, served);
+    this.#served.set(process.id, served);
     return {
-      send: (to, messages) => this.#send(machine, to, messages),
+      send: (to, messages) => this.#send(process, to, messages),
       onMessages: (listener) => {
         served.onMessages = listener;
       },
@@ -138,7 +138,7 @@ export class Links {
       },
       request: (to, body, { signal }) => network.request(to, proposeProtocol, body, { signal }),
       onRequest: (handler) => network.handle(proposeProtocol, handler),
-      openStream: (to) => this.#open(machine, to),
+      openStream: (to) => this.#open(process, to),
       onStream: (handler) => {
         served.onStream = handler;
       },
@@ -146,91 +146,93 @@ export class Links {
   }
 
   /** Delivers in order unless `disorder` is set. Messages on a cut link are lost. */
-  #send(machine: Machine, to: NodeId, messages: readonly PeerMessage[]): void {
+  #send(process: SimProcess, to: NodeId, messages: readonly PeerMessage[]): void {
     const { queue, random } = this.#options;
-    const from = machine.id;
-    if (this.#isCut(from, to) || random.next() < this.weather.lossRate) return;
-    const lane = `${from}>${to}`;
-    const at = Math.max(queue.now + this.#delayMs(), this.#arrivals.get(lane) ?? 0);
+    const from = process.id;
+    if (this.#isCut(from, to) || random.next() < this.conditions.lossRate) return;
+    const link = `${from}>${to}`;
+    const at = Math.max(queue.now + this.#delayMs(), this.#arrivals.get(link) ?? 0);
     const isLate = this.disorder !== undefined && random.next() < this.disorder.lateRate;
-    if (!isLate) this.#arrivals.set(lane, at);
+    if (!isLate) this.#arrivals.set(link, at);
     const lateMs = isLate ? this.#lateMs() : 0;
-    this.#arrive({ from, to, messages }, at - queue.now + lateMs);
+    this.#deliver({ from, to, messages }, at - queue.now + lateMs);
     if (this.disorder === undefined || random.next() >= this.disorder.duplicateRate) return;
-    this.#arrive({ from, to, messages }, at - queue.now + this.#lateMs());
+    this.#deliver({ from, to, messages }, at - queue.now + this.#lateMs());
   }
 
   #lateMs(): number {
     return 1 + randomBelow(this.#options.random, this.disorder?.maxLateMs ?? 1);
   }
 
-  #arrive({ from, to, messages }: Sent, afterMs: number): void {
+  #deliver({ from, to, messages }: Sent, afterMs: number): void {
     this.#options.queue.after(afterMs, () => {
       const served = this.#served.get(to);
       if (served === undefined || this.#isCut(from, to)) return;
-      served.machine.act(() => served.onMessages(from, messages));
+      served.process.dispatch(() => served.onMessages(from, messages));
     });
   }
 
-  #open(machine: Machine, to: NodeId): Promise<PeerStream> {
+  #open(process: SimProcess, to: NodeId): Promise<PeerStream> {
     const { promise, resolve, reject } = Promise.withResolvers<PeerStream>();
     const { queue } = this.#options;
-    const from = machine.id;
+    const from = process.id;
     queue.after(this.#delayMs(), () => {
       const served = this.#served.get(to);
       if (served === undefined || this.isCut(from, to)) {
         queue.after(this.isCut(from, to) ? resendMs * 10 : this.#delayMs(), () =>
-          machine.act(() => reject(new NetworkError("unreachable", `Node ${to} is unreachable.`))),
+          process.dispatch(() =>
+            reject(new NetworkError("unreachable", `Node ${to} is unreachable.`)),
+          ),
         );
         return;
       }
       const ends = new Map([
-        [from, machine],
-        [to, served.machine],
+        [from, process],
+        [to, served.process],
       ]);
       const pair = memoryStreamPair(from, to, (sender, receiver) =>
-        this.#transit(ends.get(sender) ?? machine, ends.get(receiver) ?? machine),
+        this.#transit(ends.get(sender) ?? process, ends.get(receiver) ?? process),
       );
-      const stream: Stream = { ends: [machine, served.machine], pair };
+      const stream: Stream = { ends: [process, served.process], pair };
       this.#streams.add(stream);
-      served.machine.act(() => {
+      served.process.dispatch(() => {
         served.onStream(from, pair.acceptor).catch((error: unknown) => {
           pair.acceptor.abort(error instanceof Error ? error : new Error(String(error)));
         });
       });
-      machine.act(() => resolve(pair.opener));
+      process.dispatch(() => resolve(pair.opener));
     });
     return promise;
   }
 
   /** Resolves when a frame arrives. It is retransmitted for as long as the link is cut. */
-  #transit(from: Machine, to: Machine): Promise<void> {
+  #transit(from: SimProcess, to: SimProcess): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const attempt = () => {
       if (!from.isUp || !to.isUp) return;
       if (this.#isCut(from.id, to.id)) this.#options.queue.after(resendMs, attempt);
-      else to.act(resolve);
+      else to.dispatch(resolve);
     };
     const { random } = this.#options;
-    const resent = random.next() < this.weather.lossRate ? resendMs : 0;
+    const resent = random.next() < this.conditions.lossRate ? resendMs : 0;
     this.#options.queue.after(this.#delayMs() + resent, attempt);
     return promise;
   }
 
-  #breakIn(ms: number, stream: Stream, isStill: () => boolean = () => true): void {
+  #breakIn(ms: number, stream: Stream, shouldBreak: () => boolean = () => true): void {
     this.#options.queue.after(ms, () => {
-      if (!this.#streams.has(stream) || !isStill()) return;
+      if (!this.#streams.has(stream) || !shouldBreak()) return;
       this.#streams.delete(stream);
       const failure = new NetworkError("unreachable", "The connection broke.");
       const fail = () => stream.pair.fail(failure);
-      const [opener, answerer] = stream.ends;
-      if (opener.isUp) opener.act(fail);
-      else answerer.act(fail);
+      const [opener, acceptor] = stream.ends;
+      if (opener.isUp) opener.dispatch(fail);
+      else acceptor.dispatch(fail);
     });
   }
 
   #delayMs(): number {
-    return 1 + randomBelow(this.#options.random, this.weather.maxDelayMs);
+    return 1 + randomBelow(this.#options.random, this.conditions.maxDelayMs);
   }
 
   #isCut(from: NodeId, to: NodeId): boolean {

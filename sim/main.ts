@@ -25,7 +25,7 @@ ${simulations.map(({ name, summary }) => `  ${name.padEnd(7)} ${summary}`).join(
 
 /** Trace lines shown for a failure, whose cause is usually near the end. */
 const shownLines = 80;
-const sayEveryMs = 10_000;
+const progressIntervalMs = 10_000;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -44,19 +44,21 @@ const { values, positionals } = parseArgs({
 process.exitCode = (await main()) ? 0 : 1;
 
 async function main(): Promise<boolean> {
-  const threads = naturalOf("threads", values.threads);
+  const threads = parsePositiveInt("threads", values.threads);
   if (values.help) {
     console.log(help);
     return true;
   }
-  const simulation = simulationOf(positionals);
+  const simulation = findSimulation(positionals);
   if (values.planted) return await findPlanted(simulation, threads);
-  if (values.seed !== undefined) return await replay(simulation, naturalOf("seed", values.seed));
-  const first = values.from === "random" ? randomInt(1, 2 ** 31) : naturalOf("from", values.from);
-  return await run(simulation, first, { count: naturalOf("seeds", values.seeds), threads });
+  if (values.seed !== undefined)
+    return await replay(simulation, parsePositiveInt("seed", values.seed));
+  const first =
+    values.from === "random" ? randomInt(1, 2 ** 31) : parsePositiveInt("from", values.from);
+  return await run(simulation, first, { count: parsePositiveInt("seeds", values.seeds), threads });
 }
 
-function naturalOf(name: string, text: string): number {
+function parsePositiveInt(name: string, text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value > 0) return value;
   console.error(`--${name} must be a positive integer, got ${text}.\n\n${help}`);
@@ -64,7 +66,7 @@ function naturalOf(name: string, text: string): number {
 }
 
 /** Finds the named simulation, by default `raft`. */
-function simulationOf([name = "raft", ...rest]: readonly string[]): Simulation {
+function findSimulation([name = "raft", ...rest]: readonly string[]): Simulation {
   const simulation = simulations.find((each) => each.name === name);
   if (simulation !== undefined && rest.length === 0) return simulation;
   console.error(`Unknown simulation: ${[name, ...rest].join(" ")}.\n\n${help}`);
@@ -78,11 +80,11 @@ async function run(
 ): Promise<boolean> {
   const { name } = simulation;
   const started = performance.now();
-  let saidAt = started;
+  let reportedAt = started;
   const onProgress = (runs: number) => {
     const now = performance.now();
-    if (now - saidAt < sayEveryMs) return;
-    saidAt = now;
+    if (now - reportedAt < progressIntervalMs) return;
+    reportedAt = now;
     const seconds = ((now - started) / 1_000).toFixed(0);
     console.error(`${name}: ${runs} of ${options.count} seeds passed in ${seconds} s`);
   };
@@ -91,8 +93,8 @@ async function run(
     onProgress,
   });
   if (failure !== undefined) {
-    const isRepeated = !(await replay(simulation, failure.seed));
-    if (!isRepeated) {
+    const isReproduced = !(await replay(simulation, failure.seed));
+    if (!isReproduced) {
       console.error(`${name}: seed ${failure.seed} failed, but passed on replay: ${failure.stack}`);
     }
     return false;

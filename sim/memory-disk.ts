@@ -1,12 +1,12 @@
 import { type Random, randomBelow } from "../src/lib/index.ts";
 import { type LogStorage, MemoryLogStorage } from "../src/raft/index.ts";
-import type { Machine } from "./gossip/machine.ts";
+import type { SimProcess } from "./gossip/machine.ts";
 
 /** A simulated node's durable state, which survives crashes and power loss. */
 export class MemoryDisk {
   incarnation = 0;
   /** The encoded offline queue. */
-  intents: Uint8Array | undefined;
+  queuedChanges: Uint8Array | undefined;
   /** Maximum write latency. Raised to simulate a slow disk. */
   maxWriteMs = 3;
   readonly #log = new MemoryLogStorage();
@@ -17,12 +17,12 @@ export class MemoryDisk {
   }
 
   /** Opens the Raft log for one process. Writes still in flight when it dies are lost. */
-  open(machine: Machine): LogStorage {
+  open(process: SimProcess): LogStorage {
     const log = this.#log;
     const never = new AbortController().signal;
     const write = async (perform: () => void) => {
       const ms = 1 + randomBelow(this.#random, this.maxWriteMs);
-      await machine.clock.sleep(ms, { signal: never });
+      await process.clock.sleep(ms, { signal: never });
       perform();
     };
     return {

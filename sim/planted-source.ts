@@ -29,21 +29,21 @@ export async function importWithEdit(
   if (!hasHooks) registerHooks({ resolve: resolveMarked, load: loadEdited });
   hasHooks = true;
   const name = String(planted.size);
-  const mistake: Planted = { edit, reloaded, isPlanted: false };
-  planted.set(name, mistake);
+  const mutation: Planted = { edit, reloaded, isPlanted: false };
+  planted.set(name, mutation);
   const marked = new URL(url);
   marked.searchParams.set(marker, name);
   const module: unknown = await import(marked.href);
-  if (!mistake.isPlanted) throw new Error(`${url.pathname} does not load src/${edit.file}`);
+  if (!mutation.isPlanted) throw new Error(`${url.pathname} does not load src/${edit.file}`);
   return module;
 }
 
 /** Loads and caches a simulation's module for each planted bug. */
-export class BrokenWorlds<World> {
-  readonly #options: BrokenWorldsOptions;
+export class MutatedWorlds<World> {
+  readonly #options: MutatedWorldsOptions;
   readonly #worlds = new Map<string, World>();
 
-  constructor(options: BrokenWorldsOptions) {
+  constructor(options: MutatedWorldsOptions) {
     this.#options = options;
   }
 
@@ -59,7 +59,7 @@ export class BrokenWorlds<World> {
   }
 }
 
-type BrokenWorldsOptions = {
+type MutatedWorldsOptions = {
   readonly url: URL;
   readonly bugs: readonly (SourceEdit & { readonly name: string })[];
   readonly reloaded: RegExp;
@@ -83,9 +83,9 @@ const resolveMarked: Parameters<typeof registerHooks>[0]["resolve"] = (
 const loadEdited: Parameters<typeof registerHooks>[0]["load"] = (url, context, next) => {
   const loaded = next(url, context);
   const { pathname, searchParams } = new URL(url);
-  const mistake = planted.get(searchParams.get(marker) ?? "");
-  if (mistake === undefined || !pathname.endsWith(`/src/${mistake.edit.file}`)) return loaded;
-  const { edit } = mistake;
+  const mutation = planted.get(searchParams.get(marker) ?? "");
+  if (mutation === undefined || !pathname.endsWith(`/src/${mutation.edit.file}`)) return loaded;
+  const { edit } = mutation;
   const source = String(loaded.source);
   const parts = source.split(edit.find);
   if (parts.length !== 2) {
@@ -93,6 +93,6 @@ const loadEdited: Parameters<typeof registerHooks>[0]["load"] = (url, context, n
       `${fileURLToPath(url)} has ${parts.length - 1} matches instead of one for: ${edit.find}`,
     );
   }
-  mistake.isPlanted = true;
+  mutation.isPlanted = true;
   return { ...loaded, source: parts.join(edit.replace) };
 };

@@ -1,11 +1,11 @@
-import type { Failure, Job } from "./job.ts";
+import type { SeedFailure, SimJob } from "./job.ts";
 import { runJobs } from "./pool.ts";
 import type { PlantedBug, Simulation } from "./simulations.ts";
 
 export type BugSearch = {
   readonly bug: PlantedBug;
   readonly runs: number;
-  readonly failure: Failure | undefined;
+  readonly failure: SeedFailure | undefined;
 };
 
 /** Runs each planted bug on the seeds from 1 until one fails or its budget is spent. */
@@ -16,7 +16,7 @@ export async function findPlantedBugs(
   // Start the longest searches first, so that the threads finish together.
   const jobs = bugs
     .toSorted((left, right) => right.seeds - left.seeds)
-    .map(({ name, seeds }): Job => ({ simulation, first: 1, count: seeds, bug: name }));
+    .map(({ name, seeds }): SimJob => ({ simulation, first: 1, count: seeds, bug: name }));
   await runJobs(jobs, {
     threads,
     onResult: ({ job, runs, failure }) => {

@@ -2,7 +2,7 @@
 
 import { availableParallelism } from "node:os";
 import { Worker } from "node:worker_threads";
-import type { Job, JobResult } from "./job.ts";
+import type { SimJob, SimJobResult } from "./job.ts";
 
 /**
  * A worker whose heap exceeds this is replaced. Simulated crashes never abort their signals, so the
@@ -20,8 +20,8 @@ export function defaultThreads(): number {
  * returns false.
  */
 export async function runJobs(
-  jobs: Iterable<Job>,
-  { threads, onResult }: { readonly threads: number; onResult(result: JobResult): boolean },
+  jobs: Iterable<SimJob>,
+  { threads, onResult }: { readonly threads: number; onResult(result: SimJobResult): boolean },
 ): Promise<void> {
   const queue = jobs[Symbol.iterator]();
   let isStopped = false;
@@ -48,8 +48,8 @@ function newWorker(): Worker {
   return new Worker(new URL("./worker.ts", import.meta.url));
 }
 
-function runOne(worker: Worker, job: Job): Promise<JobResult> {
-  const { promise, resolve, reject } = Promise.withResolvers<JobResult>();
+function runOne(worker: Worker, job: SimJob): Promise<SimJobResult> {
+  const { promise, resolve, reject } = Promise.withResolvers<SimJobResult>();
   worker.once("message", resolve);
   worker.once("error", reject);
   worker.postMessage(job);

@@ -1,6 +1,6 @@
 // Runs a range of seeds in parallel and adds up their statistics.
 
-import { addTotals, type Failure } from "./job.ts";
+import { addTotals, type SeedFailure } from "./job.ts";
 import { runJobs } from "./pool.ts";
 import type { Totals } from "./simulations.ts";
 
@@ -11,7 +11,7 @@ export type SeedsResult = {
   readonly cpuMs: number;
   readonly totals: Totals;
   /** The first failure, which ends the search. */
-  readonly failure: Failure | undefined;
+  readonly failure: SeedFailure | undefined;
 };
 
 type SeedsOptions = {
@@ -30,7 +30,7 @@ export async function runSeeds(
   let totals: Totals = {};
   let runs = 0;
   let cpuMs = 0;
-  let failure: Failure | undefined;
+  let failure: SeedFailure | undefined;
   // Spread even a small number of seeds over all threads.
   const seedsInJob = Math.min(maxSeedsInJob, Math.ceil(count / threads));
   const jobs = Array.from({ length: Math.ceil(count / seedsInJob) }, (_, position) => {

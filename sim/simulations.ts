@@ -2,11 +2,11 @@
 
 import { plantedGossipBugs } from "./gossip/planted-bugs.ts";
 import { runGossipWorld } from "./gossip/world.ts";
-import { BrokenWorlds } from "./planted-source.ts";
-import { plantedBugs } from "./raft/planted-bugs.ts";
+import { MutatedWorlds } from "./planted-source.ts";
+import { plantedRaftBugs } from "./raft/planted-bugs.ts";
 import { runRaftWorld } from "./raft/world.ts";
-import { plantedRingBugs } from "./ring/planted-bugs.ts";
-import { runRingWorld } from "./ring/world.ts";
+import { plantedClusterBugs } from "./ring/planted-bugs.ts";
+import { runClusterSimulation } from "./ring/world.ts";
 import { plantedRunnerBugs } from "./runner/planted-bugs.ts";
 import { runRunnerWorld } from "./runner/world.ts";
 import { plantedStorageBugs } from "./storage/planted-bugs.ts";
@@ -22,7 +22,7 @@ export type PlantedBug = {
 /** Statistics summed over runs. */
 export type Totals = Readonly<Record<string, number>>;
 
-export type Run = {
+export type SimRun = {
   readonly seed: number;
   /** The name of the bug to plant. */
   readonly bug?: string | undefined;
@@ -37,16 +37,16 @@ export type Simulation = {
   /** @throws if the bug cannot be planted. */
   prepare(bug: string): Promise<unknown>;
   /** @throws if an invariant is violated. */
-  run(run: Run): Promise<Totals>;
+  run(run: SimRun): Promise<Totals>;
 };
 
 const raft: Simulation = {
   name: "raft",
   summary: "the Raft core",
-  bugs: plantedBugs,
-  prepare: async (bug) => named(plantedBugs, bug),
+  bugs: plantedRaftBugs,
+  prepare: async (bug) => findByName(plantedRaftBugs, bug),
   run: async ({ seed, bug, print }) => {
-    const planted = bug === undefined ? undefined : named(plantedBugs, bug);
+    const planted = bug === undefined ? undefined : findByName(plantedRaftBugs, bug);
     const result = await runRaftWorld({ seed, bug: planted, ...(print && { print }) });
     const { steps, committed, acknowledged, reads, undecided, store } = result;
     return {
@@ -62,7 +62,7 @@ const raft: Simulation = {
 
 type GossipWorldModule = typeof import("./gossip/world.ts");
 /** Only the gossip modules are reloaded for each planted bug. */
-const gossipWorlds = new BrokenWorlds<GossipWorldModule>({
+const gossipWorlds = new MutatedWorlds<GossipWorldModule>({
   url: new URL("./gossip/world.ts", import.meta.url),
   bugs: plantedGossipBugs,
   reloaded: /\/(src|sim)\/gossip\//,
@@ -75,7 +75,7 @@ const gossip: Simulation = {
   prepare: (bug) => gossipWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
     const run = bug === undefined ? runGossipWorld : (await gossipWorlds.load(bug)).runGossipWorld;
-    const { nodes, seconds, requests, frames, publications, changes, happened } = await run({
+    const { nodes, seconds, requests, frames, publications, changes, faultCount } = await run({
       seed,
       ...(print && { print }),
     });
@@ -86,25 +86,28 @@ const gossip: Simulation = {
       frames,
       publications,
       "status changes": changes,
-      faults: happened,
+      faults: faultCount,
     };
   },
 };
 
-type RingWorldModule = typeof import("./ring/world.ts");
-const ringWorlds = new BrokenWorlds<RingWorldModule>({
+type ClusterWorldModule = typeof import("./ring/world.ts");
+const clusterWorlds = new MutatedWorlds<ClusterWorldModule>({
   url: new URL("./ring/world.ts", import.meta.url),
-  bugs: plantedRingBugs,
+  bugs: plantedClusterBugs,
   reloaded: /\/(src|sim)\/.*\.ts$/,
 });
 
-const ring: Simulation = {
+const cluster: Simulation = {
   name: "cluster",
   summary: "whole nodes: Raft, gossip, scheduler, agents, routes",
-  bugs: plantedRingBugs,
-  prepare: (bug) => ringWorlds.load(bug),
+  bugs: plantedClusterBugs,
+  prepare: (bug) => clusterWorlds.load(bug),
   run: async ({ seed, bug, print }) => {
-    const run = bug === undefined ? runRingWorld : (await ringWorlds.load(bug)).runRingWorld;
+    const run =
+      bug === undefined
+        ? runClusterSimulation
+        : (await clusterWorlds.load(bug)).runClusterSimulation;
     const result = await run({ seed, ...(print && { print }) });
     return {
       nodes: result.nodes,
@@ -122,7 +125,7 @@ const ring: Simulation = {
 };
 
 type RunnerWorldModule = typeof import("./runner/world.ts");
-const runnerWorlds = new BrokenWorlds<RunnerWorldModule>({
+const runnerWorlds = new MutatedWorlds<RunnerWorldModule>({
   url: new URL("./runner/world.ts", import.meta.url),
   bugs: plantedRunnerBugs,
   reloaded: /\/(src|sim)\/.*\.ts$/,
@@ -140,16 +143,16 @@ const runner: Simulation = {
       nodes: result.nodes,
       "seconds simulated": result.seconds,
       writes: result.writes,
-      "calls completed": result.answered,
+      "calls completed": result.completedCalls,
       terms: result.terms,
       "node starts": result.starts,
-      faults: result.happened,
+      faults: result.faultCount,
       "runs on log files": result.store === "file" ? 1 : 0,
     };
   },
 };
 
-const storageWorlds = new BrokenWorlds<typeof import("./storage/world.ts")>({
+const storageWorlds = new MutatedWorlds<typeof import("./storage/world.ts")>({
   url: new URL("./storage/world.ts", import.meta.url),
   bugs: plantedStorageBugs,
   reloaded: /\/(src|sim)\/.*\.ts$/,
@@ -167,9 +170,9 @@ const storage: Simulation = {
   },
 };
 
-export const simulations: readonly Simulation[] = [raft, gossip, ring, runner, storage];
+export const simulations: readonly Simulation[] = [raft, gossip, cluster, runner, storage];
 
-export function named<Value extends { readonly name: string }>(
+export function findByName<Value extends { readonly name: string }>(
   values: readonly Value[],
   name: string,
 ): Value {

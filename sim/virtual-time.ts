@@ -6,30 +6,30 @@ import { EventQueue } from "./event-queue.ts";
  */
 export class VirtualTime {
   readonly queue = new EventQueue();
-  #isStirred = false;
+  #hasPendingWork = false;
   /** The first violation. The loop throws it, since an error in a listener would be lost. */
   #violation: Error | undefined;
 
   /** Marks that promises must settle before the next event. */
-  stir(): void {
-    this.#isStirred = true;
+  markPendingWork(): void {
+    this.#hasPendingWork = true;
   }
 
   /** Fails the run with an invariant violation. */
-  violated(text: string): void {
+  reportViolation(text: string): void {
     this.#violation ??= new Error(text);
   }
 
   /** Advances time. @throws the error given to {@link reportViolation} */
-  async passUntil(endMs: number): Promise<void> {
-    await settled();
+  async advanceTo(endMs: number): Promise<void> {
+    await drainMicrotasks();
     for (;;) {
       const at = this.queue.nextAt;
       if (at === undefined || at > endMs) break;
-      this.#isStirred = false;
+      this.#hasPendingWork = false;
       do this.queue.runNext();
       while (this.queue.nextAt === at);
-      if (this.#isStirred) await settled();
+      if (this.#hasPendingWork) await drainMicrotasks();
       if (this.#violation !== undefined) throw this.#violation;
     }
     this.queue.now = endMs;
@@ -41,14 +41,14 @@ export class VirtualTime {
     const fromMs = this.queue.now;
     while (!test()) {
       if (this.queue.now - fromMs >= limitMs) return undefined;
-      await this.passUntil(this.queue.now + stepMs);
+      await this.advanceTo(this.queue.now + stepMs);
     }
     return this.queue.now - fromMs;
   }
 }
 
 /** Drains the microtask queue, including chained promises. */
-function settled(): Promise<void> {
+function drainMicrotasks(): Promise<void> {
   // A tick queued from a microtask runs after all microtasks, without an event loop turn.
   return new Promise((resolve) => process.nextTick(resolve));
 }

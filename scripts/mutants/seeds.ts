@@ -1,5 +1,5 @@
 import t from "tap";
-import { named, simulations } from "../../sim/simulations.ts";
+import { findByName, simulations } from "../../sim/simulations.ts";
 
 /**
  * Runs simulation seeds as a test in this thread, since mutants are not applied in workers.
@@ -8,6 +8,6 @@ import { named, simulations } from "../../sim/simulations.ts";
 const counts: Record<string, number> = JSON.parse(process.env["SKEIN_MUTANTS_SEEDS"] ?? "{}");
 for (const [name, count] of Object.entries(counts)) {
   void t.test(`${count} seeds of ${name}`, async () => {
-    for (let seed = 1; seed <= count; seed += 1) await named(simulations, name).run({ seed });
+    for (let seed = 1; seed <= count; seed += 1) await findByName(simulations, name).run({ seed });
   });
 }

@@ -3,36 +3,36 @@
 import type { Gossip } from "../../src/gossip/index.ts";
 import type { NodeId } from "../../src/lib/index.ts";
 import type { GossipCluster, SimNode } from "./cluster.ts";
-import type { Swarm } from "./swarm.ts";
+import type { GossipSwarmConfig } from "./swarm.ts";
 
 type Version = { readonly epoch: number; readonly version: number };
 
 /** Grace period after a start, during which a node's view and status are not checked. */
-const newcomerMs = 10_000;
+const startupGraceMs = 10_000;
 /** Allowance for polling intervals and message latency. */
 const slackMs = 1_500;
 
 /** Returns the worst-case time until every node has marked an unresponsive member failed. */
-export function failedWithinMs({ timing }: Pick<Swarm, "timing">): number {
+export function failedWithinMs({ timing }: Pick<GossipSwarmConfig, "timing">): number {
   const { silenceMs, pingIntervalMs, pingTimeoutMs, indirectTimeoutMs } = timing;
   const noticedMs = silenceMs + 2 * pingIntervalMs + pingTimeoutMs + indirectTimeoutMs;
   return noticedMs + timing.suspicionMaxMs + slackMs;
 }
 
 /** Checks every change in each node's view of members and records. */
-export class Checker {
+export class GossipChecker {
   changes = 0;
   readonly #cluster: GossipCluster;
-  readonly #swarm: Swarm;
-  readonly #note: (text: () => string) => void;
+  readonly #swarm: GossipSwarmConfig;
+  readonly #trace: (text: () => string) => void;
 
   constructor(
     cluster: GossipCluster,
-    options: { readonly swarm: Swarm; readonly note: (text: () => string) => void },
+    options: { readonly swarm: GossipSwarmConfig; readonly trace: (text: () => string) => void },
   ) {
     this.#cluster = cluster;
     this.#swarm = options.swarm;
-    this.#note = options.note;
+    this.#trace = options.trace;
   }
 
   /** Watches one process of a node. */
@@ -46,164 +46,181 @@ export class Checker {
   }
 
   /** Describes the first wrong or diverging view. Returns undefined once all have converged. */
-  difference(): string | undefined {
+  findDivergence(): string | undefined {
     const running = this.#members();
     const newest = new Map<NodeId, string>();
     for (const { id, gossip } of running) {
       const own = gossip?.records.get().get(id);
       newest.set(id, own === undefined ? "nothing" : `${own.epoch}.${own.version}`);
     }
-    for (const on of running) {
-      const difference = this.#differenceOn(on, newest);
+    for (const observer of running) {
+      const difference = this.#findDivergenceOn(observer, newest);
       if (difference !== undefined) return difference;
     }
     return undefined;
   }
 
   /** On a healthy network, checks that all members detect a node's exit in time. */
-  expectKnownEnd(node: SimNode): void {
-    if (this.#swarm.mood !== "benign") return;
+  expectExitDetected(node: SimNode): void {
+    if (this.#swarm.profile !== "benign") return;
     const { queue } = this.#cluster;
     const sinceMs = queue.now;
     queue.after(2 * failedWithinMs(this.#swarm), () => {
-      if (node.state === "running" || (node.machine?.startedAtMs ?? 0) > sinceMs) return;
-      for (const on of this.#members()) {
-        const isOld = (on.machine?.startedAtMs ?? 0) < sinceMs - newcomerMs;
-        const status = on.gossip?.members.get().get(node.id)?.status;
+      if (node.state === "running" || (node.process?.startedAtMs ?? 0) > sinceMs) return;
+      for (const observer of this.#members()) {
+        const isOld = (observer.process?.startedAtMs ?? 0) < sinceMs - startupGraceMs;
+        const status = observer.gossip?.members.get().get(node.id)?.status;
         if (!isOld || status === undefined || status === "failed" || status === "left") continue;
-        this.#fail(`${on.id} still sees ${node.id} as ${status}, although it exited at ${sinceMs}`);
+        this.#fail(
+          `${observer.id} still sees ${node.id} as ${status}, although it exited at ${sinceMs}`,
+        );
       }
     });
   }
 
   /** On a healthy network, checks that a record promptly reaches all members. */
-  expectSpread(node: SimNode): void {
-    if (this.#swarm.mood !== "benign") return;
+  expectPropagation(node: SimNode): void {
+    if (this.#swarm.profile !== "benign") return;
     const { queue } = this.#cluster;
     queue.after(100, () => {
       const sent = node.gossip?.records.get().get(node.id);
-      const { machine } = node;
-      if (sent === undefined || machine === undefined) return;
-      const isSettled = (of: SimNode) => queue.now - (of.machine?.startedAtMs ?? 0) > newcomerMs;
+      const { process } = node;
+      if (sent === undefined || process === undefined) return;
+      const isSettled = (subject: SimNode) =>
+        queue.now - (subject.process?.startedAtMs ?? 0) > startupGraceMs;
       const receivers = this.#members()
         .filter(isSettled)
-        .map((on) => ({ on, life: on.machine }));
-      if (!isSettled(node) || machine.isPaused) return;
+        .map((observer) => ({ observer, observerProcess: observer.process }));
+      if (!isSettled(node) || process.isPaused) return;
       queue.after(5_000, () => {
-        if (node.machine !== machine) return;
-        for (const { on, life } of receivers) {
-          const isThere = on.machine === life && on.admitted.get().has(node.id);
-          const known = on.gossip?.records.get().get(node.id);
-          if (!isThere || on.machine?.isPaused === true || isAtLeast(known, sent)) continue;
+        if (node.process !== process) return;
+        for (const { observer, observerProcess } of receivers) {
+          const isEligible =
+            observer.process === observerProcess && observer.admitted.get().has(node.id);
+          const known = observer.gossip?.records.get().get(node.id);
+          if (!isEligible || observer.process?.isPaused === true || isAtLeast(known, sent))
+            continue;
           this.#fail(
-            `${on.id} has not received record ${sent.epoch}.${sent.version} of ${node.id}`,
+            `${observer.id} has not received record ${sent.epoch}.${sent.version} of ${node.id}`,
           );
         }
       });
     });
   }
 
-  #watchMembers(on: SimNode, gossip: Gossip): void {
-    const { machine } = on;
+  #watchMembers(observer: SimNode, gossip: Gossip): void {
+    const { process } = observer;
     let before = gossip.members.get();
-    const look = () => {
+    const check = () => {
       const members = gossip.members.get();
-      for (const [of, { status, incarnation }] of members) {
-        const was = before.get(of);
+      for (const [subject, { status, incarnation }] of members) {
+        const was = before.get(subject);
         if (was?.status === status && was.incarnation === incarnation) continue;
         this.changes += 1;
-        this.#note(() => `${on.id} sees ${of} as ${status} at incarnation ${incarnation}`);
+        this.#trace(
+          () => `${observer.id} sees ${subject} as ${status} at incarnation ${incarnation}`,
+        );
         if (was !== undefined && incarnation < was.incarnation) {
-          this.#fail(`${on.id} went back from incarnation ${was.incarnation} of ${of}`);
+          this.#fail(`${observer.id} went back from incarnation ${was.incarnation} of ${subject}`);
         }
-        if (of === on.id) on.usedIncarnation = Math.max(on.usedIncarnation, incarnation);
+        if (subject === observer.id)
+          observer.usedIncarnation = Math.max(observer.usedIncarnation, incarnation);
         const isSame = was?.incarnation === incarnation;
         if (isSame && was.status === "left" && status === "failed") {
-          this.#fail(`${on.id} marked ${of} failed after it left`);
+          this.#fail(`${observer.id} marked ${subject} failed after it left`);
         }
-        if (status === "failed") this.#checkBlamed(on, of, status);
-        const isOneLink = this.#swarm.mood === "one_link";
-        if (status === "suspect" && isOneLink) this.#checkBlamed(on, of, status);
+        if (status === "failed") this.#checkFalsePositive(observer, subject, status);
+        const isOneLink = this.#swarm.profile === "one_link";
+        if (status === "suspect" && isOneLink) this.#checkFalsePositive(observer, subject, status);
       }
-      this.#checkAdmitted(on, members.keys());
+      this.#checkAdmitted(observer, members.keys());
       before = members;
     };
     gossip.members.subscribe(() => {
-      if (on.machine === machine) look();
+      if (observer.process === process) check();
     });
     before = new Map();
-    look();
+    check();
   }
 
-  #watchRecords(on: SimNode, gossip: Gossip): void {
-    const { machine } = on;
+  #watchRecords(observer: SimNode, gossip: Gossip): void {
+    const { process } = observer;
     let before = gossip.records.get();
     gossip.records.subscribe(() => {
-      if (on.machine !== machine) return;
+      if (observer.process !== process) return;
       const records = gossip.records.get();
       for (const [owner, record] of records) {
         const was = before.get(owner);
         if (was === record) continue;
-        this.#note(() => `${on.id} has record ${record.epoch}.${record.version} of ${owner}`);
+        this.#trace(
+          () => `${observer.id} has record ${record.epoch}.${record.version} of ${owner}`,
+        );
         if (!Buffer.from(record.body).toString().startsWith(`${owner} `)) {
-          this.#fail(`${on.id} has a forged record of ${owner}`);
+          this.#fail(`${observer.id} has a forged record of ${owner}`);
         }
         if (was !== undefined && !isAtLeast(record, was)) {
-          this.#fail(`${on.id} went back from record ${was.epoch}.${was.version} of ${owner}`);
+          this.#fail(
+            `${observer.id} went back from record ${was.epoch}.${was.version} of ${owner}`,
+          );
         }
       }
       for (const owner of before.keys()) {
-        if (records.has(owner) || !on.admitted.get().has(owner)) continue;
-        this.#fail(`${on.id} lost the record of ${owner}`);
+        if (records.has(owner) || !observer.admitted.get().has(owner)) continue;
+        this.#fail(`${observer.id} lost the record of ${owner}`);
       }
-      this.#checkAdmitted(on, records.keys());
+      this.#checkAdmitted(observer, records.keys());
       before = records;
     });
   }
 
   /** Checks that a view contains no removed node. */
-  #checkAdmitted(on: SimNode, known: Iterable<NodeId>): void {
-    const admitted = on.admitted.get();
-    for (const of of known) {
-      if (of !== on.id && !admitted.has(of)) this.#fail(`${on.id} knows ${of}, which was removed`);
+  #checkAdmitted(observer: SimNode, known: Iterable<NodeId>): void {
+    const admitted = observer.admitted.get();
+    for (const subject of known) {
+      if (subject !== observer.id && !admitted.has(subject))
+        this.#fail(`${observer.id} knows ${subject}, which was removed`);
     }
   }
 
   /** Checks for false positives: a running, reachable node must not be accused. */
-  #checkBlamed(on: SimNode, of: NodeId, status: "failed" | "suspect"): void {
+  #checkFalsePositive(observer: SimNode, subject: NodeId, status: "failed" | "suspect"): void {
     const { queue, nodes } = this.#cluster;
-    const accused = nodes.get(of);
-    if (this.#swarm.mood === "chaos" || accused?.state !== "running") return;
-    const isSettled = (node: SimNode) => queue.now - (node.machine?.startedAtMs ?? 0) > newcomerMs;
-    if (!isSettled(on) || !isSettled(accused)) return;
-    if (!this.#cluster.admitted.has(of) || !accused.admitted.get().has(on.id)) return;
-    this.#fail(`${on.id} marked ${of} ${status}, although it is running and reachable`);
+    const accused = nodes.get(subject);
+    if (this.#swarm.profile === "chaos" || accused?.state !== "running") return;
+    const isSettled = (node: SimNode) =>
+      queue.now - (node.process?.startedAtMs ?? 0) > startupGraceMs;
+    if (!isSettled(observer) || !isSettled(accused)) return;
+    if (!this.#cluster.admitted.has(subject) || !accused.admitted.get().has(observer.id)) return;
+    this.#fail(`${observer.id} marked ${subject} ${status}, although it is running and reachable`);
   }
 
-  #differenceOn(on: SimNode, newest: ReadonlyMap<NodeId, string>): string | undefined {
-    const members = on.gossip?.members.get() ?? new Map<NodeId, never>();
-    const records = on.gossip?.records.get() ?? new Map<NodeId, never>();
+  #findDivergenceOn(observer: SimNode, newest: ReadonlyMap<NodeId, string>): string | undefined {
+    const members = observer.gossip?.members.get() ?? new Map<NodeId, never>();
+    const records = observer.gossip?.records.get() ?? new Map<NodeId, never>();
     const running = this.#members();
-    for (const of of this.#cluster.admitted) {
-      const node = this.#cluster.nodes.get(of);
-      const status = members.get(of)?.status ?? "unknown";
+    for (const subject of this.#cluster.admitted) {
+      const node = this.#cluster.nodes.get(subject);
+      const status = members.get(subject)?.status ?? "unknown";
       // A stopped node may be `left` or `failed`, but all members must agree.
       const first = running[0]?.gossip;
       const expectedStatus =
-        node?.state === "running" ? "alive" : (first?.members.get().get(of)?.status ?? "unknown");
+        node?.state === "running"
+          ? "alive"
+          : (first?.members.get().get(subject)?.status ?? "unknown");
       if (status !== expectedStatus)
-        return `${on.id} sees ${of} as ${status} instead of ${expectedStatus}`;
+        return `${observer.id} sees ${subject} as ${status} instead of ${expectedStatus}`;
       // The last running node cannot rule out a partition, so it marks no peer failed.
       const isOver = status === "failed" || status === "left" || running.length === 1;
       if (node?.state !== "running" && !isOver) {
-        return `${on.id} sees ${of} as ${status}, although it is not running`;
+        return `${observer.id} sees ${subject} as ${status}, although it is not running`;
       }
-      const held = records.get(of);
+      const held = records.get(subject);
       const version = held === undefined ? "nothing" : `${held.epoch}.${held.version}`;
-      const known = first?.records.get().get(of);
+      const known = first?.records.get().get(subject);
       const others = known === undefined ? "nothing" : `${known.epoch}.${known.version}`;
-      const expected = newest.get(of) ?? others;
-      if (version !== expected) return `${on.id} has ${version} of ${of} instead of ${expected}`;
+      const expected = newest.get(subject) ?? others;
+      if (version !== expected)
+        return `${observer.id} has ${version} of ${subject} instead of ${expected}`;
     }
     return undefined;
   }
@@ -215,13 +232,13 @@ export class Checker {
   }
 
   #fail(text: string): void {
-    this.#cluster.violated(text);
+    this.#cluster.reportViolation(text);
   }
 }
 
 /** Independent of the production comparison, which is under test. */
-function isAtLeast(known: Version | undefined, wanted: Version): boolean {
+function isAtLeast(known: Version | undefined, minimum: Version): boolean {
   if (known === undefined) return false;
-  if (known.epoch !== wanted.epoch) return known.epoch > wanted.epoch;
-  return known.version >= wanted.version;
+  if (known.epoch !== minimum.epoch) return known.epoch > minimum.epoch;
+  return known.version >= minimum.version;
 }

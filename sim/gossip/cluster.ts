@@ -13,8 +13,8 @@ import {
 } from "../../src/lib/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { VirtualTime } from "../virtual-time.ts";
-import { Machine } from "./machine.ts";
-import { SimNetwork, type Weather } from "./network.ts";
+import { SimProcess } from "./machine.ts";
+import { type NetworkConditions, SimNetwork } from "./network.ts";
 import { simSigner } from "./signer.ts";
 
 type Change = { readonly kind: "add" | "remove"; readonly node: NodeId };
@@ -30,7 +30,7 @@ export class SimNode {
   state: "running" | "crashed" | "left" = "crashed";
   /** The highest incarnation used since its disk was last wiped. */
   usedIncarnation = 0;
-  machine: Machine | undefined;
+  process: SimProcess | undefined;
   gossip: Gossip | undefined;
   network: PeerNetwork | undefined;
   admitted = new Cell<ReadonlySet<NodeId>>(new Set());
@@ -42,15 +42,15 @@ export class SimNode {
   }
 }
 
-export type ClusterOptions = {
+export type GossipClusterOptions = {
   readonly random: Random;
   readonly timing: GossipTiming;
-  readonly weather: Weather;
+  readonly conditions: NetworkConditions;
   readonly clockSkew: number;
   readonly maxLagMs: number;
   /** Called when a node's gossip has started, before it receives any message. */
   readonly onStart?: (node: SimNode, gossip: Gossip) => void;
-  readonly note?: (text: () => string) => void;
+  readonly trace?: (text: () => string) => void;
 };
 
 /** Runs many gossip nodes in virtual time, with methods to inject faults. */
@@ -58,16 +58,16 @@ export class GossipCluster extends VirtualTime {
   readonly network: SimNetwork;
   readonly nodes = new Map<NodeId, SimNode>();
   checkedSignatures = 0;
-  readonly #options: ClusterOptions;
+  readonly #options: GossipClusterOptions;
   /** Admissions and removals in commit order. */
   readonly #log: Change[] = [];
   readonly #admittedAt: ReadonlySet<NodeId>[] = [new Set()];
 
-  constructor(options: ClusterOptions) {
+  constructor(options: GossipClusterOptions) {
     super();
     this.#options = options;
-    const note = options.note ?? (() => undefined);
-    this.network = new SimNetwork({ ...options, queue: this.queue, note });
+    const trace = options.trace ?? (() => undefined);
+    this.network = new SimNetwork({ ...options, queue: this.queue, trace });
   }
 
   /** The members in the committed state. */
@@ -86,35 +86,35 @@ export class GossipCluster extends VirtualTime {
     const rate = 1 + clockSkew * (2 * random.next() - 1);
     const node = this.nodes.get(id) ?? new SimNode(id, rate);
     this.nodes.set(id, node);
-    this.#agree({ kind: "add", node: id });
+    this.#commit({ kind: "add", node: id });
     return node;
   }
 
   remove(node: SimNode): void {
-    this.#agree({ kind: "remove", node: node.id });
+    this.#commit({ kind: "remove", node: node.id });
   }
 
   start(node: SimNode): void {
     const { random, timing, onStart } = this.#options;
-    const machine = new Machine(node.id, {
+    const process = new SimProcess(node.id, {
       queue: this.queue,
       clockRate: node.clockRate,
-      onStir: () => {
-        this.stir();
+      onWake: () => {
+        this.markPendingWork();
       },
     });
     const admitted = new Cell(this.#seenBy(node));
     const admits = (id: NodeId) => admitted.get().has(id);
-    const network = this.network.join(machine, admits);
-    Object.assign(node, { machine, admitted, network, state: "running", gossip: undefined });
-    this.stir();
+    const network = this.network.join(process, admits);
+    Object.assign(node, { process, admitted, network, state: "running", gossip: undefined });
+    this.markPendingWork();
     const incarnation = {
       load: () => node.incarnation,
       save: (value: number) => {
         node.incarnation = value;
       },
     };
-    const { clock } = machine;
+    const { clock } = process;
     void startGossip({
       network,
       signer: simSigner(node.id, {
@@ -134,24 +134,24 @@ export class GossipCluster extends VirtualTime {
         onStart?.(node, gossip);
         this.publish(node);
       },
-      (error: unknown) => this.violated(`${node.id} failed to start: ${String(error)}`),
+      (error: unknown) => this.reportViolation(`${node.id} failed to start: ${String(error)}`),
     );
-    this.queue.after(this.#lagMs(), () => this.#learn(node, this.#log.length));
+    this.queue.after(this.#lagMs(), () => this.#applyUpTo(node, this.#log.length));
   }
 
   /** Kills a node's process, or powers off its host. */
-  crash(node: SimNode, { isDark = false }: { readonly isDark?: boolean } = {}): void {
-    if (node.machine !== undefined) node.machine.isUp = false;
-    this.network.leave(node.id, isDark);
-    Object.assign(node, { state: "crashed", machine: undefined, gossip: undefined });
+  crash(node: SimNode, { isPoweredOff = false }: { readonly isPoweredOff?: boolean } = {}): void {
+    if (node.process !== undefined) node.process.isUp = false;
+    this.network.leave(node.id, isPoweredOff);
+    Object.assign(node, { state: "crashed", process: undefined, gossip: undefined });
   }
 
   /** Announces a graceful leave and exits shortly afterwards. */
   leave(node: SimNode): void {
-    const { machine } = node;
-    machine?.act(() => void node.gossip?.leave());
+    const { process } = node;
+    process?.dispatch(() => void node.gossip?.leave());
     this.queue.after(200, () => {
-      if (node.machine !== machine) return;
+      if (node.process !== process) return;
       this.crash(node);
       node.state = "left";
     });
@@ -160,30 +160,32 @@ export class GossipCluster extends VirtualTime {
   publish(node: SimNode): void {
     node.records += 1;
     const body = Buffer.from(`${node.id} ${node.records}`);
-    node.machine?.act(() => node.gossip?.publish(body));
+    node.process?.dispatch(() => node.gossip?.publish(body));
   }
 
   /** Sends a record in the victim's name, signed with the attacker's own key. */
   forge(
-    liar: SimNode,
-    { victim, fool }: { readonly victim: SimNode; readonly fool: SimNode },
+    attacker: SimNode,
+    { victim, recipient }: { readonly victim: SimNode; readonly recipient: SimNode },
   ): void {
     const epoch = victim.usedIncarnation + 1;
     const unsigned = { owner: victim.id, epoch, version: 1, body: Buffer.from("forged") };
-    const signature = simSigner(liar.id).sign(recordSigningBytes(unsigned));
+    const signature = simSigner(attacker.id).sign(recordSigningBytes(unsigned));
     const body = encodeGossip({ claims: [], digest: [], records: [{ ...unsigned, signature }] });
     const { signal } = new AbortController();
-    liar.machine?.act(() => {
-      liar.network?.request(fool.id, "/skein/sync/1", body, { signal }).catch(() => undefined);
+    attacker.process?.dispatch(() => {
+      attacker.network
+        ?.request(recipient.id, "/skein/sync/1", body, { signal })
+        .catch(() => undefined);
     });
   }
 
   /** Applies all committed membership changes on every node. */
-  tellAll(): void {
-    for (const node of this.nodes.values()) this.#learn(node, this.#log.length);
+  catchUpAll(): void {
+    for (const node of this.nodes.values()) this.#applyUpTo(node, this.#log.length);
   }
 
-  #agree(change: Change): void {
+  #commit(change: Change): void {
     const next = new Set(this.admitted);
     if (change.kind === "add") next.add(change.node);
     else next.delete(change.node);
@@ -191,15 +193,15 @@ export class GossipCluster extends VirtualTime {
     this.#admittedAt.push(next);
     const index = this.#log.length;
     for (const node of this.nodes.values()) {
-      this.queue.after(this.#lagMs(), () => this.#learn(node, index));
+      this.queue.after(this.#lagMs(), () => this.#applyUpTo(node, index));
     }
   }
 
   /** Applies the membership changes up to `index` on one node. */
-  #learn(node: SimNode, index: number): void {
-    const { machine } = node;
-    if (machine === undefined) return;
-    machine.act(() => {
+  #applyUpTo(node: SimNode, index: number): void {
+    const { process } = node;
+    if (process === undefined) return;
+    process.dispatch(() => {
       if (index <= node.applied) return;
       node.applied = index;
       const next = this.#seenBy(node);

@@ -4,7 +4,7 @@ import type { EventQueue } from "../event-queue.ts";
 /**
  * A simulated process with its own clock. It can be paused, and once it dies its timers never fire.
  */
-export class Machine {
+export class SimProcess {
   readonly id: NodeId;
   readonly clock: Clock;
   /** Offset of its wall clock from the true time. */
@@ -13,7 +13,7 @@ export class Machine {
   isPaused = false;
   readonly startedAtMs: number;
   readonly #queue: EventQueue;
-  readonly #onStir: () => void;
+  readonly #onWake: () => void;
   /** Events deferred while it is paused. */
   #backlog: (() => void)[] = [];
 
@@ -23,12 +23,12 @@ export class Machine {
       readonly queue: EventQueue;
       /** Clock speed relative to true time. */
       readonly clockRate: number;
-      readonly onStir: () => void;
+      readonly onWake: () => void;
     },
   ) {
     this.id = id;
     this.#queue = options.queue;
-    this.#onStir = options.onStir;
+    this.#onWake = options.onWake;
     this.startedAtMs = this.#queue.now;
     const { clockRate } = options;
     const monotonic = () => Math.floor(this.#queue.now * clockRate);
@@ -40,19 +40,19 @@ export class Machine {
   }
 
   /** Runs an event in the process: immediately, on resume if paused, or never if dead. */
-  act(run: () => void): void {
+  dispatch(run: () => void): void {
     if (!this.isUp) return;
     if (this.isPaused) {
       this.#backlog.push(run);
       return;
     }
-    this.#onStir();
+    this.#onWake();
     run();
   }
 
-  goOn(): void {
+  resume(): void {
     this.isPaused = false;
-    for (const run of this.#backlog.splice(0)) this.act(run);
+    for (const run of this.#backlog.splice(0)) this.dispatch(run);
   }
 
   #sleep(ms: number, signal: AbortSignal): Promise<void> {
@@ -61,17 +61,17 @@ export class Machine {
       reject(signal.reason);
       return promise;
     }
-    let isOver = false;
+    let isSettled = false;
     const abort = () => {
-      isOver = true;
+      isSettled = true;
       reject(signal.reason);
     };
     signal.addEventListener("abort", abort, { once: true });
     this.#queue.after(ms, () => {
-      if (isOver) return;
-      this.act(() => {
-        if (isOver) return;
-        isOver = true;
+      if (isSettled) return;
+      this.dispatch(() => {
+        if (isSettled) return;
+        isSettled = true;
         signal.removeEventListener("abort", abort);
         resolve();
       });

@@ -10,7 +10,7 @@ import {
 } from "../../src/lib/index.ts";
 import { NetworkError, type PeerNetwork, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { Machine } from "./machine.ts";
+import type { SimProcess } from "./machine.ts";
 import { SimStreamPair } from "./streams.ts";
 
 type Handler = Parameters<PeerNetwork["handle"]>[1];
@@ -25,7 +25,7 @@ const redialMaxMs = 10_000;
 /** Simulated TCP timeout of a half-open connection. */
 const brokenAfterMs = 15_000;
 
-export type Weather = {
+export type NetworkConditions = {
   readonly lossRate: number;
   readonly duplicateRate: number;
   readonly maxDelayMs: number;
@@ -34,9 +34,9 @@ export type Weather = {
 };
 
 /** One process's attachment to the network. */
-class End implements PeerNetwork {
+class Endpoint implements PeerNetwork {
   readonly self: NodeId;
-  readonly machine: Machine;
+  readonly process: SimProcess;
   readonly connected = new Cell<ReadonlySet<NodeId>>(new Set());
   readonly handlers = new Map<string, Handler>();
   readonly streamHandlers = new Map<string, StreamHandler>();
@@ -48,10 +48,10 @@ class End implements PeerNetwork {
   isRedialling = false;
   readonly #net: SimNetwork;
 
-  constructor(net: SimNetwork, machine: Machine, admits: (node: NodeId) => boolean) {
+  constructor(net: SimNetwork, process: SimProcess, admits: (node: NodeId) => boolean) {
     this.#net = net;
-    this.machine = machine;
-    this.self = machine.id;
+    this.process = process;
+    this.self = process.id;
     this.admits = admits;
   }
 
@@ -109,59 +109,59 @@ type Request = Call & { readonly body: Uint8Array };
  * does not respond.
  */
 export class SimNetwork {
-  weather: Weather;
+  conditions: NetworkConditions;
   readonly sent = { requests: 0, frames: 0, publications: 0, bytes: 0, largestBytes: 0 };
   readonly #queue: EventQueue;
   readonly #random: Random;
-  readonly #note: (text: () => string) => void;
-  readonly #ends = new Map<NodeId, End>();
+  readonly #trace: (text: () => string) => void;
+  readonly #endpoints = new Map<NodeId, Endpoint>();
   readonly #never = new AbortController();
   readonly #streams = new Set<SimStreamPair>();
   /** Powered-off hosts, which cannot refuse connections. */
-  readonly #dark = new Set<NodeId>();
+  readonly #poweredOff = new Set<NodeId>();
   /** Cut links, as `from>to`. */
   readonly #cuts = new Set<string>();
 
   constructor(options: {
     readonly queue: EventQueue;
     readonly random: Random;
-    readonly weather: Weather;
-    readonly note: (text: () => string) => void;
+    readonly conditions: NetworkConditions;
+    readonly trace: (text: () => string) => void;
   }) {
     this.#queue = options.queue;
     this.#random = options.random;
-    this.weather = options.weather;
-    this.#note = options.note;
+    this.conditions = options.conditions;
+    this.#trace = options.trace;
   }
 
-  join(machine: Machine, admits: (node: NodeId) => boolean): PeerNetwork {
-    const end = new End(this, machine, admits);
-    this.#ends.set(machine.id, end);
-    this.#dark.delete(machine.id);
-    this.#redial(end);
+  join(process: SimProcess, admits: (node: NodeId) => boolean): PeerNetwork {
+    const endpoint = new Endpoint(this, process, admits);
+    this.#endpoints.set(process.id, endpoint);
+    this.#poweredOff.delete(process.id);
+    this.#redial(endpoint);
     // The new node dials the others, and they dial it in case that fails.
-    for (const other of this.#ends.values()) if (other !== end) this.#redial(other);
-    return end;
+    for (const other of this.#endpoints.values()) if (other !== endpoint) this.#redial(other);
+    return endpoint;
   }
 
   /** Detaches a process that has died, possibly together with its host. */
-  leave(id: NodeId, isDark: boolean): void {
-    const end = this.#ends.get(id);
-    if (end === undefined) return;
-    this.#ends.delete(id);
-    if (isDark) this.#dark.add(id);
-    for (const peer of end.links) {
-      const other = this.#ends.get(peer);
+  leave(id: NodeId, isPoweredOff: boolean): void {
+    const endpoint = this.#endpoints.get(id);
+    if (endpoint === undefined) return;
+    this.#endpoints.delete(id);
+    if (isPoweredOff) this.#poweredOff.add(id);
+    for (const peer of endpoint.links) {
+      const other = this.#endpoints.get(peer);
       if (other === undefined) continue;
-      const forget = () => this.#forget(other, end);
-      if (isDark || this.#isCut(id, peer)) this.#queue.after(brokenAfterMs, forget);
-      else this.#queue.after(this.#delayMs(), forget);
+      const dropLink = () => this.#dropLink(other, endpoint);
+      if (isPoweredOff || this.#isCut(id, peer)) this.#queue.after(brokenAfterMs, dropLink);
+      else this.#queue.after(this.#delayMs(), dropLink);
     }
     for (const pair of this.#streams) {
       const peer = pair.peerOf(id);
       if (peer === undefined) continue;
       this.#streams.delete(pair);
-      const isSilent = isDark || this.#isCut(id, peer);
+      const isSilent = isPoweredOff || this.#isCut(id, peer);
       this.#queue.after(isSilent ? brokenAfterMs : this.#delayMs(), () => pair.breakAt(peer));
     }
   }
@@ -170,10 +170,10 @@ export class SimNetwork {
   cut(from: NodeId, to: NodeId): void {
     this.#cuts.add(`${from}>${to}`);
     this.#queue.after(brokenAfterMs * (0.2 + this.#random.next()), () => {
-      const [end, other] = [this.#ends.get(from), this.#ends.get(to)];
-      if (end === undefined || other === undefined || !this.#isCut(from, to)) return;
-      this.#forget(end, other);
-      this.#forget(other, end);
+      const [endpoint, other] = [this.#endpoints.get(from), this.#endpoints.get(to)];
+      if (endpoint === undefined || other === undefined || !this.#isCut(from, to)) return;
+      this.#dropLink(endpoint, other);
+      this.#dropLink(other, endpoint);
     });
   }
 
@@ -186,51 +186,52 @@ export class SimNetwork {
   }
 
   /** Closes a connection. The peer notices unless the link is cut. */
-  unlink(end: End, peer: NodeId): void {
-    const other = this.#ends.get(peer);
-    this.#breakStreams(end.self, peer);
-    if (other !== undefined && !this.#isCut(end.self, peer)) this.#forget(other, end);
-    if (other !== undefined) this.#forget(end, other);
+  unlink(endpoint: Endpoint, peer: NodeId): void {
+    const other = this.#endpoints.get(peer);
+    this.#breakStreams(endpoint.self, peer);
+    if (other !== undefined && !this.#isCut(endpoint.self, peer)) this.#dropLink(other, endpoint);
+    if (other !== undefined) this.#dropLink(endpoint, other);
   }
 
   /** Disconnects peers that are no longer admitted. */
   admissionChanged(id: NodeId): void {
-    const end = this.#ends.get(id);
-    if (end === undefined) return;
-    if (this.weather.hasGate) {
-      for (const peer of [...end.links]) if (!end.admits(peer)) this.unlink(end, peer);
+    const endpoint = this.#endpoints.get(id);
+    if (endpoint === undefined) return;
+    if (this.conditions.hasGate) {
+      for (const peer of [...endpoint.links])
+        if (!endpoint.admits(peer)) this.unlink(endpoint, peer);
     }
-    this.#redial(end);
+    this.#redial(endpoint);
   }
 
-  async request(end: End, { body, ...call }: Request): Promise<Uint8Array> {
+  async request(endpoint: Endpoint, { body, ...call }: Request): Promise<Uint8Array> {
     this.#count(body, "requests");
-    return await this.#call(end, call, (target) => {
+    return await this.#call(endpoint, call, (target) => {
       const handler = target.handlers.get(call.protocol);
       if (handler === undefined) throw new Error(`${call.protocol} is not served`);
-      return handler(end.self, body, { signal: this.#never.signal });
+      return handler(endpoint.self, body, { signal: this.#never.signal });
     });
   }
 
-  async openStream(end: End, call: Call): Promise<PeerStream> {
-    const pair = await this.#call(end, call, async (target) => {
+  async openStream(endpoint: Endpoint, call: Call): Promise<PeerStream> {
+    const pair = await this.#call(endpoint, call, async (target) => {
       const handler = target.streamHandlers.get(call.protocol);
       if (handler === undefined) throw new Error(`${call.protocol} is not served`);
-      const made = new SimStreamPair(end.machine, target.machine, {
+      const created = new SimStreamPair(endpoint.process, target.process, {
         queue: this.#queue,
         onSend: (frame) => this.#count(frame, "frames"),
         delayMs: () => this.#delayMs(),
-        isSwallowed: (from, to) => this.#isCut(from, to) || this.#isLost(),
-        givenUpAfterMs: brokenAfterMs,
+        isDropped: (from, to) => this.#isCut(from, to) || this.#isLost(),
+        timeoutMs: brokenAfterMs,
       });
-      this.#streams.add(made);
+      this.#streams.add(created);
       this.#forgetEndedStreams();
       const fail = (error: unknown) =>
-        made.answerer.abort(error instanceof Error ? error : new Error(messageOf(error)));
-      handler(end.self, made.answerer).catch(fail);
-      const abandon = () => made.answerer.fail();
+        created.acceptor.abort(error instanceof Error ? error : new Error(messageOf(error)));
+      handler(endpoint.self, created.acceptor).catch(fail);
+      const abandon = () => created.acceptor.fail();
       call.signal.addEventListener("abort", abandon, { once: true });
-      return { opener: made.opener, abandon };
+      return { opener: created.opener, abandon };
     });
     call.signal.removeEventListener("abort", pair.abandon);
     return pair.opener;
@@ -238,65 +239,65 @@ export class SimNetwork {
 
   /** Runs `serve` on another node and returns its result over the network. */
   #call<Result>(
-    end: End,
+    endpoint: Endpoint,
     { to, protocol, signal }: Call,
-    serve: (target: End) => Promise<Result>,
+    serve: (target: Endpoint) => Promise<Result>,
   ): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
     if (signal.aborted) {
       reject(signal.reason);
       return promise;
     }
-    const from = end.self;
+    const from = endpoint.self;
     const abort = () => reject(signal.reason);
     signal.addEventListener("abort", abort, { once: true });
     /** The response is also subject to cuts, loss and delay. */
-    const answer = (settle: () => void) => {
+    const respond = (settle: () => void) => {
       if (this.#isCut(to, from) || this.#isLost()) {
-        this.#note(() => `${to} -> ${from} response to ${protocol} LOST`);
+        this.#trace(() => `${to} -> ${from} response to ${protocol} LOST`);
         return;
       }
       this.#queue.after(this.#delayMs(), () => {
-        end.machine.act(() => {
+        endpoint.process.dispatch(() => {
           signal.removeEventListener("abort", abort);
           settle();
         });
       });
     };
     if (this.#isCut(from, to) || this.#isLost()) {
-      this.#note(() => `${from} -> ${to} ${protocol} LOST`);
+      this.#trace(() => `${from} -> ${to} ${protocol} LOST`);
       return promise;
     }
-    this.#note(() => `${from} -> ${to} ${protocol}`);
+    this.#trace(() => `${from} -> ${to} ${protocol}`);
     this.#queue.after(this.#delayMs(), () => {
-      const target = this.#ends.get(to);
-      if (target === undefined || !this.#lets(target, from)) {
+      const target = this.#endpoints.get(to);
+      if (target === undefined || !this.#accepts(target, from)) {
         const refuse = () => reject(new NetworkError("unreachable", `Node ${to} is unreachable.`));
-        if (!this.#dark.has(to)) answer(refuse);
+        if (!this.#poweredOff.has(to)) respond(refuse);
         return;
       }
-      target.machine.act(() => {
-        this.#link(end, target);
+      target.process.dispatch(() => {
+        this.#link(endpoint, target);
         // Turns a synchronous throw into a rejection.
         const served = (async () => await serve(target))();
         served.then(
-          (reply) => answer(() => resolve(reply)),
-          (error: unknown) => answer(() => reject(refusal(error))),
+          (reply) => respond(() => resolve(reply)),
+          (error: unknown) => respond(() => reject(toRemoteError(error))),
         );
       });
     });
     return promise;
   }
 
-  publish(end: End, topic: string, body: Uint8Array): void {
+  publish(endpoint: Endpoint, topic: string, body: Uint8Array): void {
     this.#count(body, "publications");
-    this.#note(() => `${end.self} publishes ${body.byteLength} bytes on ${topic}`);
-    this.#relay(end, { author: end.self, topic, body, seen: new Set([end.self]) });
+    this.#trace(() => `${endpoint.self} publishes ${body.byteLength} bytes on ${topic}`);
+    this.#relay(endpoint, { author: endpoint.self, topic, body, seen: new Set([endpoint.self]) });
   }
 
   /** Floods a message: each node forwards it to its neighbours on first receipt. */
   #relay(
-    end: End,
+    endpoint: Endpoint,
     message: {
       readonly author: NodeId;
       readonly topic: string;
@@ -305,19 +306,19 @@ export class SimNetwork {
     },
   ): void {
     const { author, topic, body, seen } = message;
-    for (const peer of end.links) {
-      if (seen.has(peer) || this.#isCut(end.self, peer)) continue;
+    for (const peer of endpoint.links) {
+      if (seen.has(peer) || this.#isCut(endpoint.self, peer)) continue;
       if (this.#isLost()) {
-        this.#note(() => `${end.self} -> ${peer} LOST a message of ${author} on ${topic}`);
+        this.#trace(() => `${endpoint.self} -> ${peer} LOST a message of ${author} on ${topic}`);
         continue;
       }
       const deliver = () => {
-        const other = this.#ends.get(peer);
+        const other = this.#endpoints.get(peer);
         if (other === undefined || seen.has(peer)) return;
         seen.add(peer);
-        other.machine.act(() => {
-          if (!this.#lets(other, author)) return;
-          const times = this.#random.next() < this.weather.duplicateRate ? 2 : 1;
+        other.process.dispatch(() => {
+          if (!this.#accepts(other, author)) return;
+          const times = this.#random.next() < this.conditions.duplicateRate ? 2 : 1;
           for (let time = 0; time < times; time += 1) {
             for (const listener of other.listeners.get(topic) ?? []) listener(author, body);
           }
@@ -328,8 +329,8 @@ export class SimNetwork {
     }
   }
 
-  #lets(end: End, from: NodeId): boolean {
-    return !this.weather.hasGate || end.admits(from);
+  #accepts(endpoint: Endpoint, from: NodeId): boolean {
+    return !this.conditions.hasGate || endpoint.admits(from);
   }
 
   #count(body: Uint8Array, what: "requests" | "frames" | "publications"): void {
@@ -339,12 +340,12 @@ export class SimNetwork {
   }
 
   #isLost(): boolean {
-    const { lossRate } = this.weather;
+    const { lossRate } = this.conditions;
     return lossRate > 0 && this.#random.next() < lossRate;
   }
 
   #delayMs(): number {
-    return 1 + randomBelow(this.#random, this.weather.maxDelayMs);
+    return 1 + randomBelow(this.#random, this.conditions.maxDelayMs);
   }
 
   #isCut(from: NodeId, to: NodeId): boolean {
@@ -360,78 +361,79 @@ export class SimNetwork {
   }
 
   #forgetEndedStreams(): void {
-    for (const pair of this.#streams) if (pair.isOver) this.#streams.delete(pair);
+    for (const pair of this.#streams) if (pair.isFinished) this.#streams.delete(pair);
   }
 
-  #forget(end: End, peer: End): void {
+  #dropLink(endpoint: Endpoint, peer: Endpoint): void {
     for (const pair of this.#streams) {
-      if (pair.isBetween(end.self, peer.self)) pair.breakAt(end.self);
+      if (pair.isBetween(endpoint.self, peer.self)) pair.breakAt(endpoint.self);
     }
-    if (!end.links.delete(peer.self)) return;
-    this.#showLinks(end);
-    this.#redial(end);
+    if (!endpoint.links.delete(peer.self)) return;
+    this.#publishLinks(endpoint);
+    this.#redial(endpoint);
   }
 
-  #showLinks(end: End): void {
-    end.machine.act(() => end.connected.set(new Set(end.links)));
+  #publishLinks(endpoint: Endpoint): void {
+    endpoint.process.dispatch(() => endpoint.connected.set(new Set(endpoint.links)));
   }
 
   /** Redials missing peers indefinitely, with backoff. */
-  #redial(end: End): void {
-    if (end.isRedialling) return;
-    end.isRedialling = true;
-    const pauseMs = Math.min(redialMaxMs, redialMinMs * 2 ** end.redials);
-    const delayMs = end.redials === 0 ? this.#delayMs() : pauseMs * (0.5 + this.#random.next());
+  #redial(endpoint: Endpoint): void {
+    if (endpoint.isRedialling) return;
+    endpoint.isRedialling = true;
+    const pauseMs = Math.min(redialMaxMs, redialMinMs * 2 ** endpoint.redials);
+    const delayMs =
+      endpoint.redials === 0 ? this.#delayMs() : pauseMs * (0.5 + this.#random.next());
     this.#queue.after(delayMs, () => {
-      end.isRedialling = false;
-      if (this.#ends.get(end.self) !== end) return;
-      const missing = end.machine.isPaused ? false : this.#dialMissing(end);
-      end.redials = missing ? end.redials + 1 : 0;
-      if (missing || end.machine.isPaused) this.#redial(end);
+      endpoint.isRedialling = false;
+      if (this.#endpoints.get(endpoint.self) !== endpoint) return;
+      const missing = endpoint.process.isPaused ? false : this.#dialMissing(endpoint);
+      endpoint.redials = missing ? endpoint.redials + 1 : 0;
+      if (missing || endpoint.process.isPaused) this.#redial(endpoint);
     });
   }
 
   /** Returns whether any link is still missing. */
-  #dialMissing(end: End): boolean {
-    const others = [...this.#ends.values()].filter(
-      (other) => other !== end && end.admits(other.self),
+  #dialMissing(endpoint: Endpoint): boolean {
+    const others = [...this.#endpoints.values()].filter(
+      (other) => other !== endpoint && endpoint.admits(other.self),
     );
-    const missing = others.filter((other) => !end.links.has(other.self));
-    const wanted = others.length < fullMeshNodes ? missing.length : maxLinks - end.links.size;
-    let lacking = wanted;
+    const missing = others.filter((other) => !endpoint.links.has(other.self));
+    const needed = others.length < fullMeshNodes ? missing.length : maxLinks - endpoint.links.size;
+    let remaining = needed;
     const start = missing.length === 0 ? 0 : randomBelow(this.#random, missing.length);
     for (const other of [...missing.slice(start), ...missing.slice(0, start)]) {
-      if (lacking <= 0) break;
-      if (!this.#canLink(end, other)) continue;
-      lacking -= 1;
-      end.links.add(other.self);
-      other.links.add(end.self);
-      this.#showLinks(other);
+      if (remaining <= 0) break;
+      if (!this.#canLink(endpoint, other)) continue;
+      remaining -= 1;
+      endpoint.links.add(other.self);
+      other.links.add(endpoint.self);
+      this.#publishLinks(other);
     }
-    if (lacking < wanted) this.#showLinks(end);
-    return lacking > 0;
+    if (remaining < needed) this.#publishLinks(endpoint);
+    return remaining > 0;
   }
 
   /** As in production, an on-demand connection stays open, so watchers connect the whole ring. */
-  #link(end: End, other: End): void {
-    if (end.links.has(other.self) || !this.#canLink(end, other)) return;
-    end.links.add(other.self);
-    other.links.add(end.self);
-    this.#showLinks(end);
-    this.#showLinks(other);
+  #link(endpoint: Endpoint, other: Endpoint): void {
+    if (endpoint.links.has(other.self) || !this.#canLink(endpoint, other)) return;
+    endpoint.links.add(other.self);
+    other.links.add(endpoint.self);
+    this.#publishLinks(endpoint);
+    this.#publishLinks(other);
   }
 
-  #canLink(end: End, other: End): boolean {
+  #canLink(endpoint: Endpoint, other: Endpoint): boolean {
     return (
-      !other.machine.isPaused &&
-      this.#lets(other, end.self) &&
-      !this.#isCut(end.self, other.self) &&
-      !this.#isCut(other.self, end.self)
+      !other.process.isPaused &&
+      this.#accepts(other, endpoint.self) &&
+      !this.#isCut(endpoint.self, other.self) &&
+      !this.#isCut(other.self, endpoint.self)
     );
   }
 }
 
 /** Converts a handler's error to the one that the caller receives. */
-function refusal(error: unknown): NetworkError {
+function toRemoteError(error: unknown): NetworkError {
   return new NetworkError("refused", messageOf(error), { remoteCode: codeOf(error) ?? "failed" });
 }

@@ -8,15 +8,15 @@ export function simSigner(
   { onVerify }: { readonly onVerify?: () => void } = {},
 ): NodeSigner {
   return {
-    sign: (bytes) => signatureOf(self, bytes),
+    sign: (bytes) => computeSignature(self, bytes),
     verify: (author, bytes, signature) => {
       onVerify?.();
-      return signatureOf(author, bytes).equals(signature);
+      return computeSignature(author, bytes).equals(signature);
     },
   };
 }
 
-function signatureOf(author: NodeId, bytes: Uint8Array): Buffer {
+function computeSignature(author: NodeId, bytes: Uint8Array): Buffer {
   const signature = Buffer.alloc(4);
   signature.writeUInt32BE(crc32(bytes, crc32(author)));
   return signature;

@@ -3,7 +3,7 @@
 import type { NodeId } from "../../src/lib/index.ts";
 import { awaitPeer, NetworkError, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { Machine } from "./machine.ts";
+import type { SimProcess } from "./machine.ts";
 
 /** Unread frames above which the sender blocks. */
 const maxUnreadFrames = 256;
@@ -16,23 +16,23 @@ export type Wire = {
   readonly delayMs: () => number;
   readonly onSend: (frame: Uint8Array) => void;
   /** Whether a packet sent now is lost and must be retransmitted. */
-  readonly isSwallowed: (from: NodeId, to: NodeId) => boolean;
+  readonly isDropped: (from: NodeId, to: NodeId) => boolean;
   /** Time without progress after which the connection fails. */
-  readonly givenUpAfterMs: number;
+  readonly timeoutMs: number;
 };
 
 /** A bidirectional stream between two processes. It is reliable and ordered until it breaks. */
 export class SimStreamPair {
   readonly opener: SimStream;
-  readonly answerer: SimStream;
+  readonly acceptor: SimStream;
   readonly #ends: ReadonlyMap<NodeId, SimStream>;
 
-  constructor(opener: Machine, answerer: Machine, wire: Wire) {
-    this.opener = new SimStream(opener, answerer, wire, () => this.answerer);
-    this.answerer = new SimStream(answerer, opener, wire, () => this.opener);
+  constructor(opener: SimProcess, acceptor: SimProcess, wire: Wire) {
+    this.opener = new SimStream(opener, acceptor, wire, () => this.acceptor);
+    this.acceptor = new SimStream(acceptor, opener, wire, () => this.opener);
     this.#ends = new Map([
       [opener.id, this.opener],
-      [answerer.id, this.answerer],
+      [acceptor.id, this.acceptor],
     ]);
   }
 
@@ -50,8 +50,8 @@ export class SimStreamPair {
     this.#ends.get(node)?.fail();
   }
 
-  get isOver(): boolean {
-    return this.opener.isOver && this.answerer.isOver;
+  get isFinished(): boolean {
+    return this.opener.isFinished && this.acceptor.isFinished;
   }
 }
 
@@ -59,8 +59,8 @@ type Sent = { readonly kind: "frame"; readonly frame: Uint8Array } | { readonly 
 
 /** One end of a stream. */
 class SimStream implements PeerStream {
-  readonly #machine: Machine;
-  readonly #peer: Machine;
+  readonly #process: SimProcess;
+  readonly #peer: SimProcess;
   readonly #wire: Wire;
   readonly #other: () => SimStream;
   /** Frames waiting for transmission, in order. */
@@ -76,28 +76,28 @@ class SimStream implements PeerStream {
   #failure: Error | undefined;
   #change = Promise.withResolvers<void>();
 
-  constructor(machine: Machine, peer: Machine, wire: Wire, other: () => SimStream) {
-    this.#machine = machine;
+  constructor(process: SimProcess, peer: SimProcess, wire: Wire, other: () => SimStream) {
+    this.#process = process;
     this.#peer = peer;
     this.#wire = wire;
     this.#other = other;
   }
 
-  get isOver(): boolean {
+  get isFinished(): boolean {
     return this.#failure !== undefined || (this.#isClosed && this.#hasEnded);
   }
 
   async send(frame: Uint8Array, { signal }: { readonly signal: AbortSignal }): Promise<void> {
     signal.throwIfAborted();
     if (this.#failure !== undefined) throw this.#failure;
-    if (this.#isClosed) throw this.#broken();
+    if (this.#isClosed) throw this.#brokenError();
     this.#wire.onSend(frame);
     this.#transmit({ kind: "frame", frame: frame.slice() });
     const other = this.#other();
     while (this.#unsent.length + other.#unread.length > maxUnreadFrames) {
       if (this.#failure !== undefined) throw this.#failure;
-      const room = Promise.race([this.#change.promise, other.#change.promise]);
-      await awaitPeer(room, { signal, peer: this.#peer.id });
+      const changed = Promise.race([this.#change.promise, other.#change.promise]);
+      await awaitPeer(changed, { signal, peer: this.#peer.id });
     }
   }
 
@@ -106,7 +106,7 @@ class SimStream implements PeerStream {
       for (;;) {
         const frame = this.#unread.shift();
         if (frame !== undefined) {
-          this.#changed();
+          this.#notify();
           yield frame;
         } else if (this.#hasEnded) return;
         else if (this.#failure !== undefined) throw this.#failure;
@@ -115,7 +115,7 @@ class SimStream implements PeerStream {
     } finally {
       this.#isDiscarding = true;
       this.#unread = [];
-      this.#changed();
+      this.#notify();
     }
   }
 
@@ -126,19 +126,19 @@ class SimStream implements PeerStream {
   }
 
   abort(reason: Error): void {
-    if (this.isOver) return;
+    if (this.isFinished) return;
     this.#failure = reason;
     this.#unread = [];
-    this.#changed();
-    if (this.#wire.isSwallowed(this.#machine.id, this.#peer.id)) return;
+    this.#notify();
+    if (this.#wire.isDropped(this.#process.id, this.#peer.id)) return;
     this.#wire.queue.after(this.#wire.delayMs(), () => this.#other().fail());
   }
 
   /** Fails this side of the stream. */
   fail(): void {
-    this.#machine.act(() => {
-      this.#failure ??= this.#broken();
-      this.#changed();
+    this.#process.dispatch(() => {
+      this.#failure ??= this.#brokenError();
+      this.#notify();
     });
   }
 
@@ -148,11 +148,11 @@ class SimStream implements PeerStream {
   }
 
   #flush(): void {
-    const { queue, delayMs, isSwallowed, givenUpAfterMs } = this.#wire;
+    const { queue, delayMs, isDropped, timeoutMs } = this.#wire;
     while (this.#failure === undefined && this.#unsent.length > 0) {
-      if (isSwallowed(this.#machine.id, this.#peer.id)) {
+      if (isDropped(this.#process.id, this.#peer.id)) {
         this.#stuckSinceMs ??= queue.now;
-        if (queue.now - this.#stuckSinceMs > givenUpAfterMs) this.fail();
+        if (queue.now - this.#stuckSinceMs > timeoutMs) this.fail();
         else this.#resendLater();
         return;
       }
@@ -162,9 +162,9 @@ class SimStream implements PeerStream {
       this.#lastArrivalMs = Math.max(this.#lastArrivalMs, queue.now + delayMs());
       const other = this.#other();
       queue.after(this.#lastArrivalMs - queue.now, () => {
-        this.#peer.act(() => sent !== undefined && other.#take(sent));
+        this.#peer.dispatch(() => sent !== undefined && other.#receive(sent));
       });
-      this.#changed();
+      this.#notify();
     }
   }
 
@@ -177,19 +177,19 @@ class SimStream implements PeerStream {
     this.#resendMs = Math.min(2 * this.#resendMs, resendMaxMs);
   }
 
-  #take(sent: Sent): void {
+  #receive(sent: Sent): void {
     if (this.#failure !== undefined) return;
     if (sent.kind === "end") this.#hasEnded = true;
     else if (!this.#isDiscarding) this.#unread.push(sent.frame);
-    this.#changed();
+    this.#notify();
   }
 
-  #changed(): void {
+  #notify(): void {
     this.#change.resolve();
     this.#change = Promise.withResolvers<void>();
   }
 
-  #broken(): NetworkError {
+  #brokenError(): NetworkError {
     return new NetworkError("unreachable", `The stream with node ${this.#peer.id} broke.`);
   }
 }

@@ -2,10 +2,10 @@
 
 import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
 import { type Random, randomBelow } from "../../src/lib/index.ts";
-import type { Weather } from "./network.ts";
+import type { NetworkConditions } from "./network.ts";
 
 /** The faults and events from which each run draws a subset. */
-export const happenings = [
+export const gossipFaults = [
   "crash",
   "power_loss",
   "mass_restart",
@@ -24,7 +24,7 @@ export const happenings = [
   "forge",
 ] as const;
 
-export type Happening = (typeof happenings)[number];
+export type GossipFault = (typeof gossipFaults)[number];
 
 /**
  * - `benign`: nodes start and stop and wall clocks jump, but the network is healthy, pauses are short
@@ -34,15 +34,15 @@ export type Happening = (typeof happenings)[number];
  *   that node, so no running node may even be suspected.
  * - `chaos`: any fault.
  */
-export type Mood = "benign" | "one_link" | "chaos";
+export type FaultProfile = "benign" | "one_link" | "chaos";
 
 /** The faults and protocol settings of one run. */
-export type Swarm = {
-  readonly mood: Mood;
+export type GossipSwarmConfig = {
+  readonly profile: FaultProfile;
   readonly nodes: number;
   readonly timing: GossipTiming;
-  readonly weather: Weather;
-  readonly happenings: readonly Happening[];
+  readonly conditions: NetworkConditions;
+  readonly faults: readonly GossipFault[];
   /** Mean interval between faults. */
   readonly gapMs: number;
   readonly faultsMs: number;
@@ -52,12 +52,12 @@ export type Swarm = {
   /** Maximum delay before a node applies a membership change. */
   readonly maxLagMs: number;
   /** Probability that a crashed node never restarts. */
-  readonly goneRate: number;
+  readonly permanentCrashRate: number;
   /** Maximum relative drift of a node's clock. */
   readonly clockSkew: number;
 };
 
-const calmHappenings: readonly Happening[] = [
+const benignFaults: readonly GossipFault[] = [
   "crash",
   "mass_restart",
   "pause",
@@ -70,53 +70,53 @@ const calmHappenings: readonly Happening[] = [
   "forge",
 ];
 
-export function drawSwarm(random: Random): Swarm {
-  const one = <Value>(values: readonly [Value, ...Value[]]) =>
+export function drawGossipSwarm(random: Random): GossipSwarmConfig {
+  const pick = <Value>(values: readonly [Value, ...Value[]]) =>
     values[randomBelow(random, values.length)] ?? values[0];
   const chance = (rate: number) => random.next() < rate;
   /** Many runs disable a fault entirely, so that it does not mask the others. */
   const fault = (share: number, rate: number) => (chance(share) ? rate : 0);
 
-  const mood = one<Mood>(["benign", "one_link", "chaos", "chaos", "chaos"]);
-  const isStormy = mood === "chaos";
-  const possible: readonly Happening[] = isStormy
-    ? happenings
-    : mood === "one_link"
+  const profile = pick<FaultProfile>(["benign", "one_link", "chaos", "chaos", "chaos"]);
+  const isChaos = profile === "chaos";
+  const possible: readonly GossipFault[] = isChaos
+    ? gossipFaults
+    : profile === "one_link"
       ? ["cut", "two_cuts", "wall_clock_jump", "publish", "forge"]
-      : calmHappenings;
+      : benignFaults;
   const drawn = possible.filter(() => chance(0.6));
-  const timing = drawTiming(random, mood);
+  const timing = drawTiming(random, profile);
   return {
-    mood,
+    profile,
     nodes: drawNodes(random),
     timing,
-    weather: {
-      lossRate: isStormy ? fault(0.6, random.next() * 0.2) : 0,
+    conditions: {
+      lossRate: isChaos ? fault(0.6, random.next() * 0.2) : 0,
       duplicateRate: fault(0.5, random.next() * 0.2),
-      maxDelayMs: one([5, 20, 100]),
+      maxDelayMs: pick([5, 20, 100]),
       hasGate: chance(0.5),
     },
-    happenings: drawn.length > 0 ? drawn : possible.slice(0, 1),
-    gapMs: one([300, 1_000, 3_000]),
-    faultsMs: one([8_000, 15_000, 25_000]),
-    maxDownMs: one([500, 5_000, 20_000]),
-    maxPauseMs: isStormy ? one([1_000, 5_000, 20_000]) : forgivenPauseMs(timing),
-    maxCutMs: one([2_000, 10_000, 25_000]),
+    faults: drawn.length > 0 ? drawn : possible.slice(0, 1),
+    gapMs: pick([300, 1_000, 3_000]),
+    faultsMs: pick([8_000, 15_000, 25_000]),
+    maxDownMs: pick([500, 5_000, 20_000]),
+    maxPauseMs: isChaos ? pick([1_000, 5_000, 20_000]) : toleratedPauseMs(timing),
+    maxCutMs: pick([2_000, 10_000, 25_000]),
     // A node that lags this much ignores new members and cannot refute their suspicions.
-    maxLagMs: isStormy ? one([50, 1_000, 8_000]) : one([50, 1_000]),
-    goneRate: one([0, 0.3]),
-    clockSkew: one([0, 0.02, 0.05]),
+    maxLagMs: isChaos ? pick([50, 1_000, 8_000]) : pick([50, 1_000]),
+    permanentCrashRate: pick([0, 0.3]),
+    clockSkew: pick([0, 0.02, 0.05]),
   };
 }
 
 /** Returns the longest pause that still leaves time to refute the resulting suspicion. */
-function forgivenPauseMs(timing: GossipTiming): number {
-  const objectionMs = timing.pingIntervalMs + timing.pingTimeoutMs;
-  return timing.silenceMs + timing.suspicionMinMs - objectionMs;
+function toleratedPauseMs(timing: GossipTiming): number {
+  const refutationMs = timing.pingIntervalMs + timing.pingTimeoutMs;
+  return timing.silenceMs + timing.suspicionMinMs - refutationMs;
 }
 
 function drawNodes(random: Random): number {
-  const between = (least: number, most: number) => least + randomBelow(random, most - least + 1);
+  const between = (min: number, max: number) => min + randomBelow(random, max - min + 1);
   const at = random.next();
   if (at < 0.75) return between(3, 7);
   if (at < 0.96) return between(8, 20);
@@ -125,11 +125,11 @@ function drawNodes(random: Random): number {
 }
 
 /** Draws a preset, possibly with more frequent anti-entropy. */
-function drawTiming(random: Random, mood: Mood): GossipTiming {
-  const one = <Value>(values: readonly [Value, ...Value[]]) =>
+function drawTiming(random: Random, profile: FaultProfile): GossipTiming {
+  const pick = <Value>(values: readonly [Value, ...Value[]]) =>
     values[randomBelow(random, values.length)] ?? values[0];
-  const preset = one<GossipTiming>([gossipTimings.lan, gossipTimings.local]);
+  const preset = pick<GossipTiming>([gossipTimings.lan, gossipTimings.local]);
   // Without message loss, convergence does not depend on periodic syncs.
-  if (mood !== "chaos") return preset;
-  return { ...preset, syncIntervalMs: one([3_000, 5_000, 10_000]) };
+  if (profile !== "chaos") return preset;
+  return { ...preset, syncIntervalMs: pick([3_000, 5_000, 10_000]) };
 }

@@ -2,10 +2,10 @@
 
 import { seededRandom } from "../../src/lib/index.ts";
 import { Trace } from "../raft/trace.ts";
-import { Checker, failedWithinMs } from "./checker.ts";
+import { failedWithinMs, GossipChecker } from "./checker.ts";
 import { GossipCluster } from "./cluster.ts";
-import { Nemesis } from "./nemesis.ts";
-import { drawSwarm, type Swarm } from "./swarm.ts";
+import { GossipNemesis } from "./nemesis.ts";
+import { drawGossipSwarm, type GossipSwarmConfig } from "./swarm.ts";
 
 export type GossipRun = {
   readonly nodes: number;
@@ -16,13 +16,13 @@ export type GossipRun = {
   readonly frames: number;
   readonly publications: number;
   readonly changes: number;
-  readonly happened: number;
+  readonly faultCount: number;
   /** Time from healing until all views converged. */
   readonly healedMs: number;
 };
 
 /** How long converged views must stay unchanged. */
-const quietMs = 5_000;
+const stableMs = 5_000;
 const settleMs = 15_000;
 
 /**
@@ -38,42 +38,42 @@ export async function runGossipWorld({
   readonly print?: (line: string) => void;
 }): Promise<GossipRun> {
   const random = seededRandom(seed);
-  const swarm = drawSwarm(random);
-  const story: { cluster?: GossipCluster } = {};
+  const swarm = drawGossipSwarm(random);
+  const clusterRef: { cluster?: GossipCluster } = {};
   const trace = new Trace({
-    now: () => story.cluster?.queue.now ?? 0,
+    now: () => clusterRef.cluster?.queue.now ?? 0,
     ...(print === undefined ? {} : { print }),
   });
-  const note = (text: () => string) => trace.line(text);
-  note(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
-  const watch: { checker?: Checker } = {};
+  const traceLine = (text: () => string) => trace.line(text);
+  traceLine(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
+  const checkerRef: { checker?: GossipChecker } = {};
   const cluster = new GossipCluster({
     ...swarm,
     random,
-    note,
-    onStart: (node, gossip) => watch.checker?.watch(node, gossip),
+    trace: traceLine,
+    onStart: (node, gossip) => checkerRef.checker?.watch(node, gossip),
   });
-  story.cluster = cluster;
-  const checker = new Checker(cluster, { swarm, note });
-  watch.checker = checker;
-  const nemesis = new Nemesis({ cluster, checker, swarm, random, note });
+  clusterRef.cluster = cluster;
+  const checker = new GossipChecker(cluster, { swarm, trace: traceLine });
+  checkerRef.checker = checker;
+  const nemesis = new GossipNemesis({ cluster, checker, swarm, random, trace: traceLine });
 
   const nodes = Array.from({ length: swarm.nodes }, (_, at) => cluster.admit(`n${at}`));
   for (const node of nodes) cluster.queue.after(random.next() * 500, () => cluster.start(node));
-  await cluster.passUntil(500);
-  await agree(cluster, checker, {
-    within: settleMs + boundMs(swarm),
-    what: "after startup",
+  await cluster.advanceTo(500);
+  await awaitConvergence(cluster, checker, {
+    withinMs: settleMs + convergenceDeadlineMs(swarm),
+    phase: "after startup",
   });
-  nemesis.begin();
-  await cluster.passUntil(cluster.queue.now + swarm.faultsMs);
-  nemesis.end();
+  nemesis.start();
+  await cluster.advanceTo(cluster.queue.now + swarm.faultsMs);
+  nemesis.stop();
   // Probes sent during the faults may still time out and raise a suspicion.
-  await cluster.passUntil(cluster.queue.now + inFlightMs(swarm));
-  const within = boundMs(swarm);
-  const healedMs = await agree(cluster, checker, { within, what: "after healing" });
-  note(() => `views converged ${healedMs} ms after healing`);
-  await stayEqual(cluster, checker);
+  await cluster.advanceTo(cluster.queue.now + inFlightMs(swarm));
+  const withinMs = convergenceDeadlineMs(swarm);
+  const healedMs = await awaitConvergence(cluster, checker, { withinMs, phase: "after healing" });
+  traceLine(() => `views converged ${healedMs} ms after healing`);
+  await assertStaysConverged(cluster, checker);
   const { requests, frames, publications } = cluster.network.sent;
   return {
     nodes: cluster.nodes.size,
@@ -82,7 +82,7 @@ export async function runGossipWorld({
     frames,
     publications,
     changes: checker.changes,
-    happened: nemesis.happened,
+    faultCount: nemesis.faultCount,
     healedMs,
   };
 }
@@ -91,30 +91,30 @@ export async function runGossipWorld({
  * Returns the convergence deadline. Redialling takes up to 15 s, and then the remaining failures
  * must be detected. Anti-entropy doubles the reach of a lost update in each round.
  */
-function boundMs(swarm: Swarm): number {
+function convergenceDeadlineMs(swarm: GossipSwarmConfig): number {
   const rounds = 3 + 2 * Math.ceil(Math.log2(swarm.nodes));
   return 15_000 + 2 * failedWithinMs(swarm) + rounds * 1.25 * swarm.timing.syncIntervalMs;
 }
 
-function inFlightMs({ timing }: Swarm): number {
+function inFlightMs({ timing }: GossipSwarmConfig): number {
   const { silenceMs, pingIntervalMs, pingTimeoutMs, indirectTimeoutMs } = timing;
   return silenceMs + 2 * pingIntervalMs + pingTimeoutMs + indirectTimeoutMs;
 }
 
-async function agree(
+async function awaitConvergence(
   cluster: GossipCluster,
-  checker: Checker,
-  { within, what }: { readonly within: number; readonly what: string },
+  checker: GossipChecker,
+  { withinMs, phase }: { readonly withinMs: number; readonly phase: string },
 ): Promise<number> {
-  const tookMs = await cluster.until(within, () => checker.difference() === undefined);
+  const tookMs = await cluster.until(withinMs, () => checker.findDivergence() === undefined);
   if (tookMs !== undefined) return tookMs;
-  throw new Error(`views differ ${within} ms ${what}: ${checker.difference()}`);
+  throw new Error(`views differ ${withinMs} ms ${phase}: ${checker.findDivergence()}`);
 }
 
-async function stayEqual(cluster: GossipCluster, checker: Checker): Promise<void> {
-  for (let passedMs = 0; passedMs < quietMs; passedMs += 500) {
-    await cluster.passUntil(cluster.queue.now + 500);
-    const difference = checker.difference();
+async function assertStaysConverged(cluster: GossipCluster, checker: GossipChecker): Promise<void> {
+  for (let passedMs = 0; passedMs < stableMs; passedMs += 500) {
+    await cluster.advanceTo(cluster.queue.now + 500);
+    const difference = checker.findDivergence();
     if (difference !== undefined) throw new Error(`views differ again: ${difference}`);
   }
 }

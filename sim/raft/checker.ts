@@ -14,7 +14,7 @@ type Committed = { readonly term: number; readonly seenInTerm: number; entry?: E
 type Written = { readonly entry: Entry; previousTerm: number | undefined };
 
 /** Checks invariants against a reference log that no simulated node can see. */
-export class Checker {
+export class RaftChecker {
   readonly #committed: Committed[] = [];
   readonly #leaders = new Map<number, NodeId>();
   readonly #votes = new Map<string, NodeId>();
@@ -57,7 +57,7 @@ export class Checker {
   }
 
   /** Records a restart, after which the node's commit index may be lower. */
-  restarted(node: NodeId): void {
+  recordRestart(node: NodeId): void {
     this.#commitIndexes.delete(node);
   }
 
@@ -95,7 +95,7 @@ export class Checker {
   }
 
   /** Records that a write was acknowledged as durable. */
-  persisted(node: NodeId, { hardState }: Persist): void {
+  recordPersisted(node: NodeId, { hardState }: Persist): void {
     if (hardState !== undefined) this.#hardStates.set(node, hardState);
   }
 
@@ -151,9 +151,12 @@ export class Checker {
   }
 
   /** Checks that a read covers everything committed anywhere before it started. */
-  checkRead(node: NodeId, { index, began }: { readonly index: number; readonly began: number }) {
-    if (index < began)
-      throw new Violation(`stale read: ${node} returned index ${index}, below ${began}`);
+  checkRead(
+    node: NodeId,
+    { index, minIndex }: { readonly index: number; readonly minIndex: number },
+  ) {
+    if (index < minIndex)
+      throw new Violation(`stale read: ${node} returned index ${index}, below ${minIndex}`);
   }
 
   /**

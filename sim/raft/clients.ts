@@ -2,11 +2,11 @@
 
 import { encodeProposal } from "../../src/raft/proposal.ts";
 import { Violation } from "./checker.ts";
-import type { Context } from "./context.ts";
+import type { RaftSimContext } from "./context.ts";
 import { checkRegister, type Operation } from "./linearizability.ts";
-import type { Machine } from "./machine.ts";
-import type { Network } from "./network.ts";
-import type { Process } from "./process.ts";
+import type { RaftSimNode } from "./machine.ts";
+import type { RaftSimNetwork } from "./network.ts";
+import type { RaftProcess } from "./process.ts";
 import { encodeWrite } from "./register-machine.ts";
 
 /** Client pause after healing, so that members limited to one entry per round trip can catch up. */
@@ -19,50 +19,50 @@ type Call = {
   value: number;
   readonly begin: number;
   end: number | undefined;
-  isOver: boolean;
-  readonly whenOver: () => void;
+  isDone: boolean;
+  readonly onDone: () => void;
   /** The highest commit index when the call started. A read must cover it. */
-  readonly began: number;
+  readonly minIndex: number;
 };
 
 /**
  * Each client reads and writes registers through any node, one call at a time. It retries with the
  * same id, possibly on another node, until it times out and the outcome is unknown.
  */
-export class Clients {
-  readonly #context: Context;
-  readonly #network: Network;
-  readonly #machines: readonly Machine[];
+export class RaftClients {
+  readonly #context: RaftSimContext;
+  readonly #network: RaftSimNetwork;
+  readonly #nodes: readonly RaftSimNode[];
   readonly #history: Call[] = [];
   #count = 0;
   reads = 0;
 
-  constructor(context: Context, network: Network, machines: readonly Machine[]) {
+  constructor(context: RaftSimContext, network: RaftSimNetwork, nodes: readonly RaftSimNode[]) {
     this.#context = context;
     this.#network = network;
-    this.#machines = machines;
-    for (let client = 0; client < context.swarm.clients; client += 1) this.#think();
-    if (context.swarm.noiseRate > 0) this.#makeNoise();
+    this.#nodes = nodes;
+    for (let client = 0; client < context.swarm.clients; client += 1) this.#scheduleNextCall();
+    if (context.swarm.noiseRate > 0) this.#scheduleNoise();
   }
 
   /** Starts one write and one read, and returns a check for their completion. */
-  begin(): { readonly isAnswered: () => boolean } {
+  begin(): { readonly isComplete: () => boolean } {
     const calls = [this.#newCall("write"), this.#newCall("read")];
     for (const call of calls) this.#attempt(call, undefined);
-    return { isAnswered: () => calls.every(({ end }) => end !== undefined) };
+    return { isComplete: () => calls.every(({ end }) => end !== undefined) };
   }
 
   /** Sends a read to a specific node. */
-  readFrom(machine: Machine): void {
+  readFrom(node: RaftSimNode): void {
     const call = this.#newCall("read");
-    this.#attempt(call, machine);
+    this.#attempt(call, node);
   }
 
   /** Checks that each register's history is linearizable. Returns the number of undecided ones. */
   checkHistory(): number {
     let undecided = 0;
     for (let key = 0; key < this.#context.swarm.keys; key += 1) {
-      const verdict = checkRegister(this.#operationsOf(key));
+      const verdict = checkRegister(this.#listOperations(key));
       if (verdict === "not_linearizable") {
         throw new Violation(`not linearizable: register ${key}\n${this.#describe(key)}`);
       }
@@ -71,47 +71,47 @@ export class Clients {
     return undecided;
   }
 
-  #operationsOf(key: number): readonly Operation[] {
+  #listOperations(key: number): readonly Operation[] {
     return this.#history
       .filter((call) => call.key === key && (call.kind === "write" || call.end !== undefined))
       .map(({ kind, value, begin, end }) => ({ kind, value, begin, end }));
   }
 
   #describe(key: number): string {
-    const lines = this.#operationsOf(key).map(
+    const lines = this.#listOperations(key).map(
       ({ kind, value, begin, end }) =>
         `  ${begin.toFixed(1)} to ${end?.toFixed(1) ?? "?"}: ${kind} ${value}`,
     );
     return lines.join("\n");
   }
 
-  #think(): void {
+  #scheduleNextCall(): void {
     const { isFaulty, swarm, queue } = this.#context;
     const rest = isFaulty ? 0 : restTicks;
-    queue.after(1 + rest + this.#context.below(swarm.maxThinking), () => {
+    queue.after(1 + rest + this.#context.below(swarm.maxThinkTicks), () => {
       const kind = this.#context.chance(0.5) ? "write" : "read";
       this.#attempt(
-        this.#newCall(kind, () => this.#think()),
+        this.#newCall(kind, () => this.#scheduleNextCall()),
         undefined,
       );
     });
   }
 
   /** Fills the logs of current and stale leaders with writes that need not commit. */
-  #makeNoise(): void {
+  #scheduleNoise(): void {
     const { swarm, queue, random } = this.#context;
     queue.after(-Math.log(1 - random.next()) / swarm.noiseRate, () => {
       if (!this.#context.isFaulty) return;
-      const leader = this.#context.pick(this.#machines.filter(({ isLeader }) => isLeader));
+      const leader = this.#context.pick(this.#nodes.filter(({ isLeader }) => isLeader));
       this.#count += 1;
       const id = `noise-${this.#count}`;
       const data = encodeWrite(swarm.keys, this.#count);
       leader?.process?.propose(id, encodeProposal({ id, data }));
-      this.#makeNoise();
+      this.#scheduleNoise();
     });
   }
 
-  #newCall(kind: "write" | "read", whenOver: () => void = () => undefined): Call {
+  #newCall(kind: "write" | "read", onDone: () => void = () => undefined): Call {
     this.#count += 1;
     const call: Call = {
       kind,
@@ -120,9 +120,9 @@ export class Clients {
       value: kind === "write" ? this.#count : 0,
       begin: this.#context.queue.now,
       end: undefined,
-      isOver: false,
-      whenOver,
-      began: this.#context.checker.highestCommit,
+      isDone: false,
+      onDone,
+      minIndex: this.#context.checker.highestCommit,
     };
     this.#history.push(call);
     this.#context.trace.line(() => {
@@ -133,104 +133,104 @@ export class Clients {
   }
 
   /** Sends the call to one node and schedules a retry. */
-  #attempt(call: Call, through: Machine | undefined): void {
+  #attempt(call: Call, through: RaftSimNode | undefined): void {
     const { isFaulty, queue, swarm } = this.#context;
-    if (call.isOver) return;
+    if (call.isDone) return;
     // After healing, calls never time out: the liveness check waits for them.
-    if (isFaulty && queue.now - call.begin >= swarm.patienceTicks) {
-      call.isOver = true;
-      call.whenOver();
+    if (isFaulty && queue.now - call.begin >= swarm.callTimeoutTicks) {
+      call.isDone = true;
+      call.onDone();
       return;
     }
-    const machine = through ?? this.#pickNode();
-    machine?.whenRunning(() => {
-      if (machine.process === undefined || call.isOver) return;
-      if (call.kind === "write") this.#write(call, machine, machine.process);
-      else this.#read(call, machine, machine.process);
+    const node = through ?? this.#pickNode();
+    node?.whenRunning(() => {
+      if (node.process === undefined || call.isDone) return;
+      if (call.kind === "write") this.#write(call, node, node.process);
+      else this.#read(call, node, node.process);
     });
     // Retry on the same node or a random one.
-    const next = this.#context.chance(0.5) ? machine : undefined;
+    const next = this.#context.chance(0.5) ? node : undefined;
     const rest = isFaulty ? 0 : restTicks;
     queue.after(1 + swarm.retryTicks + rest, () => this.#attempt(call, next));
   }
 
-  #pickNode(): Machine | undefined {
-    const asksLeader = this.#context.chance(this.#context.swarm.asksLeaderRate);
-    const leaders = asksLeader ? this.#machines.filter(({ isLeader }) => isLeader) : [];
+  #pickNode(): RaftSimNode | undefined {
+    const targetsLeader = this.#context.chance(this.#context.swarm.directToLeaderRate);
+    const leaders = targetsLeader ? this.#nodes.filter(({ isLeader }) => isLeader) : [];
     return (
-      this.#context.pick(leaders) ?? this.#context.pick(this.#machines.filter(({ isUp }) => isUp))
+      this.#context.pick(leaders) ?? this.#context.pick(this.#nodes.filter(({ isUp }) => isUp))
     );
   }
 
-  #write(call: Call, machine: Machine, process: Process): void {
+  #write(call: Call, node: RaftSimNode, process: RaftProcess): void {
     const { id, key, value } = call;
     const data = encodeProposal({ id, data: encodeWrite(key, value) });
     process.whenApplied(id, (index) => {
-      if (call.isOver) return;
-      this.#context.checker.acknowledge(machine.id, id, index);
-      this.#finish(call, machine);
+      if (call.isDone) return;
+      this.#context.checker.acknowledge(node.id, id, index);
+      this.#finish(call, node);
     });
-    this.#atLeader(machine, process, `proposal ${id}`, (_, leader) => leader.propose(id, data));
+    this.#atLeader(node, process, `proposal ${id}`, (_, leader) => leader.propose(id, data));
   }
 
-  #read(call: Call, machine: Machine, process: Process): void {
+  #read(call: Call, node: RaftSimNode, process: RaftProcess): void {
     const { checker, bug } = this.#context;
     if (bug?.driver === "reads_local_state") {
-      this.#answerRead(call, machine, process);
+      this.#completeRead(call, node, process);
       return;
     }
-    this.#atLeader(machine, process, `read ${call.id}`, (leaderMachine, leader) =>
+    this.#atLeader(node, process, `read ${call.id}`, (leaderNode, leader) =>
       leader.readIndex((index) => {
-        const began = call.began;
-        checker.checkRead(leaderMachine.id, { index, began });
-        const answer = () => {
-          if (machine.process !== process) return;
-          process.whenIndexApplied(index, () => this.#answerRead(call, machine, process));
+        const minIndex = call.minIndex;
+        checker.checkRead(leaderNode.id, { index, minIndex });
+        const respond = () => {
+          if (node.process !== process) return;
+          process.whenIndexApplied(index, () => this.#completeRead(call, node, process));
         };
-        if (leaderMachine === machine) answer();
+        if (leaderNode === node) respond();
         else {
           const label = () => `index ${index} for ${call.id}`;
-          this.#network.send(leaderMachine, machine, { deliver: answer, label });
+          this.#network.send(leaderNode, node, { deliver: respond, label });
         }
       }),
     );
   }
 
-  #answerRead(call: Call, machine: Machine, process: Process): void {
-    if (call.isOver) return;
+  #completeRead(call: Call, node: RaftSimNode, process: RaftProcess): void {
+    if (call.isDone) return;
     this.reads += 1;
     call.value = process.registers.valueOf(call.key);
-    this.#finish(call, machine);
+    this.#finish(call, node);
   }
 
   /** Runs `act` on the leader known to this node, locally or through a message. */
   #atLeader(
-    machine: Machine,
-    process: Process,
+    node: RaftSimNode,
+    process: RaftProcess,
     what: string,
-    act: (machine: Machine, process: Process) => void,
+    act: (node: RaftSimNode, process: RaftProcess) => void,
   ): void {
     const { leader } = process.raft;
     if (leader === undefined) return;
-    if (leader === machine.id) {
-      act(machine, process);
+    if (leader === node.id) {
+      act(node, process);
       return;
     }
-    const target = this.#machines.find(({ id }) => id === leader);
+    const target = this.#nodes.find(({ id }) => id === leader);
     if (target === undefined) return;
     const deliver = () => {
       if (target.process !== undefined) act(target, target.process);
     };
-    this.#network.send(machine, target, { deliver, label: () => what });
+    this.#network.send(node, target, { deliver, label: () => what });
   }
 
-  #finish(call: Call, machine: Machine): void {
-    call.isOver = true;
+  #finish(call: Call, node: RaftSimNode): void {
+    call.isDone = true;
     call.end = this.#context.queue.now;
     this.#context.trace.line(() => {
       const result = call.kind === "read" ? `reads ${call.value}` : "is written";
-      return `client: ${call.id}: ${result}, via ${machine.id}`;
+      return `client: ${call.id}: ${result}, via ${node.id}`;
     });
-    call.whenOver();
+    call.onDone();
   }
 }

@@ -1,24 +1,24 @@
 import { type NodeId, type Random, randomBelow } from "../../src/lib/index.ts";
 import { EventQueue } from "../event-queue.ts";
-import { Checker } from "./checker.ts";
-import type { PlantedBug } from "./planted-bugs.ts";
-import type { Swarm } from "./swarm.ts";
+import { RaftChecker } from "./checker.ts";
+import type { PlantedRaftBug } from "./planted-bugs.ts";
+import type { RaftSwarmConfig } from "./swarm.ts";
 import { Trace } from "./trace.ts";
 
-export type ContextOptions = {
+export type RaftSimContextOptions = {
   readonly random: Random;
-  readonly swarm: Swarm;
-  readonly bug: PlantedBug | undefined;
+  readonly swarm: RaftSwarmConfig;
+  readonly bug: PlantedRaftBug | undefined;
   readonly print: ((line: string) => void) | undefined;
 };
 
 /** The state shared by all parts of one Raft simulation run. */
-export class Context {
+export class RaftSimContext {
   readonly random: Random;
-  readonly swarm: Swarm;
-  readonly bug: PlantedBug | undefined;
+  readonly swarm: RaftSwarmConfig;
+  readonly bug: PlantedRaftBug | undefined;
   readonly queue = new EventQueue();
-  readonly checker = new Checker();
+  readonly checker = new RaftChecker();
   readonly trace: Trace;
   /** True until the faults are healed. */
   isFaulty = true;
@@ -27,7 +27,7 @@ export class Context {
   failure: { readonly error: unknown } | undefined;
   steps = 0;
 
-  constructor({ random, swarm, bug, print }: ContextOptions) {
+  constructor({ random, swarm, bug, print }: RaftSimContextOptions) {
     this.random = random;
     this.swarm = swarm;
     this.bug = bug;

@@ -2,20 +2,20 @@ import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { LogStorage } from "../../src/raft/log-storage.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
-import type { Context } from "./context.ts";
+import type { RaftSimContext } from "./context.ts";
 import type { AfterDelay } from "./memory-store.ts";
 import { SimDisk } from "./sim-disk.ts";
 import { isNew, isOutdated, type OpenedLog, type SimStore, type StoreTask } from "./store.ts";
 
 /** Runs the production log storage on a simulated disk that loses unsynced data. */
 export class FileStore implements SimStore {
-  readonly #context: Context;
+  readonly #context: RaftSimContext;
   readonly #disk: SimDisk;
   #storage: LogStorage | undefined;
   #writes: Promise<void> = Promise.resolve();
-  #life = 0;
+  #generation = 0;
 
-  constructor(context: Context, afterDelay: AfterDelay) {
+  constructor(context: RaftSimContext, afterDelay: AfterDelay) {
     this.#context = context;
     this.#disk = new SimDisk({
       random: context.random,
@@ -27,7 +27,7 @@ export class FileStore implements SimStore {
   }
 
   open(first: SaveBatch | undefined, done: (log: OpenedLog) => void): void {
-    const life = this.#life;
+    const generation = this.#generation;
     const { bug, swarm } = this.#context;
     const disk = bug?.disk?.(this.#disk) ?? this.#disk;
     const open = async () => {
@@ -35,7 +35,7 @@ export class FileStore implements SimStore {
       const storage = await openFileLogStorage({ directory: "/raft", disk, segmentBytes });
       if (first !== undefined && isNew(storage)) await storage.save(first);
       const snapshot = await storage.loadSnapshot();
-      if (life !== this.#life) return;
+      if (generation !== this.#generation) return;
       this.#storage = storage;
       done({ storage, snapshot });
     };
@@ -57,19 +57,19 @@ export class FileStore implements SimStore {
   }
 
   crash(options: { readonly losesPower: boolean }): void {
-    this.#life += 1;
+    this.#generation += 1;
     this.#storage = undefined;
     this.#writes = Promise.resolve();
     this.#disk.crash(options);
   }
 
   #enqueue(work: (storage: LogStorage) => Promise<() => void>): void {
-    const life = this.#life;
+    const generation = this.#generation;
     const storage = this.#storage;
     if (storage === undefined) return;
     this.#writes = this.#writes.then(async () => {
       const done = await work(storage);
-      if (life === this.#life) done();
+      if (generation === this.#generation) done();
     });
     this.#context.watch(this.#writes);
   }

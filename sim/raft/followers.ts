@@ -2,9 +2,9 @@
 
 import { assertNever } from "../../src/lib/index.ts";
 import { Violation } from "./checker.ts";
-import type { Context } from "./context.ts";
-import type { Machine } from "./machine.ts";
-import type { Network } from "./network.ts";
+import type { RaftSimContext } from "./context.ts";
+import type { RaftSimNode } from "./machine.ts";
+import type { RaftSimNetwork } from "./network.ts";
 
 /**
  * Batches are small during faults, so that faults hit followers mid-way. They are larger after
@@ -17,46 +17,46 @@ const maxFeedBytes = { faulty: 400, healed: 16_000 };
  * removed without notice.
  */
 export class Followers {
-  readonly #context: Context;
-  readonly #network: Network;
-  readonly #machines: readonly Machine[];
+  readonly #context: RaftSimContext;
+  readonly #network: RaftSimNetwork;
+  readonly #nodes: readonly RaftSimNode[];
 
-  constructor(context: Context, network: Network, machines: readonly Machine[]) {
+  constructor(context: RaftSimContext, network: RaftSimNetwork, nodes: readonly RaftSimNode[]) {
     this.#context = context;
     this.#network = network;
-    this.#machines = machines;
-    for (const machine of machines) this.#keepAsking(machine);
+    this.#nodes = nodes;
+    for (const node of nodes) this.#schedulePoll(node);
   }
 
-  #keepAsking(machine: Machine): void {
+  #schedulePoll(node: RaftSimNode): void {
     const { electionTicks } = this.#context.swarm.timing;
     this.#context.queue.after(electionTicks / 2 + this.#context.below(electionTicks), () => {
-      this.#ask(machine);
-      this.#keepAsking(machine);
+      this.#poll(node);
+      this.#schedulePoll(node);
     });
   }
 
-  #ask(machine: Machine): void {
-    const { process } = machine;
-    if (process === undefined || !machine.isRunning) return;
+  #poll(node: RaftSimNode): void {
+    const { process } = node;
+    if (process === undefined || !node.isRunning) return;
     const { raft } = process;
-    const isWithoutLog = !raft.isMember || (raft.leader === undefined && this.#context.chance(0.3));
-    if (raft.role === "leader" || !isWithoutLog) return;
-    const feeder = this.#context.pick(this.#machines.filter((other) => other !== machine));
-    if (feeder === undefined) return;
+    const needsSource = !raft.isMember || (raft.leader === undefined && this.#context.chance(0.3));
+    if (raft.role === "leader" || !needsSource) return;
+    const source = this.#context.pick(this.#nodes.filter((other) => other !== node));
+    if (source === undefined) return;
     const index = raft.commitIndex;
     const after = { index, term: raft.termAt(index) ?? 0 };
     const label = () => `feed after ${index}.${after.term}`;
-    const deliver = () => this.#feed(feeder, machine, after);
-    this.#network.send(machine, feeder, { deliver, label });
+    const deliver = () => this.#feed(source, node, after);
+    this.#network.send(node, source, { deliver, label });
   }
 
   #feed(
-    feeder: Machine,
-    to: Machine,
+    source: RaftSimNode,
+    to: RaftSimNode,
     after: { readonly index: number; readonly term: number },
   ): void {
-    const process = feeder.process;
+    const process = source.process;
     if (process === undefined) return;
     const { raft } = process;
     const { term, leaderHint: leader, commitIndex } = raft;
@@ -64,12 +64,12 @@ export class Followers {
     const read = raft.readCommitted({ after, maxBytes });
     switch (read.kind) {
       case "diverged":
-        throw new Violation(`${feeder.id} and ${to.id} committed different entries ${after.index}`);
+        throw new Violation(`${source.id} and ${to.id} committed different entries ${after.index}`);
       case "behind":
         return;
       case "compacted":
         process.loadSnapshot((snapshot) =>
-          this.#send(feeder, to, `snapshot ${snapshot.meta.index}`, (receiver) =>
+          this.#send(source, to, `snapshot ${snapshot.meta.index}`, (receiver) =>
             receiver.acceptSnapshot({ ...snapshot, term }),
           ),
         );
@@ -77,7 +77,7 @@ export class Followers {
       case "entries": {
         const { entries } = read;
         const batch = { term, leader, previous: after, entries, commitIndex };
-        this.#send(feeder, to, `${entries.length} entries after ${after.index}`, (receiver) =>
+        this.#send(source, to, `${entries.length} entries after ${after.index}`, (receiver) =>
           receiver.acceptCommitted(batch),
         );
         return;
@@ -88,19 +88,19 @@ export class Followers {
   }
 
   #send(
-    feeder: Machine,
-    to: Machine,
+    source: RaftSimNode,
+    to: RaftSimNode,
     what: string,
-    take: (raft: NonNullable<Machine["process"]>["raft"]) => string,
+    accept: (raft: NonNullable<RaftSimNode["process"]>["raft"]) => string,
   ): void {
     const deliver = () => {
       const { process } = to;
       if (process === undefined) return;
-      const result = take(process.raft);
+      const result = accept(process.raft);
       this.#context.trace.line(() => `${to.id} received a feed: ${result}`);
-      if (result === "diverged") throw new Violation(`${to.id} diverged from ${feeder.id}`);
+      if (result === "diverged") throw new Violation(`${to.id} diverged from ${source.id}`);
       process.drain();
     };
-    this.#network.send(feeder, to, { deliver, label: () => `feeds ${what}` });
+    this.#network.send(source, to, { deliver, label: () => `feeds ${what}` });
   }
 }

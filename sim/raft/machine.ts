@@ -3,38 +3,38 @@
 import type { NodeId } from "../../src/lib/index.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { Outgoing } from "../../src/raft/message.ts";
-import type { Context } from "./context.ts";
+import type { RaftSimContext } from "./context.ts";
 import { FileStore } from "./file-store.ts";
 import { type AfterDelay, MemoryStore } from "./memory-store.ts";
-import { Process } from "./process.ts";
+import { RaftProcess } from "./process.ts";
 import type { SimStore } from "./store.ts";
 
-export type MachineOptions = {
+export type RaftSimNodeOptions = {
   readonly id: NodeId;
   readonly number: number;
-  readonly context: Context;
-  readonly send: (from: Machine, outgoing: Outgoing) => void;
+  readonly context: RaftSimContext;
+  readonly send: (from: RaftSimNode, outgoing: Outgoing) => void;
   /** The bootstrap entry, for an initial member. */
   readonly first: SaveBatch | undefined;
   readonly isDiskSlow: boolean;
 };
 
 /** Has a disk, its own clock and at most one process. */
-export class Machine {
+export class RaftSimNode {
   readonly id: NodeId;
   readonly number: number;
-  readonly #options: MachineOptions;
-  readonly #context: Context;
+  readonly #options: RaftSimNodeOptions;
+  readonly #context: RaftSimContext;
   readonly #store: SimStore;
   readonly #tickLength: number;
-  #process: Process | undefined;
+  #process: RaftProcess | undefined;
   #isPowered = false;
   #isPaused = false;
-  #life = 0;
-  #heldUp: (() => void)[] = [];
+  #generation = 0;
+  #backlog: (() => void)[] = [];
   downSince = 0;
 
-  constructor(options: MachineOptions) {
+  constructor(options: RaftSimNodeOptions) {
     const { id, number, context } = options;
     const { swarm, random } = context;
     this.id = id;
@@ -47,7 +47,7 @@ export class Machine {
         ? new FileStore(context, afterDelay)
         : new MemoryStore(context, afterDelay);
     this.#tickLength = 1 + swarm.clockSkew * (2 * random.next() - 1);
-    this.#keepTicking();
+    this.#scheduleTick();
   }
 
   /** Whether the process exists and is not paused. */
@@ -64,7 +64,7 @@ export class Machine {
     return this.#isPaused;
   }
 
-  get process(): Process | undefined {
+  get process(): RaftProcess | undefined {
     return this.#process;
   }
 
@@ -76,14 +76,14 @@ export class Machine {
     if (this.#isPowered) return;
     this.#isPowered = true;
     const { id, send, first } = this.#options;
-    const life = this.#life;
+    const generation = this.#generation;
     const context = this.#context;
     const store = this.#store;
     store.open(first, (opened) => {
-      if (life !== this.#life) return;
+      if (generation !== this.#generation) return;
       const sendOne = (outgoing: Outgoing) => send(this, outgoing);
       const options = { self: id, context, store, opened, send: sendOne };
-      this.#process = new Process(options);
+      this.#process = new RaftProcess(options);
       context.trace.line(() => `${id} starts`);
       this.#process.drain();
     });
@@ -92,10 +92,10 @@ export class Machine {
   crash({ losesPower }: { readonly losesPower: boolean }): void {
     if (!this.#isPowered) return;
     this.#context.trace.line(() => `${this.id} CRASHES${losesPower ? " (power loss)" : ""}`);
-    this.#process?.end();
+    this.#process?.kill();
     this.#process = undefined;
     this.#isPowered = false;
-    this.#life += 1;
+    this.#generation += 1;
     this.downSince = this.#context.queue.now;
     this.#store.crash({ losesPower });
   }
@@ -112,13 +112,13 @@ export class Machine {
     this.#isPaused = false;
     this.#context.trace.line(() => `${this.id} RESUMES`);
     first();
-    const heldUp = this.#heldUp;
-    this.#heldUp = [];
-    for (const run of heldUp) run();
+    const backlog = this.#backlog;
+    this.#backlog = [];
+    for (const run of backlog) run();
   }
 
   whenRunning(run: () => void): void {
-    if (this.#isPaused) this.#heldUp.push(run);
+    if (this.#isPaused) this.#backlog.push(run);
     else run();
   }
 
@@ -129,12 +129,12 @@ export class Machine {
     queue.after(1 + this.#context.below(maxDelay), () => this.whenRunning(run));
   }
 
-  #keepTicking(): void {
+  #scheduleTick(): void {
     const { isFaulty, swarm, queue } = this.#context;
     const late = isFaulty && this.#context.chance(swarm.lateTickRate) ? 2 : 0;
     queue.after(this.#tickLength + late, () => {
       if (this.isRunning) this.#process?.tick();
-      this.#keepTicking();
+      this.#scheduleTick();
     });
   }
 }

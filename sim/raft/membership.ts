@@ -3,34 +3,34 @@
 import type { NodeId } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import { planVoters, type VoterCandidate } from "../../src/raft/plan-voters.ts";
-import type { Context } from "./context.ts";
-import type { Machine } from "./machine.ts";
-import type { Network } from "./network.ts";
+import type { RaftSimContext } from "./context.ts";
+import type { RaftSimNode } from "./machine.ts";
+import type { RaftSimNetwork } from "./network.ts";
 
 /** Maximum lag at which a learner can be promoted. */
 const maxLagEntries = 5;
 /** Election timeouts after which a dead voter is replaced. */
-const failedElections = 8;
+const failedElectionTimeouts = 8;
 
 /** Changes the membership either at random or with the production `planVoters`. */
-export class Membership {
-  readonly #context: Context;
-  readonly #network: Network;
-  readonly #machines: readonly Machine[];
+export class MembershipDriver {
+  readonly #context: RaftSimContext;
+  readonly #network: RaftSimNetwork;
+  readonly #nodes: readonly RaftSimNode[];
   /** Draining nodes, which should not vote. */
   readonly #ineligible = new Set<NodeId>();
   readonly #zones: readonly string[];
 
-  constructor(context: Context, network: Network, machines: readonly Machine[]) {
+  constructor(context: RaftSimContext, network: RaftSimNetwork, nodes: readonly RaftSimNode[]) {
     this.#context = context;
     this.#network = network;
-    this.#machines = machines;
-    this.#zones = machines.map(() => `zone ${context.below(3)}`);
+    this.#nodes = nodes;
+    this.#zones = nodes.map(() => `zone ${context.below(3)}`);
     if (context.swarm.membership !== "fixed") this.#repeat();
   }
 
   /** Whether the voters match the plan, given accurate health information. */
-  isAsPlanned(leader: Machine): boolean {
+  isAsPlanned(leader: RaftSimNode): boolean {
     if (this.#context.swarm.membership !== "planned" || leader.process === undefined) return true;
     return this.#plan(leader, { isUpToDate: true }) === undefined;
   }
@@ -41,28 +41,28 @@ export class Membership {
     const mean = membership === "planned" && !isFaulty ? 10 : 1 / configurationRate;
     const delay = -Math.log(1 - this.#context.random.next()) * mean;
     this.#context.queue.after(delay, () => {
-      if (membership === "planned") this.#look();
-      else if (this.#context.isFaulty) this.#changeAnything();
+      if (membership === "planned") this.#reconcile();
+      else if (this.#context.isFaulty) this.#changeRandomly();
       this.#repeat();
     });
   }
 
-  #look(): void {
+  #reconcile(): void {
     const { isFaulty } = this.#context;
-    const drained = this.#context.pick(this.#machines);
+    const drained = this.#context.pick(this.#nodes);
     if (isFaulty && drained !== undefined && this.#context.chance(0.1)) {
       if (!this.#ineligible.delete(drained.id)) this.#ineligible.add(drained.id);
     }
     if (!isFaulty) this.#ineligible.clear();
-    for (const leader of this.#machines.filter(({ isLeader }) => isLeader)) {
+    for (const leader of this.#nodes.filter(({ isLeader }) => isLeader)) {
       this.#propose(leader, this.#plan(leader, { isUpToDate: !isFaulty }));
     }
   }
 
-  #changeAnything(): void {
-    const leader = this.#context.pick(this.#machines.filter(({ isLeader }) => isLeader));
+  #changeRandomly(): void {
+    const leader = this.#context.pick(this.#nodes.filter(({ isLeader }) => isLeader));
     if (leader === undefined) return;
-    const shuffled = this.#machines
+    const shuffled = this.#nodes
       .map(({ id }) => ({ id, key: this.#context.random.next() }))
       .sort((left, right) => left.key - right.key)
       .map(({ id }) => id);
@@ -74,7 +74,7 @@ export class Membership {
     });
   }
 
-  #propose(leader: Machine, target: TargetConfiguration | undefined): void {
+  #propose(leader: RaftSimNode, target: TargetConfiguration | undefined): void {
     const { process } = leader;
     if (process === undefined || target === undefined) return;
     const { kind } = process.raft.proposeConfiguration(target);
@@ -87,26 +87,26 @@ export class Membership {
   }
 
   /** Plans from the leader's view, as the daemon does. During faults that view is partly wrong. */
-  #plan(leader: Machine, { isUpToDate }: { readonly isUpToDate: boolean }) {
+  #plan(leader: RaftSimNode, { isUpToDate }: { readonly isUpToDate: boolean }) {
     const { process } = leader;
     if (process === undefined) return undefined;
     const { swarm, queue } = this.#context;
     const progress = new Map((process.raft.progress() ?? []).map((each) => [each.node, each]));
     const lastIndex = progress.get(leader.id)?.matchIndex ?? 0;
-    const members = this.#machines.map((machine, position): VoterCandidate => {
-      const { id } = machine;
+    const members = this.#nodes.map((node, position): VoterCandidate => {
+      const { id } = node;
       const own = progress.get(id);
       const isCaughtUp = own !== undefined && lastIndex - own.matchIndex <= maxLagEntries;
-      const isReachable = machine.isUp && !this.#network.isCut(machine, leader);
+      const isReachable = node.isUp && !this.#network.isCut(node, leader);
       const isAlive = isUpToDate || !this.#context.chance(0.1) ? isReachable : !isReachable;
-      const failedAfter = failedElections * swarm.timing.electionTicks;
+      const failedAfter = failedElectionTimeouts * swarm.timing.electionTicks;
       const zone = this.#zones[position];
       return {
         nodeId: id,
         isHealthy: id === leader.id || isAlive,
         isReady: id === leader.id || (isCaughtUp && own.isActive && isAlive),
         isEligible: !this.#ineligible.has(id),
-        isFailed: !machine.isUp && queue.now - machine.downSince > failedAfter,
+        isFailed: !node.isUp && queue.now - node.downSince > failedAfter,
         ...(zone === undefined ? {} : { zone }),
       };
     });

@@ -1,6 +1,6 @@
 import { MemoryLogStorage, type SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
-import type { Context } from "./context.ts";
+import type { RaftSimContext } from "./context.ts";
 import { isNew, isOutdated, type OpenedLog, type SimStore, type StoreTask } from "./store.ts";
 
 export type AfterDelay = (run: () => void) => void;
@@ -12,13 +12,13 @@ type Write = { readonly tasks: readonly StoreTask[]; readonly done: () => void }
  * write in progress, since each task is atomic on a real disk.
  */
 export class MemoryStore implements SimStore {
-  readonly #context: Context;
+  readonly #context: RaftSimContext;
   readonly #afterDelay: AfterDelay;
   readonly #storage = new MemoryLogStorage();
   #queue: Write[] = [];
-  #life = 0;
+  #generation = 0;
 
-  constructor(context: Context, afterDelay: AfterDelay) {
+  constructor(context: RaftSimContext, afterDelay: AfterDelay) {
     this.#context = context;
     this.#afterDelay = afterDelay;
   }
@@ -38,16 +38,16 @@ export class MemoryStore implements SimStore {
   }
 
   crash(): void {
-    this.#life += 1;
+    this.#generation += 1;
     const tasks = this.#queue[0]?.tasks ?? [];
     for (const task of tasks.slice(0, this.#context.below(tasks.length + 1))) this.#perform(task);
     this.#queue = [];
   }
 
   #startNext(): void {
-    const life = this.#life;
+    const generation = this.#generation;
     this.#afterDelay(() => {
-      if (life !== this.#life) return;
+      if (generation !== this.#generation) return;
       const write = this.#queue.shift();
       for (const task of write?.tasks ?? []) this.#perform(task);
       if (this.#queue.length > 0) this.#startNext();

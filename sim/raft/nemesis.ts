@@ -1,34 +1,34 @@
-import type { Clients } from "./clients.ts";
-import type { Context } from "./context.ts";
-import type { Machine } from "./machine.ts";
-import type { Network } from "./network.ts";
+import type { RaftClients } from "./clients.ts";
+import type { RaftSimContext } from "./context.ts";
+import type { RaftSimNode } from "./machine.ts";
+import type { RaftSimNetwork } from "./network.ts";
 
 /** Injects crashes, pauses, partitions and leadership transfers at the rates drawn for the seed. */
-export class Nemesis {
-  readonly #context: Context;
-  readonly #network: Network;
-  readonly #machines: readonly Machine[];
-  readonly #clients: Clients;
+export class RaftNemesis {
+  readonly #context: RaftSimContext;
+  readonly #network: RaftSimNetwork;
+  readonly #nodes: readonly RaftSimNode[];
+  readonly #clients: RaftClients;
   /** The last leadership phase seen per node: its term, and whether the configuration is joint. */
-  readonly #moments = new Map<Machine, number>();
+  readonly #phases = new Map<RaftSimNode, number>();
   #partitions = 0;
 
   constructor(parts: {
-    readonly context: Context;
-    readonly network: Network;
-    readonly machines: readonly Machine[];
-    readonly clients: Clients;
+    readonly context: RaftSimContext;
+    readonly network: RaftSimNetwork;
+    readonly nodes: readonly RaftSimNode[];
+    readonly clients: RaftClients;
   }) {
     this.#context = parts.context;
     this.#network = parts.network;
-    this.#machines = parts.machines;
+    this.#nodes = parts.nodes;
     this.#clients = parts.clients;
     const { crashRate, partitionRate, pauseRate, transferRate } = this.#context.swarm;
     this.#repeat(crashRate, () => this.#crash());
     this.#repeat(partitionRate, () => this.#partition());
     this.#repeat(pauseRate, () => this.#pause());
     this.#repeat(transferRate, () => this.#transfer());
-    if (this.#context.swarm.ambushRate > 0) this.#lieInWait();
+    if (this.#context.swarm.leaderAttackRate > 0) this.#watchLeaders();
   }
 
   /** Runs `act` at random times, `rate` times per tick on average, until healing. */
@@ -42,107 +42,107 @@ export class Nemesis {
     });
   }
 
-  get #leader(): Machine | undefined {
-    return this.#context.pick(this.#machines.filter(({ isLeader }) => isLeader));
+  get #leader(): RaftSimNode | undefined {
+    return this.#context.pick(this.#nodes.filter(({ isLeader }) => isLeader));
   }
 
   #crash(): void {
-    const aimed = this.#context.swarm.aimsAtLeader ? this.#leader : undefined;
-    this.#crashOne(aimed ?? this.#context.pick(this.#machines));
+    const target = this.#context.swarm.targetsLeader ? this.#leader : undefined;
+    this.#crashOne(target ?? this.#context.pick(this.#nodes));
   }
 
-  #crashOne(machine: Machine | undefined): void {
+  #crashOne(node: RaftSimNode | undefined): void {
     const { swarm, queue } = this.#context;
-    if (machine?.isUp !== true) return;
+    if (node?.isUp !== true) return;
     const losesPower = this.#context.chance(swarm.powerLossRate);
-    machine.crash({ losesPower });
+    node.crash({ losesPower });
     // A process exit closes its connections, but a power loss leaves them half-open.
-    if (!losesPower) this.#disconnect(machine);
-    queue.after(1 + this.#context.below(swarm.maxDown), () => machine.start());
+    if (!losesPower) this.#disconnect(node);
+    queue.after(1 + this.#context.below(swarm.maxDown), () => node.start());
   }
 
-  #disconnect(machine: Machine): void {
-    for (const other of this.#machines) {
+  #disconnect(node: RaftSimNode): void {
+    for (const other of this.#nodes) {
       if (!other.isUp) continue;
-      other.whenRunning(() => other.process?.disconnected(machine.id));
+      other.whenRunning(() => other.process?.reportDisconnect(node.id));
     }
   }
 
   /** Watches for a new leader, or one that has started a membership change. */
-  #lieInWait(): void {
+  #watchLeaders(): void {
     const { swarm, queue } = this.#context;
     queue.after(2, () => {
       if (!this.#context.isFaulty) return;
-      for (const machine of this.#machines) {
-        if (!machine.isLeader || machine.process === undefined) continue;
-        const { term, configuration } = machine.process.raft;
-        const moment = 2 * term + (configuration.votersOutgoing.length > 0 ? 1 : 0);
-        if (this.#moments.get(machine) === moment) continue;
-        this.#moments.set(machine, moment);
-        if (this.#context.chance(swarm.ambushRate)) this.#ambush(machine);
+      for (const node of this.#nodes) {
+        if (!node.isLeader || node.process === undefined) continue;
+        const { term, configuration } = node.process.raft;
+        const phase = 2 * term + (configuration.votersOutgoing.length > 0 ? 1 : 0);
+        if (this.#phases.get(node) === phase) continue;
+        this.#phases.set(node, phase);
+        if (this.#context.chance(swarm.leaderAttackRate)) this.#attackLeader(node);
       }
-      this.#lieInWait();
+      this.#watchLeaders();
     });
   }
 
-  #ambush(machine: Machine): void {
+  #attackLeader(node: RaftSimNode): void {
     const { swarm, queue } = this.#context;
-    const isCrash = this.#context.chance(swarm.ambushCrashRate);
+    const isCrash = this.#context.chance(swarm.attackCrashRate);
     // Strike either before its first message arrives, or while it is working.
     const maxDelay = this.#context.chance(0.5) ? 4 : 2 * swarm.timing.electionTicks;
     queue.after(this.#context.below(maxDelay), () => {
-      if (!this.#context.isFaulty || !machine.isRunning) return;
-      if (isCrash) this.#crashOne(machine);
-      else this.#isolate(this.#withCompanion(machine));
+      if (!this.#context.isFaulty || !node.isRunning) return;
+      if (isCrash) this.#crashOne(node);
+      else this.#isolate(this.#maybeAddPeer(node));
     });
   }
 
   #pause(): void {
-    const machine = this.#leader ?? this.#context.pick(this.#machines);
-    if (machine?.isRunning !== true) return;
-    machine.pause();
+    const node = this.#leader ?? this.#context.pick(this.#nodes);
+    if (node?.isRunning !== true) return;
+    node.pause();
     this.#context.queue.after(5 + this.#context.below(this.#context.swarm.maxPause), () => {
       // A read may arrive before the leader notices that it was paused.
-      machine.resume(() => {
-        if (machine.isLeader) this.#clients.readFrom(machine);
+      node.resume(() => {
+        if (node.isLeader) this.#clients.readFrom(node);
       });
     });
   }
 
   #transfer(): void {
     const leader = this.#leader;
-    const to = this.#context.pick(this.#machines);
+    const to = this.#context.pick(this.#nodes);
     if (leader?.process === undefined || to === undefined) return;
-    const isBegun = leader.process.raft.transferLeadership(to.id);
-    this.#context.trace.line(() => `transfer from ${leader.id} to ${to.id}: ${isBegun}`);
+    const isStarted = leader.process.raft.transferLeadership(to.id);
+    this.#context.trace.line(() => `transfer from ${leader.id} to ${to.id}: ${isStarted}`);
     leader.process.drain();
   }
 
   #partition(): void {
     const { swarm } = this.#context;
     const leader = this.#leader;
-    if (swarm.isolatesLeader && leader !== undefined) this.#isolate(this.#withCompanion(leader));
-    else this.#isolate(this.#machines.filter(() => this.#context.chance(0.5)));
+    if (swarm.isolatesLeader && leader !== undefined) this.#isolate(this.#maybeAddPeer(leader));
+    else this.#isolate(this.#nodes.filter(() => this.#context.chance(0.5)));
   }
 
-  #withCompanion(machine: Machine): readonly Machine[] {
-    const companion = this.#context.chance(0.5) ? this.#context.pick(this.#machines) : undefined;
-    return companion === undefined ? [machine] : [machine, companion];
+  #maybeAddPeer(node: RaftSimNode): readonly RaftSimNode[] {
+    const peer = this.#context.chance(0.5) ? this.#context.pick(this.#nodes) : undefined;
+    return peer === undefined ? [node] : [node, peer];
   }
 
   /** Temporarily partitions some nodes from the rest, in one or both directions. */
-  #isolate(left: readonly Machine[]): void {
+  #isolate(left: readonly RaftSimNode[]): void {
     const { swarm, trace, queue } = this.#context;
-    const right = this.#machines.filter((machine) => !left.includes(machine));
+    const right = this.#nodes.filter((node) => !left.includes(node));
     const isOneWay = this.#context.chance(swarm.oneWayRate);
-    this.#network.mend();
+    this.#network.heal();
     for (const from of left) {
       for (const to of right) {
         this.#network.cut(to, from);
         if (!isOneWay) this.#network.cut(from, to);
       }
     }
-    const name = (machines: readonly Machine[]) => machines.map(({ id }) => id).join(",");
+    const name = (nodes: readonly RaftSimNode[]) => nodes.map(({ id }) => id).join(",");
     trace.line(
       () => `CUT ${name(left)} ${isOneWay ? "receive nothing from" : "from"} ${name(right)}`,
     );
@@ -151,7 +151,7 @@ export class Nemesis {
     queue.after(5 + this.#context.below(swarm.maxPartition), () => {
       if (partition !== this.#partitions || !this.#context.isFaulty) return;
       trace.line(() => "links HEALED");
-      this.#network.mend();
+      this.#network.heal();
     });
   }
 }

@@ -1,6 +1,6 @@
 // The unreliable message network of the Raft simulation.
 
-import type { Address, Context } from "./context.ts";
+import type { Address, RaftSimContext } from "./context.ts";
 
 /** A node as the network sees it. */
 export type Receiver = Address & {
@@ -14,13 +14,13 @@ const maxNodes = 16;
 const stragglerFactor = 8;
 
 /** Loses, delays, duplicates and reorders messages. Links can be cut in one or both directions. */
-export class Network {
-  readonly #context: Context;
+export class RaftSimNetwork {
+  readonly #context: RaftSimContext;
   readonly #isCut = new Uint8Array(maxNodes * maxNodes);
   /** Arrival time of each link's latest message, used to keep the link in order. */
   readonly #arrivals = new Float64Array(maxNodes * maxNodes);
 
-  constructor(context: Context) {
+  constructor(context: RaftSimContext) {
     this.#context = context;
   }
 
@@ -32,7 +32,7 @@ export class Network {
     this.#isCut[from.number * maxNodes + to.number] = 1;
   }
 
-  mend(): void {
+  heal(): void {
     this.#isCut.fill(0);
   }
 

@@ -7,7 +7,7 @@ import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
 import type { RaftSafetyRules } from "../../src/raft/rules.ts";
 
 /** Treats messages from an older term as current. */
-export class TimelessRaft extends Raft {
+export class TermIgnoringRaft extends Raft {
   readonly #kinds: readonly Message["kind"][];
 
   constructor(options: RaftOptions, kinds: readonly Message["kind"][]) {
@@ -43,8 +43,8 @@ export class SingleChangeRaft extends Raft {
     const known = [...this.#known].filter((node) => !this.configuration.voters.includes(node));
     const { voters } = this.configuration;
     const isGrowing = voters.length < 4 || this.#random.next() < 0.5;
-    const one = (nodes: readonly NodeId[]) => nodes[randomBelow(this.#random, nodes.length)];
-    const changed = isGrowing ? one(known) : one(voters);
+    const pick = (nodes: readonly NodeId[]) => nodes[randomBelow(this.#random, nodes.length)];
+    const changed = isGrowing ? pick(known) : pick(voters);
     const { kind } = this.proposeConfiguration({
       voters: isGrowing
         ? [...voters, ...(changed === undefined ? [] : [changed])]
@@ -73,7 +73,7 @@ export const singleChangeRules: Partial<RaftSafetyRules> = { quorumSets: ({ vote
  * end before a follower's conflicting tail. With exact hints, the first accepted append would
  * truncate that tail.
  */
-export class FarBackRaft extends Raft {
+export class FullBacktrackRaft extends Raft {
   override step(from: NodeId, message: Message): void {
     const isRejected = message.kind === "append_rejected";
     super.step(from, isRejected ? { ...message, hint: { index: 0, term: 0 } } : message);

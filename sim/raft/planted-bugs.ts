@@ -3,10 +3,15 @@
 import type { Disk } from "../../src/raft/io/disk.ts";
 import type { Raft, RaftOptions } from "../../src/raft/raft.ts";
 import { paperRules, type RaftSafetyRules } from "../../src/raft/rules.ts";
-import { FarBackRaft, SingleChangeRaft, singleChangeRules, TimelessRaft } from "./other-cores.ts";
+import {
+  FullBacktrackRaft,
+  SingleChangeRaft,
+  singleChangeRules,
+  TermIgnoringRaft,
+} from "./other-cores.ts";
 
 /** Bugs in the code that drives the core, which a replaced safety rule cannot express. */
-export type DriverMistake =
+export type DriverBug =
   | "acknowledges_before_sync"
   | "votes_before_sync"
   | "requests_votes_before_sync"
@@ -23,20 +28,20 @@ export type DriverMistake =
   | "reads_local_state";
 
 /** A classic bug, injected through a safety rule, the driver, the core or the disk. */
-export type PlantedBug = {
+export type PlantedRaftBug = {
   readonly name: string;
   readonly section: string;
   /** Number of seeds within which it must be found. */
   readonly seeds: number;
   readonly rules?: Partial<RaftSafetyRules>;
-  readonly driver?: DriverMistake;
+  readonly driver?: DriverBug;
   /** A core that mishandles some input. */
   readonly raft?: (options: RaftOptions) => Raft;
   /** Weakens the disk's guarantees, as if the log skipped a step. Forces the file store. */
   readonly disk?: (disk: Disk) => Disk;
 };
 
-export const plantedBugs: readonly PlantedBug[] = [
+export const plantedRaftBugs: readonly PlantedRaftBug[] = [
   {
     name: "acknowledges entries before the sync",
     section: "paper figure 2",
@@ -122,7 +127,7 @@ export const plantedBugs: readonly PlantedBug[] = [
       acknowledgedIndex: ({ comparedIndex, lastIndex, isLate }) =>
         isLate ? comparedIndex : lastIndex,
     },
-    raft: (options) => new FarBackRaft(options),
+    raft: (options) => new FullBacktrackRaft(options),
   },
   {
     name: "acknowledges its whole log to a late append",
@@ -132,7 +137,7 @@ export const plantedBugs: readonly PlantedBug[] = [
       acknowledgedIndex: ({ comparedIndex, lastIndex, isLate }) =>
         isLate ? lastIndex : comparedIndex,
     },
-    raft: (options) => new FarBackRaft(options),
+    raft: (options) => new FullBacktrackRaft(options),
   },
   {
     name: "sends followers a commit index beyond their match index",
@@ -150,19 +155,19 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: "accepts appends from an older term",
     section: "paper §5.1",
     seeds: 1_500,
-    raft: (options) => new TimelessRaft(options, ["append_request"]),
+    raft: (options) => new TermIgnoringRaft(options, ["append_request"]),
   },
   {
     name: "counts acknowledgements of an older term",
     section: "paper §5.1",
     seeds: 3_000,
-    raft: (options) => new TimelessRaft(options, ["append_accepted"]),
+    raft: (options) => new TermIgnoringRaft(options, ["append_accepted"]),
   },
   {
     name: "counts votes of an older election",
     section: "paper §5.2",
     seeds: 1_500,
-    raft: (options) => new TimelessRaft(options, ["vote_response"]),
+    raft: (options) => new TermIgnoringRaft(options, ["vote_response"]),
   },
   {
     name: "counts the leader before its own sync",
@@ -335,17 +340,17 @@ async function growOnly(
   write: { readonly descriptor: number; readonly data: Uint8Array; readonly offset: number },
 ): Promise<number> {
   const { descriptor, data, offset } = write;
-  const there = disk.readNow(descriptor, new Uint8Array(1), offset + data.byteLength - 1);
-  return there === 0 ? await disk.write(descriptor, data, offset) : data.byteLength;
+  const existingBytes = disk.readNow(descriptor, new Uint8Array(1), offset + data.byteLength - 1);
+  return existingBytes === 0 ? await disk.write(descriptor, data, offset) : data.byteLength;
 }
 
 /** Safe variants. They must pass, to show that the bugs built on them fail for the right reason. */
-export const harmlessVariants: readonly PlantedBug[] = [
+export const harmlessVariants: readonly PlantedRaftBug[] = [
   {
     name: "backtracks to the start of the log",
     section: "paper §5.3",
     seeds: 0,
-    raft: (options) => new FarBackRaft(options),
+    raft: (options) => new FullBacktrackRaft(options),
   },
   {
     name: "changes single voters after a commit in its own term",
@@ -363,7 +368,7 @@ export const harmlessVariants: readonly PlantedBug[] = [
   },
 ];
 
-export function rulesWith(bug: PlantedBug | undefined): RaftSafetyRules {
+export function buildSafetyRules(bug: PlantedRaftBug | undefined): RaftSafetyRules {
   return bug?.rules === undefined ? paperRules : { ...paperRules, ...bug.rules };
 }
 

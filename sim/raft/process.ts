@@ -7,14 +7,14 @@ import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 import type { Persist, Ready } from "../../src/raft/ready.ts";
 import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
-import type { Context } from "./context.ts";
-import { type DriverMistake, rulesWith } from "./planted-bugs.ts";
-import { RegisterMachine } from "./register-machine.ts";
+import type { RaftSimContext } from "./context.ts";
+import { buildSafetyRules, type DriverBug } from "./planted-bugs.ts";
+import { RegisterStateMachine } from "./register-machine.ts";
 import type { OpenedLog, SimStore, StoreTask } from "./store.ts";
 
-export type ProcessOptions = {
+export type RaftProcessOptions = {
   readonly self: NodeId;
-  readonly context: Context;
+  readonly context: RaftSimContext;
   readonly store: SimStore;
   readonly opened: OpenedLog;
   readonly send: (outgoing: Outgoing) => void;
@@ -23,22 +23,22 @@ export type ProcessOptions = {
 type WaitingRead = { readonly index: number; readonly done: () => void };
 
 /** One process in the Raft simulation: the production core, driven the way the daemon drives it. */
-export class Process {
+export class RaftProcess {
   readonly raft: Raft;
   readonly proposals = new AppliedProposals();
-  readonly registers = new RegisterMachine();
-  readonly #options: ProcessOptions;
-  readonly #context: Context;
+  readonly registers = new RegisterStateMachine();
+  readonly #options: RaftProcessOptions;
+  readonly #context: RaftSimContext;
   /** Clients waiting for their proposal to be applied here. */
   readonly #waiting = new Map<string, (index: number) => void>();
   readonly #rounds = new Map<number, (index: number) => void>();
   #waitingReads: WaitingRead[] = [];
-  #isOver = false;
+  #isDead = false;
   #isSnapshotting = false;
   #entriesSinceSnapshot = 0;
-  #shown = "";
+  #tracedState = "";
 
-  constructor(options: ProcessOptions) {
+  constructor(options: RaftProcessOptions) {
     const { self, context, opened } = options;
     this.#options = options;
     this.#context = context;
@@ -51,16 +51,16 @@ export class Process {
       timing: context.swarm.timing,
       appliedIndex: snapshot?.meta.index ?? 0,
       limits: context.swarm.limits,
-      rules: rulesWith(context.bug),
+      rules: buildSafetyRules(context.bug),
       announcement: context.swarm.announcement,
     };
     this.raft = context.bug?.raft?.(raftOptions) ?? new Raft(raftOptions);
-    context.checker.restarted(self);
+    context.checker.recordRestart(self);
   }
 
   /** Kills the process. Its pending work never completes. */
-  end(): void {
-    this.#isOver = true;
+  kill(): void {
+    this.#isDead = true;
   }
 
   tick(): void {
@@ -76,14 +76,14 @@ export class Process {
   }
 
   /** Reports that a peer's exit closed the connection to it. */
-  disconnected(from: NodeId): void {
+  reportDisconnect(from: NodeId): void {
     this.raft.reportDisconnect(from);
     this.drain();
   }
 
   receive(from: NodeId, message: Message): void {
     const { raft } = this;
-    if (message.kind === "snapshot_request" && this.#makes("restores_older_snapshot")) {
+    if (message.kind === "snapshot_request" && this.#hasBug("restores_older_snapshot")) {
       if (message.meta.index <= raft.commitIndex) this.#restore(message);
     }
     raft.step(from, message);
@@ -95,7 +95,7 @@ export class Process {
     const isApplied = this.proposals.indexOf(id) !== undefined;
     const result = this.raft.propose(isApplied ? [] : [encoded]);
     const isAppended = result.kind === "appended";
-    if (isAppended && !isApplied && this.#makes("acknowledges_when_appended")) {
+    if (isAppended && !isApplied && this.#hasBug("acknowledges_when_appended")) {
       const waiting = this.#waiting.get(id);
       this.#waiting.delete(id);
       waiting?.(result.lastIndex);
@@ -120,12 +120,12 @@ export class Process {
 
   whenIndexApplied(index: number, done: () => void): void {
     this.#waitingReads.push({ index, done });
-    this.#answerReads();
+    this.#serveReads();
   }
 
   loadSnapshot(done: (snapshot: Snapshot) => void): void {
     this.#options.store.loadSnapshot((snapshot) => {
-      if (snapshot !== undefined && !this.#isOver) done(snapshot);
+      if (snapshot !== undefined && !this.#isDead) done(snapshot);
     });
   }
 
@@ -141,8 +141,8 @@ export class Process {
       this.#perform(ready);
       checker.checkNode(self, raft);
     }
-    this.#considerSnapshot();
-    if (this.#context.trace.isOn) this.#show();
+    this.#maybeSnapshot();
+    if (this.#context.trace.isEnabled) this.#traceState();
   }
 
   #perform(ready: Ready): void {
@@ -155,7 +155,7 @@ export class Process {
       this.#rounds.delete(context);
       done?.(index);
     }
-    this.#answerReads();
+    this.#serveReads();
   }
 
   #send(outgoing: readonly Outgoing[]): void {
@@ -165,18 +165,18 @@ export class Process {
     }
   }
 
-  #persist(persist: Persist, afterwards: readonly Outgoing[]): void {
+  #persist(persist: Persist, afterPersist: readonly Outgoing[]): void {
     const { self, store } = this.#options;
     const { checker } = this.#context;
     checker.checkPersist(self, persist, this.raft);
     const isEarly = ({ message }: Outgoing) => this.#isSentEarly(message);
-    this.#send(afterwards.filter(isEarly));
-    store.write(this.#tasksOf(persist), () => {
-      if (this.#isOver) return;
+    this.#send(afterPersist.filter(isEarly));
+    store.write(this.#toStoreTasks(persist), () => {
+      if (this.#isDead) return;
       if (persist.snapshot !== undefined) this.#restore(persist.snapshot);
-      checker.persisted(self, persist);
+      checker.recordPersisted(self, persist);
       this.raft.markPersisted();
-      this.#send(afterwards.filter((outgoing) => !isEarly(outgoing)));
+      this.#send(afterPersist.filter((outgoing) => !isEarly(outgoing)));
       this.drain();
     });
   }
@@ -194,23 +194,23 @@ export class Process {
     }
   }
 
-  #tasksOf({ snapshot, hardState, entries }: Persist): readonly StoreTask[] {
+  #toStoreTasks({ snapshot, hardState, entries }: Persist): readonly StoreTask[] {
     const tasks: StoreTask[] = [];
     if (snapshot !== undefined) {
       tasks.push({ kind: "snapshot", ...snapshot, compactTo: undefined });
     }
-    const written = hardState === undefined ? undefined : this.#asWritten(hardState);
+    const written = hardState === undefined ? undefined : this.#applyHardStateBugs(hardState);
     const batch: SaveBatch = written === undefined ? { entries } : { hardState: written, entries };
-    if (written !== undefined && this.#makes("writes_hard_state_first")) {
+    if (written !== undefined && this.#hasBug("writes_hard_state_first")) {
       tasks.push({ kind: "save", batch: { hardState: written, entries: [] } });
     }
     if (written !== undefined || entries.length > 0) tasks.push({ kind: "save", batch });
     return tasks;
   }
 
-  #asWritten(hardState: HardState): HardState {
-    if (this.#makes("forgets_vote")) return { ...hardState, vote: undefined };
-    if (this.#makes("forgets_term")) return { ...hardState, term: 1, vote: undefined };
+  #applyHardStateBugs(hardState: HardState): HardState {
+    if (this.#hasBug("forgets_vote")) return { ...hardState, vote: undefined };
+    if (this.#hasBug("forgets_term")) return { ...hardState, term: 1, vote: undefined };
     return hardState;
   }
 
@@ -220,14 +220,14 @@ export class Process {
     const { index } = entry;
     const proposal = entry.kind === "normal" ? decodeProposal(entry.data) : undefined;
     const id = proposal?.id ?? "";
-    const isNew = this.proposals.indexOf(id) === undefined || this.#makes("applies_retries");
+    const isNew = this.proposals.indexOf(id) === undefined || this.#hasBug("applies_retries");
     const hasEffect = proposal !== undefined && isNew;
     if (hasEffect) {
       this.registers.write(proposal.data);
       this.proposals.add(id, index);
       checker.checkEffect(self, id, index);
     }
-    this.registers.note(entry, { hasEffect });
+    this.registers.updateDigest(entry, { hasEffect });
     checker.checkApplied(self, entry, this.registers.digest);
     if (proposal !== undefined) this.#acknowledge(id);
     this.raft.markApplied(index);
@@ -251,32 +251,32 @@ export class Process {
     for (const id of [...this.#waiting.keys()]) this.#acknowledge(id);
   }
 
-  #answerReads(): void {
+  #serveReads(): void {
     if (this.#waitingReads.length === 0) return;
     const { appliedIndex } = this.raft;
     const isDue = ({ index }: WaitingRead) =>
-      index <= appliedIndex || this.#makes("reads_before_applying");
+      index <= appliedIndex || this.#hasBug("reads_before_applying");
     const due = this.#waitingReads.filter(isDue);
     if (due.length === 0) return;
     this.#waitingReads = this.#waitingReads.filter((read) => !isDue(read));
     for (const { done } of due) done();
   }
 
-  #considerSnapshot(): void {
+  #maybeSnapshot(): void {
     const { everyEntries, retainedEntries } = this.#context.swarm.snapshots;
     if (this.#isSnapshotting || this.#entriesSinceSnapshot < everyEntries) return;
     const { raft } = this;
-    const isLater = this.#makes("snapshots_under_later_index");
+    const isLater = this.#hasBug("snapshots_under_later_index");
     const index = isLater ? raft.commitIndex : raft.appliedIndex;
     const term = raft.termAt(index);
     if (term === undefined) return;
     this.#isSnapshotting = true;
     this.#entriesSinceSnapshot = 0;
-    const configuration = this.#makes("snapshots_newest_configuration")
+    const configuration = this.#hasBug("snapshots_newest_configuration")
       ? raft.configuration
       : raft.configurationAt(index);
-    const isForgetful = this.#makes("snapshots_without_proposals");
-    const table = isForgetful ? new AppliedProposals() : this.proposals;
+    const omitsProposals = this.#hasBug("snapshots_without_proposals");
+    const table = omitsProposals ? new AppliedProposals() : this.proposals;
     const data = table.encode(this.registers.encode());
     const meta = { index, term, configuration };
     const { trace } = this.#context;
@@ -293,20 +293,20 @@ export class Process {
     });
   }
 
-  #makes(mistake: DriverMistake): boolean {
-    return this.#context.bug?.driver === mistake;
+  #hasBug(bug: DriverBug): boolean {
+    return this.#context.bug?.driver === bug;
   }
 
-  #show(): void {
+  #traceState(): void {
     const { role, term, commitIndex, lastIndex, configuration } = this.raft;
     const { voters, votersOutgoing, learners } = configuration;
     const outgoing = votersOutgoing.length === 0 ? "" : ` (and ${votersOutgoing.join(",")})`;
     const learning = learners.length === 0 ? "" : ` learners ${learners.join(",")}`;
-    const shown =
+    const summary =
       `${this.#options.self} is ${role} of term ${term}, log ${lastIndex}, commit ${commitIndex}, ` +
       `voters ${voters.join(",")}${outgoing}${learning}`;
-    if (shown === this.#shown) return;
-    this.#shown = shown;
-    this.#context.trace.line(() => shown);
+    if (summary === this.#tracedState) return;
+    this.#tracedState = summary;
+    this.#context.trace.line(() => summary);
   }
 }

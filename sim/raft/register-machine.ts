@@ -6,7 +6,7 @@ const commandBytes = 5;
 /**
  * The state machine of the Raft simulation: a few registers and a digest of the applied history.
  */
-export class RegisterMachine {
+export class RegisterStateMachine {
   #values = new Uint32Array(maxKeys);
   #digest = 0;
 
@@ -25,7 +25,7 @@ export class RegisterMachine {
   }
 
   /** Adds an entry to the digest, including whether it took effect. */
-  note({ kind, term, data }: Entry, { hasEffect }: { readonly hasEffect: boolean }): void {
+  updateDigest({ kind, term, data }: Entry, { hasEffect }: { readonly hasEffect: boolean }): void {
     let digest = Math.imul(this.#digest ^ term, 0x01000193) ^ kind.length;
     for (const byte of data) digest = Math.imul(digest ^ byte, 0x01000193);
     this.#digest = Math.imul(digest ^ (hasEffect ? 1 : 0), 0x01000193) >>> 0;
@@ -54,8 +54,8 @@ export class RegisterMachine {
  * depends on the value, so that it consumes no randomness and seeds stay reproducible.
  */
 export function encodeWrite(key: number, value: number): Uint8Array {
-  const rest = value % 41 === 0 ? 20_000 : value % 7 === 0 ? 300 : 0;
-  const bytes = Buffer.alloc(commandBytes + rest, value);
+  const paddingBytes = value % 41 === 0 ? 20_000 : value % 7 === 0 ? 300 : 0;
+  const bytes = Buffer.alloc(commandBytes + paddingBytes, value);
   bytes.writeUInt8(key, 0);
   bytes.writeUInt32LE(value, 1);
   return Uint8Array.from(bytes);

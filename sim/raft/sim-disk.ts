@@ -47,7 +47,7 @@ export class SimDisk implements Disk {
   #nextDescriptor = 3;
   #isLocked = false;
   /** Incremented by each crash. Operations from an earlier generation never complete. */
-  #life = 0;
+  #generation = 0;
 
   constructor(options: SimDiskOptions) {
     this.#options = options;
@@ -55,7 +55,7 @@ export class SimDisk implements Disk {
 
   /** Kills the process, and with `losesPower` also the host. */
   crash({ losesPower }: { readonly losesPower: boolean }): void {
-    this.#life += 1;
+    this.#generation += 1;
     this.#opened = new Map();
     this.#isLocked = false;
     if (!losesPower) return;
@@ -85,7 +85,7 @@ export class SimDisk implements Disk {
   }
 
   async sizeOf(path: string): Promise<number> {
-    return this.#named(path).content.byteLength;
+    return this.#lookup(path).content.byteLength;
   }
 
   open(path: string, mode: "read" | "durable" | "durable_new" | "new"): number {
@@ -98,7 +98,7 @@ export class SimDisk implements Disk {
     const descriptor = this.#nextDescriptor;
     this.#nextDescriptor += 1;
     const isDurable = mode === "durable" || mode === "durable_new";
-    this.#opened.set(descriptor, { file: this.#named(path), isDurable });
+    this.#opened.set(descriptor, { file: this.#lookup(path), isDurable });
     return descriptor;
   }
 
@@ -126,7 +126,7 @@ export class SimDisk implements Disk {
       file.content = grown;
     }
     file.content.set(data, offset);
-    const sectors = sectorsOf(offset, end);
+    const sectors = sectorRange(offset, end);
     for (const sector of sectors) file.dirty.add(sector);
     if (!isDurable) return Promise.resolve(data.byteLength);
     return this.#later(() => {
@@ -143,7 +143,7 @@ export class SimDisk implements Disk {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    this.#named(from);
+    this.#lookup(from);
     this.#change({ kind: "rename", from, to });
   }
 
@@ -153,9 +153,9 @@ export class SimDisk implements Disk {
 
   syncDirectory(): Promise<void> {
     const count = this.#nameChanges.length;
-    const asked = this.#nameChanges.slice(0, count);
+    const pending = this.#nameChanges.slice(0, count);
     return this.#later(() => {
-      for (const change of asked) {
+      for (const change of pending) {
         // Another sync may have been faster.
         if (this.#nameChanges[0] !== change) continue;
         this.#nameChanges.shift();
@@ -171,10 +171,10 @@ export class SimDisk implements Disk {
   }
 
   #later<Value>(finish: () => Value): Promise<Value> {
-    const life = this.#life;
+    const generation = this.#generation;
     const { promise, resolve } = Promise.withResolvers<Value>();
     this.#options.afterDelay(() => {
-      if (life !== this.#life) return;
+      if (generation !== this.#generation) return;
       resolve(finish());
       this.#options.onSettled();
     });
@@ -186,7 +186,7 @@ export class SimDisk implements Disk {
     this.#nameChanges.push(change);
   }
 
-  #named(path: string): File {
+  #lookup(path: string): File {
     const file = this.#names.get(path);
     if (file === undefined) throw new Error(`ENOENT: ${path}`);
     return file;
@@ -213,7 +213,7 @@ export class SimDisk implements Disk {
   }
 }
 
-function sectorsOf(start: number, end: number): readonly number[] {
+function sectorRange(start: number, end: number): readonly number[] {
   const first = Math.floor(start / sectorBytes);
   const count = Math.ceil(end / sectorBytes) - first;
   return Array.from({ length: Math.max(0, count) }, (_, position) => first + position);

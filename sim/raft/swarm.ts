@@ -3,7 +3,7 @@ import type { CommitAnnouncement } from "../../src/raft/raft-state.ts";
 import type { RaftLimits, RaftTiming } from "../../src/raft/timing.ts";
 
 /** Swarm testing for the Raft core: the faults and protocol settings that one seed draws. */
-export type Swarm = {
+export type RaftSwarmConfig = {
   readonly nodes: number;
   readonly initialVoters: number;
   /** `random` proposes arbitrary configurations. `planned` uses the production `planVoters`. */
@@ -42,10 +42,10 @@ export type Swarm = {
   /** Probability that a tick is late. */
   readonly lateTickRate: number;
   /** Probability of attacking a leader right after its election or a membership change. */
-  readonly ambushRate: number;
+  readonly leaderAttackRate: number;
   /** Fraction of those attacks that crash the leader. The others partition it. */
-  readonly ambushCrashRate: number;
-  readonly aimsAtLeader: boolean;
+  readonly attackCrashRate: number;
+  readonly targetsLeader: boolean;
   readonly isolatesLeader: boolean;
   readonly oneWayRate: number;
   /** Whether one node stays broken after healing. */
@@ -54,79 +54,79 @@ export type Swarm = {
   /** Fire-and-forget writes per tick, sent to any node that considers itself leader. */
   readonly noiseRate: number;
   /** Probability that a client sends its call directly to a leader. */
-  readonly asksLeaderRate: number;
+  readonly directToLeaderRate: number;
   readonly keys: number;
-  readonly maxThinking: number;
+  readonly maxThinkTicks: number;
   readonly retryTicks: number;
-  readonly patienceTicks: number;
+  readonly callTimeoutTicks: number;
 };
 
 /** Fraction of seeds that use the file store, which is several times slower. */
 const fileStoreRate = 0.12;
 
-export function drawSwarm(random: Random): Swarm {
-  const one = <Value>(values: readonly [Value, ...Value[]]) =>
+export function drawRaftSwarm(random: Random): RaftSwarmConfig {
+  const pick = <Value>(values: readonly [Value, ...Value[]]) =>
     values[randomBelow(random, values.length)] ?? values[0];
   const chance = (rate: number) => random.next() < rate;
   const squared = () => random.next() * random.next();
   /** Many runs disable a fault entirely, so that it does not mask the others. */
   const fault = (share: number, rate: number) => (chance(share) ? rate : 0);
 
-  const membership = one<Swarm["membership"]>(["fixed", "random", "planned"]);
-  const nodes = membership === "fixed" ? one([1, 3, 3, 3, 4, 5, 5, 7]) : one([3, 4, 5, 5, 6, 7]);
+  const membership = pick<RaftSwarmConfig["membership"]>(["fixed", "random", "planned"]);
+  const nodes = membership === "fixed" ? pick([1, 3, 3, 3, 4, 5, 5, 7]) : pick([3, 4, 5, 5, 6, 7]);
   const initialVoters =
     membership === "fixed" ? nodes : 1 + randomBelow(random, Math.min(nodes, 5));
-  const electionTicks = one([6, 10, 10, 16]);
+  const electionTicks = pick([6, 10, 10, 16]);
   const hasSnapshots = chance(0.6);
   return {
     nodes,
     initialVoters,
     membership,
-    maxVoters: one([3, 5, 7]),
+    maxVoters: pick([3, 5, 7]),
     store: chance(fileStoreRate) ? "file" : "memory",
-    timing: { tickMs: 1, heartbeatTicks: one([1, 2, 2, 4]), electionTicks },
+    timing: { tickMs: 1, heartbeatTicks: pick([1, 2, 2, 4]), electionTicks },
     limits: {
-      messageBytes: one([1, 80, 4_096]),
-      inFlight: { messages: one([1, 2, 16]), bytes: one([100, 100_000]) },
-      uncommittedBytes: one([200, 4_000, 20_000]),
-      applyBytes: one([1, 10_000]),
+      messageBytes: pick([1, 80, 4_096]),
+      inFlight: { messages: pick([1, 2, 16]), bytes: pick([100, 100_000]) },
+      uncommittedBytes: pick([200, 4_000, 20_000]),
+      applyBytes: pick([1, 10_000]),
     },
     snapshots: {
-      everyEntries: hasSnapshots ? one([1, 4, 15]) : Number.POSITIVE_INFINITY,
-      retainedEntries: one([0, 2, 10]),
+      everyEntries: hasSnapshots ? pick([1, 4, 15]) : Number.POSITIVE_INFINITY,
+      retainedEntries: pick([0, 2, 10]),
     },
-    segmentBytes: one([1_024, 4_096, 16_384]),
+    segmentBytes: pick([1_024, 4_096, 16_384]),
     dropRate: fault(0.8, random.next() * 0.15),
     duplicateRate: fault(0.6, random.next() * 0.1),
     maxDelay: 1 + randomBelow(random, electionTicks),
     stragglerRate: fault(0.4, random.next() * 0.05),
     reorders: chance(0.7),
     maxDiskDelay: 1 + randomBelow(random, chance(0.6) ? electionTicks / 2 : 2 * electionTicks),
-    slowDiskFactor: one([1, 1, 4]),
+    slowDiskFactor: pick([1, 1, 4]),
     crashRate: fault(0.85, squared() * 0.04),
     partitionRate: fault(0.8, squared() * 0.04),
     pauseRate: fault(0.4, squared() * 0.03),
     configurationRate: 0.005 + random.next() * 0.05,
     transferRate: fault(0.4, random.next() * 0.02),
-    maxDown: one([4, 20, 120]),
-    maxPause: one([10, 60]),
-    maxPartition: one([30, 150]),
-    powerLossRate: one([0.2, 0.8, 1]),
-    clockSkew: one([0, 0.1, 0.5]),
-    lateTickRate: one([0.02, 0.05, 0.5]),
-    ambushRate: fault(0.5, one([0.3, 0.7, 1])),
-    ambushCrashRate: one([0, 0.5, 1]),
-    aimsAtLeader: chance(0.5),
+    maxDown: pick([4, 20, 120]),
+    maxPause: pick([10, 60]),
+    maxPartition: pick([30, 150]),
+    powerLossRate: pick([0.2, 0.8, 1]),
+    clockSkew: pick([0, 0.1, 0.5]),
+    lateTickRate: pick([0.02, 0.05, 0.5]),
+    leaderAttackRate: fault(0.5, pick([0.3, 0.7, 1])),
+    attackCrashRate: pick([0, 0.5, 1]),
+    targetsLeader: chance(0.5),
     isolatesLeader: chance(0.4),
-    oneWayRate: one([0, 0.3, 0.7]),
+    oneWayRate: pick([0, 0.3, 0.7]),
     keepsOneBroken: chance(0.2),
-    clients: one([2, 4, 8]),
-    noiseRate: one([0, 0.1, 0.3]),
-    asksLeaderRate: one([0.1, 0.7]),
-    keys: one([1, 2, 3]),
-    maxThinking: one([3, 10, 30]),
-    retryTicks: one([4, 15, 40]),
-    patienceTicks: one([60, 200]),
-    announcement: one<CommitAnnouncement>(["on_request", "on_request", "at_once"]),
+    clients: pick([2, 4, 8]),
+    noiseRate: pick([0, 0.1, 0.3]),
+    directToLeaderRate: pick([0.1, 0.7]),
+    keys: pick([1, 2, 3]),
+    maxThinkTicks: pick([3, 10, 30]),
+    retryTicks: pick([4, 15, 40]),
+    callTimeoutTicks: pick([60, 200]),
+    announcement: pick<CommitAnnouncement>(["on_request", "on_request", "at_once"]),
   };
 }

@@ -10,7 +10,7 @@ export class Trace {
     this.#print = options.print;
   }
 
-  get isOn(): boolean {
+  get isEnabled(): boolean {
     return this.#print !== undefined;
   }
 

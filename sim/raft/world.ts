@@ -7,28 +7,28 @@ import type { Entry } from "../../src/raft/log-storage.ts";
 import type { SaveBatch } from "../../src/raft/memory-log-storage.ts";
 import type { Outgoing } from "../../src/raft/message.ts";
 import { Violation } from "./checker.ts";
-import { Clients } from "./clients.ts";
-import { Context } from "./context.ts";
+import { RaftClients } from "./clients.ts";
+import { RaftSimContext } from "./context.ts";
 import { Followers } from "./followers.ts";
-import { Machine } from "./machine.ts";
-import { Membership } from "./membership.ts";
-import { Nemesis } from "./nemesis.ts";
-import { Network } from "./network.ts";
-import type { PlantedBug } from "./planted-bugs.ts";
-import { drawSwarm } from "./swarm.ts";
+import { RaftSimNode } from "./machine.ts";
+import { MembershipDriver } from "./membership.ts";
+import { RaftNemesis } from "./nemesis.ts";
+import { RaftSimNetwork } from "./network.ts";
+import type { PlantedRaftBug } from "./planted-bugs.ts";
+import { drawRaftSwarm } from "./swarm.ts";
 import { describeMessage } from "./trace.ts";
 
 /** Duration of the fault phase. */
 const faultyTicks = 800;
 /** The cluster must recover within this many election timeouts, plus the time to catch up. */
-const healingElections = 100;
+const healingElectionTimeouts = 100;
 const catchUpTicks = 3_000;
 /** More queued events indicate a self-sustaining message storm. */
 const maxEvents = 6_000;
 
 export type RunOptions = {
   readonly seed: number;
-  readonly bug?: PlantedBug | undefined;
+  readonly bug?: PlantedRaftBug | undefined;
   /** Receives the trace, line by line. */
   readonly print?: (line: string) => void;
 };
@@ -49,32 +49,32 @@ export async function runRaftWorld(options: RunOptions): Promise<RunResult> {
 }
 
 class World {
-  readonly #context: Context;
-  readonly #network: Network;
-  readonly #machines: readonly Machine[];
-  readonly #byId: ReadonlyMap<NodeId, Machine>;
-  readonly #clients: Clients;
-  readonly #membership: Membership;
+  readonly #context: RaftSimContext;
+  readonly #network: RaftSimNetwork;
+  readonly #nodes: readonly RaftSimNode[];
+  readonly #byId: ReadonlyMap<NodeId, RaftSimNode>;
+  readonly #clients: RaftClients;
+  readonly #membership: MembershipDriver;
 
   constructor({ seed, bug, print }: RunOptions) {
     const random = seededRandom(Math.imul(seed, 2_654_435_761) + 17);
-    const swarm = drawSwarm(random);
-    const context = new Context({ random, swarm, bug, print });
+    const swarm = drawRaftSwarm(random);
+    const context = new RaftSimContext({ random, swarm, bug, print });
     this.#context = context;
     context.trace.line(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
-    this.#network = new Network(context);
-    this.#machines = this.#makeMachines();
-    this.#byId = new Map(this.#machines.map((machine) => [machine.id, machine]));
-    this.#clients = new Clients(context, this.#network, this.#machines);
-    this.#membership = new Membership(context, this.#network, this.#machines);
-    new Followers(context, this.#network, this.#machines);
-    new Nemesis({
+    this.#network = new RaftSimNetwork(context);
+    this.#nodes = this.#createNodes();
+    this.#byId = new Map(this.#nodes.map((node) => [node.id, node]));
+    this.#clients = new RaftClients(context, this.#network, this.#nodes);
+    this.#membership = new MembershipDriver(context, this.#network, this.#nodes);
+    new Followers(context, this.#network, this.#nodes);
+    new RaftNemesis({
       context,
       network: this.#network,
-      machines: this.#machines,
+      nodes: this.#nodes,
       clients: this.#clients,
     });
-    for (const machine of this.#machines) machine.start();
+    for (const node of this.#nodes) node.start();
   }
 
   async run(): Promise<RunResult> {
@@ -95,16 +95,16 @@ class World {
     };
   }
 
-  #makeMachines(): readonly Machine[] {
+  #createNodes(): readonly RaftSimNode[] {
     const context = this.#context;
     const { nodes, initialVoters } = context.swarm;
     const ids = Array.from({ length: nodes }, (_, number) => nodeId(`n${number}`));
     const voters = ids.slice(0, initialVoters);
-    const first = firstBatch(voters);
+    const first = createBootstrapBatch(voters);
     const slow = context.below(nodes);
     return ids.map(
       (id, number) =>
-        new Machine({
+        new RaftSimNode({
           id,
           number,
           context,
@@ -115,7 +115,7 @@ class World {
     );
   }
 
-  #send(from: Machine, { to, message }: Outgoing): void {
+  #send(from: RaftSimNode, { to, message }: Outgoing): void {
     const target = this.#byId.get(to);
     if (target === undefined) return;
     this.#network.send(from, target, {
@@ -140,14 +140,14 @@ class World {
   }
 
   /** Ends all faults. May leave one node broken, which it returns. */
-  #heal(): Machine | undefined {
+  #heal(): RaftSimNode | undefined {
     const { trace } = this.#context;
     this.#context.isFaulty = false;
-    this.#network.mend();
+    this.#network.heal();
     const broken = this.#chooseBroken();
-    for (const machine of this.#machines) {
-      machine.resume();
-      if (machine !== broken) machine.start();
+    for (const node of this.#nodes) {
+      node.resume();
+      if (node !== broken) node.start();
     }
     trace.line(() => `faults HEALED, still broken: ${broken?.id ?? "none"}`);
     return broken;
@@ -157,42 +157,42 @@ class World {
    * Breaks one node if every quorum survives that: all configurations must be settled and have at
    * least three voters.
    */
-  #chooseBroken(): Machine | undefined {
+  #chooseBroken(): RaftSimNode | undefined {
     if (!this.#context.swarm.keepsOneBroken) return undefined;
-    const mayBreak = this.#machines.every(({ process }) => {
+    const mayBreak = this.#nodes.every(({ process }) => {
       if (process === undefined) return false;
       const { voters } = process.raft.configuration;
       return process.raft.isConfigurationSettled && (voters.length === 0 || voters.length >= 3);
     });
-    const machine = mayBreak ? this.#context.pick(this.#machines) : undefined;
-    if (machine === undefined) return undefined;
+    const node = mayBreak ? this.#context.pick(this.#nodes) : undefined;
+    if (node === undefined) return undefined;
     const isDead = this.#context.chance(0.5);
-    const isDeaf = this.#context.chance(0.5);
+    const blocksInbound = this.#context.chance(0.5);
     if (isDead) {
-      machine.crash({ losesPower: true });
-      return machine;
+      node.crash({ losesPower: true });
+      return node;
     }
-    for (const other of this.#machines) {
-      if (other === machine) continue;
-      if (isDeaf) this.#network.cut(other, machine);
-      else this.#network.cut(machine, other);
+    for (const other of this.#nodes) {
+      if (other === node) continue;
+      if (blocksInbound) this.#network.cut(other, node);
+      else this.#network.cut(node, other);
     }
-    return machine;
+    return node;
   }
 
   /** Waits until there is one leader, commits succeed and all healthy nodes have caught up. */
-  async #recover(broken: Machine | undefined): Promise<void> {
+  async #recover(broken: RaftSimNode | undefined): Promise<void> {
     const { queue, swarm, checker } = this.#context;
     const { electionTicks } = swarm.timing;
-    const deadline = queue.now + healingElections * electionTicks + catchUpTicks;
+    const deadline = queue.now + healingElectionTimeouts * electionTicks + catchUpTicks;
     const calls = this.#clients.begin();
-    const healthy = this.#machines.filter((machine) => machine !== broken);
+    const healthy = this.#nodes.filter((node) => node !== broken);
     let problem: string | undefined = "";
     while (problem !== undefined) {
       if (queue.now > deadline) throw new Violation(`liveness: ${problem}\n${this.#describe()}`);
       const goal = checker.highestCommit;
       await this.#runUntil(queue.now + electionTicks);
-      problem = calls.isAnswered() ? this.#problemOf(healthy, goal) : "a call has not completed";
+      problem = calls.isComplete() ? this.#findProblem(healthy, goal) : "a call has not completed";
     }
     for (const { id, process } of healthy) {
       const applied = process?.raft.appliedIndex ?? 0;
@@ -201,7 +201,7 @@ class World {
   }
 
   /** Describes what has not recovered. `goal` is a recent commit index, since writes continue. */
-  #problemOf(healthy: readonly Machine[], goal: number): string | undefined {
+  #findProblem(healthy: readonly RaftSimNode[], goal: number): string | undefined {
     const leaders = healthy.filter(({ isLeader }) => isLeader);
     const leader = leaders[0];
     if (leader?.process === undefined || leaders.length > 1) return `${leaders.length} leaders`;
@@ -219,7 +219,7 @@ class World {
 
   /** Formats one line per node for a failure report. */
   #describe(): string {
-    const lines = this.#machines.map(({ id, process }) => {
+    const lines = this.#nodes.map(({ id, process }) => {
       if (process === undefined) return `  ${id} is down`;
       const { role, term, leader, commitIndex, lastIndex, configuration } = process.raft;
       const { voters, votersOutgoing, learners } = configuration;
@@ -232,7 +232,7 @@ class World {
   }
 }
 
-function firstBatch(voters: readonly NodeId[]): SaveBatch {
+function createBootstrapBatch(voters: readonly NodeId[]): SaveBatch {
   const data = encodeConfiguration(simpleConfiguration({ voters, learners: [] }));
   const entry: Entry = { index: 1, term: 1, kind: "configuration", data };
   return { hardState: { term: 1, vote: undefined, commitIndex: 1 }, entries: [entry] };

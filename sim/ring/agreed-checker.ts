@@ -11,31 +11,31 @@ import {
 } from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/facts.ts";
 import { wasPreempted } from "../../src/scheduler/reasons.ts";
-import { watchedMs } from "./first-shown.ts";
+import { requiredMonitorMs } from "./first-shown.ts";
 import { JobChecker } from "./job-checker.ts";
-import { knownMs, type Ring } from "./ring.ts";
-import { isGood } from "./services.ts";
-import type { Sightings } from "./sightings.ts";
+import { convergedMs, type SimCluster } from "./ring.ts";
+import { isFaultFree } from "./services.ts";
+import type { ServingTracker } from "./sightings.ts";
 import { UpdateChecker } from "./update-checker.ts";
 
 /** The states of all nodes are compared byte by byte at multiples of this index. */
 const compareEvery = 8;
 /** Within this time of a fault, a node may have been marked failed or have failed a task. */
-const troubledMs = 60_000;
+const faultWindowMs = 60_000;
 /** A task must have served this long before the leader can be expected to know. */
 const freshMs = 5_000;
 /** The leader may not have known of events this recent when it planned. */
-const newsMs = 1_000;
+const propagationMs = 1_000;
 /** Upper bound on the delay of reports and commands. */
-const lateMs = 10_000;
+const maxDelayMs = 10_000;
 /** Checks every transition of the replicated state. */
-export class AgreedChecker {
+export class StateChecker {
   readonly jobs: JobChecker;
   readonly #updates: UpdateChecker;
   /** Whether a wall clock was ever stepped, which makes all times in the state unreliable. */
-  hasJumped = false;
-  readonly #ring: Ring;
-  readonly #sightings: Sightings;
+  hasClockJumped = false;
+  readonly #cluster: SimCluster;
+  readonly #serving: ServingTracker;
   readonly #bytes = new Map<number, Buffer>();
   readonly #endedAtMs = new Map<TaskId, number>();
   readonly #forgotten = new Set<TaskId>();
@@ -43,33 +43,33 @@ export class AgreedChecker {
   /** When each node was last seen draining. */
   readonly #drainedAtMs = new Map<NodeId, number>();
 
-  constructor(ring: Ring, sightings: Sightings) {
-    this.#ring = ring;
-    this.#sightings = sightings;
-    this.jobs = new JobChecker(ring);
-    this.#updates = new UpdateChecker(ring, sightings);
+  constructor(cluster: SimCluster, serving: ServingTracker) {
+    this.#cluster = cluster;
+    this.#serving = serving;
+    this.jobs = new JobChecker(cluster);
+    this.#updates = new UpdateChecker(cluster, serving);
   }
 
-  look(): void {
-    this.#updates.look(this.hasJumped);
+  poll(): void {
+    this.#updates.poll(this.hasClockJumped);
   }
 
   /** Called when a node applies an entry. */
-  take(state: ClusterState): void {
-    const before = this.#ring.agreed;
+  onState(state: ClusterState): void {
+    const before = this.#cluster.committed;
     this.#compare(state);
     if (state.index <= before.index) return;
-    this.#ring.agreed = state;
+    this.#cluster.committed = state;
     this.#checkTasks(before, state);
-    this.jobs.take(before, state);
-    this.#sightings.look();
-    this.#updates.take(before, state, this.hasJumped);
+    this.jobs.onState(before, state);
+    this.#serving.poll();
+    this.#updates.onState(before, state, this.hasClockJumped);
   }
 
   /** The time since a task's stop or result was committed. Undefined if it should run. */
   endedForMs(id: TaskId): number | undefined {
     const atMs = this.#endedAtMs.get(id);
-    return atMs === undefined ? undefined : this.#ring.queue.now - atMs;
+    return atMs === undefined ? undefined : this.#cluster.queue.now - atMs;
   }
 
   #compare(state: ClusterState): void {
@@ -82,7 +82,7 @@ export class AgreedChecker {
   }
 
   #checkTasks(before: ClusterState, state: ClusterState): void {
-    const nowMs = this.#ring.queue.now;
+    const nowMs = this.#cluster.queue.now;
     for (const [id, { eligibility }] of before.nodes) {
       if (eligibility === "drain") this.#drainedAtMs.set(id, nowMs);
     }
@@ -92,7 +92,7 @@ export class AgreedChecker {
       const hasEnded = next === undefined || next.desired === "stopped" || next.result;
       if (hasEnded && !this.#endedAtMs.has(id)) this.#endedAtMs.set(id, nowMs);
       if (next === undefined) this.#forgotten.add(id);
-      else this.#checkStep(task, next);
+      else this.#checkTransition(task, next);
       if (task.desired !== "running" || next?.desired === "running") continue;
       if (next !== undefined && wasPreempted(next)) this.#checkPreempted(state, next);
       else this.#checkStop(before, state, task);
@@ -110,16 +110,16 @@ export class AgreedChecker {
     for (const [key, tasks] of Map.groupBy(created, ({ service }) => service)) {
       const service = state.services.get(key);
       if (service === undefined) this.#fail(`a task was created for ${key}, which does not exist`);
-      else if (isJobMode(service.spec.mode)) this.jobs.created(state, service, tasks);
+      else if (isJobMode(service.spec.mode)) this.jobs.onCreated(state, service, tasks);
       else this.#checkSurge(state, key, service);
     }
   }
 
-  #checkStep(task: Task, next: Task): void {
+  #checkTransition(task: Task, next: Task): void {
     const { id } = task;
     if (task.result === undefined && next.result?.outcome === "succeeded") {
-      const host = this.#ring.hosts.find((each) => each.id === task.nodeId);
-      const container = host?.engine.lastOf(id);
+      const host = this.#cluster.hosts.find((each) => each.id === task.nodeId);
+      const container = host?.engine.latestState(id);
       if (container?.kind === "exited" && container.exitCode !== 0) {
         this.#fail(`${id} is recorded as succeeded despite exit code ${container.exitCode}`);
       }
@@ -158,56 +158,60 @@ export class AgreedChecker {
     // twice.
     const stopsFirst = isGlobal || service.spec.failover?.isFenced === true;
     const drainedAtMs = this.#drainedAtMs.get(task.nodeId) ?? Number.NEGATIVE_INFINITY;
-    if (stopsFirst && this.#ring.queue.now - drainedAtMs < newsMs) return;
+    if (stopsFirst && this.#cluster.queue.now - drainedAtMs < propagationMs) return;
     const template = before.services.get(task.service)?.templates.get(task.revision);
-    if (template === undefined || !isGood(template)) return;
+    if (template === undefined || !isFaultFree(template)) return;
     // Its successor may have started since the last poll.
-    this.#sightings.look();
-    const isWell = this.#sightings.servesForMs(task.id) >= freshMs;
-    if (!isWell || this.#sightings.wasHurtWithin(task.id, knownMs)) return;
+    this.#serving.poll();
+    const isHealthy = this.#serving.servesForMs(task.id) >= freshMs;
+    if (!isHealthy || this.#serving.hadFaultWithin(task.id, convergedMs)) return;
     const stopReason = state.tasks.get(task.id)?.stopReason ?? "";
-    const isGivenUp = /^(Failed|Its node('s container engine)? was lost)/.test(stopReason);
-    if (this.#ring.quietMsOf(task) < (isGivenUp ? troubledMs : knownMs)) return;
+    const isTreatedAsFailed = /^(Failed|Its node('s container engine)? was lost)/.test(stopReason);
+    if (this.#cluster.quietMsOf(task) < (isTreatedAsFailed ? faultWindowMs : convergedMs)) return;
     const name = `${task.id} of ${task.service}`;
-    if (isGivenUp) this.#fail(`${name} was healthy but treated as failed: ${stopReason}`);
-    const placeOf = ({ slot, nodeId }: Task) => (isGlobal ? nodeId : slot);
+    if (isTreatedAsFailed) this.#fail(`${name} was healthy but treated as failed: ${stopReason}`);
+    const slotOf = ({ slot, nodeId }: Task) => (isGlobal ? nodeId : slot);
     const running = [...state.tasks.values()].filter(
       (each) => each.service === task.service && each.desired === "running",
     );
-    const mates = running.filter((each) => placeOf(each) === placeOf(task));
-    if (mates.length === 0) {
+    const peers = running.filter((each) => slotOf(each) === slotOf(task));
+    if (peers.length === 0) {
       // A slot whose task the same entry stops for an update is not missing.
       const updated = update?.order === "stop-first" ? stoppedOutdated(before, state, service) : [];
-      const places = new Set([...running, ...updated].map(placeOf)).size;
-      if (mode.kind === "replicated" && places >= mode.replicas) return;
+      const slotCount = new Set([...running, ...updated].map(slotOf)).size;
+      if (mode.kind === "replicated" && slotCount >= mode.replicas) return;
       if (update?.order === "stop-first" && !isUpToDate(service, task.revision)) return;
       this.#fail(`${name} was stopped without a replacement: ${stopReason}`);
       return;
     }
-    const isServed = mates.some(
-      (mate) =>
-        this.#sightings.servedWithin(mate.id, lateMs) || this.#ring.quietMsOf(mate) < knownMs,
+    const isServed = peers.some(
+      (peer) =>
+        this.#serving.servedWithin(peer.id, maxDelayMs) ||
+        this.#cluster.quietMsOf(peer) < convergedMs,
     );
     if (!isServed) this.#fail(`${name} was stopped before another one served: ${stopReason}`);
-    this.#checkMonitor(service, task, mates);
+    this.#checkMonitor(service, task, peers);
   }
 
   /** Predecessors must stay while the first batch is monitored. */
-  #checkMonitor(service: Service, task: Task, mates: readonly Task[]): void {
-    if (this.hasJumped || isUpToDate(service, task.revision)) return;
-    const newest = mates.filter(({ revision }) => revision === service.revision);
-    const [mate] = newest;
+  #checkMonitor(service: Service, task: Task, peers: readonly Task[]): void {
+    if (this.hasClockJumped || isUpToDate(service, task.revision)) return;
+    const newest = peers.filter(({ revision }) => revision === service.revision);
+    const [peer] = newest;
     // The slot may be served by an older task, whose long uptime a fault has interrupted.
-    if (mate === undefined || mates.some(({ id }) => this.#sightings.wasHurtWithin(id, knownMs))) {
+    if (
+      peer === undefined ||
+      peers.some(({ id }) => this.#serving.hadFaultWithin(id, convergedMs))
+    ) {
       return;
     }
-    if (this.#ring.quietMsOf(mate) < knownMs) return;
+    if (this.#cluster.quietMsOf(peer) < convergedMs) return;
     // A superseded update loses one task, while the task from before it may still serve.
     const servedMs = Math.max(
       0,
-      ...mates.map(({ id }) => this.#sightings.servedForMs(id, { endedWithinMs: newsMs })),
+      ...peers.map(({ id }) => this.#serving.servedForMs(id, { endedWithinMs: propagationMs })),
     );
-    if (servedMs < watchedMs(this.#ring, this.#sightings, service)) {
+    if (servedMs < requiredMonitorMs(this.#cluster, this.#serving, service)) {
       this.#fail(`${task.id} was stopped ${servedMs} ms after its successor came up`);
     }
   }
@@ -223,15 +227,15 @@ export class AgreedChecker {
     if (bySlot.size > mode.replicas) {
       this.#fail(`${key} has tasks in ${bySlot.size} slots instead of ${mode.replicas}`);
     }
-    const nowMs = this.#ring.queue.now;
+    const nowMs = this.#cluster.queue.now;
     const isDrained = ({ nodeId }: Task) => state.nodes.get(nodeId)?.eligibility === "drain";
     // Evictions do not wait for updates, and the node may be active again by now.
-    const standsIn = ({ reason }: Task) => /^Replaces .* (was lost|is draining)\.$/.test(reason);
+    const isEviction = ({ reason }: Task) => /^Replaces .* (was lost|is draining)\.$/.test(reason);
     const doubled = [...bySlot.values()].filter(
-      (tasks) => tasks.length > 1 && !tasks.some(isDrained) && !tasks.some(standsIn),
+      (tasks) => tasks.length > 1 && !tasks.some(isDrained) && !tasks.some(isEviction),
     );
     const revised = this.#revisedAtMs.get(key) ?? [];
-    const recent = revised.filter((atMs) => nowMs - atMs < 2 * troubledMs).length;
+    const recent = revised.filter((atMs) => nowMs - atMs < 2 * faultWindowMs).length;
     const surge = update.parallelism === 0 ? mode.replicas : update.parallelism;
     if (doubled.length > surge * Math.max(1, recent)) {
       this.#fail(`${key} replaces ${doubled.length} tasks at once instead of ${surge}`);
@@ -239,7 +243,7 @@ export class AgreedChecker {
   }
 
   #fail(text: string): void {
-    this.#ring.violated(text);
+    this.#cluster.reportViolation(text);
   }
 }
 

@@ -10,42 +10,42 @@ import {
   type TaskStatus,
 } from "../../src/model/state/index.ts";
 import { AddressChecker } from "./address-checker.ts";
-import { AgreedChecker } from "./agreed-checker.ts";
-import type { Daemon } from "./daemon.ts";
+import { StateChecker } from "./agreed-checker.ts";
+import type { SimDaemon } from "./daemon.ts";
 import { taskOf } from "./engine.ts";
 import { EngineChecker } from "./engine-checker.ts";
-import type { Host } from "./host.ts";
-import { IntentChecker } from "./intent-checker.ts";
-import type { Ring } from "./ring.ts";
-import { lookMs, Sightings } from "./sightings.ts";
+import type { SimHost } from "./host.ts";
+import { QueuedChangeChecker } from "./intent-checker.ts";
+import type { SimCluster } from "./ring.ts";
+import { pollMs, ServingTracker } from "./sightings.ts";
 import { OwnershipChecker } from "./tenants.ts";
 
 /** After this long without a fault, the leader has a node's current report. */
-const heardMs = 5_000;
+const reportDelayMs = 5_000;
 
-type Heard = { readonly epoch: number; readonly report: NodeReport };
+type ReceivedReport = { readonly epoch: number; readonly report: NodeReport };
 
 /** Checks a simulated cluster's invariants, on every change and periodically. */
-export class Checker {
-  readonly agreed: AgreedChecker;
+export class ClusterChecker {
+  readonly state: StateChecker;
   readonly addresses: AddressChecker;
-  readonly sightings: Sightings;
-  readonly intents: IntentChecker;
-  readonly #ring: Ring;
+  readonly serving: ServingTracker;
+  readonly queuedChanges: QueuedChangeChecker;
+  readonly #cluster: SimCluster;
   readonly #ownership: OwnershipChecker;
   readonly #engines: EngineChecker;
   /** Tasks of removed services, whose reservations cluster version 1 does not count. */
   readonly #uncounted = new Set<TaskId>();
 
-  constructor(ring: Ring) {
-    this.#ring = ring;
-    this.addresses = new AddressChecker(ring);
-    this.#ownership = new OwnershipChecker(ring);
-    this.sightings = new Sightings(ring);
-    this.intents = new IntentChecker(ring);
-    this.agreed = new AgreedChecker(ring, this.sightings);
-    this.#engines = new EngineChecker(ring, this.agreed, this.sightings);
-    this.#keepLooking();
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+    this.addresses = new AddressChecker(cluster);
+    this.#ownership = new OwnershipChecker(cluster);
+    this.serving = new ServingTracker(cluster);
+    this.queuedChanges = new QueuedChangeChecker(cluster);
+    this.state = new StateChecker(cluster, this.serving);
+    this.#engines = new EngineChecker(cluster, this.state, this.serving);
+    this.#schedulePoll();
   }
 
   get started(): number {
@@ -53,58 +53,58 @@ export class Checker {
   }
 
   /** Attaches to one daemon process of a node. */
-  watch(host: Host, daemon: Daemon): void {
+  watch(host: SimHost, daemon: SimDaemon): void {
     const { store, observations, gossip } = daemon;
-    const take = () => {
+    const onState = () => {
       const state = store.state.get();
       if (clusterVersionOf(state) < 2) this.#noteUncounted(state);
-      this.addresses.take(state);
-      this.intents.take(this.#ring.agreed, state);
-      this.agreed.take(state);
-      this.#engines.told(host, state);
+      this.addresses.onState(state);
+      this.queuedChanges.onState(this.#cluster.committed, state);
+      this.state.onState(state);
+      this.#engines.onState(host, state);
     };
-    take();
-    store.state.subscribe(take);
+    onState();
+    store.state.subscribe(onState);
     store.setObservers({
       applied: (entry) => {
         const { before, after, command } = entry;
         this.#ownership.applied(entry);
-        this.intents.accepted(after.index, command);
-        this.addresses.step(before, after);
+        this.queuedChanges.onAccepted(after.index, command);
+        this.addresses.onEntry(before, after);
       },
       restored: () => undefined,
       snapshotTaken: () => undefined,
     });
-    const heard = new Map<NodeId, Heard>();
+    const received = new Map<NodeId, ReceivedReport>();
     observations.subscribe(() => {
       for (const [owner, report] of observations.get().reports) {
         const epoch = gossip.records.get().get(owner)?.epoch ?? 0;
-        const before = heard.get(owner);
+        const before = received.get(owner);
         if (before?.report === report) continue;
         if (before?.epoch === epoch) this.#checkReport(host.id, before.report, report);
-        heard.set(owner, { epoch, report });
+        received.set(owner, { epoch, report });
       }
     });
   }
 
   /** Checks the liveness properties that must hold once the cluster has been stable for a while. */
   atEnd(): string | undefined {
-    const lost = this.intents.lost();
-    return lost ?? (this.agreed.hasJumped ? undefined : this.agreed.jobs.missedDueTime());
+    const lost = this.queuedChanges.findLost();
+    return lost ?? (this.state.hasClockJumped ? undefined : this.state.jobs.missedDueTime());
   }
 
-  #keepLooking(): void {
-    this.#ring.queue.after(lookMs, () => {
-      this.sightings.look();
-      this.agreed.look();
-      this.#engines.look();
-      this.intents.look();
-      for (const host of this.#ring.hosts) this.#checkRoom(host);
-      for (const { id, daemon } of this.#ring.hosts) {
+  #schedulePoll(): void {
+    this.#cluster.queue.after(pollMs, () => {
+      this.serving.poll();
+      this.state.poll();
+      this.#engines.poll();
+      this.queuedChanges.poll();
+      for (const host of this.#cluster.hosts) this.#checkCapacity(host);
+      for (const { id, daemon } of this.#cluster.hosts) {
         const [warning] = daemon?.warnings() ?? [];
-        if (warning !== undefined) this.#ring.violated(`${id} warns: ${warning.message}`);
+        if (warning !== undefined) this.#cluster.reportViolation(`${id} warns: ${warning.message}`);
       }
-      this.#keepLooking();
+      this.#schedulePoll();
     });
   }
 
@@ -114,7 +114,7 @@ export class Checker {
   }
 
   /** Running and stopping containers must not reserve more than the node's capacity. */
-  #checkRoom(host: Host): void {
+  #checkCapacity(host: SimHost): void {
     const { engine } = host;
     const counted = engine.running().filter((each) => !this.#uncounted.has(taskOf(each)));
     const reserved = counted.reduce((sum, { id }) => {
@@ -122,27 +122,27 @@ export class Checker {
       return sum + (template?.reservations.cpuMillis ?? 0);
     }, 0);
     const { cpuMillis } = engine.memory.info;
-    if (reserved <= cpuMillis || this.#ring.quietMs(host) < heardMs) return;
-    this.#ring.violated(
+    if (reserved <= cpuMillis || this.#cluster.quietMs(host) < reportDelayMs) return;
+    this.#cluster.reportViolation(
       `${host.id} has ${cpuMillis} millicores, but its containers reserve ${reserved}`,
     );
   }
 
   /** A task's status must not regress within one epoch of its node. */
-  #checkReport(by: NodeId, before: NodeReport, report: NodeReport): void {
+  #checkReport(observer: NodeId, before: NodeReport, report: NodeReport): void {
     const known = new Map(before.tasks.map((status) => [status.taskId, status]));
     for (const status of report.tasks) {
       const old = known.get(status.taskId);
-      if (old === undefined || !isBack(old, status)) continue;
-      this.#ring.violated(
-        `${by} got a report from ${report.nodeId} that ${status.taskId} is ${status.phase} ` +
+      if (old === undefined || !hasRegressed(old, status)) continue;
+      this.#cluster.reportViolation(
+        `${observer} got a report from ${report.nodeId} that ${status.taskId} is ${status.phase} ` +
           `(${status.restarts}) after ${old.phase} (${old.restarts})`,
       );
     }
   }
 }
 
-function isBack(old: TaskStatus, status: TaskStatus): boolean {
+function hasRegressed(old: TaskStatus, status: TaskStatus): boolean {
   if (isFinal(old)) return status.phase !== old.phase;
   if (status.restarts !== old.restarts) return status.restarts < old.restarts;
   return phaseOrder[status.phase] < phaseOrder[old.phase];

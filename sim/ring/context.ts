@@ -2,23 +2,23 @@ import type { GossipTiming } from "../../src/gossip/index.ts";
 import type { Random } from "../../src/lib/index.ts";
 import type { RaftTiming, SnapshotPolicy } from "../../src/raft/index.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { Links } from "../links.ts";
+import type { SimClusterNetwork } from "../links.ts";
 
-export type RingTiming = {
+export type ClusterTiming = {
   readonly gossip: GossipTiming;
   readonly raft: RaftTiming;
   readonly snapshots: SnapshotPolicy;
 };
 
 /** The environment that all parts of a simulated cluster share. */
-export type RingContext = {
+export type SimClusterContext = {
   readonly queue: EventQueue;
   readonly random: Random;
-  readonly links: Links;
-  readonly timing: RingTiming;
-  readonly note: (text: () => string) => void;
+  readonly links: SimClusterNetwork;
+  readonly timing: ClusterTiming;
+  readonly trace: (text: () => string) => void;
   /** Fails the run with an invariant violation. */
-  violated(text: string): void;
+  reportViolation(text: string): void;
   /** Signals that a node has pending work, which runs before virtual time advances. */
-  stir(): void;
+  markPendingWork(): void;
 };

@@ -41,10 +41,10 @@ import { startRouteLoop } from "../../src/proxy/controller/route-loop.ts";
 import { type RaftRunner, startRaft } from "../../src/raft/index.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
-import { type Machine, never } from "../gossip/machine.ts";
+import { never, type SimProcess } from "../gossip/machine.ts";
 import { simSigner } from "../gossip/signer.ts";
 import type { MemoryDisk } from "../memory-disk.ts";
-import type { RingContext } from "./context.ts";
+import type { SimClusterContext } from "./context.ts";
 import type { SimEngine } from "./engine.ts";
 import { decodeOnce } from "./report-memory.ts";
 import type { SimProxy } from "./sim-proxy.ts";
@@ -52,14 +52,14 @@ import type { SimProxy } from "./sim-proxy.ts";
 export const clusterId = "sim";
 
 /** The parts of a host that its daemon uses. */
-type Home = {
+type DaemonHost = {
   readonly id: NodeId;
-  readonly machine: Machine;
+  readonly process: SimProcess;
   readonly disk: MemoryDisk;
   readonly engine: SimEngine;
   readonly proxy: SimProxy;
   readonly watchdog: WatchdogClient;
-  readonly rules: number;
+  readonly maxClusterVersion: number;
   /** Registers a callback for when this daemon process ends. */
   onEnd(run: () => void): void;
 };
@@ -67,7 +67,7 @@ type Home = {
 /** A user's decision about a rejected queued change. */
 export type Decision = "cancel" | "release";
 
-export type Daemon = {
+export type SimDaemon = {
   readonly store: ClusterStore;
   readonly raft: RaftRunner;
   readonly gossip: Gossip;
@@ -79,9 +79,9 @@ export type Daemon = {
   /** Submits a change as the API does: without a quorum it may be queued. */
   change(command: Command, author: string): Promise<ChangeOutcome>;
   /** The changes queued on this node. */
-  readonly intents: ReadableCell<readonly QueuedChange[]>;
+  readonly queuedChanges: ReadableCell<readonly QueuedChange[]>;
   /** Cancels or releases a rejected change. */
-  decide(number: number, what: Decision): Promise<unknown>;
+  decide(number: number, decision: Decision): Promise<unknown>;
   warnings(): readonly NodeWarning[];
 };
 
@@ -89,15 +89,15 @@ export type Daemon = {
  * Wires up what the production daemon does, except libp2p, certificates and the API. The proxy,
  * engine and disk are simulated. Everything stops when the process's clock does.
  */
-export async function startDaemon(
-  context: RingContext,
-  host: Home,
+export async function startSimDaemon(
+  context: SimClusterContext,
+  host: DaemonHost,
   { isFirst, seeds }: { readonly isFirst: boolean; readonly seeds: readonly NodeId[] },
-): Promise<Daemon> {
+): Promise<SimDaemon> {
   const { timing, random, links } = context;
-  const { machine, id: self } = host;
-  const { clock } = machine;
-  const logger = loggerOf(context, host);
+  const { process, id: self } = host;
+  const { clock } = process;
+  const logger = createTraceLogger(context, host);
   const { signal } = new AbortController();
   const store = new ClusterStore();
   const members = () => {
@@ -105,13 +105,13 @@ export async function startDaemon(
     return new Set<NodeId>(nodes.size > 0 ? nodes.keys() : [self, ...seeds]);
   };
   const admitted = new Cell<ReadonlySet<NodeId>>(members());
-  const network = links.join(machine, (node) => admitted.get().has(node));
+  const network = links.join(process, (node) => admitted.get().has(node));
   const knownHead = new Cell(0);
   const raft = await startRaft({
     self,
-    storage: host.disk.open(machine),
+    storage: host.disk.open(process),
     stateMachine: store,
-    transport: links.transport(machine, network),
+    transport: links.transport(process, network),
     clock,
     random,
     logger,
@@ -120,8 +120,8 @@ export async function startDaemon(
     extraSources: () => [...members()],
     knownHead,
     snapshots: timing.snapshots,
-    onFatal: (error) => context.violated(`${self} has lost its log: ${String(error)}`),
-    nextTurn: (run) => context.queue.after(0, () => machine.act(run)),
+    onFatal: (error) => context.reportViolation(`${self} has lost its log: ${String(error)}`),
+    nextTurn: (run) => context.queue.after(0, () => process.dispatch(run)),
   });
   store.state.subscribe(() => {
     const next = members();
@@ -129,7 +129,7 @@ export async function startDaemon(
     admitted.set(next);
     links.admissionChanged(self);
   });
-  const gossip = await startOwnGossip(context, host, {
+  const gossip = await startSimGossip(context, host, {
     network,
     admitted,
     lastContactMs: (node) => raft.lastContactMs(node),
@@ -142,8 +142,8 @@ export async function startDaemon(
   });
   const now = () => clock.now();
   const submit = createSubmit({ self, store, log: raft, observations, now, tokenNow: now });
-  const queue = openIntents(host.disk);
-  const desk = new ChangeSubmitter({
+  const queue = openChangeQueue(host.disk);
+  const changeSubmitter = new ChangeSubmitter({
     queue,
     state: store.state,
     log: raft.status,
@@ -166,10 +166,10 @@ export async function startDaemon(
     random,
     logger,
   });
-  const barrier: RaftRunner["barrier"] = (wanted) => raft.barrier(wanted);
+  const barrier: RaftRunner["barrier"] = (options) => raft.barrier(options);
   const fence = startFenceWatch({ self, state, barrier, watchdog: host.watchdog, clock, logger });
   const isSettled = watchSettled({ barrier, clock, logger, signal });
-  const proxy = host.proxy.clientFor(machine);
+  const proxy = host.proxy.clientFor(process);
   const tableIndex = proxy.previous?.stateIndex ?? 0;
   const isReady = watchRoutingReadiness({
     self,
@@ -183,7 +183,7 @@ export async function startDaemon(
   const routes = startRouteLoop({ self, state, observations, proxy, isReady, clock, logger });
   const { inUse } = proxy;
   const draining = startDrainWatch({ self, state, observations, inUse, clock, logger });
-  const runtime = host.engine.clientFor(machine);
+  const runtime = host.engine.clientFor(process);
   host.onEnd(() => void runtime[Symbol.asyncDispose]());
   const tcp = async ({ port }: { readonly port: number }): Promise<ProbeResult> =>
     host.engine.isListening(port)
@@ -212,7 +212,7 @@ export async function startDaemon(
     self,
     fixed: {
       skeinVersion: "sim",
-      rules: host.rules,
+      rules: host.maxClusterVersion,
       runtime: info.kind,
       runtimeVersion: info.version,
       platform: { os: info.os, arch: info.arch },
@@ -250,24 +250,25 @@ export async function startDaemon(
     agent,
     change: (command, author) =>
       isQueueableCommand(command)
-        ? desk.submit(command, { author, mayQueue: true, signal })
+        ? changeSubmitter.submit(command, { author, mayQueue: true, signal })
         : submit(command, { author, signal }),
-    intents: queue.changes,
-    decide: (number, what) => desk[what](number, { author: formatAuthor(undefined) }),
+    queuedChanges: queue.changes,
+    decide: (number, decision) =>
+      changeSubmitter[decision](number, { author: formatAuthor(undefined) }),
     warnings: () => digests.warnings(),
   };
 }
 
-function openIntents(disk: MemoryDisk): ChangeQueue {
-  const stored = disk.intents === undefined ? undefined : decodeQueue(disk.intents);
+function openChangeQueue(disk: MemoryDisk): ChangeQueue {
+  const stored = disk.queuedChanges === undefined ? undefined : decodeQueue(disk.queuedChanges);
   return new ChangeQueue(stored ?? emptyQueue, (bytes) => {
-    disk.intents = bytes;
+    disk.queuedChanges = bytes;
   });
 }
 
-function startOwnGossip(
-  { random, timing }: RingContext,
-  { id, machine, disk }: Home,
+function startSimGossip(
+  { random, timing }: SimClusterContext,
+  { id, process, disk }: DaemonHost,
   parts: {
     readonly network: PeerNetwork;
     readonly admitted: ReadableCell<ReadonlySet<NodeId>>;
@@ -285,16 +286,16 @@ function startOwnGossip(
     ...parts,
     signer: simSigner(id),
     incarnation,
-    clock: machine.clock,
+    clock: process.clock,
     random,
     timing: timing.gossip,
   });
 }
 
 /** Writes the daemon's log to the trace. */
-function loggerOf({ note }: RingContext, { id }: Home): Logger {
+function createTraceLogger({ trace }: SimClusterContext, { id }: DaemonHost): Logger {
   const line = (fields: Readonly<Record<string, unknown>>, message: string) =>
-    note(() => `${id} logs: ${message} ${JSON.stringify(fields)}`);
+    trace(() => `${id} logs: ${message} ${JSON.stringify(fields)}`);
   const logger: Logger = {
     debug: () => undefined,
     info: line,

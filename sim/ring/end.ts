@@ -10,60 +10,60 @@ import {
 } from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/facts.ts";
 import { taskOf } from "./engine.ts";
-import type { Host } from "./host.ts";
-import { whoMisleads } from "./name-tables.ts";
-import type { Ring } from "./ring.ts";
-import { behaviourOf, isGood } from "./services.ts";
+import type { SimHost } from "./host.ts";
+import { checkDiscoveryTables } from "./name-tables.ts";
+import type { SimCluster } from "./ring.ts";
+import { behaviourOf, isFaultFree } from "./services.ts";
 
 /**
  * Checks convergence after faults end: all nodes have the same state, every task that fits is
  * running and healthy, and nothing else runs. Returns the first discrepancy, if any.
  */
-export function whatIsWrong(ring: Ring): string | undefined {
-  const end = new End(ring);
+export function checkConvergence(cluster: SimCluster): string | undefined {
+  const view = new CapacityView(cluster);
   return (
-    (ring.isAsked ? "a client request is still pending" : undefined) ??
-    whoDiffers(ring) ??
-    [...ring.agreed.services]
-      .map(([key, service]) => wrongOf(end, key, service))
-      .find((wrong) => wrong !== undefined) ??
-    whatRunsBesides(ring) ??
-    whoMisleads(ring, (task) => end.isServing(task))
+    (cluster.hasPendingRequests ? "a client request is still pending" : undefined) ??
+    checkReplication(cluster) ??
+    [...cluster.committed.services]
+      .map(([key, service]) => checkService(view, key, service))
+      .find((problem) => problem !== undefined) ??
+    findStrayContainer(cluster) ??
+    checkDiscoveryTables(cluster, (task) => view.isServing(task))
   );
 }
 
 /** Counts the tasks that updates have yet to replace. */
-export function countOutdated({ agreed }: Ring): number {
-  return [...agreed.tasks.values()].filter(({ service, revision, desired }) => {
-    const of = agreed.services.get(service);
-    return desired === "running" && of !== undefined && !isUpToDate(of, revision);
+export function countOutdated({ committed }: SimCluster): number {
+  return [...committed.tasks.values()].filter(({ service, revision, desired }) => {
+    const owner = committed.services.get(service);
+    return desired === "running" && owner !== undefined && !isUpToDate(owner, revision);
   }).length;
 }
 
 type Holder = { readonly cpuMillis: number; readonly priority: number };
 
 /** The current tasks and free capacity of the cluster. */
-class End {
+class CapacityView {
   readonly state: ClusterState;
-  readonly hosts: ReadonlyMap<NodeId, Host>;
+  readonly hosts: ReadonlyMap<NodeId, SimHost>;
   readonly #free = new Map<NodeId, number>();
   /** The reservations on each node. */
   readonly #holders = new Map<NodeId, Holder[]>();
 
-  constructor({ agreed, hosts }: Ring) {
-    this.state = agreed;
+  constructor({ committed, hosts }: SimCluster) {
+    this.state = committed;
     this.hosts = new Map(hosts.map((host) => [host.id, host]));
     for (const host of hosts) {
-      if (host.isFit && agreed.nodes.get(host.id)?.eligibility === "active") {
+      if (host.canRunTasks && committed.nodes.get(host.id)?.eligibility === "active") {
         this.#free.set(host.id, host.engine.memory.info.cpuMillis);
       }
     }
-    for (const task of agreed.tasks.values()) {
+    for (const task of committed.tasks.values()) {
       if (task.desired !== "running" || task.result !== undefined) continue;
       // Jobs release their capacity soon.
-      const service = agreed.services.get(task.service);
+      const service = committed.services.get(task.service);
       if (isJobMode(service?.spec.mode ?? { kind: "global" })) continue;
-      const needs = templateOf(agreed, task)?.reservations.cpuMillis ?? 0;
+      const needs = templateOf(committed, task)?.reservations.cpuMillis ?? 0;
       const free = this.#free.get(task.nodeId);
       if (free !== undefined) this.#free.set(task.nodeId, free - needs);
       const holder = { cpuMillis: needs, priority: priorityOf(service) };
@@ -78,7 +78,7 @@ class End {
   }
 
   /** Whether a task would fit somewhere after preempting lower priorities. */
-  fitsByRight(service: Service, only?: NodeId): boolean {
+  fitsWithPreemption(service: Service, only?: NodeId): boolean {
     const { cpuMillis = 0 } = service.spec.template.reservations;
     const priority = priorityOf(service);
     return [...this.#free].some(([node, free]) => {
@@ -100,7 +100,7 @@ class End {
   }
 
   /** Whether a fenced service waits for a stop that only a dead engine could confirm. */
-  isHeldUp(key: ServiceKey, { spec }: Service): boolean {
+  isBlockedByFence(key: ServiceKey, { spec }: Service): boolean {
     if (spec.failover?.isFenced !== true) return false;
     return [...this.state.tasks.values()].some(
       ({ service, nodeId }) => service === key && this.hosts.get(nodeId)?.engine.isGone === true,
@@ -108,9 +108,9 @@ class End {
   }
 
   /** Whether a failing task holds enough capacity for its healthy successor. */
-  couldMend(task: Task, { reservations }: TaskTemplate): boolean {
+  canReplaceInPlace(task: Task, { reservations }: TaskTemplate): boolean {
     const before = templateOf(this.state, task);
-    if (before === undefined || isGood(before)) return false;
+    if (before === undefined || isFaultFree(before)) return false;
     // Without a health check or a crash, the fault is undetectable.
     if (before.healthCheck === undefined && behaviourOf(before).endsAfterMs === 0) return false;
     return (reservations.cpuMillis ?? 0) <= (before.reservations.cpuMillis ?? 0);
@@ -121,7 +121,7 @@ class End {
     const template = templateOf(this.state, task);
     const containers = host?.engine.running().filter((each) => taskOf(each) === task.id) ?? [];
     const [only, ...others] = containers;
-    if (only === undefined || others.length > 0 || host?.isFit !== true) return false;
+    if (only === undefined || others.length > 0 || host?.canRunTasks !== true) return false;
     if (host.engine.stopping.has(only.id)) return false;
     return (
       template?.healthCheck === undefined || host.engine.isHealthy(host.engine.nameOf(only.id))
@@ -133,90 +133,97 @@ class End {
  * Compares applied indexes, and states without their index. A leader's no-op entry changes nothing,
  * but a node that restored a snapshot including it has its state at that index.
  */
-function whoDiffers({ hosts, agreed, leader }: Ring): string | undefined {
+function checkReplication({ hosts, committed, leader }: SimCluster): string | undefined {
   if (leader === undefined) return "there is no leader";
   const daemons = hosts.filter(({ state }) => state === "running").map(({ daemon }) => daemon);
   const applied = daemons.map((daemon) => daemon?.raft.status.get().appliedIndex ?? 0);
-  const newest = Math.max(agreed.index, ...applied);
-  const known = Buffer.from(encodeState({ ...agreed, index: 0 }));
+  const newest = Math.max(committed.index, ...applied);
+  const known = Buffer.from(encodeState({ ...committed, index: 0 }));
   for (const { id, state, daemon } of hosts) {
     if (state !== "running") continue;
     const index = daemon?.raft.status.get().appliedIndex ?? 0;
     if (index !== newest) return `${id} has applied ${index} of ${newest}`;
     if (daemon?.isSettled.get() !== true) return `${id} has not settled`;
     const held = daemon.store.state.get();
-    if (held !== agreed && !known.equals(encodeState({ ...held, index: 0 })))
+    if (held !== committed && !known.equals(encodeState({ ...held, index: 0 })))
       return `the state of ${id} at ${index} differs from the committed one`;
   }
   return undefined;
 }
 
-function wrongOf(end: End, key: ServiceKey, service: Service): string | undefined {
+function checkService(view: CapacityView, key: ServiceKey, service: Service): string | undefined {
   const { mode, template } = service.spec;
-  if (isJobMode(mode)) return wrongOfJob(end, key, service);
-  if (end.isHeldUp(key, service)) return undefined;
-  const tasks = end.tasksOf(key);
-  const wanted = mode.kind === "global" ? end.nodes : undefined;
-  const there = tasks.filter(({ nodeId }) => mode.kind !== "global" || wanted?.includes(nodeId));
-  const places = new Set(there.map(({ slot, nodeId }) => (wanted === undefined ? slot : nodeId)));
-  if (places.size !== there.length) return `${key} has two tasks in one slot`;
-  const count = mode.kind === "replicated" ? mode.replicas : end.nodes.length;
-  if (there.length > count) return `${key} has ${there.length} tasks instead of ${count}`;
-  if (mode.kind === "replicated" && there.length < count && end.fitsByRight(service)) {
-    return `${key} has ${there.length} tasks instead of ${count}, despite free capacity`;
+  if (isJobMode(mode)) return checkJob(view, key, service);
+  if (view.isBlockedByFence(key, service)) return undefined;
+  const tasks = view.tasksOf(key);
+  const desiredNodes = mode.kind === "global" ? view.nodes : undefined;
+  const present = tasks.filter(
+    ({ nodeId }) => mode.kind !== "global" || desiredNodes?.includes(nodeId),
+  );
+  const slots = new Set(
+    present.map(({ slot, nodeId }) => (desiredNodes === undefined ? slot : nodeId)),
+  );
+  if (slots.size !== present.length) return `${key} has two tasks in one slot`;
+  const count = mode.kind === "replicated" ? mode.replicas : view.nodes.length;
+  if (present.length > count) return `${key} has ${present.length} tasks instead of ${count}`;
+  if (mode.kind === "replicated" && present.length < count && view.fitsWithPreemption(service)) {
+    return `${key} has ${present.length} tasks instead of ${count}, despite free capacity`;
   }
-  const lacking = wanted?.find((node) => !there.some(({ nodeId }) => nodeId === node));
-  if (lacking !== undefined && end.fitsByRight(service, lacking))
+  const lacking = desiredNodes?.find((node) => !present.some(({ nodeId }) => nodeId === node));
+  if (lacking !== undefined && view.fitsWithPreemption(service, lacking))
     return `${key} has no task on ${lacking}`;
-  for (const task of there) {
-    const host = end.hosts.get(task.nodeId);
-    if (host?.isFit !== true && !end.fitsByRight(service)) continue;
-    if (!end.isServing(task)) return `${task.id} of ${key} does not serve on ${task.nodeId}`;
+  for (const task of present) {
+    const host = view.hosts.get(task.nodeId);
+    if (host?.canRunTasks !== true && !view.fitsWithPreemption(service)) continue;
+    if (!view.isServing(task)) return `${task.id} of ${key} does not serve on ${task.nodeId}`;
     const only = mode.kind === "global" ? task.nodeId : undefined;
     const isOutdated = !isUpToDate(service, task.revision) && service.rollout !== "paused";
-    if (isOutdated && end.couldMend(task, template))
+    if (isOutdated && view.canReplaceInPlace(task, template))
       return `${task.id} of ${key} is outdated and failing`;
-    const isDrained = end.state.nodes.get(task.nodeId)?.eligibility === "drain";
+    const isDrained = view.state.nodes.get(task.nodeId)?.eligibility === "drain";
     // A stop-first update reuses its predecessor's capacity, unless too many slots are already
     // empty.
     const { order, parallelism } = service.spec.update;
-    const mayStop = parallelism === 0 || count - there.length < parallelism;
+    const mayStop = parallelism === 0 || count - present.length < parallelism;
     const isDue = isDrained || (isOutdated && (order !== "stop-first" || mayStop));
-    const hasOwnRoom = order === "stop-first" && !isDrained;
+    const reusesCapacity = order === "stop-first" && !isDrained;
     // An update waits for capacity, while a drained task may preempt.
-    const hasRoom = isDrained ? end.fitsByRight(service, only) : end.fits(template, only);
-    if (isDue && (hasOwnRoom || hasRoom)) {
+    const hasCapacity = isDrained
+      ? view.fitsWithPreemption(service, only)
+      : view.fits(template, only);
+    if (isDue && (reusesCapacity || hasCapacity)) {
       return `${task.id} of ${key} is ${isOutdated ? "outdated" : "on a drained node"}`;
     }
   }
   return undefined;
 }
 
-function wrongOfJob(end: End, key: ServiceKey, service: Service): string | undefined {
+function checkJob(view: CapacityView, key: ServiceKey, service: Service): string | undefined {
   const { spec, runs = [] } = service;
   // The next due time may be now.
   if (spec.schedule !== undefined) return undefined;
   const active = runs.find(({ state }) => state === "active");
   if (active === undefined) return runs.length === 0 ? `${key} was never run` : undefined;
   // A global job needs capacity on every node. It has that wherever it already runs.
-  const hasRoom =
+  const hasCapacity =
     spec.mode.kind === "global-job"
-      ? end.nodes.every((node) => end.fitsByRight(service, node))
-      : end.fitsByRight(service);
-  return hasRoom ? `run ${active.number} of ${key} does not end` : undefined;
+      ? view.nodes.every((node) => view.fitsWithPreemption(service, node))
+      : view.fitsWithPreemption(service);
+  return hasCapacity ? `run ${active.number} of ${key} does not end` : undefined;
 }
 
 /** Finds a container whose task should not run. */
-function whatRunsBesides({ hosts, agreed }: Ring): string | undefined {
+function findStrayContainer({ hosts, committed }: SimCluster): string | undefined {
   for (const host of hosts) {
     if (host.engine.isGone) continue;
     for (const container of host.engine.running()) {
-      const task = agreed.tasks.get(taskOf(container));
-      const isRight =
+      const task = committed.tasks.get(taskOf(container));
+      const shouldRun =
         task?.nodeId === host.id && task.desired === "running" && task.result === undefined;
       // A run of a schedule may end at any time.
-      const isScheduled = agreed.services.get(task?.service ?? ("" as ServiceKey))?.spec.schedule;
-      if (!isRight && !isScheduled)
+      const isScheduled = committed.services.get(task?.service ?? ("" as ServiceKey))?.spec
+        .schedule;
+      if (!shouldRun && !isScheduled)
         return `${host.engine.nameOf(container.id)} still runs on ${host.id}`;
     }
   }

@@ -3,12 +3,12 @@
 import type { Container, ContainerRequest } from "../../src/agent/runtime/index.ts";
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
-import type { AgreedChecker } from "./agreed-checker.ts";
+import type { StateChecker } from "./agreed-checker.ts";
 import { type ContainerEnd, restartsOf, serviceOf, taskOf } from "./engine.ts";
 import { FenceChecker } from "./fence-checker.ts";
-import type { Host } from "./host.ts";
-import { knownMs, type Ring } from "./ring.ts";
-import type { Sightings } from "./sightings.ts";
+import type { SimHost } from "./host.ts";
+import { convergedMs, type SimCluster } from "./ring.ts";
+import type { ServingTracker } from "./sightings.ts";
 
 /** The drain timeout. No simulated service has a longer grace period. */
 const drainMs = 10_000;
@@ -18,19 +18,19 @@ const drainMs = 10_000;
  */
 export const endWithinMs = 35_000;
 /** A fenced task may run for 12 s without a lease renewal, and the leader may be new or paused. */
-const answeredMs = 15_000;
+const renewalWindowMs = 15_000;
 /** An unhealthy container may have recovered by the time that it is stopped. */
 const recoveredMs = 8_000;
 
 /** Watches what each node's agent does to its containers. */
 export class EngineChecker {
   started = 0;
-  readonly #ring: Ring;
-  readonly #agreed: AgreedChecker;
-  readonly #sightings: Sightings;
+  readonly #cluster: SimCluster;
+  readonly #state: StateChecker;
+  readonly #serving: ServingTracker;
   readonly #fences: FenceChecker;
   /** When each daemon process learned that a task should stop. */
-  readonly #toldAtMs = new Map<string, number>();
+  readonly #stopSeenAtMs = new Map<string, number>();
   /** When the first container of one start of a task was asked to stop. The others follow it. */
   readonly #endingSinceMs = new Map<string, number>();
   /** Whether each service was fenced when last seen. Nodes may learn of its removal late. */
@@ -40,12 +40,12 @@ export class EngineChecker {
   readonly #startedJobs = new Map<TaskId, string>();
   #leaderlessAtMs = 0;
 
-  constructor(ring: Ring, agreed: AgreedChecker, sightings: Sightings) {
-    this.#ring = ring;
-    this.#agreed = agreed;
-    this.#sightings = sightings;
-    this.#fences = new FenceChecker(ring, agreed);
-    for (const host of ring.hosts) {
+  constructor(cluster: SimCluster, committed: StateChecker, serving: ServingTracker) {
+    this.#cluster = cluster;
+    this.#state = committed;
+    this.#serving = serving;
+    this.#fences = new FenceChecker(cluster, committed);
+    for (const host of cluster.hosts) {
       host.engine.watch = {
         onRun: (request) => this.#onRun(host, request),
         onEnd: (container, end) => this.#onEnd(host, container, end),
@@ -54,27 +54,27 @@ export class EngineChecker {
   }
 
   /** Called when a node's daemon applies an entry. */
-  told(host: Host, { tasks, services }: ClusterState): void {
+  onState(host: SimHost, { tasks, services }: ClusterState): void {
     for (const task of tasks.values()) {
       if (!services.has(task.service)) this.#orphans.add(task.id);
       if (task.nodeId !== host.id || task.desired !== "stopped") continue;
       const key = `${host.id} ${host.startedAtMs} ${task.id}`;
-      if (!this.#toldAtMs.has(key)) this.#toldAtMs.set(key, this.#ring.queue.now);
+      if (!this.#stopSeenAtMs.has(key)) this.#stopSeenAtMs.set(key, this.#cluster.queue.now);
     }
   }
 
-  look(): void {
-    if (this.#ring.leader === undefined) this.#leaderlessAtMs = this.#ring.queue.now;
-    for (const [key, { spec }] of this.#ring.agreed.services) {
+  poll(): void {
+    if (this.#cluster.leader === undefined) this.#leaderlessAtMs = this.#cluster.queue.now;
+    for (const [key, { spec }] of this.#cluster.committed.services) {
       this.#isFenced.set(key, spec.failover?.isFenced === true);
     }
-    this.#fences.look();
-    for (const host of this.#ring.hosts) {
-      if (this.#ring.quietMs(host) < endWithinMs) continue;
+    this.#fences.poll();
+    for (const host of this.#cluster.hosts) {
+      if (this.#cluster.quietMs(host) < endWithinMs) continue;
       const seen = new Set<TaskId>();
       for (const container of host.engine.running()) {
         const id = taskOf(container);
-        const endedMs = this.#agreed.endedForMs(id) ?? 0;
+        const endedMs = this.#state.endedForMs(id) ?? 0;
         const name = host.engine.nameOf(container.id);
         if (endedMs > endWithinMs) this.#fail(`${name} still runs on ${host.id}`);
         if (seen.has(id)) this.#fail(`${name} runs twice on ${host.id}`);
@@ -83,16 +83,16 @@ export class EngineChecker {
     }
   }
 
-  #onRun(host: Host, request: ContainerRequest): void {
+  #onRun(host: SimHost, request: ContainerRequest): void {
     const { taskId, name, template } = request;
     this.started += 1;
-    this.#ring.context.note(() => `${host.id} runs ${name}`);
+    this.#cluster.context.trace(() => `${host.id} runs ${name}`);
     const task = host.daemon?.store.state.get().tasks.get(taskId);
-    const isWanted =
+    const shouldRun =
       task?.desired === "running" && task.result === undefined && task.nodeId === host.id;
     // The daemon called the engine just before it learned of the stop.
-    const isOvertaken = this.#toldToStopAtMs(host, taskId) === this.#ring.queue.now;
-    if (!isWanted && !isOvertaken) this.#fail(`${host.id} starts ${name}, which should not run`);
+    const isRace = this.#findStopSeenAtMs(host, taskId) === this.#cluster.queue.now;
+    if (!shouldRun && !isRace) this.#fail(`${host.id} starts ${name}, which should not run`);
     const other = host.engine.running().find((each) => taskOf(each) === taskId);
     if (other !== undefined) {
       this.#fail(`${host.id} starts ${name} beside ${host.engine.nameOf(other.id)}`);
@@ -103,46 +103,49 @@ export class EngineChecker {
     const before = this.#startedJobs.get(taskId);
     this.#startedJobs.set(taskId, name);
     const isExcused =
-      this.#ring.quietMs(host) < knownMs * 3 || this.#sightings.wasHurtWithin(taskId, knownMs);
+      this.#cluster.quietMs(host) < convergedMs * 3 ||
+      this.#serving.hadFaultWithin(taskId, convergedMs);
     if (before !== undefined && !isExcused) this.#fail(`${host.id} runs ${before} a second time`);
   }
 
   /** A returning node must not restart a task that was replaced in the meantime. */
-  #checkReturn(host: Host, taskId: TaskId, name: string): void {
-    const { now } = this.#ring.queue;
-    const endedMs = this.#agreed.endedForMs(taskId);
+  #checkReturn(host: SimHost, taskId: TaskId, name: string): void {
+    const { now } = this.#cluster.queue;
+    const endedMs = this.#state.endedForMs(taskId);
     const sinceStartMs = now - host.startedAtMs;
     const couldKnow =
-      this.#ring.quietMs(host) >= sinceStartMs && now - this.#leaderlessAtMs > sinceStartMs + 2_000;
+      this.#cluster.quietMs(host) >= sinceStartMs &&
+      now - this.#leaderlessAtMs > sinceStartMs + 2_000;
     if (endedMs !== undefined && endedMs > sinceStartMs && couldKnow) {
       this.#fail(`${host.id} came back and starts ${name}, which had been stopped`);
     }
   }
 
-  #onEnd(host: Host, container: Container, { how, waitedMs }: ContainerEnd): void {
+  #onEnd(host: SimHost, container: Container, { how, waitedMs }: ContainerEnd): void {
     const { engine } = host;
     const id = taskOf(container);
     const name = engine.nameOf(container.id);
-    this.#ring.context.note(() => `${host.id} ${how}s ${name}`);
+    this.#cluster.context.trace(() => `${host.id} ${how}s ${name}`);
     const task = host.daemon?.store.state.get().tasks.get(id);
-    const agreed = this.#ring.agreed.tasks.get(id);
-    const isKnown = task !== undefined || (this.#agreed.endedForMs(id) ?? drainMs) < drainMs;
+    const committed = this.#cluster.committed.tasks.get(id);
+    const isKnown = task !== undefined || (this.#state.endedForMs(id) ?? drainMs) < drainMs;
     const isFencedOff = this.#mayBeFencedOff(host, serviceOf(container));
     const wasEnding = this.#wasEnding(host, container, waitedMs);
     // Stopping in time takes precedence over draining.
-    const mayDropRequests = isFencedOff || wasEnding || this.#hasFencedHeir(host, container);
+    const mayDropRequests = isFencedOff || wasEnding || this.#hasFencedSuccessor(host, container);
     if (isKnown && task?.desired !== "running" && !mayDropRequests) {
       this.#checkDrained(host, id, name);
     }
-    const isRight = (task ?? agreed)?.desired === "running" && agreed?.desired === "running";
-    if (!isRight || agreed.result !== undefined || isFencedOff) return;
+    const shouldRun =
+      (task ?? committed)?.desired === "running" && committed?.desired === "running";
+    if (!shouldRun || committed.result !== undefined || isFencedOff) return;
     const template = engine.memory.find(container.id)?.request.template;
-    const hasBetter = engine
+    const hasNewer = engine
       .running()
       .some((each) => taskOf(each) === id && restartsOf(each) > restartsOf(container));
-    const isWell =
+    const isHealthy =
       template?.healthCheck === undefined || engine.wasHealthyFor(name, recoveredMs + waitedMs);
-    if (isWell && !hasBetter)
+    if (isHealthy && !hasNewer)
       this.#fail(`${host.id} ${how}s ${name}, which is healthy and should run`);
   }
 
@@ -150,48 +153,51 @@ export class EngineChecker {
    * Whether the stop began earlier as a restart, such as of an unhealthy container, and a slow
    * engine delayed it.
    */
-  #wasEnding(host: Host, container: Container, waitedMs: number): boolean {
-    const { now } = this.#ring.queue;
+  #wasEnding(host: SimHost, container: Container, waitedMs: number): boolean {
+    const { now } = this.#cluster.queue;
     const id = taskOf(container);
     const start = `${host.id} ${id} ${restartsOf(container)}`;
     const sinceMs = this.#endingSinceMs.get(start) ?? now - waitedMs;
     this.#endingSinceMs.set(start, sinceMs);
-    const toldAtMs = this.#toldToStopAtMs(host, id);
-    return toldAtMs !== undefined && sinceMs < toldAtMs;
+    const seenAtMs = this.#findStopSeenAtMs(host, id);
+    return seenAtMs !== undefined && sinceMs < seenAtMs;
   }
 
-  #toldToStopAtMs(host: Host, id: TaskId): number | undefined {
-    return this.#toldAtMs.get(`${host.id} ${host.startedAtMs} ${id}`);
+  #findStopSeenAtMs(host: SimHost, id: TaskId): number | undefined {
+    return this.#stopSeenAtMs.get(`${host.id} ${host.startedAtMs} ${id}`);
   }
 
   /**
    * Whether a fenced service has taken the name of the container's removed service. The container
    * holds no lease for it.
    */
-  #hasFencedHeir({ daemon }: Host, container: Container): boolean {
-    const heir = daemon?.store.state.get().services.get(serviceOf(container));
-    return this.#orphans.has(taskOf(container)) && heir?.spec.failover?.isFenced === true;
+  #hasFencedSuccessor({ daemon }: SimHost, container: Container): boolean {
+    const successor = daemon?.store.state.get().services.get(serviceOf(container));
+    return this.#orphans.has(taskOf(container)) && successor?.spec.failover?.isFenced === true;
   }
 
   /** Whether the node may have had to stop a fenced task because it could not renew the lease. */
-  #mayBeFencedOff(host: Host, service: ServiceKey): boolean {
+  #mayBeFencedOff(host: SimHost, service: ServiceKey): boolean {
     // The service may be newer than the last poll.
-    const { failover } = this.#ring.agreed.services.get(service)?.spec ?? {};
+    const { failover } = this.#cluster.committed.services.get(service)?.spec ?? {};
     if (failover?.isFenced !== true && this.#isFenced.get(service) !== true) return false;
-    const { now } = this.#ring.queue;
-    return this.#ring.quietMs(host) < answeredMs || now - this.#leaderlessAtMs < answeredMs;
+    const { now } = this.#cluster.queue;
+    return (
+      this.#cluster.quietMs(host) < renewalWindowMs || now - this.#leaderlessAtMs < renewalWindowMs
+    );
   }
 
   /** An old replica is stopped only when no proxy sends requests to it any more. */
-  #checkDrained(host: Host, id: TaskId, name: string): void {
-    const { now } = this.#ring.queue;
-    const toldAtMs = this.#toldToStopAtMs(host, id) ?? now;
-    if (now - toldAtMs >= drainMs - 1_000) return;
+  #checkDrained(host: SimHost, id: TaskId, name: string): void {
+    const { now } = this.#cluster.queue;
+    const seenAtMs = this.#findStopSeenAtMs(host, id) ?? now;
+    if (now - seenAtMs >= drainMs - 1_000) return;
     if (host.proxy.isBusyWith(id)) {
       this.#fail(`${host.id} stops ${name} with a request in flight`);
     }
-    for (const other of this.#ring.hosts) {
-      const isKnown = this.#ring.quietMs(other) >= knownMs && this.#ring.quietMs(host) >= knownMs;
+    for (const other of this.#cluster.hosts) {
+      const isKnown =
+        this.#cluster.quietMs(other) >= convergedMs && this.#cluster.quietMs(host) >= convergedMs;
       if ((other === host || isKnown) && other.proxy.routesTo(id)) {
         this.#fail(`${host.id} stops ${name}, to which ${other.id} still sends requests`);
       }
@@ -199,6 +205,6 @@ export class EngineChecker {
   }
 
   #fail(text: string): void {
-    this.#ring.violated(text);
+    this.#cluster.reportViolation(text);
   }
 }

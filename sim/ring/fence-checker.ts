@@ -8,10 +8,10 @@ import {
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import { leaseMs } from "../../src/model/spec/index.ts";
 import { clusterVersionOf, storageMinVersion } from "../../src/model/state/fsm/rules.ts";
-import type { AgreedChecker } from "./agreed-checker.ts";
+import type { StateChecker } from "./agreed-checker.ts";
 import { serviceOf, taskOf } from "./engine.ts";
-import type { Host } from "./host.ts";
-import type { Ring } from "./ring.ts";
+import type { SimHost } from "./host.ts";
+import type { SimCluster } from "./ring.ts";
 
 /**
  * The time for a daemon to stop a task without a lease: 9 s waiting for the first renewal, 5 s
@@ -26,8 +26,8 @@ const resumingMs = 1_000;
 /** The watchdog retries within a second, and a slow engine takes up to four for a start. */
 const sweptWithinMs = 6_000;
 
-type Place = { readonly service: ServiceKey; readonly slot: string };
-type Copy = { readonly host: Host; readonly id: TaskId; readonly name: string };
+type SlotRef = { readonly service: ServiceKey; readonly slot: string };
+type Copy = { readonly host: SimHost; readonly id: TaskId; readonly name: string };
 
 /**
  * Checks that no slot of a fenced service has two containers. A node is exempt while its daemon or
@@ -35,50 +35,50 @@ type Copy = { readonly host: Host; readonly id: TaskId; readonly name: string };
  * engine outage exempts it.
  */
 export class FenceChecker {
-  readonly #ring: Ring;
-  readonly #agreed: AgreedChecker;
+  readonly #cluster: SimCluster;
+  readonly #state: StateChecker;
   /** Tasks started without fencing. A later service of the same name may be fenced. */
   readonly #unfenced = new Set<TaskId>();
   /** Tasks under the watchdog, and when it last had no chance to kill them. */
   readonly #excusedAtMs = new Map<TaskId, number>();
 
-  constructor(ring: Ring, agreed: AgreedChecker) {
-    this.#ring = ring;
-    this.#agreed = agreed;
+  constructor(cluster: SimCluster, state: StateChecker) {
+    this.#cluster = cluster;
+    this.#state = state;
   }
 
-  look(): void {
-    for (const [service, { spec }] of this.#ring.agreed.services) {
+  poll(): void {
+    for (const [service, { spec }] of this.#cluster.committed.services) {
       const lease = leaseMs(spec);
       if (lease === undefined) continue;
       const running = this.#copiesOf(service);
       for (const copy of running) this.#checkWatchdog(copy, lease);
-      const places = Map.groupBy(running, ({ slot }) => slot);
-      for (const copies of places.values()) if (copies.length > 1) this.#checkCopies(copies);
+      const slots = Map.groupBy(running, ({ slot }) => slot);
+      for (const copies of slots.values()) if (copies.length > 1) this.#checkCopies(copies);
     }
   }
 
   /** Called when a container is about to start. */
-  onRun(host: Host, { taskId, name, labels }: ContainerRequest): void {
-    const place = placeOf(labels);
-    const lease = this.#leaseMs(place);
+  onRun(host: SimHost, { taskId, name, labels }: ContainerRequest): void {
+    const slotRef = slotOf(labels);
+    const lease = this.#leaseMs(slotRef);
     if (lease === undefined) {
       this.#unfenced.add(taskId);
       return;
     }
     if (clusterVersionOf(host.daemon?.store.state.get() ?? {}) >= storageMinVersion)
-      this.#excusedAtMs.set(taskId, host.machine.clock.monotonic());
-    const leastMs = lease * (1 - clockSkew);
-    const endedMs = this.#agreed.endedForMs(taskId) ?? 0;
-    if (endedMs > lease * (1 + clockSkew) && host.unhinderedMs > resumingMs) {
+      this.#excusedAtMs.set(taskId, host.process.clock.monotonic());
+    const minLeaseMs = lease * (1 - clockSkew);
+    const endedMs = this.#state.endedForMs(taskId) ?? 0;
+    if (endedMs > lease * (1 + clockSkew) && host.unimpairedMs > resumingMs) {
       this.#fail(`${host.id} starts ${name}, which another node may run by now`);
     }
     if (endedMs > 0) return;
-    for (const copy of this.#copiesOf(place.service)) {
-      if (copy.slot !== place.slot || copy.id === taskId) continue;
+    for (const copy of this.#copiesOf(slotRef.service)) {
+      if (copy.slot !== slotRef.slot || copy.id === taskId) continue;
       // No exemption applies: before the lease expires, only a report can prove the stop.
-      const stoppedForMs = this.#agreed.endedForMs(copy.id) ?? 0;
-      if (stoppedForMs < leastMs) {
+      const stoppedForMs = this.#state.endedForMs(copy.id) ?? 0;
+      if (stoppedForMs < minLeaseMs) {
         this.#fail(`${host.id} starts ${name} while ${copy.name} runs on ${copy.host.id}`);
       }
     }
@@ -88,39 +88,41 @@ export class FenceChecker {
   #checkWatchdog({ host, id, name }: Copy, lease: number): void {
     const excusedAtMs = this.#excusedAtMs.get(id);
     if (excusedAtMs === undefined) return;
-    const nowMs = host.machine.clock.monotonic();
+    const nowMs = host.process.clock.monotonic();
     if (!host.engine.memory.isReachable) this.#excusedAtMs.set(id, nowMs);
-    else if (nowMs - excusedAtMs > sweptWithinMs && (this.#agreed.endedForMs(id) ?? 0) > lease) {
+    else if (nowMs - excusedAtMs > sweptWithinMs && (this.#state.endedForMs(id) ?? 0) > lease) {
       this.#fail(`${name} outlives its lease on ${host.id}`);
     }
   }
 
   #checkCopies(copies: readonly Copy[]): void {
-    const wanted = copies.filter(({ id }) => this.#isWanted(id));
-    const places = copies.map(({ host, name }) => `${name} on ${host.id}`).join(" and ");
-    if (wanted.length > 1) this.#fail(`a fenced slot has two desired tasks: ${places}`);
+    const desired = copies.filter(({ id }) => this.#shouldRun(id));
+    const slots = copies.map(({ host, name }) => `${name} on ${host.id}`).join(" and ");
+    if (desired.length > 1) this.#fail(`a fenced slot has two desired tasks: ${slots}`);
     // `onRun` has checked the start of the newest. If it is stopped too, it may take its time.
-    const newest = copies.toSorted((a, b) => this.#madeAt(b.id) - this.#madeAt(a.id))[0];
+    const newest = copies.toSorted(
+      (a, b) => this.#createdAtIndex(b.id) - this.#createdAtIndex(a.id),
+    )[0];
     const late = copies.find(
       (copy) =>
         copy.id !== newest?.id &&
-        !this.#isWanted(copy.id) &&
-        copy.host.unhinderedMs > stoppedWithinMs,
+        !this.#shouldRun(copy.id) &&
+        copy.host.unimpairedMs > stoppedWithinMs,
     );
-    if (late !== undefined) this.#fail(`${late.host.id} still runs a fenced copy: ${places}`);
+    if (late !== undefined) this.#fail(`${late.host.id} still runs a fenced copy: ${slots}`);
   }
 
-  #isWanted(id: TaskId): boolean {
-    return this.#ring.agreed.tasks.get(id)?.desired === "running";
+  #shouldRun(id: TaskId): boolean {
+    return this.#cluster.committed.tasks.get(id)?.desired === "running";
   }
 
   /** A task's creation index. A deleted task counts as the oldest. */
-  #madeAt(id: TaskId): number {
-    return this.#ring.agreed.tasks.get(id)?.createdAtIndex ?? 0;
+  #createdAtIndex(id: TaskId): number {
+    return this.#cluster.committed.tasks.get(id)?.createdAtIndex ?? 0;
   }
 
   #copiesOf(service: ServiceKey): readonly (Copy & { readonly slot: string })[] {
-    return this.#ring.hosts.flatMap((host) =>
+    return this.#cluster.hosts.flatMap((host) =>
       host.engine
         .running()
         .filter((each) => serviceOf(each) === service && !this.#unfenced.has(taskOf(each)))
@@ -128,22 +130,22 @@ export class FenceChecker {
           host,
           id: taskOf(each),
           name: host.engine.nameOf(each.id),
-          slot: placeOf(each.labels).slot,
+          slot: slotOf(each.labels).slot,
         })),
     );
   }
 
-  #leaseMs({ service }: Place): number | undefined {
-    const spec = this.#ring.agreed.services.get(service)?.spec;
+  #leaseMs({ service }: SlotRef): number | undefined {
+    const spec = this.#cluster.committed.services.get(service)?.spec;
     return spec === undefined ? undefined : leaseMs(spec);
   }
 
   #fail(text: string): void {
-    this.#ring.violated(text);
+    this.#cluster.reportViolation(text);
   }
 }
 
-function placeOf(labels: Container["labels"]): Place {
+function slotOf(labels: Container["labels"]): SlotRef {
   return {
     service: serviceOf({ labels }),
     slot: labels[containerLabels.slot] ?? "",

@@ -1,9 +1,9 @@
 import { type Random, seededRandom } from "../../src/lib/index.ts";
 import { clusterVersionOf, formatAuthor } from "../../src/model/state/index.ts";
-import type { Host } from "./host.ts";
-import type { Ring } from "./ring.ts";
+import type { SimHost } from "./host.ts";
+import type { SimCluster } from "./ring.ts";
 
-export const guestToken = {
+export const revocableToken = {
   id: "guest",
   role: "admin",
   secretHash: "0".repeat(64),
@@ -15,29 +15,29 @@ export const guestToken = {
  * A client that keeps submitting changes after its token is revoked. The API would refuse it on an
  * up-to-date node. Here every node accepts its requests, as a partitioned one would.
  */
-export class Guest {
-  readonly isThere: boolean;
-  readonly #ring: Ring;
+export class RevokedClient {
+  readonly isEnabled: boolean;
+  readonly #cluster: SimCluster;
   /** A separate stream, so that runs without this client draw the same numbers. */
   readonly #random: Random;
 
-  constructor(ring: Ring, seed: number) {
-    this.#ring = ring;
+  constructor(cluster: SimCluster, seed: number) {
+    this.#cluster = cluster;
     this.#random = seededRandom(~seed);
-    this.isThere = this.#random.next() < 0.25;
+    this.isEnabled = this.#random.next() < 0.25;
   }
 
   /** Chooses the author of the next request to this node. */
-  authorAt(host: Host): string {
-    if (!this.isThere) return formatAuthor(undefined);
-    const { agreed, leader = host } = this.#ring;
+  authorAt(host: SimHost): string {
+    if (!this.isEnabled) return formatAuthor(undefined);
+    const { committed, leader = host } = this.#cluster;
     // A change queued here must not be applied after the revocation. That is rare by chance, so
     // force it.
     const isCutOff = host.daemon?.raft.status.get().hasQuorum === false;
-    const isRevocable = clusterVersionOf(agreed) >= 2 && agreed.tokens.has(guestToken.id);
+    const isRevocable = clusterVersionOf(committed) >= 2 && committed.tokens.has(revocableToken.id);
     if (isRevocable && (isCutOff || this.#random.next() < 0.5)) {
-      this.#ring.submit(leader, { kind: "revoke_token", tokenId: guestToken.id });
+      this.#cluster.submit(leader, { kind: "revoke_token", tokenId: revocableToken.id });
     }
-    return formatAuthor(isCutOff || this.#random.next() < 0.5 ? guestToken.id : undefined);
+    return formatAuthor(isCutOff || this.#random.next() < 0.5 ? revocableToken.id : undefined);
   }
 }

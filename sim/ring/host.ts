@@ -3,11 +3,11 @@
 import { type NodeId, nodeId } from "../../src/lib/index.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
-import { Machine } from "../gossip/machine.ts";
+import { SimProcess } from "../gossip/machine.ts";
 import { MemoryDisk } from "../memory-disk.ts";
-import type { RingContext } from "./context.ts";
-import { clusterId, type Daemon, startDaemon } from "./daemon.ts";
-import { noTrouble, SimEngine } from "./engine.ts";
+import type { SimClusterContext } from "./context.ts";
+import { clusterId, type SimDaemon, startSimDaemon } from "./daemon.ts";
+import { noEngineFaults, SimEngine } from "./engine.ts";
 import { SimProxy } from "./sim-proxy.ts";
 import { startSimWatchdog } from "./sim-watchdog.ts";
 
@@ -18,93 +18,94 @@ export type HostOptions = {
   readonly wallErrorMs: number;
   /** The fraction of draining tasks that have a request in flight. */
   readonly busyRate: number;
-  readonly onDaemon: (host: Host, daemon: Daemon) => void;
+  readonly onDaemon: (host: SimHost, daemon: SimDaemon) => void;
 };
 
 /** A host across restarts. Its disk, engine and proxy outlive the daemon. */
-export class Host {
+export class SimHost {
   readonly id: NodeId;
   readonly disk: MemoryDisk;
   readonly engine: SimEngine;
   proxy: SimProxy;
   watchdog: WatchdogClient;
-  machine: Machine;
-  daemon: Daemon | undefined;
+  process: SimProcess;
+  daemon: SimDaemon | undefined;
   state: "running" | "crashed" | "powered_off" = "crashed";
   /** The time of the last fault of any kind. */
   disturbedAtMs = 0;
   /** The time of the last fault in its daemon or engine. */
-  hinderedAtMs = 0;
+  impairedAtMs = 0;
   startedAtMs = 0;
   wallErrorMs = 0;
   /** The highest cluster version that the installed release reports. */
-  rules = maxClusterVersion;
-  readonly #context: RingContext;
+  maxClusterVersion = maxClusterVersion;
+  readonly #context: SimClusterContext;
   readonly #options: HostOptions;
   #onEnd: (() => void)[] = [];
 
-  constructor(context: RingContext, options: HostOptions) {
+  constructor(context: SimClusterContext, options: HostOptions) {
     const { queue, random } = context;
     this.id = nodeId(options.name);
     this.#context = context;
     this.#options = options;
     this.wallErrorMs = options.wallErrorMs;
     this.disk = new MemoryDisk(random);
-    this.machine = this.#newMachine();
+    this.process = this.#newProcess();
     this.engine = new SimEngine({
       nodeId: this.id,
       clusterId,
       cpuMillis: options.cpuMillis,
       queue,
       random,
-      host: this.#newMachine(),
+      host: this.#newProcess(),
     });
     this.proxy = this.#newProxy();
     this.watchdog = startSimWatchdog(this.engine);
   }
 
   /** Whether tasks can run here: the daemon is up and the engine has not failed permanently. */
-  get isFit(): boolean {
+  get canRunTasks(): boolean {
     return this.state === "running" && !this.engine.isGone;
   }
 
   /** Whether the daemon is running and not paused. */
   get isAwake(): boolean {
-    return this.daemon !== undefined && !this.machine.isPaused;
+    return this.daemon !== undefined && !this.process.isPaused;
   }
 
-  start(how: { readonly isFirst: boolean; readonly seeds: readonly NodeId[] }): void {
+  start(options: { readonly isFirst: boolean; readonly seeds: readonly NodeId[] }): void {
     if (this.state === "running") return;
-    const { note, queue } = this.#context;
-    note(() => `${this.id} STARTS`);
+    const { trace, queue } = this.#context;
+    trace(() => `${this.id} STARTS`);
     if (this.state === "powered_off") {
-      this.engine.reboot(this.#newMachine());
+      this.engine.reboot(this.#newProcess());
       this.proxy = this.#newProxy();
       this.watchdog = startSimWatchdog(this.engine);
     }
-    this.machine = this.#newMachine();
+    this.process = this.#newProcess();
     this.state = "running";
     this.startedAtMs = queue.now;
-    this.hinder();
-    const { machine } = this;
-    this.#context.stir();
-    startDaemon(this.#context, this, how).then(
+    this.impair();
+    const { process } = this;
+    this.#context.markPendingWork();
+    startSimDaemon(this.#context, this, options).then(
       (daemon) => {
-        if (this.machine !== machine || !machine.isUp) return;
+        if (this.process !== process || !process.isUp) return;
         this.daemon = daemon;
         this.#options.onDaemon(this, daemon);
       },
-      (error: unknown) => this.#context.violated(`${this.id} failed to start: ${String(error)}`),
+      (error: unknown) =>
+        this.#context.reportViolation(`${this.id} failed to start: ${String(error)}`),
     );
   }
 
   /** Crashes the daemon, or cuts the power of the whole host. */
   crash({ losesPower }: { readonly losesPower: boolean }): void {
     if (this.state !== "running") return;
-    this.#context.note(() => `${this.id} CRASHES${losesPower ? " and loses power" : ""}`);
-    this.hinder();
-    this.machine.isUp = false;
-    this.#context.links.leave(this.machine, losesPower);
+    this.#context.trace(() => `${this.id} CRASHES${losesPower ? " and loses power" : ""}`);
+    this.impair();
+    this.process.isUp = false;
+    this.#context.links.leave(this.process, losesPower);
     for (const end of this.#onEnd.splice(0)) end();
     this.daemon = undefined;
     this.state = losesPower ? "powered_off" : "crashed";
@@ -116,21 +117,21 @@ export class Host {
   }
 
   pause(): void {
-    this.#context.note(() => `${this.id} PAUSES`);
-    this.hinder();
-    this.machine.isPaused = true;
+    this.#context.trace(() => `${this.id} PAUSES`);
+    this.impair();
+    this.process.isPaused = true;
   }
 
-  goOn(): void {
-    if (!this.machine.isPaused) return;
-    this.#context.note(() => `${this.id} RESUMES`);
-    this.hinder();
-    this.machine.goOn();
+  resume(): void {
+    if (!this.process.isPaused) return;
+    this.#context.trace(() => `${this.id} RESUMES`);
+    this.impair();
+    this.process.resume();
   }
 
-  jump(errorMs: number): void {
+  stepClock(errorMs: number): void {
     this.wallErrorMs = errorMs;
-    this.machine.wallErrorMs = errorMs;
+    this.process.wallErrorMs = errorMs;
     this.engine.host.wallErrorMs = errorMs;
   }
 
@@ -139,19 +140,19 @@ export class Host {
   }
 
   /** Records a fault in the daemon or engine, which impairs control over the containers. */
-  hinder(): void {
+  impair(): void {
     this.disturb();
-    this.hinderedAtMs = this.disturbedAtMs;
+    this.impairedAtMs = this.disturbedAtMs;
   }
 
   /**
    * How long the daemon and engine have been healthy, regardless of the network. 0 while they are
    * not.
    */
-  get unhinderedMs(): number {
+  get unimpairedMs(): number {
     const { engine, isAwake } = this;
-    if (!isAwake || !engine.memory.isReachable || engine.trouble !== noTrouble) return 0;
-    return this.#context.queue.now - this.hinderedAtMs;
+    if (!isAwake || !engine.memory.isReachable || engine.faults !== noEngineFaults) return 0;
+    return this.#context.queue.now - this.impairedAtMs;
   }
 
   /** How long the host has been free of faults. 0 during one. */
@@ -166,13 +167,13 @@ export class Host {
     this.#onEnd.push(run);
   }
 
-  #newMachine(): Machine {
+  #newProcess(): SimProcess {
     const { queue } = this.#context;
     const { clockRate } = this.#options;
-    const onStir = () => this.#context.stir();
-    const machine = new Machine(nodeId(this.#options.name), { queue, clockRate, onStir });
-    machine.wallErrorMs = this.wallErrorMs;
-    return machine;
+    const onWake = () => this.#context.markPendingWork();
+    const process = new SimProcess(nodeId(this.#options.name), { queue, clockRate, onWake });
+    process.wallErrorMs = this.wallErrorMs;
+    return process;
   }
 
   #newProxy(): SimProxy {

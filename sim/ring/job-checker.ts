@@ -3,12 +3,12 @@
 import { isFarAhead, type ServiceKey } from "../../src/lib/index.ts";
 import { isJobMode, lastDueMs, parseCron } from "../../src/model/spec/index.ts";
 import type { ClusterState, JobRun, Service, Task } from "../../src/model/state/index.ts";
-import { knownMs, type Ring } from "./ring.ts";
+import { convergedMs, type SimCluster } from "./ring.ts";
 
 /** How late a healthy cluster may handle a due time. */
 const cronLateMs = 15_000;
 
-type Seen = {
+type JobHistory = {
   /** The log index at which the job's first run began. */
   readonly sinceIndex: number;
   readonly dueMs: Set<number>;
@@ -17,22 +17,22 @@ type Seen = {
 
 export class JobChecker {
   runs = 0;
-  readonly #ring: Ring;
-  readonly #seen = new Map<ServiceKey, Seen>();
+  readonly #cluster: SimCluster;
+  readonly #seen = new Map<ServiceKey, JobHistory>();
 
-  constructor(ring: Ring) {
-    this.#ring = ring;
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
   }
 
   /** Called for each newly committed state. */
-  take(before: ClusterState, state: ClusterState): void {
+  onState(before: ClusterState, state: ClusterState): void {
     for (const [key, service] of state.services) this.#checkRuns(before, state, key, service);
   }
 
   /** After faults end, finds a due time that was never handled. */
   missedDueTime(): string | undefined {
-    const nowMs = this.#ring.leader?.machine.clock.now() ?? 0;
-    for (const [key, { spec, dueAfterMs }] of this.#ring.agreed.services) {
+    const nowMs = this.#cluster.leader?.process.clock.now() ?? 0;
+    for (const [key, { spec, dueAfterMs }] of this.#cluster.committed.services) {
       const { schedule } = spec;
       if (schedule === undefined || schedule.isSuspended || dueAfterMs === undefined) continue;
       const parsed = parseCron(schedule.cron);
@@ -45,7 +45,7 @@ export class JobChecker {
   }
 
   /** Checks that new tasks repeat no completed work and exceed no limit. */
-  created(state: ClusterState, { spec }: Service, created: readonly Task[]): void {
+  onCreated(state: ClusterState, { spec }: Service, created: readonly Task[]): void {
     const { mode } = spec;
     if (!isJobMode(mode)) return;
     for (const task of created) {
@@ -55,11 +55,11 @@ export class JobChecker {
         )
         .filter(({ desired }) => desired === "running");
       const isGlobal = mode.kind === "global-job";
-      const mates = others.filter((each) =>
+      const peers = others.filter((each) =>
         isGlobal ? each.nodeId === task.nodeId : each.slot === task.slot,
       );
-      const failed = mates.filter(({ result }) => result?.outcome === "failed");
-      if (mates.some(({ result }) => result?.outcome === "succeeded")) {
+      const failed = peers.filter(({ result }) => result?.outcome === "failed");
+      if (peers.some(({ result }) => result?.outcome === "succeeded")) {
         this.#fail(`${task.service} repeats a completion that succeeded`);
       }
       if (failed.length > mode.retries) {
@@ -69,8 +69,8 @@ export class JobChecker {
       }
       // A task on a lost node does not count: a replacement or another completion runs instead.
       const replaced = new Set([...others, task].map(({ replaces }) => replaces));
-      const atWork = others.filter((each) => this.#ring.quietMsOf(each) >= knownMs);
-      const active = [...atWork, task].filter(
+      const reachable = others.filter((each) => this.#cluster.quietMsOf(each) >= convergedMs);
+      const active = [...reachable, task].filter(
         ({ id, result }) => result === undefined && !replaced.has(id),
       );
       if (mode.kind === "replicated-job" && active.length > mode.parallelism) {
@@ -106,7 +106,7 @@ export class JobChecker {
     }
   }
 
-  #checkNewRun(key: ServiceKey, { spec }: Service, run: JobRun, seen: Seen): void {
+  #checkNewRun(key: ServiceKey, { spec }: Service, run: JobRun, seen: JobHistory): void {
     const { number, dueAtMs, state, trigger, revision } = run;
     const isRepeated = [...seen.runs.values()].some(
       (other) => other !== run && other.trigger === "deploy" && other.revision === revision,
@@ -152,6 +152,6 @@ export class JobChecker {
   }
 
   #fail(text: string): void {
-    this.#ring.violated(text);
+    this.#cluster.reportViolation(text);
   }
 }

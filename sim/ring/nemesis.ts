@@ -1,40 +1,40 @@
 import { type Random, randomBelow } from "../../src/lib/index.ts";
-import type { Checker } from "./checker.ts";
-import { noTrouble, taskOf } from "./engine.ts";
-import type { Host } from "./host.ts";
-import type { Ring } from "./ring.ts";
-import type { Fault, Swarm } from "./swarm.ts";
+import type { ClusterChecker } from "./checker.ts";
+import { noEngineFaults, taskOf } from "./engine.ts";
+import type { SimHost } from "./host.ts";
+import type { SimCluster } from "./ring.ts";
+import type { ClusterSwarmConfig, Fault } from "./swarm.ts";
 
 /** Injects random faults until `end` heals the cluster. */
-export class Nemesis {
-  happened = 0;
-  readonly #ring: Ring;
-  readonly #checker: Checker;
-  readonly #swarm: Swarm;
+export class ClusterNemesis {
+  faultCount = 0;
+  readonly #cluster: SimCluster;
+  readonly #checker: ClusterChecker;
+  readonly #swarm: ClusterSwarmConfig;
   readonly #random: Random;
-  readonly #note: (text: () => string) => void;
+  readonly #trace: (text: () => string) => void;
   #isOver = false;
 
   constructor(options: {
-    readonly ring: Ring;
-    readonly checker: Checker;
-    readonly swarm: Swarm;
+    readonly cluster: SimCluster;
+    readonly checker: ClusterChecker;
+    readonly swarm: ClusterSwarmConfig;
     readonly random: Random;
-    readonly note: (text: () => string) => void;
+    readonly trace: (text: () => string) => void;
   }) {
-    this.#ring = options.ring;
+    this.#cluster = options.cluster;
     this.#checker = options.checker;
     this.#swarm = options.swarm;
     this.#random = options.random;
-    this.#note = options.note;
+    this.#trace = options.trace;
   }
 
   begin(): void {
     const { faults, faultGapMs } = this.#swarm;
     if (faults.length === 0) return;
     this.#later(2 * this.#random.next() * faultGapMs, () => {
-      const fault = this.#one(faults);
-      if (fault !== undefined) this.#strike(fault);
+      const fault = this.#pick(faults);
+      if (fault !== undefined) this.#inject(fault);
       this.begin();
     });
   }
@@ -42,57 +42,57 @@ export class Nemesis {
   /** Stops injecting faults and heals them. The cluster must now recover. */
   end(): void {
     this.#isOver = true;
-    this.#note(() => "all faults HEALED");
-    const { links, hosts } = this.#ring;
+    this.#trace(() => "all faults HEALED");
+    const { links, hosts } = this.#cluster;
     links.healAll();
-    links.weather = { ...links.weather, lossRate: 0 };
-    const gone = this.#mayStayGone();
+    links.conditions = { ...links.conditions, lossRate: 0 };
+    const gone = this.#maybeKillHost();
     for (const host of hosts) {
-      host.hinder();
-      host.goOn();
-      host.engine.trouble = noTrouble;
+      host.impair();
+      host.resume();
+      host.engine.faults = noEngineFaults;
       host.engine.memory.isReachable = true;
       host.disk.maxWriteMs = 3;
       host.proxy.maxDelayMs = 20;
-      if (host === gone) this.#note(() => `${host.id} STAYS DOWN`);
+      if (host === gone) this.#trace(() => `${host.id} STAYS DOWN`);
       else if (host.state !== "running") this.#start(host);
     }
-    if (gone === undefined) this.#mayEndEngine();
+    if (gone === undefined) this.#maybeKillEngine();
   }
 
   /** Sometimes fails one engine permanently. */
-  #mayEndEngine(): void {
-    const host = this.#one(this.#ring.hosts);
+  #maybeKillEngine(): void {
+    const host = this.#pick(this.#cluster.hosts);
     if (host === undefined || this.#random.next() >= this.#swarm.engineGoneRate) return;
-    this.#note(() => `the engine of ${host.id} STAYS DOWN`);
+    this.#trace(() => `the engine of ${host.id} STAYS DOWN`);
     host.engine.end({ takesContainers: this.#random.next() < 0.5 });
   }
 
   /** Sometimes powers one host off permanently, if the others keep a quorum. */
-  #mayStayGone(): Host | undefined {
+  #maybeKillHost(): SimHost | undefined {
     if (this.#random.next() >= this.#swarm.goneRate) return undefined;
-    const voters = this.#ring.leader?.daemon?.raft.status.get().voters ?? [];
+    const voters = this.#cluster.leader?.daemon?.raft.status.get().voters ?? [];
     if (voters.length < 3) return undefined;
-    const { hosts } = this.#ring;
+    const { hosts } = this.#cluster;
     const gone =
       hosts.find(({ state }) => state === "powered_off") ??
-      this.#one(hosts.filter((each) => each.state === "running"));
+      this.#pick(hosts.filter((each) => each.state === "running"));
     gone?.crash({ losesPower: true });
     return gone;
   }
 
-  #strike(fault: Fault): void {
-    this.happened += 1;
-    const host = this.#one(this.#ring.hosts);
+  #inject(fault: Fault): void {
+    this.faultCount += 1;
+    const host = this.#pick(this.#cluster.hosts);
     if (host === undefined) return;
     switch (fault) {
       case "crash":
       case "power_loss":
-        this.#crashForAWhile(host, fault === "power_loss");
+        this.#crashTemporarily(host, fault === "power_loss");
         break;
       case "mass_restart":
-        for (const each of this.#ring.hosts) {
-          if (this.#random.next() < 0.7) this.#crashForAWhile(each, this.#random.next() < 0.3);
+        for (const each of this.#cluster.hosts) {
+          if (this.#random.next() < 0.7) this.#crashTemporarily(each, this.#random.next() < 0.3);
         }
         break;
       case "pause":
@@ -100,22 +100,22 @@ export class Nemesis {
         break;
       case "cut":
       case "one_way_cut":
-        this.#cut([host], this.#some(), fault === "cut");
+        this.#cut([host], this.#pickHosts(), fault === "cut");
         break;
       case "partition":
         this.#partition();
         break;
       case "wall_clock_jump":
-        this.#jump(host);
+        this.#stepClock(host);
         break;
       case "loss":
-        this.#lose();
+        this.#injectLoss();
         break;
       case "engine_unreachable":
       case "engine_restart":
       case "engine_errors":
       case "slow_engine":
-        this.#troubleEngine(host, fault);
+        this.#injectEngineFault(host, fault);
         break;
       case "slow_disk":
         this.#slowDown(host, "disk");
@@ -126,46 +126,46 @@ export class Nemesis {
       case "container_dies":
       case "container_vanishes":
       case "container_unhealthy":
-        this.#harm(host, fault);
+        this.#injectContainerFault(host, fault);
         break;
     }
   }
 
-  #crashForAWhile(host: Host, losesPower: boolean): void {
+  #crashTemporarily(host: SimHost, losesPower: boolean): void {
     if (host.state !== "running") return;
     host.crash({ losesPower });
     this.#later(this.#random.next() * this.#swarm.maxDownMs, () => this.#start(host));
   }
 
-  #pause(host: Host): void {
+  #pause(host: SimHost): void {
     if (!host.isAwake) return;
-    const { machine } = host;
+    const { process } = host;
     host.pause();
     this.#later(this.#random.next() * this.#swarm.maxPauseMs, () => {
-      if (host.machine === machine) host.goOn();
+      if (host.process === process) host.resume();
     });
   }
 
   #partition(): void {
-    const left = this.#some();
-    const right = this.#ring.hosts.filter((host) => !left.includes(host));
+    const left = this.#pickHosts();
+    const right = this.#cluster.hosts.filter((host) => !left.includes(host));
     this.#cut(left, right, this.#random.next() < 0.8);
   }
 
-  #cut(left: readonly Host[], right: readonly Host[], isBothWays: boolean): void {
-    const { links } = this.#ring;
-    const names = (hosts: readonly Host[]) => hosts.map(({ id }) => id).join(",");
-    this.#note(() =>
-      isBothWays
+  #cut(left: readonly SimHost[], right: readonly SimHost[], isSymmetric: boolean): void {
+    const { links } = this.#cluster;
+    const names = (hosts: readonly SimHost[]) => hosts.map(({ id }) => id).join(",");
+    this.#trace(() =>
+      isSymmetric
         ? `CUT ${names(left)} from ${names(right)}`
         : `CUT one way: ${names(right)} receive nothing from ${names(left)}`,
     );
-    const each = (change: (from: Host, to: Host) => void) => {
+    const each = (change: (from: SimHost, to: SimHost) => void) => {
       for (const from of left) {
         for (const to of right) {
           if (from === to) continue;
           change(from, to);
-          if (isBothWays) change(to, from);
+          if (isSymmetric) change(to, from);
           from.disturb();
           to.disturb();
         }
@@ -173,94 +173,102 @@ export class Nemesis {
     };
     each((from, to) => links.cut(from.id, to.id));
     this.#later(this.#random.next() * this.#swarm.maxCutMs, () => {
-      this.#note(() => `HEALED ${names(left)} and ${names(right)}`);
+      this.#trace(() => `HEALED ${names(left)} and ${names(right)}`);
       each((from, to) => links.heal(from.id, to.id));
     });
   }
 
-  #jump(host: Host): void {
-    const errorMs = (this.#one([-86_400_000, -30_000, 5_000, 90_000]) ?? 0) * this.#random.next();
-    this.#note(() => `${host.id} has a clock that is wrong by ${errorMs.toFixed(0)} ms`);
-    this.#checker.agreed.hasJumped = true;
-    host.jump(Math.round(errorMs));
+  #stepClock(host: SimHost): void {
+    const errorMs = (this.#pick([-86_400_000, -30_000, 5_000, 90_000]) ?? 0) * this.#random.next();
+    this.#trace(() => `${host.id} has a clock that is wrong by ${errorMs.toFixed(0)} ms`);
+    this.#checker.state.hasClockJumped = true;
+    host.stepClock(Math.round(errorMs));
   }
 
-  #lose(): void {
-    const { links, hosts } = this.#ring;
+  #injectLoss(): void {
+    const { links, hosts } = this.#cluster;
     const lossRate = this.#random.next() * 0.25;
-    this.#note(() => `${(lossRate * 100).toFixed(0)} % of all messages are LOST`);
-    links.weather = { ...links.weather, lossRate };
+    this.#trace(() => `${(lossRate * 100).toFixed(0)} % of all messages are LOST`);
+    links.conditions = { ...links.conditions, lossRate };
     this.#later(this.#random.next() * this.#swarm.maxCutMs, () => {
-      links.weather = { ...links.weather, lossRate: 0 };
-      this.#note(() => "message loss ends");
+      links.conditions = { ...links.conditions, lossRate: 0 };
+      this.#trace(() => "message loss ends");
       for (const host of hosts) host.disturb();
     });
   }
 
-  #troubleEngine(host: Host, fault: Fault): void {
+  #injectEngineFault(host: SimHost, fault: Fault): void {
     const { engine } = host;
     if (host.state === "powered_off") return;
-    const ms = this.#random.next() * this.#swarm.maxTroubleMs;
-    this.#note(() => `${host.id} has ${fault} for ${ms.toFixed(0)} ms`);
-    host.hinder();
-    if (fault === "engine_unreachable") engine.beUnreachable(ms);
+    const ms = this.#random.next() * this.#swarm.maxDegradedMs;
+    this.#trace(() => `${host.id} has ${fault} for ${ms.toFixed(0)} ms`);
+    host.impair();
+    if (fault === "engine_unreachable") engine.makeUnreachable(ms);
     else if (fault === "engine_restart") engine.restart(ms);
     else {
       const rate = () => this.#random.next() * 0.4;
-      engine.trouble =
+      engine.faults =
         fault === "slow_engine"
-          ? { ...noTrouble, hangRate: 0.3, hangMs: 10_000, maxStartMs: 4_000 }
-          : { ...noTrouble, failRate: rate(), lostAnswerRate: rate(), halfRate: rate() };
+          ? { ...noEngineFaults, hangRate: 0.3, hangMs: 10_000, maxStartMs: 4_000 }
+          : {
+              ...noEngineFaults,
+              failRate: rate(),
+              lostResponseRate: rate(),
+              partialStartRate: rate(),
+            };
     }
     this.#later(ms, () => {
-      host.hinder();
-      engine.trouble = noTrouble;
+      host.impair();
+      engine.faults = noEngineFaults;
     });
   }
 
-  #slowDown(host: Host, what: "disk" | "proxy"): void {
-    this.#note(() => `${host.id} has a slow ${what}`);
+  #slowDown(host: SimHost, what: "disk" | "proxy"): void {
+    this.#trace(() => `${host.id} has a slow ${what}`);
     host.disturb();
     const { proxy } = host;
     if (what === "disk") host.disk.maxWriteMs = 600;
     else proxy.maxDelayMs = 3_000;
-    this.#later(this.#random.next() * this.#swarm.maxTroubleMs, () => {
+    this.#later(this.#random.next() * this.#swarm.maxDegradedMs, () => {
       host.disturb();
       if (what === "disk") host.disk.maxWriteMs = 3;
       else proxy.maxDelayMs = 20;
     });
   }
 
-  #harm(host: Host, fault: "container_dies" | "container_vanishes" | "container_unhealthy"): void {
+  #injectContainerFault(
+    host: SimHost,
+    fault: "container_dies" | "container_vanishes" | "container_unhealthy",
+  ): void {
     const { engine } = host;
-    const container = this.#one(engine.running());
+    const container = this.#pick(engine.running());
     if (container === undefined) return;
     const name = engine.nameOf(container.id);
-    this.#note(() => `${name} on ${host.id}: ${fault}`);
-    this.#checker.sightings.hurt(taskOf(container));
+    this.#trace(() => `${name} on ${host.id}: ${fault}`);
+    this.#checker.serving.recordFault(taskOf(container));
     if (fault === "container_dies") {
-      engine.memory.crash(container.id, this.#one([0, 1, 137]) ?? 1);
+      engine.memory.crash(container.id, this.#pick([0, 1, 137]) ?? 1);
     } else if (fault === "container_vanishes") engine.memory.remove(container.id);
-    else engine.makeSick(name, this.#random.next() * 15_000);
+    else engine.makeUnhealthy(name, this.#random.next() * 15_000);
   }
 
-  #start(host: Host): void {
-    const { hosts } = this.#ring;
+  #start(host: SimHost): void {
+    const { hosts } = this.#cluster;
     const seeds = hosts.filter((each) => each !== host).map(({ id }) => id);
     host.start({ isFirst: false, seeds });
   }
 
-  #some(): readonly Host[] {
-    const share = this.#one([0.2, 0.5]) ?? 0.5;
-    return this.#ring.hosts.filter(() => this.#random.next() < share);
+  #pickHosts(): readonly SimHost[] {
+    const share = this.#pick([0.2, 0.5]) ?? 0.5;
+    return this.#cluster.hosts.filter(() => this.#random.next() < share);
   }
 
-  #one<Value>(values: readonly Value[]): Value | undefined {
+  #pick<Value>(values: readonly Value[]): Value | undefined {
     return values[randomBelow(this.#random, values.length)];
   }
 
   #later(ms: number, run: () => void): void {
-    this.#ring.queue.after(Math.round(ms), () => {
+    this.#cluster.queue.after(Math.round(ms), () => {
       if (!this.#isOver) run();
     });
   }

@@ -1,82 +1,82 @@
-const book = "model/state/fsm/apply-addresses.ts";
-const names = "proxy/discovery/plan-names.ts";
+const allocator = "model/state/fsm/apply-addresses.ts";
+const discovery = "proxy/discovery/plan-names.ts";
 
 /** Planted bugs in the allocation and routing of service addresses. */
 export const addressBugs = [
   {
     name: "allocates addresses in use after the range wraps",
     seeds: 60,
-    file: book,
+    file: allocator,
     find: "if (this.#taken.has(address)) continue;",
     replace: "",
   },
   {
     name: "allocates resolver addresses after the range wraps",
     seeds: 40,
-    file: book,
+    file: allocator,
     find: "? address + 1 : reservedAddresses;",
     replace: "? address + 1 : 0;",
   },
   {
     name: "reuses an address as soon as it is free",
     seeds: 60,
-    file: book,
+    file: allocator,
     find: "this.next = book.next;",
     replace: "this.next = reservedAddresses;",
   },
   {
     name: "releases the address of a scaled-down slot",
     seeds: 60,
-    file: book,
+    file: allocator,
     find: "/^\\d+$/.test(place)",
     replace: "false",
   },
   {
     name: "releases a global service's address on a node that briefly has no task",
     seeds: 400,
-    file: book,
+    file: allocator,
     find: "state.nodes.has(nodeId(place))",
     replace: "false",
   },
   {
     name: "changes the address of a running job",
     seeds: 60,
-    file: book,
+    file: allocator,
     find: "?? had[place] ??",
     replace: "??",
   },
   {
     name: "keeps the addresses of finished jobs",
     seeds: 60,
-    file: book,
+    file: allocator,
     find: "!isJobMode(spec.mode) &&",
     replace: "",
   },
   {
     name: "frees the addresses of a removed service whose tasks still run",
     seeds: 20,
-    file: book,
+    file: allocator,
     find: "|| !facts.tasks.has(key)) continue;",
     replace: "|| facts.tasks.size >= 0) continue;",
   },
   {
     name: "changes the address of a service recreated before its last task exits",
     seeds: 200,
-    file: book,
+    file: allocator,
     find: "known?.own ?? supply.take();",
     replace: "(known?.left ? undefined : known?.own) ?? supply.take();",
   },
   {
     name: "allocates addresses before all nodes are upgraded",
     seeds: 60,
-    file: book,
+    file: allocator,
     find: "rulesOf(state) < namesRules",
     replace: "rulesOf(state) < namesRules - 1",
   },
   {
     name: "allocates no addresses for existing services after an upgrade",
     seeds: 40,
-    file: book,
+    file: allocator,
     find: "if (isSame && state.addresses !== undefined) return applied;",
     replace: "if (isSame) return applied;",
   },
@@ -90,7 +90,7 @@ export const addressBugs = [
   {
     name: "routes an address to a task on a failed node",
     seeds: 300,
-    file: names,
+    file: discovery,
     find: "standingOf(observations.members.get(task.nodeId));",
     replace: '"alive";',
   },

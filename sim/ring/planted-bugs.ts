@@ -5,7 +5,7 @@ import { addressBugs } from "./planted-address-bugs.ts";
  * A deliberate source mutation that the cluster simulation must detect, to show that its checks
  * work.
  */
-export type PlantedRingBug = SourceEdit & {
+export type PlantedClusterBug = SourceEdit & {
   readonly name: string;
   /** The area that it breaks. */
   readonly section: string;
@@ -13,14 +13,14 @@ export type PlantedRingBug = SourceEdit & {
   readonly seeds: number;
 };
 
-type Draft = Omit<PlantedRingBug, "section">;
+type Bug = Omit<PlantedClusterBug, "section">;
 
 const rollout = "scheduler/rollout/rollout.ts";
-const updateWatch = "scheduler/rollout/update-watch.ts";
+const updateMonitor = "scheduler/rollout/update-watch.ts";
 const job = "scheduler/jobs/job.ts";
 const planNode = "agent/plan-node.ts";
 
-const scheduler: readonly Draft[] = [
+const scheduler: readonly Bug[] = [
   {
     name: "stops the old task as soon as there is a new one",
     seeds: 80,
@@ -31,14 +31,14 @@ const scheduler: readonly Draft[] = [
   {
     name: "treats a task as stable as soon as it starts",
     seeds: 80,
-    file: updateWatch,
+    file: updateMonitor,
     find: "const provenAtMs = sinceMs + forMs;",
     replace: "const provenAtMs = sinceMs + 0 * forMs;",
   },
   {
     name: "does not monitor the first batch of an update",
     seeds: 80,
-    file: updateWatch,
+    file: updateMonitor,
     find: "hasShown ??= hasFirstShown(draft, service, positions);",
     replace: "hasShown ??= positions.length > 0;",
   },
@@ -66,7 +66,7 @@ const scheduler: readonly Draft[] = [
   {
     name: "does not monitor new tasks in a stop-first update",
     seeds: 150,
-    file: updateWatch,
+    file: updateMonitor,
     find: "isEstablished(draft, task, watch(task)),\n  );",
     replace: "true,\n  );",
   },
@@ -135,7 +135,7 @@ const scheduler: readonly Draft[] = [
   },
 ];
 
-const jobs: readonly Draft[] = [
+const jobs: readonly Bug[] = [
   {
     name: "repeats a job's finished completion",
     seeds: 40,
@@ -166,7 +166,7 @@ const jobs: readonly Draft[] = [
   },
 ];
 
-const apply: readonly Draft[] = [
+const apply: readonly Bug[] = [
   {
     name: "reads the local clock in apply",
     seeds: 5,
@@ -183,7 +183,7 @@ const apply: readonly Draft[] = [
   },
 ];
 
-const node: readonly Draft[] = [
+const node: readonly Bug[] = [
   {
     name: "stops a task without draining it",
     seeds: 20,
@@ -214,7 +214,7 @@ const node: readonly Draft[] = [
   },
 ];
 
-const fencing: readonly Draft[] = [
+const fencing: readonly Bug[] = [
   {
     name: "keeps a fenced task running without a lease renewal",
     seeds: 400,
@@ -238,7 +238,7 @@ const fencing: readonly Draft[] = [
   },
 ];
 
-const priorities: readonly Draft[] = [
+const priorities: readonly Bug[] = [
   {
     name: "reuses the capacity of tasks that are still stopping",
     seeds: 100,
@@ -269,7 +269,7 @@ const priorities: readonly Draft[] = [
   },
 ];
 
-const intents: readonly Draft[] = [
+const queuedChanges: readonly Bug[] = [
   {
     name: "loses queued changes when the daemon restarts",
     seeds: 200,
@@ -293,19 +293,19 @@ const intents: readonly Draft[] = [
   },
 ];
 
-function of(section: string, drafts: readonly Draft[]): readonly PlantedRingBug[] {
-  return drafts.map((draft) => ({ ...draft, section }));
+function inSection(section: string, bugs: readonly Bug[]): readonly PlantedClusterBug[] {
+  return bugs.map((bug) => ({ ...bug, section }));
 }
 
-export const plantedRingBugs: readonly PlantedRingBug[] = [
-  ...of("scheduler", scheduler),
-  ...of("jobs", jobs),
-  ...of("replicated state", apply),
-  ...of("node", node),
-  ...of("fencing", fencing),
-  ...of("priorities", priorities),
-  ...of("queued changes", intents),
-  ...of("ownership", [
+export const plantedClusterBugs: readonly PlantedClusterBug[] = [
+  ...inSection("scheduler", scheduler),
+  ...inSection("jobs", jobs),
+  ...inSection("replicated state", apply),
+  ...inSection("node", node),
+  ...inSection("fencing", fencing),
+  ...inSection("priorities", priorities),
+  ...inSection("queued changes", queuedChanges),
+  ...inSection("ownership", [
     {
       name: "admits a command only when it is proposed",
       seeds: 100,
@@ -314,5 +314,5 @@ export const plantedRingBugs: readonly PlantedRingBug[] = [
       replace: "admitToken(undefined,",
     },
   ]),
-  ...of("addresses", addressBugs),
+  ...inSection("addresses", addressBugs),
 ];

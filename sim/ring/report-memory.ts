@@ -1,9 +1,9 @@
 import { decodeReport, type NodeReport } from "../../src/model/state/index.ts";
 
 /** Far more than the number of reports in flight at once. */
-const maxRemembered = 256;
+const maxCachedReports = 256;
 
-const remembered = new Map<string, NodeReport | undefined>();
+const reportCache = new Map<string, NodeReport | undefined>();
 
 /**
  * Decodes each report once for all simulated nodes. Equal bytes give an equal report, and
@@ -12,9 +12,9 @@ const remembered = new Map<string, NodeReport | undefined>();
 export function decodeOnce(bytes: Uint8Array, owner: string): NodeReport | undefined {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("latin1");
   const key = `${owner} ${text}`;
-  if (remembered.has(key)) return remembered.get(key);
-  if (remembered.size >= maxRemembered) remembered.clear();
+  if (reportCache.has(key)) return reportCache.get(key);
+  if (reportCache.size >= maxCachedReports) reportCache.clear();
   const report = decodeReport(bytes, owner);
-  remembered.set(key, report);
+  reportCache.set(key, report);
   return report;
 }

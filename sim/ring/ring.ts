@@ -5,53 +5,53 @@ import type { NodeId, Random } from "../../src/lib/index.ts";
 import { messageOf } from "../../src/lib/index.ts";
 import type { ClusterState, Command } from "../../src/model/state/index.ts";
 import { emptyClusterState, formatAuthor } from "../../src/model/state/index.ts";
-import type { Machine } from "../gossip/machine.ts";
-import { Links } from "../links.ts";
+import type { SimProcess } from "../gossip/machine.ts";
+import { SimClusterNetwork } from "../links.ts";
 import { VirtualTime } from "../virtual-time.ts";
-import type { RingContext } from "./context.ts";
-import type { Daemon } from "./daemon.ts";
-import { Host } from "./host.ts";
-import type { Swarm } from "./swarm.ts";
+import type { SimClusterContext } from "./context.ts";
+import type { SimDaemon } from "./daemon.ts";
+import { SimHost } from "./host.ts";
+import type { ClusterSwarmConfig } from "./swarm.ts";
 
-export type RingOptions = {
-  readonly swarm: Swarm;
+export type SimClusterOptions = {
+  readonly swarm: ClusterSwarmConfig;
   readonly random: Random;
-  readonly note: (text: () => string) => void;
-  readonly onDaemon: (host: Host, daemon: Daemon) => void;
+  readonly trace: (text: () => string) => void;
+  readonly onDaemon: (host: SimHost, daemon: SimDaemon) => void;
   /** Called when a client submits a command. */
-  readonly onAsk: (host: Host, command: Command, author: string) => void;
-  readonly onAnswer: (host: Host, command: Command, outcome: ChangeOutcome) => void;
+  readonly onRequest: (host: SimHost, command: Command, author: string) => void;
+  readonly onResponse: (host: SimHost, command: Command, outcome: ChangeOutcome) => void;
 };
 
 /** After this long without a fault, all members see a node as alive. */
-export const knownMs = 20_000;
+export const convergedMs = 20_000;
 
 /** Hosts that run Skein's whole control loop. */
-export class Ring extends VirtualTime {
-  readonly links: Links;
-  readonly hosts: readonly Host[];
-  readonly context: RingContext;
+export class SimCluster extends VirtualTime {
+  readonly links: SimClusterNetwork;
+  readonly hosts: readonly SimHost[];
+  readonly context: SimClusterContext;
   /** The newest committed state on any node. */
-  agreed: ClusterState = emptyClusterState;
-  readonly #options: RingOptions;
+  committed: ClusterState = emptyClusterState;
+  readonly #options: SimClusterOptions;
   /** Client requests that await a response. */
-  readonly #asked = new Set<{ readonly machine: Machine }>();
+  readonly #pending = new Set<{ readonly process: SimProcess }>();
 
-  constructor(options: RingOptions) {
+  constructor(options: SimClusterOptions) {
     super();
-    const { swarm, random, note, onDaemon } = options;
+    const { swarm, random, trace, onDaemon } = options;
     this.#options = options;
     const { queue } = this;
-    this.links = new Links({ queue, random, weather: swarm.weather, note });
+    this.links = new SimClusterNetwork({ queue, random, conditions: swarm.conditions, trace });
     this.context = {
       queue,
       random,
       links: this.links,
       timing: swarm.timing,
-      note,
-      violated: (text) => this.violated(text),
-      stir: () => {
-        this.stir();
+      trace,
+      reportViolation: (text) => this.reportViolation(text),
+      markPendingWork: () => {
+        this.markPendingWork();
       },
     };
     this.hosts = Array.from({ length: swarm.nodes }, (_, at) => {
@@ -59,16 +59,22 @@ export class Ring extends VirtualTime {
       const { cpuMillis, busyRate } = swarm;
       const wallErrorMs = Math.round(swarm.wallErrorMs * (2 * random.next() - 1));
       const clocks = { clockRate, wallErrorMs };
-      return new Host(this.context, { name: `n${at}`, cpuMillis, ...clocks, busyRate, onDaemon });
+      return new SimHost(this.context, {
+        name: `n${at}`,
+        cpuMillis,
+        ...clocks,
+        busyRate,
+        onDaemon,
+      });
     });
   }
 
-  get awake(): readonly Host[] {
+  get awake(): readonly SimHost[] {
     return this.hosts.filter(({ isAwake }) => isAwake);
   }
 
   /** The leader with the highest term. */
-  get leader(): Host | undefined {
+  get leader(): SimHost | undefined {
     return this.awake
       .filter(({ daemon }) => daemon?.isLeader.get())
       .toSorted((a, b) => termOf(b) - termOf(a))[0];
@@ -76,31 +82,31 @@ export class Ring extends VirtualTime {
 
   /** Submits a command to a node as the API does, and reports its outcome. */
   submit(
-    host: Host,
+    host: SimHost,
     command: Command,
     {
       author = formatAuthor(undefined),
       onOutcome = () => undefined,
     }: { readonly author?: string; readonly onOutcome?: (outcome: ChangeOutcome) => void } = {},
   ) {
-    const { daemon, machine } = host;
+    const { daemon, process } = host;
     if (daemon === undefined) return;
-    const asked = { machine };
-    this.#asked.add(asked);
-    this.#options.onAsk(host, command, author);
-    const forget = () => this.#asked.delete(asked);
-    machine.act(() => {
+    const request = { process };
+    this.#pending.add(request);
+    this.#options.onRequest(host, command, author);
+    const forget = () => this.#pending.delete(request);
+    process.dispatch(() => {
       daemon
         .change(command, author)
         .finally(forget)
         .then(
           (outcome) => {
-            this.context.note(() => `user: ${command.kind} at ${host.id}: ${outcome.kind}`);
-            this.#options.onAnswer(host, command, outcome);
+            this.context.trace(() => `user: ${command.kind} at ${host.id}: ${outcome.kind}`);
+            this.#options.onResponse(host, command, outcome);
             onOutcome(outcome);
           },
           (error: unknown) =>
-            this.context.note(
+            this.context.trace(
               () => `user: ${command.kind} at ${host.id} failed: ${messageOf(error)}`,
             ),
         );
@@ -108,13 +114,13 @@ export class Ring extends VirtualTime {
   }
 
   /** Whether a client request is pending, and so may still be committed. */
-  get isAsked(): boolean {
-    return [...this.#asked].some(({ machine }) => machine.isUp);
+  get hasPendingRequests(): boolean {
+    return [...this.#pending].some(({ process }) => process.isUp);
   }
 
   /** Whether a running node has a queued change. */
-  get isKept(): boolean {
-    return this.awake.some(({ daemon }) => (daemon?.intents.get().length ?? 0) > 0);
+  get hasQueuedChanges(): boolean {
+    return this.awake.some(({ daemon }) => (daemon?.queuedChanges.get().length ?? 0) > 0);
   }
 
   /** The maximum drift between two wall clocks so far. */
@@ -123,9 +129,9 @@ export class Ring extends VirtualTime {
   }
 
   /** How long a node has been free of network and local faults. */
-  quietMs(host: Host): number {
+  quietMs(host: SimHost): number {
     const isCut = this.hosts.some((other) => this.links.isCut(host.id, other.id));
-    if (isCut || this.links.weather.lossRate > 0) return 0;
+    if (isCut || this.links.conditions.lossRate > 0) return 0;
     return host.undisturbedMs;
   }
 
@@ -136,6 +142,6 @@ export class Ring extends VirtualTime {
   }
 }
 
-function termOf({ daemon }: Host): number {
+function termOf({ daemon }: SimHost): number {
   return daemon?.raft.status.get().term ?? 0;
 }

@@ -29,48 +29,48 @@ export function versionOf({ environment }: TaskTemplate): string {
 }
 
 /** Whether the container is fault-free, so that any failure has another cause. */
-export function isGood(template: TaskTemplate): boolean {
+export function isFaultFree(template: TaskTemplate): boolean {
   const { endsAfterMs, warmMs, failRate } = behaviourOf(template);
   return failRate === 0 && endsAfterMs === 0 && warmMs < 60_000;
 }
 
-type Kinds = {
+type Features = {
   readonly hasJobs: boolean;
   readonly hasFences: boolean;
   readonly hasPriorities: boolean;
 };
 
 /** Draws random specs and updates to them. */
-export class SpecMaker {
+export class SpecGenerator {
   readonly #random: Random;
-  readonly #kinds: Kinds;
-  #made = 0;
+  readonly #kinds: Features;
+  #count = 0;
 
-  constructor(random: Random, kinds: Kinds) {
+  constructor(random: Random, kinds: Features) {
     this.#random = random;
     this.#kinds = kinds;
   }
 
   /** Draws a new service. */
-  fresh(name = `s${this.#made + 1}`): ServiceSpec {
-    this.#made += 1;
-    const at = this.#random.next();
+  create(name = `s${this.#count + 1}`): ServiceSpec {
+    this.#count += 1;
+    const roll = this.#random.next();
     const { hasJobs, hasFences } = this.#kinds;
-    if (hasJobs && at < 0.15) return this.#job(name, undefined);
-    if (hasJobs && at < 0.3) return this.#job(name, this.#one(["* * * * *", "*/2 * * * *"]));
-    const server = this.#server(name, at > 0.9);
-    return hasFences && at > 0.3 && at < 0.9 ? this.#fenced(server) : server;
+    if (hasJobs && roll < 0.15) return this.#job(name, undefined);
+    if (hasJobs && roll < 0.3) return this.#job(name, this.#pick(["* * * * *", "*/2 * * * *"]));
+    const server = this.#server(name, roll > 0.9);
+    return hasFences && roll > 0.3 && roll < 0.9 ? this.#fenced(server) : server;
   }
 
   /** The same service with another template. */
-  updated(spec: ServiceSpec, { isBad }: { readonly isBad: boolean }): ServiceSpec {
-    this.#made += 1;
+  update(spec: ServiceSpec, { isBad }: { readonly isBad: boolean }): ServiceSpec {
+    this.#count += 1;
     const isJob = spec.mode.kind !== "replicated" && spec.mode.kind !== "global";
     const behaviour = isBad && !isJob ? this.#bad() : this.#good();
     const before = behaviourOf(spec.template);
     const kept = isJob ? before : behaviour;
-    const environment = { [variable]: JSON.stringify(kept), VERSION: String(this.#made) };
-    const image = `${spec.name}:${this.#made}`;
+    const environment = { [variable]: JSON.stringify(kept), VERSION: String(this.#count) };
+    const image = `${spec.name}:${this.#count}`;
     return { ...spec, template: { ...spec.template, image, environment } };
   }
 
@@ -87,11 +87,11 @@ export class SpecMaker {
       template: this.#random.next() < 0.7 ? { ...template, healthCheck: this.#check() } : template,
       ingress: hasPort ? [{ host: `${name}.test`, path: "/", port: 80 }] : [],
       update: {
-        parallelism: this.#one([1, 1, 2, 0]),
-        delayMs: this.#one([0, 0, 1_000]),
-        order: this.#one(["start-first", "start-first", "stop-first"] as const),
-        monitorMs: this.#one([0, 2_000, 5_000, 5_000]),
-        failureAction: this.#one(["pause", "rollback", "continue"] as const),
+        parallelism: this.#pick([1, 1, 2, 0]),
+        delayMs: this.#pick([0, 0, 1_000]),
+        order: this.#pick(["start-first", "start-first", "stop-first"] as const),
+        monitorMs: this.#pick([0, 2_000, 5_000, 5_000]),
+        failureAction: this.#pick(["pause", "rollback", "continue"] as const),
         maxFailureRatio: 0,
       },
     };
@@ -99,31 +99,31 @@ export class SpecMaker {
 
   /** Makes a service fenced: the old task stops first, and the next waits for its lease. */
   #fenced(spec: ServiceSpec): ServiceSpec {
-    const leastMs = spec.template.stopGracePeriodMs + minFenceAfterMs;
+    const minAfterMs = spec.template.stopGracePeriodMs + minFenceAfterMs;
     return {
       ...spec,
       update: { ...spec.update, order: "stop-first" },
-      failover: { isFenced: true, afterMs: leastMs + this.#one([0, 0, 5_000]) },
+      failover: { isFenced: true, afterMs: minAfterMs + this.#pick([0, 0, 5_000]) },
     };
   }
 
   #job(name: string, cron: string | undefined): ServiceSpec {
     const behaviour: Behaviour = {
       warmMs: 0,
-      endsAfterMs: this.#one([500, 3_000, 12_000]),
-      failRate: this.#one([0, 0, 0.3]),
+      endsAfterMs: this.#pick([500, 3_000, 12_000]),
+      failRate: this.#pick([0, 0, 0.3]),
       stopMs: 0,
     };
     const template = this.#template(behaviour, name);
     const completions = 1 + randomBelow(this.#random, 3);
-    const retries = this.#one([0, 2, 4]);
-    const overlap = this.#one(["forbid", "allow", "replace"] as const);
+    const retries = this.#pick([0, 2, 4]);
+    const overlap = this.#pick(["forbid", "allow", "replace"] as const);
     const isGlobal = this.#random.next() < 0.2;
     return {
       ...this.#base(name),
       mode: isGlobal
         ? { kind: "global-job", retries }
-        : { kind: "replicated-job", completions, parallelism: this.#one([1, 2, 3]), retries },
+        : { kind: "replicated-job", completions, parallelism: this.#pick([1, 2, 3]), retries },
       template: { ...template, restart: { condition: "none", delayMs: 0, windowMs: 0 } },
       ...(cron === undefined
         ? {}
@@ -151,7 +151,7 @@ export class SpecMaker {
   }
 
   #priority(): { readonly priority?: number } {
-    const priority = this.#kinds.hasPriorities ? this.#one([0, 0, 10, -5]) : 0;
+    const priority = this.#kinds.hasPriorities ? this.#pick([0, 0, 10, -5]) : 0;
     return priority === 0 ? {} : { priority };
   }
 
@@ -168,15 +168,15 @@ export class SpecMaker {
       capAdd: [],
       capDrop: [],
       limits: {},
-      reservations: { cpuMillis: this.#one([100, 300, 800]) },
+      reservations: { cpuMillis: this.#pick([100, 300, 800]) },
       restart: { condition: "any", delayMs: 0, windowMs: 0 },
-      stopGracePeriodMs: this.#one([1_000, 5_000]),
+      stopGracePeriodMs: this.#pick([1_000, 5_000]),
     };
   }
 
   #good(): Behaviour {
-    const warmMs = this.#one([0, 500, 3_000]);
-    return { warmMs, endsAfterMs: 0, failRate: 0, stopMs: this.#one([0, 500, 8_000]) };
+    const warmMs = this.#pick([0, 500, 3_000]);
+    return { warmMs, endsAfterMs: 0, failRate: 0, stopMs: this.#pick([0, 500, 8_000]) };
   }
 
   /** A container that crashes, early or after serving for a while, or never becomes healthy. */
@@ -184,7 +184,7 @@ export class SpecMaker {
     const crashes = this.#random.next() < 0.7;
     return {
       warmMs: crashes ? 0 : 3_600_000,
-      endsAfterMs: crashes ? this.#one([700, 3_500]) : 0,
+      endsAfterMs: crashes ? this.#pick([700, 3_500]) : 0,
       failRate: crashes ? 1 : 0,
       stopMs: 0,
     };
@@ -201,7 +201,7 @@ export class SpecMaker {
     };
   }
 
-  #one<Value>(values: readonly [Value, ...Value[]]): Value {
+  #pick<Value>(values: readonly [Value, ...Value[]]): Value {
     return values[randomBelow(this.#random, values.length)] ?? values[0];
   }
 }

@@ -1,7 +1,7 @@
 import { type Random, randomBelow, type TaskId } from "../../src/lib/index.ts";
 import type { RoutePlan } from "../../src/proxy/index.ts";
 import { emptyRouteTable } from "../../src/proxy/route-table.ts";
-import type { Machine } from "../gossip/machine.ts";
+import type { SimProcess } from "../gossip/machine.ts";
 
 /** A host's simulated proxy process. It outlives the daemon, but not a power loss. */
 export class SimProxy {
@@ -38,7 +38,7 @@ export class SimProxy {
   }
 
   /** Creates the proxy client for one daemon process. */
-  clientFor({ clock }: Machine) {
+  clientFor({ clock }: SimProcess) {
     return {
       previous: this.table === emptyRouteTable ? undefined : this.table,
       setTable: async (table: RoutePlan, { signal }: { readonly signal: AbortSignal }) => {

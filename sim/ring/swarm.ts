@@ -4,8 +4,8 @@
 import { gossipTimings } from "../../src/gossip/index.ts";
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { RaftTiming } from "../../src/raft/index.ts";
-import type { Weather } from "../gossip/network.ts";
-import type { RingTiming } from "./context.ts";
+import type { NetworkConditions } from "../gossip/network.ts";
+import type { ClusterTiming } from "./context.ts";
 
 /** The faults that can be injected. */
 export const faults = [
@@ -45,20 +45,20 @@ export const acts = [
 ] as const;
 
 export type Fault = (typeof faults)[number];
-export type Act = (typeof acts)[number];
+export type UserAction = (typeof acts)[number];
 
 /** The configuration of one run. */
-export type Swarm = {
+export type ClusterSwarmConfig = {
   readonly nodes: number;
   readonly services: number;
   readonly hasJobs: boolean;
   /** Whether some services are fenced. Their bugs need longer faults to appear. */
   readonly hasFences: boolean;
   readonly hasPriorities: boolean;
-  readonly timing: RingTiming;
-  readonly weather: Weather;
+  readonly timing: ClusterTiming;
+  readonly conditions: NetworkConditions;
   readonly faults: readonly Fault[];
-  readonly acts: readonly Act[];
+  readonly acts: readonly UserAction[];
   /** The mean time between faults, and between user actions. */
   readonly faultGapMs: number;
   readonly actGapMs: number;
@@ -66,7 +66,7 @@ export type Swarm = {
   readonly maxDownMs: number;
   readonly maxPauseMs: number;
   readonly maxCutMs: number;
-  readonly maxTroubleMs: number;
+  readonly maxDegradedMs: number;
   /** The probability that one host stays down at the end. */
   readonly goneRate: number;
   /** The probability that one engine stays down, if no host does. */
@@ -80,21 +80,23 @@ export type Swarm = {
 };
 
 /** The faults that fencing protects against. */
-const fencedFrom: ReadonlySet<Fault> = new Set(["cut", "crash"]);
+const fencingFaults: ReadonlySet<Fault> = new Set(["cut", "crash"]);
 
 /** The preset timeouts with fewer ticks and pings, which are expensive to simulate. */
 const raftTiming: RaftTiming = { tickMs: 250, heartbeatTicks: 1, electionTicks: 5 };
 const gossipTiming = { ...gossipTimings.lan, pingIntervalMs: 1_000, silenceMs: 2_000 };
 
-export function drawSwarm(random: Random): Swarm {
-  const one = <Value>(values: readonly [Value, ...Value[]]) =>
+export function drawClusterSwarm(random: Random): ClusterSwarmConfig {
+  const pick = <Value>(values: readonly [Value, ...Value[]]) =>
     values[randomBelow(random, values.length)] ?? values[0];
   const chance = (rate: number) => random.next() < rate;
-  const mood = drawMood(random);
-  const mayHappen = faults.filter((fault) => mood === "all" || fault.startsWith("container_"));
+  const scope = drawFaultScope(random);
+  const possible = faults.filter((fault) => scope === "all" || fault.startsWith("container_"));
   const hasFences = chance(0.2);
   const hasPriorities = chance(0.25);
-  const drawnActs = acts.filter((act) => chance(0.6) || (mood !== "all" && act.endsWith("update")));
+  const drawnActs = acts.filter(
+    (act) => chance(0.6) || (scope !== "all" && act.endsWith("update")),
+  );
   return {
     nodes: drawNodes(random),
     services: 1 + randomBelow(random, 3),
@@ -103,51 +105,51 @@ export function drawSwarm(random: Random): Swarm {
     hasPriorities,
     timing: {
       raft: raftTiming,
-      gossip: { ...gossipTiming, syncIntervalMs: one([5_000, 10_000, 30_000]) },
+      gossip: { ...gossipTiming, syncIntervalMs: pick([5_000, 10_000, 30_000]) },
       snapshots: {
-        everyEntries: one([25, 1_000]),
+        everyEntries: pick([25, 1_000]),
         everyBytes: 2 ** 20,
-        retainedEntries: one([5, 50]),
+        retainedEntries: pick([5, 50]),
       },
     },
-    weather: {
+    conditions: {
       lossRate: 0,
       duplicateRate: chance(0.3) ? 0.1 : 0,
-      maxDelayMs: one([2, 10, 60]),
+      maxDelayMs: pick([2, 10, 60]),
       hasGate: true,
     },
     faults:
-      mood === "none"
+      scope === "none"
         ? []
-        : mayHappen.filter((fault) => chance(0.4) || (hasFences && fencedFrom.has(fault))),
+        : possible.filter((fault) => chance(0.4) || (hasFences && fencingFaults.has(fault))),
     acts: drawnActs.length === 0 ? ["up", "update", "scale"] : drawnActs,
-    faultGapMs: hasFences ? one([4_000, 8_000]) : one([700, 2_000, 8_000]),
-    actGapMs: one([1_000, 3_000, 8_000]),
-    faultsMs: hasFences ? one([80_000, 110_000]) : one([15_000, 25_000, 45_000]),
-    maxDownMs: hasFences ? one([20_000, 60_000]) : one([1_000, 8_000, 20_000]),
-    maxPauseMs: hasFences ? one([8_000, 80_000]) : one([1_000, 8_000]),
-    maxCutMs: hasFences ? one([80_000, 120_000]) : one([2_000, 10_000, 20_000]),
-    maxTroubleMs: one([1_000, 5_000, 15_000]),
-    goneRate: one([0, 0, 0.7]),
-    engineGoneRate: one([0, 0, 0, 0.5]),
-    clockSkew: one([0, 0.01]),
-    wallErrorMs: one([0, 500, 30_000]),
-    busyRate: one([0, 0.3]),
-    cpuMillis: one(hasPriorities ? [1_000, 1_000, 2_000] : [1_000, 2_000, 4_000]),
+    faultGapMs: hasFences ? pick([4_000, 8_000]) : pick([700, 2_000, 8_000]),
+    actGapMs: pick([1_000, 3_000, 8_000]),
+    faultsMs: hasFences ? pick([80_000, 110_000]) : pick([15_000, 25_000, 45_000]),
+    maxDownMs: hasFences ? pick([20_000, 60_000]) : pick([1_000, 8_000, 20_000]),
+    maxPauseMs: hasFences ? pick([8_000, 80_000]) : pick([1_000, 8_000]),
+    maxCutMs: hasFences ? pick([80_000, 120_000]) : pick([2_000, 10_000, 20_000]),
+    maxDegradedMs: pick([1_000, 5_000, 15_000]),
+    goneRate: pick([0, 0, 0.7]),
+    engineGoneRate: pick([0, 0, 0, 0.5]),
+    clockSkew: pick([0, 0.01]),
+    wallErrorMs: pick([0, 500, 30_000]),
+    busyRate: pick([0, 0.3]),
+    cpuMillis: pick(hasPriorities ? [1_000, 1_000, 2_000] : [1_000, 2_000, 4_000]),
   };
 }
 
 /** Node faults exempt many checks, so some runs have none. Those check updates most strictly. */
-function drawMood(random: Random): "none" | "containers" | "all" {
-  const at = random.next();
-  if (at < 0.15) return "none";
-  return at < 0.3 ? "containers" : "all";
+function drawFaultScope(random: Random): "none" | "containers" | "all" {
+  const roll = random.next();
+  if (roll < 0.15) return "none";
+  return roll < 0.3 ? "containers" : "all";
 }
 
 function drawNodes(random: Random): number {
-  const between = (least: number, most: number) => least + randomBelow(random, most - least + 1);
-  const at = random.next();
-  if (at < 0.55) return 3;
-  if (at < 0.97) return between(4, 7);
+  const between = (min: number, max: number) => min + randomBelow(random, max - min + 1);
+  const roll = random.next();
+  if (roll < 0.55) return 3;
+  if (roll < 0.97) return between(4, 7);
   return between(8, 15);
 }

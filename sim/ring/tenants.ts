@@ -7,9 +7,9 @@ import {
   formatAuthor,
   serviceKeyOf,
 } from "../../src/model/state/index.ts";
-import { guestToken } from "./guest.ts";
-import type { Ring } from "./ring.ts";
-import { SpecMaker } from "./services.ts";
+import { revocableToken } from "./guest.ts";
+import type { SimCluster } from "./ring.ts";
+import { SpecGenerator } from "./services.ts";
 
 const namespaces = ["red", "blue"];
 const rounds = 3;
@@ -19,17 +19,17 @@ const rounds = 3;
  * release them again.
  */
 export class Tenants {
-  readonly #isThere: boolean;
-  readonly #ring: Ring;
+  readonly #isEnabled: boolean;
+  readonly #cluster: SimCluster;
   /** Separate, so that runs without tenants draw the same numbers. */
   readonly #random: Random;
-  readonly #specs: SpecMaker;
+  readonly #specs: SpecGenerator;
 
-  constructor(ring: Ring, seed: number) {
-    this.#ring = ring;
+  constructor(cluster: SimCluster, seed: number) {
+    this.#cluster = cluster;
     this.#random = seededRandom(seed ^ 0x7e4a47);
-    this.#isThere = this.#random.next() < 0.1;
-    this.#specs = new SpecMaker(this.#random, {
+    this.#isEnabled = this.#random.next() < 0.1;
+    this.#specs = new SpecGenerator(this.#random, {
       hasJobs: false,
       hasFences: false,
       hasPriorities: false,
@@ -38,27 +38,28 @@ export class Tenants {
 
   /** The commands that create their tokens. */
   tokens(): readonly Command[] {
-    if (!this.#isThere || clusterVersionOf(this.#ring.agreed) < storageMinVersion) return [];
+    if (!this.#isEnabled || clusterVersionOf(this.#cluster.committed) < storageMinVersion)
+      return [];
     return namespaces.map((id) => ({
       kind: "put_token",
-      token: { ...guestToken, id, role: "deploy", namespaces: [id] },
+      token: { ...revocableToken, id, role: "deploy", namespaces: [id] },
     }));
   }
 
   competeWithin(ms: number): void {
-    if (!namespaces.every((id) => this.#ring.agreed.tokens.has(id))) return;
+    if (!namespaces.every((id) => this.#cluster.committed.tokens.has(id))) return;
     for (let round = 0; round < rounds; round += 1) {
-      this.#ring.queue.after(randomBelow(this.#random, ms), () => {
+      this.#cluster.queue.after(randomBelow(this.#random, ms), () => {
         for (const namespace of namespaces) this.#deploy(namespace);
       });
     }
   }
 
   #deploy(namespace: string): void {
-    const { awake } = this.#ring;
+    const { awake } = this.#cluster;
     const host = awake[randomBelow(this.#random, awake.length)];
     if (host === undefined) return;
-    const fresh = this.#specs.fresh();
+    const fresh = this.#specs.create();
     const ingress = [{ host: "contested.test", path: `/${fresh.name}`, port: 80 }];
     const spec = {
       ...fresh,
@@ -67,14 +68,14 @@ export class Tenants {
       mode: { kind: "replicated", replicas: 0 } as const,
     };
     const author = formatAuthor(namespace);
-    this.#ring.submit(
+    this.#cluster.submit(
       host,
-      { kind: "put_services", specs: [spec], nowMs: host.machine.clock.now() },
+      { kind: "put_services", specs: [spec], nowMs: host.process.clock.now() },
       {
         author,
         onOutcome: ({ kind }) => {
           if (kind === "accepted")
-            this.#ring.submit(
+            this.#cluster.submit(
               host,
               { kind: "remove_services", services: [serviceKeyOf(spec)] },
               { author },
@@ -87,11 +88,11 @@ export class Tenants {
 
 /** Checks that a token never gets a host name that only other namespaces have had. */
 export class OwnershipChecker {
-  readonly #ring: Ring;
+  readonly #cluster: SimCluster;
   readonly #holders = new Map<string, Set<string>>();
 
-  constructor(ring: Ring) {
-    this.#ring = ring;
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
   }
 
   applied({ command, authority }: AppliedEntry): void {
@@ -100,7 +101,7 @@ export class OwnershipChecker {
       for (const { host } of ingress) {
         const holders = this.#holders.getOrInsert(host, new Set([namespace]));
         if (authority?.tokenId === namespace && !holders.has(namespace)) {
-          this.#ring.violated(
+          this.#cluster.reportViolation(
             `the token for ${namespace} took ${host} from ${[...holders].join()}`,
           );
         }

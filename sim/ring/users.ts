@@ -3,49 +3,49 @@ import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../.
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
 import type { Decision } from "./daemon.ts";
-import type { Guest } from "./guest.ts";
-import type { Host } from "./host.ts";
-import type { Ring } from "./ring.ts";
-import { isGood, SpecMaker } from "./services.ts";
-import type { Act, Swarm } from "./swarm.ts";
+import type { RevokedClient } from "./guest.ts";
+import type { SimHost } from "./host.ts";
+import type { SimCluster } from "./ring.ts";
+import { isFaultFree, SpecGenerator } from "./services.ts";
+import type { ClusterSwarmConfig, UserAction } from "./swarm.ts";
 
 /** Generates the workload: random user actions, sent to random nodes. */
 export class Users {
-  acted = 0;
-  readonly #ring: Ring;
-  readonly #onDecided: (intent: QueuedChange, decision: Decision) => void;
-  readonly #swarm: Swarm;
-  readonly #guest: Guest;
+  actionCount = 0;
+  readonly #cluster: SimCluster;
+  readonly #onDecided: (change: QueuedChange, decision: Decision) => void;
+  readonly #swarm: ClusterSwarmConfig;
+  readonly #revokedClient: RevokedClient;
   readonly #random: Random;
-  readonly #specs: SpecMaker;
+  readonly #specs: SpecGenerator;
   #isOver = false;
 
   constructor(options: {
-    readonly ring: Ring;
-    readonly swarm: Swarm;
+    readonly cluster: SimCluster;
+    readonly swarm: ClusterSwarmConfig;
     readonly random: Random;
-    readonly guest: Guest;
-    readonly onDecided: (intent: QueuedChange, decision: Decision) => void;
+    readonly revokedClient: RevokedClient;
+    readonly onDecided: (change: QueuedChange, decision: Decision) => void;
   }) {
-    this.#ring = options.ring;
+    this.#cluster = options.cluster;
     this.#onDecided = options.onDecided;
     this.#swarm = options.swarm;
-    this.#guest = options.guest;
+    this.#revokedClient = options.revokedClient;
     this.#random = options.random;
-    this.#specs = new SpecMaker(options.random, options.swarm);
+    this.#specs = new SpecGenerator(options.random, options.swarm);
   }
 
   /** Draws the initial services. */
-  firstSpecs(): readonly ServiceSpec[] {
-    return Array.from({ length: this.#swarm.services }, () => this.#specs.fresh());
+  initialSpecs(): readonly ServiceSpec[] {
+    return Array.from({ length: this.#swarm.services }, () => this.#specs.create());
   }
 
   begin(): void {
     const ms = Math.round(2 * this.#random.next() * this.#swarm.actGapMs);
-    this.#ring.queue.after(ms, () => {
+    this.#cluster.queue.after(ms, () => {
       if (this.#isOver) return;
-      const act = this.#one(this.#swarm.acts);
-      if (act !== undefined) this.#act(act);
+      const action = this.#pick(this.#swarm.acts);
+      if (action !== undefined) this.#act(action);
       this.begin();
     });
   }
@@ -56,56 +56,58 @@ export class Users {
   }
 
   /** The final commands: they fix faulty and paused services, and sometimes add one more update. */
-  lastWishes(): readonly Command[] {
-    const servers = [...this.#ring.agreed.services.values()].filter(({ spec }) => isServer(spec));
-    const last = this.#random.next() < 0.5 ? this.#one(servers) : undefined;
+  finalCommands(): readonly Command[] {
+    const servers = [...this.#cluster.committed.services.values()].filter(({ spec }) =>
+      isServer(spec),
+    );
+    const last = this.#random.next() < 0.5 ? this.#pick(servers) : undefined;
     const specs = servers
       .filter((service) => {
         const { spec, rollout } = service;
-        return service === last || rollout === "paused" || !isGood(spec.template);
+        return service === last || rollout === "paused" || !isFaultFree(spec.template);
       })
-      .map(({ spec }) => this.#specs.updated(spec, { isBad: false }));
+      .map(({ spec }) => this.#specs.update(spec, { isBad: false }));
     return specs.length === 0 ? [] : [{ kind: "put_services", specs, nowMs: this.#nowMs() }];
   }
 
   /** Randomly cancels or releases rejected queued changes. */
   decide(): void {
-    for (const { id, daemon, machine } of this.#ring.awake) {
-      const refused = daemon?.intents.get().find(({ refusal }) => refusal !== undefined);
+    for (const { id, daemon, process } of this.#cluster.awake) {
+      const refused = daemon?.queuedChanges.get().find(({ refusal }) => refusal !== undefined);
       if (daemon === undefined || refused === undefined) continue;
-      const what = this.#isOver || this.#random.next() < 0.5 ? "cancel" : "release";
-      this.#ring.context.note(() => `user: ${what} of queued ${refused.number} at ${id}`);
-      this.#onDecided(refused, what);
+      const decision = this.#isOver || this.#random.next() < 0.5 ? "cancel" : "release";
+      this.#cluster.context.trace(() => `user: ${decision} of queued ${refused.number} at ${id}`);
+      this.#onDecided(refused, decision);
       // This fails without a quorum, or while the change is being committed.
-      machine.act(() => void daemon.decide(refused.number, what).catch(() => undefined));
+      process.dispatch(() => void daemon.decide(refused.number, decision).catch(() => undefined));
     }
   }
 
-  #act(act: Act): void {
+  #act(action: UserAction): void {
     if (this.#random.next() < 0.3) this.decide();
-    this.#ask(act, this.#one(this.#ring.awake), this.#commandOf(act));
+    this.#submit(action, this.#pick(this.#cluster.awake), this.#drawCommand(action));
   }
 
-  #ask(act: Act, host: Host | undefined, command: Command | undefined): void {
+  #submit(action: UserAction, host: SimHost | undefined, command: Command | undefined): void {
     if (host === undefined || command === undefined) return;
-    this.acted += 1;
-    this.#ring.context.note(() => `user: ${act} at ${host.id}: ${nameOf(command)}`);
-    this.#ring.submit(host, command, { author: this.#guest.authorAt(host) });
+    this.actionCount += 1;
+    this.#cluster.context.trace(() => `user: ${action} at ${host.id}: ${describeCommand(command)}`);
+    this.#cluster.submit(host, command, { author: this.#revokedClient.authorAt(host) });
     if (command.kind === "remove_services")
-      for (const key of command.services) this.#mayBringBack(key);
+      for (const key of command.services) this.#maybeRecreate(key);
   }
 
   /**
    * Sometimes reuses a removed name for a new service of any kind, often while the old tasks are
    * still stopping.
    */
-  #mayBringBack(key: ServiceKey): void {
+  #maybeRecreate(key: ServiceKey): void {
     if (this.#random.next() < 0.5) return;
-    this.#ring.queue.after(randomBelow(this.#random, 4_000), () => {
-      if (this.#isOver || this.#ring.agreed.services.has(key)) return;
-      const fresh = this.#specs.fresh(splitServiceKey(key).name);
-      const specs = [this.#specs.updated(fresh, { isBad: false })];
-      this.#ask("up", this.#one(this.#ring.awake), {
+    this.#cluster.queue.after(randomBelow(this.#random, 4_000), () => {
+      if (this.#isOver || this.#cluster.committed.services.has(key)) return;
+      const fresh = this.#specs.create(splitServiceKey(key).name);
+      const specs = [this.#specs.update(fresh, { isBad: false })];
+      this.#submit("up", this.#pick(this.#cluster.awake), {
         kind: "put_services",
         specs,
         nowMs: this.#nowMs(),
@@ -113,38 +115,38 @@ export class Users {
     });
   }
 
-  #commandOf(act: Act): Command | undefined {
-    const { services, nodes } = this.#ring.agreed;
+  #drawCommand(action: UserAction): Command | undefined {
+    const { services, nodes } = this.#cluster.committed;
     const nowMs = this.#nowMs();
-    const [key, service] = this.#one([...services]) ?? [];
-    if (act === "up") {
+    const [key, service] = this.#pick([...services]) ?? [];
+    if (action === "up") {
       const isFull = services.size >= this.#swarm.services + 3;
-      return isFull ? undefined : { kind: "put_services", specs: [this.#specs.fresh()], nowMs };
+      return isFull ? undefined : { kind: "put_services", specs: [this.#specs.create()], nowMs };
     }
-    if (act === "drain" || act === "resume") {
-      const node = this.#one([...nodes.values()]);
+    if (action === "drain" || action === "resume") {
+      const node = this.#pick([...nodes.values()]);
       if (node === undefined) return undefined;
       const drained = [...nodes.values()].filter(({ eligibility }) => eligibility === "drain");
-      if (act === "drain" && drained.length >= nodes.size - 2) return undefined;
-      const eligibility = act === "drain" ? "drain" : "active";
+      if (action === "drain" && drained.length >= nodes.size - 2) return undefined;
+      const eligibility = action === "drain" ? "drain" : "active";
       return { kind: "set_eligibility", nodeId: node.id, eligibility };
     }
     return key === undefined || service === undefined
       ? undefined
-      : this.#changeOf(act, key, service);
+      : this.#drawServiceCommand(action, key, service);
   }
 
-  #changeOf(
-    act: Exclude<Act, "up" | "drain" | "resume">,
+  #drawServiceCommand(
+    action: Exclude<UserAction, "up" | "drain" | "resume">,
     key: ServiceKey,
     service: Service,
   ): Command {
     const nowMs = this.#nowMs();
-    switch (act) {
+    switch (action) {
       case "update":
       case "bad_update":
       case "redeploy":
-        return { kind: "put_services", specs: [this.#next(service, act)], nowMs };
+        return { kind: "put_services", specs: [this.#next(service, action)], nowMs };
       case "scale":
         return { kind: "scale_service", service: key, replicas: this.#specs.replicas(), nowMs };
       case "rollback":
@@ -160,15 +162,17 @@ export class Users {
     }
   }
 
-  #next({ spec }: Service, act: "update" | "bad_update" | "redeploy"): ServiceSpec {
-    return act === "redeploy" ? spec : this.#specs.updated(spec, { isBad: act === "bad_update" });
+  #next({ spec }: Service, action: "update" | "bad_update" | "redeploy"): ServiceSpec {
+    return action === "redeploy"
+      ? spec
+      : this.#specs.update(spec, { isBad: action === "bad_update" });
   }
 
   #nowMs(): number {
-    return this.#one(this.#ring.hosts)?.machine.clock.now() ?? 0;
+    return this.#pick(this.#cluster.hosts)?.process.clock.now() ?? 0;
   }
 
-  #one<Value>(values: readonly Value[]): Value | undefined {
+  #pick<Value>(values: readonly Value[]): Value | undefined {
     return values[randomBelow(this.#random, values.length)];
   }
 }
@@ -177,7 +181,7 @@ function isServer({ mode }: ServiceSpec): boolean {
   return mode.kind === "replicated" || mode.kind === "global";
 }
 
-function nameOf(command: Command): string {
+function describeCommand(command: Command): string {
   switch (command.kind) {
     case "put_services":
       return command.specs

@@ -5,18 +5,18 @@ import { assert, seededRandom } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, maxClusterVersion } from "../../src/model/state/index.ts";
 import { Trace } from "../raft/trace.ts";
-import { Checker } from "./checker.ts";
-import { countOutdated, whatIsWrong } from "./end.ts";
-import { Guest, guestToken } from "./guest.ts";
-import type { Host } from "./host.ts";
-import { Nemesis } from "./nemesis.ts";
-import { Past } from "./past.ts";
-import { Ring } from "./ring.ts";
-import { drawSwarm } from "./swarm.ts";
+import { ClusterChecker } from "./checker.ts";
+import { checkConvergence, countOutdated } from "./end.ts";
+import { RevokedClient, revocableToken } from "./guest.ts";
+import type { SimHost } from "./host.ts";
+import { ClusterNemesis } from "./nemesis.ts";
+import { ClusterHistory } from "./past.ts";
+import { SimCluster } from "./ring.ts";
+import { drawClusterSwarm } from "./swarm.ts";
 import { Tenants } from "./tenants.ts";
 import { Users } from "./users.ts";
 
-export type RingRun = {
+export type ClusterRunStats = {
   readonly nodes: number;
   /** Elapsed virtual time. */
   readonly seconds: number;
@@ -41,7 +41,7 @@ const healMs = 240_000;
 const calmMs = 22_000;
 /** How long the cluster must stay converged. */
 const quietMs = 5_000;
-const passingMs = 2_000;
+const transientMs = 2_000;
 /**
  * A finished task frees capacity for pending ones, which undoes convergence a bounded number of
  * times.
@@ -53,94 +53,94 @@ const maxRelapses = 3;
  * healing the cluster must converge. The seed determines everything.
  * @throws the first invariant violation.
  */
-export async function runRingWorld({
+export async function runClusterSimulation({
   seed,
   print,
 }: {
   readonly seed: number;
   readonly print?: (line: string) => void;
-}): Promise<RingRun> {
+}): Promise<ClusterRunStats> {
   const random = seededRandom(seed);
-  const swarm = drawSwarm(random);
-  const story: { ring?: Ring; checker?: Checker } = {};
-  const now = () => story.ring?.queue.now ?? 0;
+  const swarm = drawClusterSwarm(random);
+  const refs: { cluster?: SimCluster; checker?: ClusterChecker } = {};
+  const now = () => refs.cluster?.queue.now ?? 0;
   const trace = new Trace({ now, ...(print === undefined ? {} : { print }) });
   const note = (text: () => string) => trace.line(text);
   note(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
-  const ring = new Ring({
+  const cluster = new SimCluster({
     swarm,
     random,
-    note,
-    onDaemon: (host, daemon) => story.checker?.watch(host, daemon),
-    onAsk: (_, command, author) => story.checker?.intents.asked(command, author),
-    onAnswer: ({ id }, command, { kind }) => {
-      if (kind === "queued") story.checker?.intents.queued(id, command);
+    trace: note,
+    onDaemon: (host, daemon) => refs.checker?.watch(host, daemon),
+    onRequest: (_, command, author) => refs.checker?.queuedChanges.onRequested(command, author),
+    onResponse: ({ id }, command, { kind }) => {
+      if (kind === "queued") refs.checker?.queuedChanges.onQueued(id, command);
     },
   });
-  story.ring = ring;
-  const checker = new Checker(ring);
-  story.checker = checker;
-  const past = new Past(ring, seed);
-  const guest = new Guest(ring, seed);
+  refs.cluster = cluster;
+  const checker = new ClusterChecker(cluster);
+  refs.checker = checker;
+  const history = new ClusterHistory(cluster, seed);
+  const revokedClient = new RevokedClient(cluster, seed);
   const users = new Users({
-    ring,
+    cluster,
     swarm,
     random,
-    guest,
-    onDecided: (intent, decision) => checker.intents.decided(intent, decision),
+    revokedClient,
+    onDecided: (change, decision) => checker.queuedChanges.onDecided(change, decision),
   });
-  const nemesis = new Nemesis({ ring, checker, swarm, random, note });
+  const nemesis = new ClusterNemesis({ cluster, checker, swarm, random, trace: note });
 
   // Start at a random second, so that a schedule is due in most runs.
-  await ring.passUntil(Math.round(random.next() * 60_000));
-  await formCluster(ring, past.founding);
-  await deploy(ring, users.firstSpecs());
-  const [host] = ring.hosts;
+  await cluster.advanceTo(Math.round(random.next() * 60_000));
+  await formCluster(cluster, history.bootstrap);
+  await deploy(cluster, users.initialSpecs());
+  const [host] = cluster.hosts;
   assert(host !== undefined, "a cluster has a host");
-  for (const command of past.wear()) await submitted(ring, host, command);
-  if (guest.isThere) {
-    await submitted(ring, host, { kind: "put_token", token: guestToken });
+  for (const command of history.consumeAddresses()) await submitAndWait(cluster, host, command);
+  if (revokedClient.isEnabled) {
+    await submitAndWait(cluster, host, { kind: "put_token", token: revocableToken });
   }
-  const tenants = new Tenants(ring, seed);
-  for (const command of tenants.tokens()) await submitted(ring, host, command);
+  const tenants = new Tenants(cluster, seed);
+  for (const command of tenants.tokens()) await submitAndWait(cluster, host, command);
   tenants.competeWithin(swarm.faultsMs);
-  past.upgradeWithin(0.7 * swarm.faultsMs);
+  history.upgradeWithin(0.7 * swarm.faultsMs);
   nemesis.begin();
   users.begin();
-  await ring.passUntil(ring.queue.now + swarm.faultsMs);
+  await cluster.advanceTo(cluster.queue.now + swarm.faultsMs);
   nemesis.end();
   users.end();
-  const healedMs = await agree(ring, users);
+  const healedMs = await awaitConvergence(cluster, users);
   note(() => `converged ${healedMs} ms after healing`);
-  await stayRight(ring, checker);
+  await checkStability(cluster, checker);
   return {
-    nodes: ring.hosts.length,
-    seconds: Math.round(ring.queue.now / 1_000),
-    entries: ring.agreed.index,
+    nodes: cluster.hosts.length,
+    seconds: Math.round(cluster.queue.now / 1_000),
+    entries: cluster.committed.index,
     containers: checker.started,
-    faults: nemesis.happened,
-    acts: users.acted,
-    runs: checker.agreed.jobs.runs,
-    addresses: checker.addresses.given,
+    faults: nemesis.faultCount,
+    acts: users.actionCount,
+    runs: checker.state.jobs.runs,
+    addresses: checker.addresses.allocated,
     wraps: checker.addresses.wraps,
-    isUpgraded: ring.agreed.rules !== past.founding.rules,
+    isUpgraded: cluster.committed.rules !== history.bootstrap.rules,
     healedMs,
   };
 }
 
 /** Bootstraps the cluster on the first node and joins the others. */
 export async function formCluster(
-  ring: Ring,
-  founding: Past["founding"] = { rules: maxClusterVersion },
+  cluster: SimCluster,
+  bootstrap: ClusterHistory["bootstrap"] = { rules: maxClusterVersion },
 ): Promise<void> {
-  const [first, ...others] = ring.hosts;
+  const [first, ...others] = cluster.hosts;
   if (first === undefined) return;
   first.start({ isFirst: true, seeds: [] });
-  await submitted(ring, first, {
+  await submitAndWait(cluster, first, {
     kind: "bootstrap",
     clusterId: "sim",
-    node: nodeOf(first),
-    ...founding,
+    node: toClusterNode(first),
+    ...bootstrap,
   });
   const token = {
     id: "t",
@@ -149,12 +149,12 @@ export async function formCluster(
     expiresAtMs: Number.MAX_SAFE_INTEGER,
     createdAtMs: 0,
   } as const;
-  await submitted(ring, first, { kind: "put_token", token });
+  await submitAndWait(cluster, first, { kind: "put_token", token });
   for (const host of others) {
-    const nowMs = first.machine.clock.now();
-    await submitted(ring, first, {
+    const nowMs = first.process.clock.now();
+    await submitAndWait(cluster, first, {
       kind: "admit_node",
-      node: nodeOf(host),
+      node: toClusterNode(host),
       tokenId: token.id,
       nowMs,
     });
@@ -163,78 +163,87 @@ export async function formCluster(
 }
 
 /** Deploys services, and resolves with the ms until they run and all nodes know it. */
-export async function deploy(ring: Ring, specs: readonly ServiceSpec[]): Promise<number> {
-  const [first] = ring.hosts;
+export async function deploy(cluster: SimCluster, specs: readonly ServiceSpec[]): Promise<number> {
+  const [first] = cluster.hosts;
   assert(first !== undefined, "a cluster has a host");
-  const fromMs = ring.queue.now;
-  const nowMs = first.machine.clock.now();
-  await submitted(ring, first, { kind: "put_services", specs, nowMs });
-  const tookMs = await ring.until(startMs, () => whatIsWrong(ring) === undefined, 500);
-  if (tookMs === undefined) throw new Error(`after the start ${whatIsWrong(ring)}`);
-  return ring.queue.now - fromMs;
+  const fromMs = cluster.queue.now;
+  const nowMs = first.process.clock.now();
+  await submitAndWait(cluster, first, { kind: "put_services", specs, nowMs });
+  const tookMs = await cluster.until(startMs, () => checkConvergence(cluster) === undefined, 500);
+  if (tookMs === undefined) throw new Error(`after the start ${checkConvergence(cluster)}`);
+  return cluster.queue.now - fromMs;
 }
 
-function nodeOf({ id, machine }: Host) {
+function toClusterNode({ id, process }: SimHost) {
   const address = `${id}:7946`;
-  const admittedAtMs = machine.clock.now();
+  const admittedAtMs = process.clock.now();
   return { id, name: id, address, labels: {}, eligibility: "active", admittedAtMs } as const;
 }
 
-async function submitted(ring: Ring, host: Host, command: Command): Promise<void> {
+async function submitAndWait(cluster: SimCluster, host: SimHost, command: Command): Promise<void> {
   let isDone = false;
-  const ask = () => {
+  const send = () => {
     const onOutcome = ({ kind }: ChangeOutcome) => {
       isDone = kind === "accepted";
     };
-    ring.submit(host, command, { onOutcome });
+    cluster.submit(host, command, { onOutcome });
     return false;
   };
-  await ring.until(5_000, () => host.daemon !== undefined, 50);
-  ask();
-  const tookMs = await ring.until(10_000, () => isDone, 50);
+  await cluster.until(5_000, () => host.daemon !== undefined, 50);
+  send();
+  const tookMs = await cluster.until(10_000, () => isDone, 50);
   if (tookMs === undefined) throw new Error(`${command.kind} was not accepted`);
 }
 
-async function agree(ring: Ring, users: Users): Promise<number> {
-  const fromMs = ring.queue.now;
+async function awaitConvergence(cluster: SimCluster, users: Users): Promise<number> {
+  const fromMs = cluster.queue.now;
   // Wait for a leader, for all responses, and for the queued changes to drain.
-  await ring.until(60_000, () => {
+  await cluster.until(60_000, () => {
     users.decide();
-    const isSettled = ring.leader?.daemon?.raft.status.get().isSettled === true;
-    return !ring.isAsked && isSettled && !ring.isKept;
+    const isSettled = cluster.leader?.daemon?.raft.status.get().isSettled === true;
+    return !cluster.hasPendingRequests && isSettled && !cluster.hasQueuedChanges;
   });
-  if (ring.isKept) throw new Error("60 s after healing changes are still queued");
+  if (cluster.hasQueuedChanges) throw new Error("60 s after healing changes are still queued");
   // Let the exemptions for earlier faults expire.
-  await ring.passUntil(ring.queue.now + calmMs);
-  for (const wish of users.lastWishes()) {
-    const { leader } = ring;
-    if (leader !== undefined) await submitted(ring, leader, wish);
+  await cluster.advanceTo(cluster.queue.now + calmMs);
+  for (const command of users.finalCommands()) {
+    const { leader } = cluster;
+    if (leader !== undefined) await submitAndWait(cluster, leader, command);
   }
-  const tookMs = await ring.until(healMs, () => whatIsWrong(ring) === undefined, 1_000);
-  if (tookMs === undefined) throw new Error(`${healMs} ms after healing ${whatIsWrong(ring)}`);
-  return ring.queue.now - fromMs;
+  const tookMs = await cluster.until(healMs, () => checkConvergence(cluster) === undefined, 1_000);
+  if (tookMs === undefined)
+    throw new Error(`${healMs} ms after healing ${checkConvergence(cluster)}`);
+  return cluster.queue.now - fromMs;
 }
 
-async function stayRight(ring: Ring, checker: Checker): Promise<void> {
-  let endMs = ring.queue.now + quietMs;
+async function checkStability(cluster: SimCluster, checker: ClusterChecker): Promise<void> {
+  let endMs = cluster.queue.now + quietMs;
   let relapses = 0;
-  let outdated = countOutdated(ring);
-  while (ring.queue.now < endMs) {
-    await ring.passUntil(ring.queue.now + 1_000);
+  let outdated = countOutdated(cluster);
+  while (cluster.queue.now < endMs) {
+    await cluster.advanceTo(cluster.queue.now + 1_000);
     // An entry may be in flight.
-    const tookMs = await ring.until(passingMs, () => whatIsWrong(ring) === undefined, 500);
-    const wrong = tookMs === undefined ? whatIsWrong(ring) : checker.atEnd();
-    if (wrong === undefined) continue;
+    const tookMs = await cluster.until(
+      transientMs,
+      () => checkConvergence(cluster) === undefined,
+      500,
+    );
+    const problem = tookMs === undefined ? checkConvergence(cluster) : checker.atEnd();
+    if (problem === undefined) continue;
     // A progressing update looks converged between its batches.
-    const left = countOutdated(ring);
+    const left = countOutdated(cluster);
     if (left >= outdated) relapses += 1;
     outdated = left;
     if (tookMs !== undefined || relapses > maxRelapses) {
-      throw new Error(`no longer converged: ${wrong}`);
+      throw new Error(`no longer converged: ${problem}`);
     }
-    ring.context.note(() => `converging again: ${wrong}`);
-    const againMs = await ring.until(healMs, () => whatIsWrong(ring) === undefined, 1_000);
-    if (againMs === undefined) throw new Error(`${healMs} ms later ${whatIsWrong(ring)}`);
-    endMs = ring.queue.now + quietMs;
+    cluster.context.trace(() => `converging again: ${problem}`);
+    const againMs = await cluster.until(
+      healMs,
+      () => checkConvergence(cluster) === undefined,
+      1_000,
+    );
+    if (againMs === undefined) throw new Error(`${healMs} ms later ${checkConvergence(cluster)}`);
+    endMs = cluster.queue.now + quietMs;
   }
 }

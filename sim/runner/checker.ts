@@ -5,22 +5,22 @@ import { decodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration, LogStorage, RaftStatus } from "../../src/raft/index.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
-import { idOf, valueIn, WrittenState } from "./written-state.ts";
+import { AppliedState, decodeValue, toProposalId } from "./written-state.ts";
 
 /** A write as first applied. Every other node must apply it identically. */
 type Written = { readonly index: number; readonly value: number; readonly digest: number };
 
-const maxRemembered = 8;
+const maxVerified = 8;
 
 /** The currently durable part of a node's log. */
-export type Durable = Pick<
+export type DurableLog = Pick<
   LogStorage,
   "hardState" | "firstIndex" | "lastIndex" | "term" | "entries" | "snapshotMeta"
 >;
 
 /** Compares what each node applies, votes and snapshots with the first observation of it. */
-export class Checker {
-  readonly #violated: (text: string) => void;
+export class RunnerChecker {
+  readonly #reportViolation: (text: string) => void;
   readonly #snapshotBytes: number;
   readonly #written: Written[] = [];
   /** Positions in `#written`. */
@@ -30,15 +30,15 @@ export class Checker {
   /** The configuration at each snapshot index, taken from the log of the node that created it. */
   readonly #configurations = new Map<number, string>();
   /** Recently verified snapshots. Most are checked more than once. */
-  readonly #right = new Map<number, Uint8Array>();
+  readonly #verified = new Map<number, Uint8Array>();
   /** All writes up to this index are known. */
   #settledIndex = 0;
 
   constructor(options: {
-    readonly violated: (text: string) => void;
+    readonly reportViolation: (text: string) => void;
     readonly snapshotBytes: number;
   }) {
-    this.#violated = options.violated;
+    this.#reportViolation = options.reportViolation;
     this.#snapshotBytes = options.snapshotBytes;
   }
 
@@ -61,14 +61,14 @@ export class Checker {
   }
 
   /** Checks a write that a node has just applied. */
-  applied(node: NodeId, { count, index, digest }: WrittenState, command: Uint8Array): void {
-    const value = valueIn(command);
+  checkApplied(node: NodeId, { count, index, digest }: AppliedState, command: Uint8Array): void {
+    const value = decodeValue(command);
     const position = count - 1;
     const known = this.#written[position];
     if (known !== undefined) {
       if (known.index !== index || known.digest !== digest) {
         const was = `write ${known.value} at ${known.index}`;
-        this.#violated(
+        this.#reportViolation(
           `${node} applies write ${value} at ${index}, but another node applied ${was}`,
         );
       }
@@ -76,52 +76,58 @@ export class Checker {
     }
     const earlier = this.indexOf(value);
     if (earlier !== undefined) {
-      this.#violated(`${node} applies write ${value} again at ${index}, after ${earlier}`);
+      this.#reportViolation(`${node} applies write ${value} again at ${index}, after ${earlier}`);
     }
     if (index <= Math.max(this.#settledIndex, this.lastIndex)) {
-      this.#violated(`${node} applies write ${value} at ${index}, where other nodes applied none`);
+      this.#reportViolation(
+        `${node} applies write ${value} at ${index}, where other nodes applied none`,
+      );
     }
     this.#positions.set(value, position);
     this.#written.push({ index, value, digest });
   }
 
   /** Checks that a term has only one leader. */
-  leads(node: NodeId, term: number): void {
+  checkLeader(node: NodeId, term: number): void {
     const known = this.#leaders.get(term);
     if (known === node) return;
-    if (known !== undefined) this.#violated(`${known} and ${node} both lead term ${term}`);
+    if (known !== undefined) this.#reportViolation(`${known} and ${node} both lead term ${term}`);
     this.#leaders.set(term, node);
   }
 
-  votes(node: NodeId, term: number, candidate: NodeId): void {
+  checkVote(node: NodeId, term: number, candidate: NodeId): void {
     const key = `${node} ${term}`;
     const earlier = this.#votes.get(key) ?? candidate;
     if (earlier !== candidate) {
-      this.#violated(`${node} votes for ${candidate} in term ${term}, after one for ${earlier}`);
+      this.#reportViolation(
+        `${node} votes for ${candidate} in term ${term}, after one for ${earlier}`,
+      );
     }
     this.#votes.set(key, candidate);
   }
 
   /** Checks that the status of one process never regresses. */
-  statusChanged(node: NodeId, old: RaftStatus, status: RaftStatus): void {
-    if (status.leader === node) this.leads(node, status.term);
+  checkStatus(node: NodeId, old: RaftStatus, status: RaftStatus): void {
+    if (status.leader === node) this.checkLeader(node, status.term);
     const { term, commitIndex, appliedIndex } = status;
     if (term < old.term || commitIndex < old.commitIndex || appliedIndex < old.appliedIndex) {
-      this.#violated(`${node} went back, from ${told(old)} to ${told(status)}`);
+      this.#reportViolation(
+        `${node} went back, from ${formatStatus(old)} to ${formatStatus(status)}`,
+      );
     }
     if (appliedIndex > commitIndex)
-      this.#violated(`${node} applied uncommitted entries: ${told(status)}`);
+      this.#reportViolation(`${node} applied uncommitted entries: ${formatStatus(status)}`);
   }
 
   /**
    * Checks that a snapshot holds the state and deduplication table at its index. Returns the
    * problem, if any.
    */
-  problemOf({ meta, data }: Snapshot): string | undefined {
-    const right = this.#right.get(meta.index);
-    if (right !== undefined && Buffer.compare(right, data) === 0) return undefined;
+  findSnapshotProblem({ meta, data }: Snapshot): string | undefined {
+    const expected = this.#verified.get(meta.index);
+    if (expected !== undefined && Buffer.compare(expected, data) === 0) return undefined;
     const applied = new AppliedProposals();
-    const state = new WrittenState(this.#snapshotBytes);
+    const state = new AppliedState(this.#snapshotBytes);
     let bytes: Uint8Array;
     try {
       bytes = applied.restore(data);
@@ -142,48 +148,53 @@ export class Checker {
     if (!state.isEncodedAs(bytes)) return "contains bytes of another snapshot";
     const missing = this.#written
       .slice(0, count)
-      .find(({ value, index }) => applied.indexOf(idOf(value)) !== index);
+      .find(({ value, index }) => applied.indexOf(toProposalId(value)) !== index);
     if (missing !== undefined) return `does not list write ${missing.value} as applied`;
     if (count === this.#written.length) {
       this.#settledIndex = Math.max(this.#settledIndex, meta.index);
     }
-    this.#remember({ meta, data });
+    this.#cacheVerified({ meta, data });
     return undefined;
   }
 
-  #remember({ meta, data }: Snapshot): void {
-    this.#right.set(meta.index, data);
-    const [oldest] = this.#right.keys();
-    if (this.#right.size > maxRemembered && oldest !== undefined) this.#right.delete(oldest);
+  #cacheVerified({ meta, data }: Snapshot): void {
+    this.#verified.set(meta.index, data);
+    const [oldest] = this.#verified.keys();
+    if (this.#verified.size > maxVerified && oldest !== undefined) this.#verified.delete(oldest);
   }
 
   /** Checks the configuration of a snapshot that a node is about to write. */
-  problemOfConfiguration({ meta }: Snapshot, log: Durable): string | undefined {
-    const named = nameOf(meta.configuration);
+  findConfigurationProblem({ meta }: Snapshot, log: DurableLog): string | undefined {
+    const actual = formatConfiguration(meta.configuration);
     const known = this.#configurations.get(meta.index);
-    const right = known ?? configurationIn(log, meta.index);
-    if (right === undefined) return "was not created by any node";
-    this.#configurations.set(meta.index, right);
-    return right === named ? undefined : `has the members ${named} instead of ${right}`;
+    const expected = known ?? findConfiguration(log, meta.index);
+    if (expected === undefined) return "was not created by any node";
+    this.#configurations.set(meta.index, expected);
+    return expected === actual ? undefined : `has the members ${actual} instead of ${expected}`;
   }
 }
 
 /** Returns the configuration at an index of a node's log, or undefined if the log is shorter. */
-function configurationIn(log: Durable, index: number): string | undefined {
+function findConfiguration(log: DurableLog, index: number): string | undefined {
   if (log.lastIndex() < index) return undefined;
   const from = log.firstIndex();
   const entries =
     from > index ? [] : log.entries({ from, to: index, maxBytes: Number.POSITIVE_INFINITY });
   const last = entries.findLast(({ kind }) => kind === "configuration");
   const before = log.snapshotMeta()?.configuration;
-  if (last !== undefined) return nameOf(decodeConfiguration(last.data));
-  return before === undefined ? undefined : nameOf(before);
+  if (last !== undefined) return formatConfiguration(decodeConfiguration(last.data));
+  return before === undefined ? undefined : formatConfiguration(before);
 }
 
-function nameOf({ voters, votersOutgoing, learners, learnersNext }: Configuration): string {
+function formatConfiguration({
+  voters,
+  votersOutgoing,
+  learners,
+  learnersNext,
+}: Configuration): string {
   return [voters, votersOutgoing, learners, learnersNext].map((nodes) => nodes.join(",")).join("/");
 }
 
-function told({ term, commitIndex, appliedIndex }: RaftStatus): string {
+function formatStatus({ term, commitIndex, appliedIndex }: RaftStatus): string {
   return `term ${term}, commit ${commitIndex}, applied ${appliedIndex}`;
 }

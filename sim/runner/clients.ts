@@ -4,8 +4,8 @@ import { codeOf, messageOf, randomBelow } from "../../src/lib/index.ts";
 import { checkRegister, type Operation } from "../raft/linearizability.ts";
 import { encodeWrite, maxKeys } from "../raft/register-machine.ts";
 import type { RunnerContext } from "./context.ts";
-import type { Host, Life } from "./host.ts";
-import { idOf } from "./written-state.ts";
+import type { RunnerHost, RunnerInstance } from "./host.ts";
+import { toProposalId } from "./written-state.ts";
 
 /** The register for filler writes, which is never read. */
 const noiseKey = maxKeys - 1;
@@ -16,33 +16,34 @@ type Call = {
   value: number;
   readonly begin: number;
   end: number | undefined;
-  isOver: boolean;
+  isDone: boolean;
   /** The highest applied index when the call started. A read must cover it. */
-  readonly beganIndex: number;
-  readonly whenOver: () => void;
+  readonly minIndex: number;
+  readonly onDone: () => void;
 };
 
 /**
  * Each client reads and writes registers through any node, one call at a time. It retries a write
  * with the same id, possibly on another node, until it times out and the outcome is unknown.
  */
-export class Clients {
+export class RunnerClients {
   readonly #context: RunnerContext;
-  readonly #hosts: readonly Host[];
+  readonly #hosts: readonly RunnerHost[];
   readonly #calls: Call[] = [];
   #isFaulty = true;
   #values = 0;
   #attempts = 0;
-  answered = 0;
+  completedCalls = 0;
 
-  constructor(context: RunnerContext, hosts: readonly Host[]) {
+  constructor(context: RunnerContext, hosts: readonly RunnerHost[]) {
     this.#context = context;
     this.#hosts = hosts;
   }
 
   begin(): void {
-    for (let client = 0; client < this.#context.swarm.clients; client += 1) this.#think();
-    if (this.#context.swarm.noiseGapMs !== undefined) this.#makeNoise();
+    for (let client = 0; client < this.#context.swarm.clients; client += 1)
+      this.#scheduleNextCall();
+    if (this.#context.swarm.noiseGapMs !== undefined) this.#scheduleNoise();
   }
 
   /** Stops starting calls. Those in flight must now complete. */
@@ -51,17 +52,17 @@ export class Clients {
   }
 
   /** Describes a call that is still pending, if any. */
-  get unanswered(): string | undefined {
-    for (const { life } of this.#hosts) {
-      const [asked] = life?.asked ?? [];
-      if (asked !== undefined) return `${asked} has neither succeeded nor failed`;
+  get pendingCall(): string | undefined {
+    for (const { instance } of this.#hosts) {
+      const [pending] = instance?.pendingCalls ?? [];
+      if (pending !== undefined) return `${pending} has neither succeeded nor failed`;
     }
-    const call = this.#calls.find(({ isOver }) => !isOver);
+    const call = this.#calls.find(({ isDone }) => !isDone);
     return call === undefined ? undefined : `a ${call.kind} has not completed`;
   }
 
   /** Starts a write and a read on every node, and returns a check for their completion. */
-  askAll(): { readonly missing: () => string | undefined } {
+  callAllNodes(): { readonly missing: () => string | undefined } {
     const calls = this.#hosts.flatMap((host) =>
       (["write", "read"] as const).map((kind) => {
         const call = this.#newCall(kind);
@@ -78,7 +79,7 @@ export class Clients {
   }
 
   /** Describes a register history that is not linearizable, if any. */
-  problem(): string | undefined {
+  findHistoryProblem(): string | undefined {
     for (let key = 0; key < this.#context.swarm.keys; key += 1) {
       const operations = this.#calls
         .filter((call) => call.key === key && (call.kind === "write" || call.end !== undefined))
@@ -93,31 +94,31 @@ export class Clients {
     return undefined;
   }
 
-  #think(): void {
+  #scheduleNextCall(): void {
     const { queue, random, swarm } = this.#context;
     queue.after(1 + random.next() * swarm.maxThinkMs, () => {
       if (!this.#isFaulty) return;
       const kind = random.next() < 0.6 ? "write" : "read";
-      this.#attempt(this.#newCall(kind, () => this.#think()));
+      this.#attempt(this.#newCall(kind, () => this.#scheduleNextCall()));
     });
   }
 
-  #makeNoise(): void {
+  #scheduleNoise(): void {
     const { queue, random, swarm } = this.#context;
     queue.after(2 * random.next() * (swarm.noiseGapMs ?? 0), () => {
       if (!this.#isFaulty) return;
       const host = this.#pick();
-      const life = host?.awake;
+      const instance = host?.active;
       this.#values += 1;
       const value = this.#values;
-      if (host !== undefined && life !== undefined) {
-        life.machine.act(() => void this.#write({ key: noiseKey, value }, host, life));
+      if (host !== undefined && instance !== undefined) {
+        instance.process.dispatch(() => void this.#write({ key: noiseKey, value }, host, instance));
       }
-      this.#makeNoise();
+      this.#scheduleNoise();
     });
   }
 
-  #newCall(kind: "write" | "read", whenOver: () => void = () => undefined): Call {
+  #newCall(kind: "write" | "read", onDone: () => void = () => undefined): Call {
     const { random, swarm, queue, checker } = this.#context;
     if (kind === "write") this.#values += 1;
     const call: Call = {
@@ -126,123 +127,142 @@ export class Clients {
       value: kind === "write" ? this.#values : 0,
       begin: queue.now,
       end: undefined,
-      isOver: false,
-      beganIndex: checker.lastIndex,
-      whenOver,
+      isDone: false,
+      minIndex: checker.lastIndex,
+      onDone,
     };
     this.#calls.push(call);
     return call;
   }
 
   /** Sends the call to one node and schedules a retry. */
-  #attempt(call: Call, through: Host | undefined = this.#pick()): void {
+  #attempt(call: Call, through: RunnerHost | undefined = this.#pick()): void {
     const { queue, swarm, random } = this.#context;
-    if (call.isOver) return;
-    if (this.#isFaulty && queue.now - call.begin >= swarm.patienceMs) {
+    if (call.isDone) return;
+    if (this.#isFaulty && queue.now - call.begin >= swarm.callTimeoutMs) {
       this.#finish(call);
       return;
     }
     const abort = new AbortController();
-    const life = through?.awake;
-    if (through !== undefined && life !== undefined) {
-      life.machine.act(() => {
-        if (call.kind === "write") void this.#writeFor(call, through, life, abort.signal);
-        else void this.#read(call, through, life, abort.signal);
+    const instance = through?.active;
+    if (through !== undefined && instance !== undefined) {
+      instance.process.dispatch(() => {
+        if (call.kind === "write") void this.#writeFor(call, through, instance, abort.signal);
+        else void this.#read(call, through, instance, abort.signal);
       });
     }
     queue.after(swarm.retryMs * (0.5 + random.next()), () => {
-      if (call.isOver) return;
-      const isTold = random.next() < swarm.abortRate;
-      if (isTold) life?.machine.act(() => abort.abort(new Error("The client cancelled the call.")));
+      if (call.isDone) return;
+      const shouldAbort = random.next() < swarm.abortRate;
+      if (shouldAbort)
+        instance?.process.dispatch(() => abort.abort(new Error("The client cancelled the call.")));
       this.#attempt(call, random.next() < 0.3 ? through : this.#pick());
     });
   }
 
-  async #writeFor(call: Call, host: Host, life: Life, signal: AbortSignal): Promise<void> {
-    const isDone = await this.#write(call, host, life, signal);
-    if (isDone && !call.isOver) this.#finish(call, this.#context.queue.now);
+  async #writeFor(
+    call: Call,
+    host: RunnerHost,
+    instance: RunnerInstance,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const isDone = await this.#write(call, host, instance, signal);
+    if (isDone && !call.isDone) this.#finish(call, this.#context.queue.now);
   }
 
   /** Returns whether the write was acknowledged. */
   async #write(
     { key, value }: Pick<Call, "key" | "value">,
-    host: Host,
-    life: Life,
+    host: RunnerHost,
+    instance: RunnerInstance,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<boolean> {
-    const { note, checker } = this.#context;
-    const id = idOf(value);
-    note(() => `client: ${id} writes ${value} to register ${key} through ${host.id}`);
+    const { trace, checker } = this.#context;
+    const id = toProposalId(value);
+    trace(() => `client: ${id} writes ${value} to register ${key} through ${host.id}`);
     this.#attempts += 1;
     const attempt = `${id} at ${host.id} (${this.#attempts})`;
-    life.asked.add(attempt);
+    instance.pendingCalls.add(attempt);
     try {
-      const index = await life.runner.propose(encodeWrite(key, value), { id, signal });
-      note(() => `client: ${id} is at ${index}, via ${host.id}`);
-      this.#acknowledged(value, index, host, life);
+      const index = await instance.runner.propose(encodeWrite(key, value), { id, signal });
+      trace(() => `client: ${id} is at ${index}, via ${host.id}`);
+      this.#checkAcknowledged(value, index, host, instance);
       return true;
     } catch (error) {
-      note(() => `client: ${id} fails at ${host.id}: ${codeOf(error) ?? messageOf(error)}`);
+      trace(() => `client: ${id} fails at ${host.id}: ${codeOf(error) ?? messageOf(error)}`);
       const index = checker.indexOf(value);
       const isRefused = codeOf(error) === "no_quorum";
-      if (isRefused && index !== undefined && life.appliedBefore() >= index) {
-        this.#violated(`${host.id} refuses ${id}, which it has applied at ${index}`);
+      if (isRefused && index !== undefined && instance.appliedBefore() >= index) {
+        this.#reportViolation(`${host.id} refuses ${id}, which it has applied at ${index}`);
       }
       return false;
     } finally {
-      life.asked.delete(attempt);
+      instance.pendingCalls.delete(attempt);
     }
   }
 
-  #acknowledged(value: number, index: number, host: Host, life: Life): void {
-    this.answered += 1;
-    const right = this.#context.checker.indexOf(value);
-    if (right !== index || life.state.index < index) {
-      const truth = right === undefined ? "no node has applied it" : `it is at ${right}`;
-      this.#violated(
-        `${host.id} acknowledges write ${value} at ${index}: ${truth}, and ${host.id} is at ${life.state.index}`,
+  #checkAcknowledged(
+    value: number,
+    index: number,
+    host: RunnerHost,
+    instance: RunnerInstance,
+  ): void {
+    this.completedCalls += 1;
+    const actualIndex = this.#context.checker.indexOf(value);
+    if (actualIndex !== index || instance.state.index < index) {
+      const actual =
+        actualIndex === undefined ? "no node has applied it" : `it is at ${actualIndex}`;
+      this.#reportViolation(
+        `${host.id} acknowledges write ${value} at ${index}: ${actual}, and ${host.id} is at ${instance.state.index}`,
       );
     }
   }
 
-  async #read(call: Call, host: Host, life: Life, signal: AbortSignal): Promise<void> {
-    const { note, queue } = this.#context;
+  async #read(
+    call: Call,
+    host: RunnerHost,
+    instance: RunnerInstance,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { trace, queue } = this.#context;
     this.#attempts += 1;
     const what = `a read at ${host.id} (${this.#attempts})`;
-    life.asked.add(what);
+    instance.pendingCalls.add(what);
     try {
-      const index = await life.runner.barrier({ signal });
-      const { appliedIndex } = life.runner.status.get();
+      const index = await instance.runner.barrier({ signal });
+      const { appliedIndex } = instance.runner.status.get();
       if (appliedIndex < index) {
-        this.#violated(`${host.id} confirms ${what} of ${index}, and has applied ${appliedIndex}`);
+        this.#reportViolation(
+          `${host.id} confirms ${what} of ${index}, and has applied ${appliedIndex}`,
+        );
       }
-      if (index < call.beganIndex) {
-        this.#violated(`${host.id} confirms a stale read of ${index}, not ${call.beganIndex}`);
+      if (index < call.minIndex) {
+        this.#reportViolation(`${host.id} confirms a stale read of ${index}, not ${call.minIndex}`);
       }
-      if (call.isOver) return;
-      call.value = life.state.valueOf(call.key);
-      note(() => `client: reads ${call.value} of register ${call.key} at ${host.id}`);
-      this.answered += 1;
+      if (call.isDone) return;
+      call.value = instance.state.valueOf(call.key);
+      trace(() => `client: reads ${call.value} of register ${call.key} at ${host.id}`);
+      this.completedCalls += 1;
       this.#finish(call, queue.now);
     } catch (error) {
-      note(() => `client: ${what} fails: ${codeOf(error) ?? messageOf(error)}`);
+      trace(() => `client: ${what} fails: ${codeOf(error) ?? messageOf(error)}`);
     } finally {
-      life.asked.delete(what);
+      instance.pendingCalls.delete(what);
     }
   }
 
   #finish(call: Call, end?: number): void {
-    call.isOver = true;
+    call.isDone = true;
     call.end = end;
-    call.whenOver();
+    call.onDone();
   }
 
-  #pick(): Host | undefined {
-    const awake = this.#hosts.filter((host) => host.awake !== undefined);
+  #pick(): RunnerHost | undefined {
+    const awake = this.#hosts.filter((host) => host.active !== undefined);
     return awake[randomBelow(this.#context.random, awake.length)];
   }
 
-  #violated(text: string): void {
-    this.#context.violated(text);
+  #reportViolation(text: string): void {
+    this.#context.reportViolation(text);
   }
 }

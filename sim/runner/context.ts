@@ -1,19 +1,19 @@
 import type { Random } from "../../src/lib/index.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { Links } from "../links.ts";
-import type { Checker } from "./checker.ts";
-import type { Swarm } from "./swarm.ts";
+import type { SimClusterNetwork } from "../links.ts";
+import type { RunnerChecker } from "./checker.ts";
+import type { RunnerSwarmConfig } from "./swarm.ts";
 
 /** The state shared by all parts of one Raft runner simulation. */
 export type RunnerContext = {
   readonly queue: EventQueue;
   readonly random: Random;
-  readonly links: Links;
-  readonly swarm: Swarm;
-  readonly checker: Checker;
-  readonly note: (text: () => string) => void;
+  readonly links: SimClusterNetwork;
+  readonly swarm: RunnerSwarmConfig;
+  readonly checker: RunnerChecker;
+  readonly trace: (text: () => string) => void;
   /** Fails the run with an invariant violation. */
-  violated(text: string): void;
+  reportViolation(text: string): void;
   /** Marks that promises must settle before time advances. */
-  stir(): void;
+  markPendingWork(): void;
 };

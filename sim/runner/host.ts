@@ -3,34 +3,34 @@
 import { Cell, type Logger, messageOf, type NodeId, nodeId } from "../../src/lib/index.ts";
 import type { LogStorage } from "../../src/raft/index.ts";
 import { type RaftRunner, type RaftStateMachine, startRaft } from "../../src/raft/index.ts";
-import { Machine } from "../gossip/machine.ts";
+import { SimProcess } from "../gossip/machine.ts";
 import type { RunnerContext } from "./context.ts";
 import { LogDisk } from "./log-disk.ts";
-import { watchedStorage } from "./watched-storage.ts";
-import { type SentEntries, watchedTransport } from "./watched-transport.ts";
-import { WrittenState } from "./written-state.ts";
+import { withStorageChecks } from "./watched-storage.ts";
+import { type SentEntries, withTransportChecks } from "./watched-transport.ts";
+import { AppliedState } from "./written-state.ts";
 
 /** The components of one running process. */
-export type Life = {
-  readonly machine: Machine;
-  readonly state: WrittenState;
+export type RunnerInstance = {
+  readonly process: SimProcess;
+  readonly state: AppliedState;
   /** Returns the applied index before the current instant. */
   readonly appliedBefore: () => number;
   /** Calls that have neither succeeded nor failed. */
-  readonly asked: Set<string>;
+  readonly pendingCalls: Set<string>;
   readonly knownHead: Cell<number>;
   readonly storage: LogStorage;
   readonly runner: RaftRunner;
 };
 
 /** Tracks the applied index before the current instant, since simultaneous events have no order. */
-class Moments {
+class AppliedIndexTracker {
   readonly #queue: RunnerContext["queue"];
-  readonly #state: WrittenState;
+  readonly #state: AppliedState;
   #changedAtMs = -1;
   #indexBefore = 0;
 
-  constructor(queue: RunnerContext["queue"], state: WrittenState) {
+  constructor(queue: RunnerContext["queue"], state: AppliedState) {
     this.#queue = queue;
     this.#state = state;
   }
@@ -47,11 +47,11 @@ class Moments {
 }
 
 /** A host and its disk, which outlive its processes. */
-export class Host {
+export class RunnerHost {
   readonly id: NodeId;
   readonly disk: LogDisk;
-  life: Life | undefined;
-  machine: Machine;
+  instance: RunnerInstance | undefined;
+  process: SimProcess;
   starts = 0;
   readonly #maxWriteMs: number;
   #status: "down" | "running" | "stopping" = "down";
@@ -80,7 +80,7 @@ export class Host {
     this.#clockRate = options.clockRate;
     this.#maxWriteMs = maxWriteMs;
     this.disk = new LogDisk({ queue, random, store, segmentBytes, maxWriteMs });
-    this.machine = this.#newMachine();
+    this.process = this.#newProcess();
   }
 
   get isDown(): boolean {
@@ -88,28 +88,29 @@ export class Host {
   }
 
   /** The instance that clients can reach: running and not paused. */
-  get awake(): Life | undefined {
-    return this.#status === "running" && !this.machine.isPaused ? this.life : undefined;
+  get active(): RunnerInstance | undefined {
+    return this.#status === "running" && !this.process.isPaused ? this.instance : undefined;
   }
 
   get isLeader(): boolean {
-    return this.awake?.runner.status.get().leader === this.id;
+    return this.active?.runner.status.get().leader === this.id;
   }
 
   start({ isFirst }: { readonly isFirst: boolean }): void {
     if (!this.isDown) return;
-    this.#context.note(() => `${this.id} STARTS`);
-    this.machine = this.#newMachine();
+    this.#context.trace(() => `${this.id} STARTS`);
+    this.process = this.#newProcess();
     this.#status = "running";
     this.starts += 1;
-    this.#context.stir();
-    const { machine } = this;
-    this.#begin(machine, isFirst).then(
-      (life) => {
-        if (this.machine === machine && machine.isUp) this.life = life;
+    this.#context.markPendingWork();
+    const { process } = this;
+    this.#startRunner(process, isFirst).then(
+      (instance) => {
+        if (this.process === process && process.isUp) this.instance = instance;
       },
       (error: unknown) => {
-        if (machine.isUp) this.#context.violated(`${this.id} failed to start: ${messageOf(error)}`);
+        if (process.isUp)
+          this.#context.reportViolation(`${this.id} failed to start: ${messageOf(error)}`);
       },
     );
   }
@@ -117,39 +118,39 @@ export class Host {
   /** Kills the process, or powers off the host. */
   crash({ losesPower }: { readonly losesPower: boolean }): void {
     if (this.isDown) return;
-    this.#context.note(() => `${this.id} CRASHES${losesPower ? " (power loss)" : ""}`);
-    this.machine.isUp = false;
-    this.#context.links.leave(this.machine, losesPower);
+    this.#context.trace(() => `${this.id} CRASHES${losesPower ? " (power loss)" : ""}`);
+    this.process.isUp = false;
+    this.#context.links.leave(this.process, losesPower);
     this.disk.crash({ losesPower });
-    this.life = undefined;
+    this.instance = undefined;
     this.#status = "down";
   }
 
   /** Shuts down gracefully, finishing writes and closing the log. */
   stop(): void {
-    const { life, machine } = this;
-    if (this.#status !== "running" || life === undefined) return;
-    this.#context.note(() => `${this.id} STOPS`);
+    const { instance, process } = this;
+    if (this.#status !== "running" || instance === undefined) return;
+    this.#context.trace(() => `${this.id} STOPS`);
     this.#status = "stopping";
     const close = async () => {
-      await life.runner[Symbol.asyncDispose]();
-      await life.storage[Symbol.asyncDispose]();
-      if (!machine.isUp) return;
-      this.#context.note(() => `${this.id} has stopped`);
+      await instance.runner[Symbol.asyncDispose]();
+      await instance.storage[Symbol.asyncDispose]();
+      if (!process.isUp) return;
+      this.#context.trace(() => `${this.id} has stopped`);
       // All calls that the shutdown rejects settle before the next event.
       this.#context.queue.after(0, () => {
-        const [asked] = life.asked;
-        if (asked !== undefined)
-          this.#context.violated(`${this.id} stopped without settling ${asked}`);
+        const [pending] = instance.pendingCalls;
+        if (pending !== undefined)
+          this.#context.reportViolation(`${this.id} stopped without settling ${pending}`);
       });
-      machine.isUp = false;
-      this.#context.links.leave(machine, false);
-      this.life = undefined;
+      process.isUp = false;
+      this.#context.links.leave(process, false);
+      this.instance = undefined;
       this.#status = "down";
     };
-    machine.act(() => {
+    process.dispatch(() => {
       close().catch((error: unknown) =>
-        this.#context.violated(`${this.id} failed to stop: ${messageOf(error)}`),
+        this.#context.reportViolation(`${this.id} failed to stop: ${messageOf(error)}`),
       );
     });
   }
@@ -159,41 +160,41 @@ export class Host {
   }
 
   pause(): void {
-    this.#context.note(() => `${this.id} PAUSES`);
-    this.machine.isPaused = true;
+    this.#context.trace(() => `${this.id} PAUSES`);
+    this.process.isPaused = true;
   }
 
-  goOn(): void {
-    if (!this.machine.isPaused) return;
-    this.#context.note(() => `${this.id} RESUMES`);
-    this.machine.goOn();
+  resume(): void {
+    if (!this.process.isPaused) return;
+    this.#context.trace(() => `${this.id} RESUMES`);
+    this.process.resume();
   }
 
-  async #begin(machine: Machine, isFirst: boolean): Promise<Life> {
+  async #startRunner(process: SimProcess, isFirst: boolean): Promise<RunnerInstance> {
     const { id: self } = this;
     const context = this.#context;
     const { links, swarm, random, queue } = context;
     const { proposalTimeoutMs, feedLimits, timing, snapshots } = swarm;
-    const storage = await this.disk.open(machine);
-    const state = new WrittenState(swarm.snapshotBytes);
+    const storage = await this.disk.open(process);
+    const state = new AppliedState(swarm.snapshotBytes);
     const { commitIndex } = storage.hardState();
-    const moments = new Moments(queue, state);
+    const tracker = new AppliedIndexTracker(queue, state);
     const knownHead = new Cell(0);
-    const network = links.join(machine, () => true);
-    const transport = links.transport(machine, network);
+    const network = links.join(process, () => true);
+    const transport = links.transport(process, network);
     const sent = this.#sent;
     const runner: RaftRunner = await startRaft({
       self,
-      storage: watchedStorage({
+      storage: withStorageChecks({
         context,
         self,
         disk: this.disk,
         storage,
-        appliedIndex: () => this.life?.runner.status.get().appliedIndex,
+        appliedIndex: () => this.instance?.runner.status.get().appliedIndex,
       }),
-      stateMachine: this.#stateMachine(state, storage, () => moments.advance()),
-      transport: watchedTransport({ context, self, durable: storage, sent, transport }),
-      clock: machine.clock,
+      stateMachine: this.#stateMachine(state, storage, () => tracker.advance()),
+      transport: withTransportChecks({ context, self, durable: storage, sent, transport }),
+      clock: process.clock,
       random,
       logger: this.#logger(),
       timing,
@@ -204,68 +205,73 @@ export class Host {
       ...(proposalTimeoutMs === undefined ? {} : { proposalTimeoutMs }),
       ...(feedLimits === undefined ? {} : { feedLimits }),
       onFatal: (error) => {
-        if (machine.isUp) context.violated(`${self} had a fatal Raft error: ${messageOf(error)}`);
+        if (process.isUp)
+          context.reportViolation(`${self} had a fatal Raft error: ${messageOf(error)}`);
       },
-      nextTurn: (run) => queue.after(0, () => machine.act(run)),
+      nextTurn: (run) => queue.after(0, () => process.dispatch(run)),
     });
     const { appliedIndex } = runner.status.get();
     if (appliedIndex < commitIndex) {
-      context.violated(`${self} starts with ${appliedIndex} of ${commitIndex} applied`);
+      context.reportViolation(`${self} starts with ${appliedIndex} of ${commitIndex} applied`);
     }
     this.#watch(runner);
-    const appliedBefore = () => moments.before;
-    return { machine, state, appliedBefore, asked: new Set(), knownHead, storage, runner };
+    const appliedBefore = () => tracker.before;
+    return { process, state, appliedBefore, pendingCalls: new Set(), knownHead, storage, runner };
   }
 
   #watch({ status }: RaftRunner): void {
-    const { checker, note } = this.#context;
+    const { checker, trace } = this.#context;
     let old = status.get();
-    const look = () => {
+    const check = () => {
       const now = status.get();
-      checker.statusChanged(this.id, old, now);
+      checker.checkStatus(this.id, old, now);
       old = now;
-      note(() => {
+      trace(() => {
         const { leader, term, commitIndex, voters, votersOutgoing } = now;
         const outgoing = votersOutgoing.length === 0 ? "" : ` (and ${votersOutgoing.join(",")})`;
         return `${this.id} follows ${leader ?? "no leader"} in term ${term}, commit ${commitIndex}, voters ${voters.join(",")}${outgoing}`;
       });
     };
-    status.subscribe(look);
-    look();
+    status.subscribe(check);
+    check();
   }
 
   /** Creates a state machine that checks that it applies only durable entries, in order. */
-  #stateMachine(state: WrittenState, log: LogStorage, onChange: () => void): RaftStateMachine {
-    const { checker, violated, note } = this.#context;
+  #stateMachine(state: AppliedState, log: LogStorage, onChange: () => void): RaftStateMachine {
+    const { checker, reportViolation, trace } = this.#context;
     return {
       apply: ({ index, data }) => {
         if (log.lastIndex() < index) {
-          violated(`${this.id} applies ${index}, and ${log.lastIndex()} is the last one on disk`);
+          reportViolation(
+            `${this.id} applies ${index}, and ${log.lastIndex()} is the last one on disk`,
+          );
         }
-        if (index <= state.index) violated(`${this.id} applies ${index} after ${state.index}`);
+        if (index <= state.index)
+          reportViolation(`${this.id} applies ${index} after ${state.index}`);
         onChange();
         state.write(index, data);
-        checker.applied(this.id, state, data);
+        checker.checkApplied(this.id, state, data);
       },
       snapshot: () => state.encode(),
       restore: (bytes, index) => {
         const newest = log.snapshotMeta()?.index ?? 0;
         if (newest < index) {
-          violated(`${this.id} restores ${index}, and its newest snapshot is at ${newest}`);
+          reportViolation(`${this.id} restores ${index}, and its newest snapshot is at ${newest}`);
         }
-        if (index < state.index) violated(`${this.id} restores ${index} after ${state.index}`);
+        if (index < state.index)
+          reportViolation(`${this.id} restores ${index} after ${state.index}`);
         onChange();
         state.restore(bytes, index);
-        note(() => `${this.id} restores ${state.count} writes at ${index}`);
+        trace(() => `${this.id} restores ${state.count} writes at ${index}`);
       },
-      check: (bytes) => new WrittenState(0).restore(bytes, 0),
+      check: (bytes) => new AppliedState(0).restore(bytes, 0),
     };
   }
 
   /** Creates a logger that writes to the trace. */
   #logger(): Logger {
     const line = (fields: Readonly<Record<string, unknown>>, message: string) =>
-      this.#context.note(() => `${this.id} logs: ${message} ${JSON.stringify(fields)}`);
+      this.#context.trace(() => `${this.id} logs: ${message} ${JSON.stringify(fields)}`);
     const logger: Logger = {
       debug: () => undefined,
       info: line,
@@ -276,9 +282,9 @@ export class Host {
     return logger;
   }
 
-  #newMachine(): Machine {
+  #newProcess(): SimProcess {
     const { queue } = this.#context;
-    const onStir = () => this.#context.stir();
-    return new Machine(this.id, { queue, clockRate: this.#clockRate, onStir });
+    const onWake = () => this.#context.markPendingWork();
+    return new SimProcess(this.id, { queue, clockRate: this.#clockRate, onWake });
   }
 }

@@ -2,7 +2,7 @@ import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { EntryId, HardState, LogStorage } from "../../src/raft/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { Machine } from "../gossip/machine.ts";
+import type { SimProcess } from "../gossip/machine.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import { SimDisk } from "../raft/sim-disk.ts";
 
@@ -16,7 +16,7 @@ export type LogDiskOptions = {
   readonly maxWriteMs: number;
 };
 
-type Seen = {
+type DurableState = {
   readonly hardState: HardState;
   readonly snapshotIndex: number;
   readonly last: EntryId;
@@ -30,9 +30,9 @@ export class LogDisk {
   readonly #options: LogDiskOptions;
   readonly #memory: MemoryDisk;
   readonly #files: SimDisk;
-  #machine: Machine | undefined;
+  #process: SimProcess | undefined;
   /** The last known durable state, which must survive a crash. */
-  #seen: Seen | undefined;
+  #durable: DurableState | undefined;
   #isWriting = false;
 
   constructor(options: LogDiskOptions) {
@@ -43,7 +43,7 @@ export class LogDisk {
       random,
       afterDelay: (run) => {
         const ms = 1 + randomBelow(random, this.#memory.maxWriteMs);
-        queue.after(ms, () => this.#machine?.act(run));
+        queue.after(ms, () => this.#process?.dispatch(run));
       },
       onSettled: () => undefined,
     });
@@ -55,30 +55,30 @@ export class LogDisk {
   }
 
   /** Opens the log for one process. @throws if durable state was lost. */
-  async open(machine: Machine): Promise<LogStorage> {
-    this.#machine = machine;
+  async open(process: SimProcess): Promise<LogStorage> {
+    this.#process = process;
     const { store, segmentBytes } = this.#options;
     const log =
       store === "memory"
-        ? this.#memory.open(machine)
+        ? this.#memory.open(process)
         : await openFileLogStorage({ directory, disk: this.#files, segmentBytes });
     this.#compare(log);
     return log;
   }
 
   /** Marks a write as in flight. A crash may keep or lose it. */
-  begin(): void {
+  beginWrite(): void {
     this.#isWriting = true;
   }
 
   /** Records the durable state after a write. */
-  look(log: LogStorage): void {
+  endWrite(log: LogStorage): void {
     this.#isWriting = false;
-    this.#seen = seenIn(log);
+    this.#durable = readDurableState(log);
   }
 
   crash({ losesPower }: { readonly losesPower: boolean }): void {
-    this.#machine = undefined;
+    this.#process = undefined;
     this.#files.crash({ losesPower });
   }
 
@@ -90,26 +90,26 @@ export class LogDisk {
   }
 
   #compare(log: LogStorage): void {
-    const old = this.#seen;
+    const old = this.#durable;
     if (old === undefined) return;
-    const now = seenIn(log);
+    const now = readDurableState(log);
     const { term, vote, commitIndex } = old.hardState;
     const hasVote = now.hardState.term > term || vote === undefined || now.hardState.vote === vote;
-    const isThere =
+    const isPreserved =
       now.hardState.term >= term &&
       hasVote &&
       now.hardState.commitIndex >= commitIndex &&
       now.snapshotIndex >= old.snapshotIndex;
     const isSame = now.last.index === old.last.index && now.last.term === old.last.term;
-    if (!isThere || !(isSame || this.#isWriting)) {
+    if (!isPreserved || !(isSame || this.#isWriting)) {
       throw new Error(`the disk held ${JSON.stringify(old)}, but now holds ${JSON.stringify(now)}`);
     }
     this.#isWriting = false;
-    this.#seen = now;
+    this.#durable = now;
   }
 }
 
-function seenIn(log: LogStorage): Seen {
+function readDurableState(log: LogStorage): DurableState {
   const index = log.lastIndex();
   return {
     hardState: log.hardState(),

@@ -285,14 +285,14 @@ const clients: readonly Draft[] = [
   },
 ];
 
-function of(section: string, drafts: readonly Draft[]): readonly PlantedRunnerBug[] {
+function inSection(section: string, drafts: readonly Draft[]): readonly PlantedRunnerBug[] {
   return drafts.map((draft) => ({ ...draft, section }));
 }
 
 export const plantedRunnerBugs: readonly PlantedRunnerBug[] = [
-  ...of("writes", writes),
-  ...of("local snapshots", snapshots),
-  ...of("log files", files),
-  ...of("received snapshots", restoring),
-  ...of("clients", clients),
+  ...inSection("writes", writes),
+  ...inSection("local snapshots", snapshots),
+  ...inSection("log files", files),
+  ...inSection("received snapshots", restoring),
+  ...inSection("clients", clients),
 ];

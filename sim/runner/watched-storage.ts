@@ -8,7 +8,7 @@ import type { LogDisk } from "./log-disk.ts";
 /** The previous snapshot must be kept in case the newest becomes unreadable. */
 const keptFiles = 2;
 
-export type WatchedStorageOptions = {
+export type CheckedStorageOptions = {
   readonly context: RunnerContext;
   readonly self: NodeId;
   readonly disk: LogDisk;
@@ -17,9 +17,9 @@ export type WatchedStorageOptions = {
   readonly appliedIndex: () => number | undefined;
 };
 
-export function watchedStorage(options: WatchedStorageOptions): LogStorage {
+export function withStorageChecks(options: CheckedStorageOptions): LogStorage {
   const { storage, disk } = options;
-  const watch = new Watch(options);
+  const checks = new StorageChecker(options);
   return {
     hardState: () => storage.hardState(),
     firstIndex: () => storage.firstIndex(),
@@ -29,33 +29,33 @@ export function watchedStorage(options: WatchedStorageOptions): LogStorage {
     snapshotMeta: () => storage.snapshotMeta(),
     loadSnapshot: () => storage.loadSnapshot(),
     save: async (batch) => {
-      disk.begin();
+      disk.beginWrite();
       await storage.save(batch);
-      disk.look(storage);
+      disk.endWrite(storage);
     },
     saveSnapshot: async (meta, data) => {
-      watch.beforeSnapshot(meta, data);
-      disk.begin();
+      checks.beforeSnapshot(meta, data);
+      disk.beginWrite();
       await storage.saveSnapshot(meta, data);
-      disk.look(storage);
-      await watch.afterSnapshot(meta);
+      disk.endWrite(storage);
+      await checks.afterSnapshot(meta);
     },
     compact: async (index) => {
-      watch.beforeCompacting(index);
+      checks.beforeCompacting(index);
       await storage.compact(index);
     },
     [Symbol.asyncDispose]: () => storage[Symbol.asyncDispose](),
   };
 }
 
-class Watch {
-  readonly #options: WatchedStorageOptions;
+class StorageChecker {
+  readonly #options: CheckedStorageOptions;
   #saved = 0;
   /** Index of a local snapshot that no compaction has followed yet. */
-  #undropped: number | undefined;
+  #uncompacted: number | undefined;
   #newest: number;
 
-  constructor(options: WatchedStorageOptions) {
+  constructor(options: CheckedStorageOptions) {
     this.#options = options;
     this.#newest = options.storage.snapshotMeta()?.index ?? 0;
   }
@@ -64,31 +64,32 @@ class Watch {
     const { context, storage, self, appliedIndex } = this.#options;
     const isOwn = storage.term(meta.index) === meta.term;
     const kind = isOwn ? "its own" : "another node's";
-    context.note(() => `${self} writes ${kind} snapshot ${meta.index}.${meta.term}`);
+    context.trace(() => `${self} writes ${kind} snapshot ${meta.index}.${meta.term}`);
     const { checker } = context;
     const problem =
-      checker.problemOf({ meta, data }) ?? checker.problemOfConfiguration({ meta, data }, storage);
-    if (problem !== undefined) this.#violated(`snapshot at ${meta.index} ${problem}`);
+      checker.findSnapshotProblem({ meta, data }) ??
+      checker.findConfigurationProblem({ meta, data }, storage);
+    if (problem !== undefined) this.#reportViolation(`snapshot at ${meta.index} ${problem}`);
     const applied = appliedIndex() ?? Number.POSITIVE_INFINITY;
     if (isOwn && meta.index > applied) {
-      this.#violated(`snapshot at ${meta.index} is beyond the applied index ${applied}`);
+      this.#reportViolation(`snapshot at ${meta.index} is beyond the applied index ${applied}`);
     }
-    this.#mayReplace(meta);
+    this.#checkIsNewer(meta);
     if (!isOwn) return;
-    const undropped = this.#undropped;
-    if (undropped !== undefined) {
-      this.#violated(`no compaction followed the snapshot at ${undropped}`);
+    const uncompacted = this.#uncompacted;
+    if (uncompacted !== undefined) {
+      this.#reportViolation(`no compaction followed the snapshot at ${uncompacted}`);
     }
-    this.#undropped = meta.index;
+    this.#uncompacted = meta.index;
   }
 
   async afterSnapshot(meta: SnapshotMeta): Promise<void> {
-    this.#mayReplace(meta);
+    this.#checkIsNewer(meta);
     this.#newest = meta.index;
     this.#saved += 1;
     const files = await this.#options.disk.snapshotFiles();
     if (files !== undefined && files < Math.min(keptFiles, this.#saved)) {
-      this.#violated(`only ${files} snapshots are left after the one at ${meta.index}`);
+      this.#reportViolation(`only ${files} snapshots are left after the one at ${meta.index}`);
     }
   }
 
@@ -96,20 +97,20 @@ class Watch {
     const { context, storage } = this.#options;
     const { retainedEntries } = context.swarm.snapshots;
     const newest = storage.snapshotMeta()?.index ?? 0;
-    this.#undropped = undefined;
+    this.#uncompacted = undefined;
     if (index > Math.max(0, newest - retainedEntries)) {
-      this.#violated(`compacted up to ${index} for the snapshot at ${newest}`);
+      this.#reportViolation(`compacted up to ${index} for the snapshot at ${newest}`);
     }
   }
 
-  #mayReplace({ index }: SnapshotMeta): void {
+  #checkIsNewer({ index }: SnapshotMeta): void {
     if (index <= this.#newest) {
-      this.#violated(`snapshot at ${index} replaces the one at ${this.#newest}`);
+      this.#reportViolation(`snapshot at ${index} replaces the one at ${this.#newest}`);
     }
   }
 
-  #violated(text: string): void {
+  #reportViolation(text: string): void {
     const { context, self } = this.#options;
-    context.violated(`${self}: ${text}`);
+    context.reportViolation(`${self}: ${text}`);
   }
 }

@@ -5,14 +5,14 @@ import type { NodeId } from "../../src/lib/index.ts";
 import type { PeerMessage, RaftTransport } from "../../src/raft/index.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
 import { describeMessage } from "../raft/trace.ts";
-import type { Durable } from "./checker.ts";
+import type { DurableLog } from "./checker.ts";
 import type { RunnerContext } from "./context.ts";
 
 /** The terms of the entries that each term's leader sent, by leader term and index. */
 export class SentEntries {
   readonly #terms = new Map<number, Map<number, number>>();
 
-  note(message: Extract<PeerMessage, { readonly kind: "append_request" }>): void {
+  record(message: Extract<PeerMessage, { readonly kind: "append_request" }>): void {
     let sent = this.#terms.get(message.term);
     if (sent === undefined) {
       sent = new Map();
@@ -27,37 +27,37 @@ export class SentEntries {
 }
 
 /** Checks each outgoing message against the disk, so that no crash could invalidate it. */
-export function watchedTransport(options: {
+export function withTransportChecks(options: {
   readonly context: RunnerContext;
   readonly self: NodeId;
-  readonly durable: Durable;
+  readonly durable: DurableLog;
   readonly sent: SentEntries;
   readonly transport: RaftTransport;
 }): RaftTransport {
   const { transport, context, self } = options;
-  const watch = new Watch(options);
+  const checks = new MessageChecker(options);
   return {
     ...transport,
     send: (to, messages) => {
       for (const message of messages) {
-        context.note(() => `${self} -> ${to} ${describe(message)}`);
-        watch.see(to, message);
+        context.trace(() => `${self} -> ${to} ${describe(message)}`);
+        checks.check(to, message);
       }
-      transport.send(to, context.swarm.hasCodec ? passedThroughCodec(messages) : messages);
+      transport.send(to, context.swarm.hasCodec ? roundTrip(messages) : messages);
     },
   };
 }
 
-class Watch {
+class MessageChecker {
   readonly #context: RunnerContext;
   readonly #self: NodeId;
-  readonly #durable: Durable;
+  readonly #durable: DurableLog;
   readonly #sent: SentEntries;
 
   constructor(options: {
     readonly context: RunnerContext;
     readonly self: NodeId;
-    readonly durable: Durable;
+    readonly durable: DurableLog;
     readonly sent: SentEntries;
   }) {
     this.#context = options.context;
@@ -66,70 +66,73 @@ class Watch {
     this.#sent = options.sent;
   }
 
-  see(to: NodeId, message: PeerMessage): void {
+  check(to: NodeId, message: PeerMessage): void {
     const { checker } = this.#context;
     switch (message.kind) {
       case "append_request":
-        checker.leads(this.#self, message.term);
-        this.#sent.note(message);
+        checker.checkLeader(this.#self, message.term);
+        this.#sent.record(message);
         break;
       case "heartbeat":
       case "snapshot_offer":
       case "timeout_now":
-        checker.leads(this.#self, message.term);
+        checker.checkLeader(this.#self, message.term);
         break;
       case "append_accepted":
-        this.#seeAcknowledgement(message.term, message.matchIndex);
+        this.#checkAcknowledgement(message.term, message.matchIndex);
         break;
       case "append_rejected":
-        this.#seeTerm(message.kind, message.term);
+        this.#checkTerm(message.kind, message.term);
         break;
       case "vote_request":
-        this.#seeVote(message.term, this.#self);
+        this.#checkVote(message.term, this.#self);
         break;
       case "vote_response":
-        if (message.isGranted) this.#seeVote(message.term, to);
+        if (message.isGranted) this.#checkVote(message.term, to);
         break;
       default:
         break;
     }
   }
 
-  #seeAcknowledgement(term: number, matchIndex: number): void {
-    this.#seeTerm("append_accepted", term);
+  #checkAcknowledgement(term: number, matchIndex: number): void {
+    this.#checkTerm("append_accepted", term);
     const log = this.#durable;
     if (log.lastIndex() < matchIndex) {
-      this.#early(`entry ${matchIndex}, but its disk ends at ${log.lastIndex()}`);
+      this.#reportEarlySend(`entry ${matchIndex}, but its disk ends at ${log.lastIndex()}`);
     }
     // Under a later term the log may have changed since.
     if (log.hardState().term !== term) return;
     const own = log.term(matchIndex);
     const sent = this.#sent.termOf(term, matchIndex);
     if (own !== undefined && sent !== undefined && own !== sent) {
-      this.#early(`entry ${matchIndex} of term ${sent}, but its disk has term ${own}`);
+      this.#reportEarlySend(`entry ${matchIndex} of term ${sent}, but its disk has term ${own}`);
     }
   }
 
-  #seeTerm(what: string, term: number): void {
+  #checkTerm(what: string, term: number): void {
     const written = this.#durable.hardState().term;
-    if (written < term) this.#early(`${what} of term ${term}, but its disk has term ${written}`);
+    if (written < term)
+      this.#reportEarlySend(`${what} of term ${term}, but its disk has term ${written}`);
   }
 
-  #seeVote(term: number, candidate: NodeId): void {
+  #checkVote(term: number, candidate: NodeId): void {
     const { term: written, vote } = this.#durable.hardState();
     if (written < term || (written === term && vote !== candidate)) {
       const onDisk = `${vote ?? "none"} in term ${written}`;
-      this.#early(`its vote for ${candidate} in term ${term}, but its disk has ${onDisk}`);
+      this.#reportEarlySend(
+        `its vote for ${candidate} in term ${term}, but its disk has ${onDisk}`,
+      );
     }
-    this.#context.checker.votes(this.#self, term, candidate);
+    this.#context.checker.checkVote(this.#self, term, candidate);
   }
 
-  #early(text: string): void {
-    this.#context.violated(`${this.#self} sent before persisting: ${text}`);
+  #reportEarlySend(text: string): void {
+    this.#context.reportViolation(`${this.#self} sent before persisting: ${text}`);
   }
 }
 
-function passedThroughCodec(messages: readonly PeerMessage[]): readonly PeerMessage[] {
+function roundTrip(messages: readonly PeerMessage[]): readonly PeerMessage[] {
   return decodeFrame(encodeFrame(messages.map(encodeMessage)));
 }
 

@@ -2,25 +2,25 @@
 
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { minElectionTimeoutMs } from "../../src/raft/index.ts";
-import { Links } from "../links.ts";
+import { SimClusterNetwork } from "../links.ts";
 import { Trace } from "../raft/trace.ts";
 import { VirtualTime } from "../virtual-time.ts";
-import { Checker } from "./checker.ts";
-import { Clients } from "./clients.ts";
+import { RunnerChecker } from "./checker.ts";
+import { RunnerClients } from "./clients.ts";
 import type { RunnerContext } from "./context.ts";
-import { Host } from "./host.ts";
-import { Nemesis } from "./nemesis.ts";
-import { drawSwarm, type Swarm } from "./swarm.ts";
+import { RunnerHost } from "./host.ts";
+import { RunnerNemesis } from "./nemesis.ts";
+import { drawRunnerSwarm, type RunnerSwarmConfig } from "./swarm.ts";
 import { SentEntries } from "./watched-transport.ts";
 
 export type RunnerRun = {
   readonly nodes: number;
   readonly seconds: number;
   readonly writes: number;
-  readonly answered: number;
+  readonly completedCalls: number;
   readonly terms: number;
   readonly starts: number;
-  readonly happened: number;
+  readonly faultCount: number;
   readonly store: "memory" | "file";
   readonly healedMs: number;
 };
@@ -28,7 +28,7 @@ export type RunnerRun = {
 const startMs = 20_000;
 /** Covers the 15 s timeout of a broken connection and the 5 s timeout of a snapshot chunk. */
 const healMs = 40_000;
-const healElections = 60;
+const healElectionTimeouts = 60;
 /** Interval at which nodes learn each other's applied index. */
 const gossipMs = 400;
 
@@ -48,32 +48,37 @@ export async function runRunnerWorld({
 }
 
 class World extends VirtualTime {
-  readonly #swarm: Swarm;
+  readonly #swarm: RunnerSwarmConfig;
   readonly #context: RunnerContext;
-  readonly #hosts: readonly Host[];
-  readonly #clients: Clients;
-  readonly #nemesis: Nemesis;
+  readonly #hosts: readonly RunnerHost[];
+  readonly #clients: RunnerClients;
+  readonly #nemesis: RunnerNemesis;
 
   constructor(seed: number, print: ((line: string) => void) | undefined) {
     super();
     const random = seededRandom(Math.imul(seed, 2_654_435_761) + 29);
-    const swarm = drawSwarm(random);
+    const swarm = drawRunnerSwarm(random);
     const { queue } = this;
     const trace = new Trace({ now: () => queue.now, ...(print === undefined ? {} : { print }) });
-    const note = (text: () => string) => trace.line(text);
-    note(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
-    const { weather, snapshotBytes } = swarm;
-    const violated = (text: string) => this.violated(text);
+    const traceLine = (text: () => string) => trace.line(text);
+    traceLine(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
+    const { conditions, snapshotBytes } = swarm;
+    const reportViolation = (text: string) => this.reportViolation(text);
     this.#swarm = swarm;
     this.#context = {
       queue,
       random,
       swarm,
-      note,
-      violated,
-      links: new Links({ queue, random, weather: { ...weather, lossRate: 0 }, note }),
-      checker: new Checker({ violated, snapshotBytes }),
-      stir: () => this.stir(),
+      trace: traceLine,
+      reportViolation,
+      links: new SimClusterNetwork({
+        queue,
+        random,
+        conditions: { ...conditions, lossRate: 0 },
+        trace: traceLine,
+      }),
+      checker: new RunnerChecker({ reportViolation, snapshotBytes }),
+      markPendingWork: () => this.markPendingWork(),
     };
     const sent = new SentEntries();
     const slow = swarm.hasSlowDisk ? swarm.nodes - 1 - randomBelow(random, 2) : undefined;
@@ -81,39 +86,39 @@ class World extends VirtualTime {
       const clockRate = 1 + swarm.clockSkew * (2 * random.next() - 1);
       const others = () => this.#hosts.map(({ id }) => id);
       const maxWriteMs = at === slow ? swarm.slowWriteMs : swarm.maxWriteMs;
-      return new Host(this.#context, { name: `n${at}`, clockRate, others, sent, maxWriteMs });
+      return new RunnerHost(this.#context, { name: `n${at}`, clockRate, others, sent, maxWriteMs });
     });
-    this.#clients = new Clients(this.#context, this.#hosts);
-    this.#nemesis = new Nemesis(this.#context, this.#hosts);
+    this.#clients = new RunnerClients(this.#context, this.#hosts);
+    this.#nemesis = new RunnerNemesis(this.#context, this.#hosts);
   }
 
   async run(): Promise<RunnerRun> {
-    const { links, checker, note } = this.#context;
-    await this.#begin();
-    links.weather = this.#swarm.weather;
+    const { links, checker, trace: traceLine } = this.#context;
+    await this.#bootstrap();
+    links.conditions = this.#swarm.conditions;
     links.disorder = this.#swarm.disorder;
     this.#clients.begin();
-    this.#nemesis.begin();
-    await this.passUntil(this.queue.now + this.#swarm.faultsMs);
+    this.#nemesis.start();
+    await this.advanceTo(this.queue.now + this.#swarm.faultsMs);
     this.#clients.end();
-    this.#nemesis.end();
+    this.#nemesis.stop();
     const healedMs = await this.#recover();
-    note(() => `recovered ${healedMs} ms after healing`);
+    traceLine(() => `recovered ${healedMs} ms after healing`);
     return {
       nodes: this.#hosts.length,
       seconds: Math.round(this.queue.now / 1_000),
       writes: checker.writes,
-      answered: this.#clients.answered,
+      completedCalls: this.#clients.completedCalls,
       terms: checker.terms,
       starts: this.#hosts.reduce((sum, { starts }) => sum + starts, 0),
-      happened: this.#nemesis.happened,
+      faultCount: this.#nemesis.faultCount,
       store: this.#swarm.store,
       healedMs,
     };
   }
 
   /** Bootstraps the cluster on the first node and adds the others. */
-  async #begin(): Promise<void> {
+  async #bootstrap(): Promise<void> {
     const [first, ...others] = this.#hosts;
     first?.start({ isFirst: true });
     for (const host of others) host.start({ isFirst: false });
@@ -124,12 +129,12 @@ class World extends VirtualTime {
     const isDrawn = () => this.#context.random.next() < learnerRate;
     const target = { voters, learners: ids.slice(count).filter(isDrawn) };
     const isDone = () => {
-      const status = first?.awake?.runner.status.get();
+      const status = first?.active?.runner.status.get();
       return status?.isSettled === true && status.voters.length === voters.length;
     };
-    const isLeading = () => first?.isLeader === true && this.#hosts.every(({ awake }) => awake);
+    const isLeading = () => first?.isLeader === true && this.#hosts.every(({ active }) => active);
     const leadsAfter = await this.until(startMs, isLeading, 20);
-    await this.passUntil(this.queue.now + 2 * minElectionTimeoutMs(this.#swarm.timing));
+    await this.advanceTo(this.queue.now + 2 * minElectionTimeoutMs(this.#swarm.timing));
     this.#nemesis.change(target);
     const tookMs = await this.until(startMs, isDone, 20);
     if (leadsAfter === undefined || tookMs === undefined)
@@ -142,11 +147,11 @@ class World extends VirtualTime {
   #gossip(): void {
     this.queue.after(gossipMs, () => {
       const { links } = this.#context;
-      for (const { id, awake } of this.#hosts) {
+      for (const { id, active } of this.#hosts) {
         const heads = this.#hosts
-          .filter((other) => other.awake !== undefined && !links.isCut(other.id, id))
-          .map((other) => other.awake?.runner.status.get().appliedIndex ?? 0);
-        awake?.machine.act(() => awake.knownHead.set(Math.max(0, ...heads)));
+          .filter((other) => other.active !== undefined && !links.isCut(other.id, id))
+          .map((other) => other.active?.runner.status.get().appliedIndex ?? 0);
+        active?.process.dispatch(() => active.knownHead.set(Math.max(0, ...heads)));
       }
       this.#gossip();
     });
@@ -154,49 +159,49 @@ class World extends VirtualTime {
 
   async #recover(): Promise<number> {
     const fromMs = this.queue.now;
-    const limitMs = healMs + healElections * minElectionTimeoutMs(this.#swarm.timing);
-    let fresh: ReturnType<Clients["askAll"]> | undefined;
-    const problem = () => this.#clients.unanswered ?? this.#unequal();
-    await this.#mustHold(limitMs, problem);
-    fresh = this.#clients.askAll();
-    await this.#mustHold(limitMs, () => fresh?.missing() ?? problem());
-    const wrong = this.#clients.problem();
-    if (wrong !== undefined) throw new Error(wrong);
+    const limitMs = healMs + healElectionTimeouts * minElectionTimeoutMs(this.#swarm.timing);
+    let fresh: ReturnType<RunnerClients["callAllNodes"]> | undefined;
+    const problem = () => this.#clients.pendingCall ?? this.#findDivergence();
+    await this.#awaitNoProblem(limitMs, problem);
+    fresh = this.#clients.callAllNodes();
+    await this.#awaitNoProblem(limitMs, () => fresh?.missing() ?? problem());
+    const historyProblem = this.#clients.findHistoryProblem();
+    if (historyProblem !== undefined) throw new Error(historyProblem);
     return this.queue.now - fromMs;
   }
 
-  async #mustHold(limitMs: number, problem: () => string | undefined): Promise<void> {
-    const isWell = () => {
+  async #awaitNoProblem(limitMs: number, problem: () => string | undefined): Promise<void> {
+    const isRecovered = () => {
       this.#nemesis.startAll();
       return problem() === undefined;
     };
-    const tookMs = await this.until(limitMs, isWell);
+    const tookMs = await this.until(limitMs, isRecovered);
     if (tookMs === undefined) throw new Error(`${limitMs} ms after healing ${problem()}`);
   }
 
   /** Describes what has not converged, or returns undefined. */
-  #unequal(): string | undefined {
+  #findDivergence(): string | undefined {
     const leaders = this.#hosts.filter(({ isLeader }) => isLeader);
     const [leader] = leaders;
-    const head = leader?.awake;
+    const head = leader?.active;
     if (head === undefined || leaders.length > 1) return `${leaders.length} nodes lead`;
     const status = head.runner.status.get();
     if (!status.isSettled) return "a membership change has not finished";
-    for (const { id, awake } of this.#hosts) {
-      if (awake === undefined) return `${id} is not running`;
-      const { appliedIndex, term } = awake.runner.status.get();
+    for (const { id, active } of this.#hosts) {
+      if (active === undefined) return `${id} is not running`;
+      const { appliedIndex, term } = active.runner.status.get();
       if (appliedIndex !== status.commitIndex) {
         return `${id} has applied ${appliedIndex} of ${status.commitIndex}`;
       }
       // A non-member may have campaigned before its removal, which is harmless.
       const isMember = [...status.voters, ...status.learners].includes(id);
       if (isMember && term !== status.term) return `${id} is in term ${term}, not ${status.term}`;
-      const { count, digest } = awake.state;
+      const { count, digest } = active.state;
       if (count !== head.state.count || digest !== head.state.digest) {
         return `the state of ${id} differs from that of ${leader?.id}`;
       }
       const { everyEntries } = this.#swarm.snapshots;
-      const snapshotIndex = awake.storage.snapshotMeta()?.index ?? 0;
+      const snapshotIndex = active.storage.snapshotMeta()?.index ?? 0;
       if (appliedIndex - snapshotIndex >= everyEntries) {
         return `${id} has no snapshot since ${snapshotIndex}, at ${appliedIndex}`;
       }

@@ -1,6 +1,6 @@
 // The state machine of the runner simulation, with snapshots that expose mixed-up chunks.
 
-import { maxKeys, RegisterMachine } from "../raft/register-machine.ts";
+import { maxKeys, RegisterStateMachine } from "../raft/register-machine.ts";
 
 const fillBytes = 8;
 const headBytes = 2 * fillBytes;
@@ -9,11 +9,11 @@ const idBytes = 7;
 const tableHeadBytes = 5 + 1 + 3 + 3;
 
 /** Returns the id of the proposal that writes a value. Values are unique. */
-export function idOf(value: number): string {
+export function toProposalId(value: number): string {
   return `w${String(value).padStart(idBytes - 1, "0")}`;
 }
 
-export function valueIn(command: Uint8Array): number {
+export function decodeValue(command: Uint8Array): number {
   return Buffer.from(command).readUInt32LE(1);
 }
 
@@ -21,8 +21,8 @@ export function valueIn(command: Uint8Array): number {
  * A node's registers, write count and history digest. All snapshots of a run have the same size, so
  * that the code under test cannot tell them apart by it, and their bytes differ throughout.
  */
-export class WrittenState {
-  readonly #registers = new RegisterMachine();
+export class AppliedState {
+  readonly #registers = new RegisterStateMachine();
   readonly #snapshotBytes: number;
   /** Number of writes applied. */
   count = 0;
@@ -46,10 +46,10 @@ export class WrittenState {
     this.#registers.write(command);
     // The state machine receives no term, so the index stands in for it.
     const entry = { kind: "normal", index, term: index, data: command } as const;
-    this.#registers.note(entry, { hasEffect: true });
+    this.#registers.updateDigest(entry, { hasEffect: true });
     this.count += 1;
     this.index = index;
-    this.#tableBytes += 1 + idBytes + bytesOf(index);
+    this.#tableBytes += 1 + idBytes + msgpackIntSize(index);
   }
 
   encode(): Uint8Array {
@@ -59,7 +59,7 @@ export class WrittenState {
     const state = Buffer.alloc(size);
     state.writeUInt32LE(this.count, 0);
     state.writeUInt32LE(this.#tableBytes, 4);
-    state.fill(fillOf(this.digest), headBytes, size - end.byteLength);
+    state.fill(createFill(this.digest), headBytes, size - end.byteLength);
     // Stored last, so that a mix of two snapshots has a header and registers that do not match.
     state.set(end, size - end.byteLength);
     return new Uint8Array(state.buffer, state.byteOffset, size);
@@ -82,14 +82,14 @@ export class WrittenState {
   }
 }
 
-function fillOf(digest: number): Buffer {
+function createFill(digest: number): Buffer {
   const fill = Buffer.alloc(fillBytes, "fill");
   fill.writeUInt32LE(digest, 0);
   return fill;
 }
 
 /** Returns the size of an unsigned integer in msgpack. */
-function bytesOf(natural: number): number {
+function msgpackIntSize(natural: number): number {
   if (natural < 0x80) return 1;
   if (natural < 0x100) return 2;
   return natural < 0x10000 ? 3 : 5;

@@ -8,12 +8,12 @@ import {
   storageMinVersion,
   storageOf,
 } from "../../src/model/state/index.ts";
-import type { Host } from "./cluster.ts";
+import type { StorageHost } from "./cluster.ts";
 import { formOf, type Project } from "./project.ts";
 import type { Scenario } from "./scenario.ts";
 
 /** Returns true if it took effect. Volume commands are counted when they succeed. */
-export type Action = (scenario: Scenario, project: Project, host: Host) => boolean;
+export type Action = (scenario: Scenario, project: Project, host: StorageHost) => boolean;
 
 const outagesMs = [500, 3_000, 12_000, 25_000];
 
@@ -38,26 +38,26 @@ export const changes = {
   },
   scale: (scenario, project) => {
     if (project.shape !== "scaled") return false;
-    project.replicas = scenario.context.one([1, 2, 3, 4]);
+    project.replicas = scenario.context.pickOne([1, 2, 3, 4]);
     scenario.oracle.slots.delete(project.namespace);
     return scenario.up(project);
   },
   "stop and start": ({ context, cluster }, project) => {
-    const service = serviceKeyOf(context.one(project.specs));
+    const service = serviceKeyOf(context.pickOne(project.specs));
     const steer = (action: "stop" | "start") =>
       cluster.commit({ kind: "steer_service", service, action, nowMs: cluster.wallMs });
-    context.after(context.one(outagesMs), () => steer("start"));
+    context.after(context.pickOne(outagesMs), () => steer("start"));
     return steer("stop");
   },
   "down and up": (scenario, project) => {
     const { context, cluster } = scenario;
-    context.after(context.one(outagesMs), () => scenario.up(project));
+    context.after(context.pickOne(outagesMs), () => scenario.up(project));
     return cluster.commit({ kind: "remove_namespace", namespace: project.namespace });
   },
   drain: ({ context, cluster }, _project, { id: nodeId }) => {
     const set = (eligibility: "drain" | "active") =>
       cluster.commit({ kind: "set_eligibility", nodeId, eligibility });
-    context.after(context.one(outagesMs), () => set("active"));
+    context.after(context.pickOne(outagesMs), () => set("active"));
     return set("drain");
   },
 } satisfies Record<string, Action>;
@@ -65,16 +65,16 @@ export const changes = {
 export const faults = {
   partition: (scenario, _project, host) => {
     const { context, cluster } = scenario;
-    scenario.hideUnusedData(host, { isForGood: false });
+    scenario.hideUnusedData(host, { isPermanent: false });
     cluster.partition(host, true);
-    context.after(context.one(outagesMs), () => cluster.partition(host, false));
+    context.after(context.pickOne(outagesMs), () => cluster.partition(host, false));
     return true;
   },
   "daemon crash": (scenario, _project, host) => crash(scenario, host, { losesPower: false }),
   "power loss": (scenario, _project, host) => crash(scenario, host, { losesPower: true }),
   "container crash": ({ context }, _project, { engine }) => {
     const victim = context.pick(engine.running);
-    if (victim !== undefined) engine.machine.crash(victim.containerId, 1);
+    if (victim !== undefined) engine.backend.crash(victim.containerId, 1);
     return victim !== undefined;
   },
   "node removal": (scenario, _project, host) => {
@@ -82,7 +82,7 @@ export const faults = {
     if (cluster.members.length < cluster.hosts.length) return false;
     cluster.stop(host, { losesPower: true });
     retire(scenario, host);
-    context.after(context.one(outagesMs), () => {
+    context.after(context.pickOne(outagesMs), () => {
       if (!cluster.members.includes(host)) cluster.join(host);
     });
     return cluster.commit({ kind: "remove_node", nodeId: host.id });
@@ -95,7 +95,7 @@ export const faults = {
     if (directory === undefined || daemon?.starting) return false;
     // A node that has not learned of the upgrade checks nothing yet.
     if (host.store?.state.get().storage === undefined) return false;
-    scenario.hideUnusedData(host, { isForGood: true });
+    scenario.hideUnusedData(host, { isPermanent: true });
     scenario.damage(directory.name);
     engine.deleteByHand(directory);
     if (scenario.oracle.isSteady(host) && context.chance(0.7))
@@ -112,14 +112,16 @@ export const faults = {
 
 export const volumeCommands = {
   copy: ({ context, cluster, oracle, volumes, damaged }, project, host) => {
-    const from = project.shape === "scaled" ? context.one(cluster.hosts).name : undefined;
+    const from = project.shape === "scaled" ? context.pickOne(cluster.hosts).name : undefined;
     const tied = cluster.directories
       .map(({ name }) => name)
       .filter((name) => project.owns(name))
       .concat(project.volumes);
     const volume = context.pick(project.volumes);
     // Host paths stay behind, and so do volumes from before the cluster that no task has used yet.
-    const hasUnused = tied.some((name) => oracle.datasets.named(name).some(({ role }) => !role));
+    const hasUnused = tied.some((name) =>
+      oracle.datasets.findByName(name).some(({ role }) => !role),
+    );
     if (hasUnused || project.mounts.some(({ kind }) => kind === "bind")) damaged.add(project);
     if (volume !== undefined)
       volumes.copy(volume, host, { replace: context.chance(0.7), from, tied });
@@ -165,22 +167,26 @@ function pickLocation(scenario: Scenario) {
   return location;
 }
 
-function crash(scenario: Scenario, host: Host, how: { readonly losesPower: boolean }): boolean {
+function crash(
+  scenario: Scenario,
+  host: StorageHost,
+  options: { readonly losesPower: boolean },
+): boolean {
   const { context, cluster } = scenario;
-  scenario.hideUnusedData(host, { isForGood: false });
-  cluster.stop(host, how);
-  context.after(context.one(outagesMs), () => cluster.start(host));
+  scenario.hideUnusedData(host, { isPermanent: false });
+  cluster.stop(host, options);
+  context.after(context.pickOne(outagesMs), () => cluster.start(host));
   return true;
 }
 
 /** Discards a host's node identity, and sometimes its disk. */
-function retire(scenario: Scenario, host: Host): void {
+function retire(scenario: Scenario, host: StorageHost): void {
   const {
     context,
     oracle: { datasets },
   } = scenario;
   const { engine } = host;
-  scenario.hideUnusedData(host, { isForGood: true });
+  scenario.hideUnusedData(host, { isPermanent: true });
   // The data of a global service belongs to its node.
   datasets.forget((_dataset, key) => key.endsWith(`#${host.name}`));
   for (const { name } of engine.disk.history) {
@@ -204,7 +210,7 @@ function backUp(scenario: Scenario): () => void {
     context.trace.line(() => "operator: RESTORE");
     for (const host of cluster.hosts) retire(scenario, host);
     cluster.bootstrap(storageMinVersion);
-    oracle.upgraded();
+    oracle.recordUpgrade();
     oracle.slots.clear();
     oracle.datasets.restore(known);
     cluster.commit({ kind: "restore_storage", records } as Command);
@@ -213,8 +219,8 @@ function backUp(scenario: Scenario): () => void {
 }
 
 /** Puts data on a host before the cluster exists, as Compose would have left it. */
-export function leaveData({ context, cluster, oracle }: Scenario, project: Project): void {
-  const { disk } = context.one(cluster.hosts).engine;
+export function seedExistingData({ context, cluster, oracle }: Scenario, project: Project): void {
+  const { disk } = context.pickOne(cluster.hosts).engine;
   for (const mount of project.mounts) {
     const form = formOf(mount);
     if (!mount.source || !["volume", "external", "path", "required"].includes(form)) continue;
@@ -223,7 +229,7 @@ export function leaveData({ context, cluster, oracle }: Scenario, project: Proje
     if (form === "required") continue;
     oracle.datasets.all.set(`${mount.source}#1`, { form, directory, adopted: [] });
     // An empty volume with the same name must not attract the task.
-    if (context.chance(0.3)) context.one(cluster.hosts).engine.disk.ensure(mount.source);
+    if (context.chance(0.3)) context.pickOne(cluster.hosts).engine.disk.ensure(mount.source);
     context.count("data from before the cluster");
   }
 }

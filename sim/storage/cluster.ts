@@ -22,22 +22,22 @@ import {
   type Task,
 } from "../../src/model/state/index.ts";
 import { createMemoryNetwork, type MemoryNetwork } from "../../src/transport/index.ts";
-import type { Machine } from "../gossip/machine.ts";
-import type { Context } from "./context.ts";
-import { Daemon } from "./daemon.ts";
+import type { SimProcess } from "../gossip/machine.ts";
+import type { StorageContext } from "./context.ts";
+import { StorageDaemon } from "./daemon.ts";
 import { type Directory, Disk } from "./disk.ts";
-import { Engine, type EngineObserver } from "./engine.ts";
+import { type EngineObserver, StorageEngine } from "./engine.ts";
 
 const suspectAfterMs = 1_500;
 const failedAfterMs = 4_000;
 const noQuorumAfterMs = 3_000;
 
 /** A host. It keeps its name and disk when it rejoins, but gets a new node id. */
-export type Host = {
+export type StorageHost = {
   readonly name: string;
-  readonly engine: Engine;
+  readonly engine: StorageEngine;
   id: NodeId;
-  daemon?: Daemon | undefined;
+  daemon?: StorageDaemon | undefined;
   /** The state of the last daemon. */
   store?: ClusterStore | undefined;
   /** Every report that it has published, oldest first. */
@@ -47,25 +47,25 @@ export type Host = {
   changedAtMs: number;
 };
 
-export function isReachable({ daemon, isPartitioned }: Host): boolean {
+export function isReachable({ daemon, isPartitioned }: StorageHost): boolean {
   return daemon !== undefined && !isPartitioned;
 }
 
 export type ClusterObserver = EngineObserver & {
-  preparing(host: Host, request: ContainerRequest): Disposable;
+  onPrestart(host: StorageHost, request: ContainerRequest): Disposable;
   /** `isFromOperator` is set for commands sent through the API. */
-  committed(command: Command, how: { readonly isOrdered: boolean }): void;
+  onCommitted(command: Command, origin: { readonly isFromOperator: boolean }): void;
 };
 
 /**
  * The log is always correct and has a quorum outside of partitions, but proposals, entries and
  * reports reach each node with a different delay.
  */
-export class Cluster {
-  readonly hosts: readonly Host[];
+export class StorageCluster {
+  readonly hosts: readonly StorageHost[];
   /** All tasks, including those removed from the state. */
   readonly tasks = new Map<TaskId, Task>();
-  readonly #context: Context;
+  readonly #context: StorageContext;
   readonly #observer: ClusterObserver;
   readonly #directory: string;
   readonly #network: MemoryNetwork;
@@ -74,7 +74,7 @@ export class Cluster {
   #log: Uint8Array[] = [];
   #acceptedIndex = 0;
 
-  constructor(context: Context, observer: ClusterObserver, directory: string) {
+  constructor(context: StorageContext, observer: ClusterObserver, directory: string) {
     this.#context = context;
     this.#observer = observer;
     this.#directory = directory;
@@ -82,7 +82,7 @@ export class Cluster {
     this.#network = createMemoryNetwork({ clock: this.#clock, delayMs: () => 5 });
     const fileServer = new Disk(context, "nfs");
     this.hosts = ["n1", "n2", "n3"].map((name) => {
-      const engine = new Engine(context, { host: name, fileServer, observer });
+      const engine = new StorageEngine(context, { host: name, fileServer, observer });
       return { name, engine, id: nodeId(name), reports: [], isPartitioned: false, changedAtMs: 0 };
     });
   }
@@ -96,7 +96,7 @@ export class Cluster {
     return this.#clock.now();
   }
 
-  get members(): readonly Host[] {
+  get members(): readonly StorageHost[] {
     return this.hosts.filter(({ id }) => this.state.nodes.has(id));
   }
 
@@ -104,12 +104,12 @@ export class Cluster {
     return this.hosts.flatMap(({ engine }) => engine.disk.directories);
   }
 
-  get leader(): Daemon | undefined {
+  get leader(): StorageDaemon | undefined {
     return this.hosts.find(({ daemon }) => daemon?.isLeader.get())?.daemon;
   }
 
   /** Forms a new cluster of all hosts. Only their volumes and paths remain of an earlier one. */
-  bootstrap(rules: number): void {
+  bootstrap(clusterVersion: number): void {
     for (const host of this.hosts) this.stop(host, { losesPower: true });
     this.#log = [];
     this.#store = new ClusterStore();
@@ -121,7 +121,12 @@ export class Cluster {
     const [first, ...others] = this.hosts;
     assert(first !== undefined, "a cluster has a host");
     const clusterId = `sim${this.#context.serial()}`;
-    this.commit({ kind: "bootstrap", clusterId, node: this.#reinstall(first), rules });
+    this.commit({
+      kind: "bootstrap",
+      clusterId,
+      node: this.#reinstall(first),
+      rules: clusterVersion,
+    });
     const times = { createdAtMs: 0, expiresAtMs: Number.MAX_SAFE_INTEGER };
     this.commit({
       kind: "put_token",
@@ -131,7 +136,7 @@ export class Cluster {
     for (const host of others) this.join(host);
   }
 
-  join(host: Host): void {
+  join(host: StorageHost): void {
     this.commit({
       kind: "admit_node",
       node: this.#reinstall(host),
@@ -146,11 +151,11 @@ export class Cluster {
     return this.#append(encodeCommand(command)) === this.#acceptedIndex;
   }
 
-  start(host: Host): void {
+  start(host: StorageHost): void {
     if (host.daemon !== undefined || !this.state.nodes.has(host.id)) return;
     const store = host.store ?? this.#store;
     const process = this.#context.newProcess(host.id);
-    const daemon = new Daemon(this.#context, {
+    const daemon = new StorageDaemon(this.#context, {
       process,
       engine: host.engine,
       network: this.#network.join(host.id),
@@ -158,18 +163,18 @@ export class Cluster {
       snapshot: { bytes: store.snapshot(), index: store.state.get().index },
       propose: (data, options) => this.#propose(host, process, data, options),
       publish: (bytes) => process.isUp && this.#publish(host, bytes),
-      onPrestart: (request) => this.#observer.preparing(host, request),
+      onPrestart: (request) => this.#observer.onPrestart(host, request),
     });
     this.#change(host, "STARTS", { daemon, store: daemon.store });
   }
 
-  stop(host: Host, { losesPower }: { readonly losesPower: boolean }): void {
+  stop(host: StorageHost, { losesPower }: { readonly losesPower: boolean }): void {
     host.daemon?.crash();
-    if (losesPower) host.engine.machine.reboot();
+    if (losesPower) host.engine.backend.reboot();
     this.#change(host, losesPower ? "LOSES POWER" : "CRASHES", { daemon: undefined });
   }
 
-  partition(host: Host, isPartitioned: boolean): void {
+  partition(host: StorageHost, isPartitioned: boolean): void {
     if (host.isPartitioned === isPartitioned) return;
     this.#change(host, isPartitioned ? "is PARTITIONED" : "is RECONNECTED", { isPartitioned });
   }
@@ -187,9 +192,9 @@ export class Cluster {
     daemon.isLeader.set(true);
   }
 
-  #reinstall(host: Host) {
+  #reinstall(host: StorageHost) {
     const { name, engine } = host;
-    for (const { id } of engine.machine.containers) engine.machine.remove(id);
+    for (const { id } of engine.backend.containers) engine.backend.remove(id);
     const id = nodeId(`${name}x${this.#context.serial()}`);
     Object.assign(host, { id, store: undefined, reports: [], isPartitioned: false });
     return {
@@ -202,7 +207,7 @@ export class Cluster {
     } as const;
   }
 
-  #change(host: Host, event: string, change: Partial<Host>): void {
+  #change(host: StorageHost, event: string, change: Partial<StorageHost>): void {
     this.#context.trace.line(() => `${host.name} ${event}`);
     const wasReachable = isReachable(host);
     Object.assign(host, change);
@@ -216,7 +221,12 @@ export class Cluster {
   }
 
   /** A proposal that has left its node is committed, even if that node gives up or crashes. */
-  async #propose(host: Host, process: Machine, data: Uint8Array | undefined, options: Abortable) {
+  async #propose(
+    host: StorageHost,
+    process: SimProcess,
+    data: Uint8Array | undefined,
+    options: Abortable,
+  ) {
     const { clock } = process;
     const isConnected = () => process.isUp && !host.isPartitioned;
     options.signal.throwIfAborted();
@@ -240,26 +250,26 @@ export class Cluster {
     return index;
   }
 
-  #onAccepted({ command, asker, after: state }: AppliedEntry): void {
-    this.#observer.committed(command, { isOrdered: asker !== undefined });
+  #onAccepted({ command, asker: actor, after: state }: AppliedEntry): void {
+    this.#observer.onCommitted(command, { isFromOperator: actor !== undefined });
     this.#acceptedIndex = state.index;
     for (const task of state.tasks.values()) this.tasks.set(task.id, task);
     this.#context.trace.line(() => `log ${state.index}: ${describeCommand(command)}`);
   }
 
-  #replicate(host: Host): void {
+  #replicate(host: StorageHost): void {
     const index = this.#log.length;
     this.#send(host, (daemon) => this.#catchUp(daemon, index));
   }
 
-  #catchUp({ store }: Daemon, index: number): number {
+  #catchUp({ store }: StorageDaemon, index: number): number {
     for (const data of this.#log.slice(store.state.get().index, index)) {
       store.apply({ index: store.state.get().index + 1, data });
     }
     return index;
   }
 
-  #publish(host: Host, bytes: Uint8Array): void {
+  #publish(host: StorageHost, bytes: Uint8Array): void {
     const report = decodeReport(bytes, host.id);
     assert(report !== undefined, "a report can be decoded");
     host.reports.push(report);
@@ -267,13 +277,13 @@ export class Cluster {
     for (const other of this.hosts) if (other !== host) this.#gossip(host, other);
   }
 
-  #gossip(from: Host, to: Host): void {
+  #gossip(from: StorageHost, to: StorageHost): void {
     const report = from.reports.at(-1);
     if (report === undefined || from.isPartitioned) return;
     this.#send(to, (daemon) => receiveReport(daemon, from, report));
   }
 
-  #send(to: Host, receive: (daemon: Daemon) => void): void {
+  #send(to: StorageHost, receive: (daemon: StorageDaemon) => void): void {
     const { daemon } = to;
     if (daemon === undefined) return;
     this.#context.after(this.#context.delayMs(), () => {
@@ -281,13 +291,14 @@ export class Cluster {
     });
   }
 
-  #updateMembers(host: Host): void {
+  #updateMembers(host: StorageHost): void {
     if (host.daemon === undefined) return;
     const before = host.daemon.observations.get();
-    const silentMs = (each: Host) => (isReachable(each) ? 0 : this.#context.now - each.changedAtMs);
+    const unreachableMs = (each: StorageHost) =>
+      isReachable(each) ? 0 : this.#context.now - each.changedAtMs;
     const members = new Map<NodeId, Member>();
     for (const other of this.members) {
-      const ms = other === host ? 0 : Math.max(silentMs(host), silentMs(other));
+      const ms = other === host ? 0 : Math.max(unreachableMs(host), unreachableMs(other));
       const status = ms > failedAfterMs ? "failed" : ms > suspectAfterMs ? "suspect" : "alive";
       const known = before.members.get(other.id);
       members.set(other.id, known?.status === status ? known : { status, sinceMs: this.wallMs });
@@ -299,7 +310,11 @@ export class Cluster {
   }
 }
 
-function receiveReport({ observations }: Daemon, from: Host, report: NodeReport): void {
+function receiveReport(
+  { observations }: StorageDaemon,
+  from: StorageHost,
+  report: NodeReport,
+): void {
   const { members, reports } = observations.get();
   const known = reports.get(report.nodeId);
   if (known && from.reports.lastIndexOf(known) >= from.reports.lastIndexOf(report)) return;

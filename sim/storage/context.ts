@@ -7,17 +7,17 @@ import {
   randomBelow,
   seededRandom,
 } from "../../src/lib/index.ts";
-import { Machine } from "../gossip/machine.ts";
+import { SimProcess } from "../gossip/machine.ts";
 import { Trace } from "../raft/trace.ts";
 import { VirtualTime } from "../virtual-time.ts";
 
-export type RunOptions = { readonly seed: number; readonly print?: (line: string) => void };
+export type StorageRunOptions = { readonly seed: number; readonly print?: (line: string) => void };
 
 /** The longest delay of a log entry, a report or a proposal between connected nodes. */
 export const maxDelayMs = 2_000;
 
 /** The time, randomness, trace and counters of one run. */
-export class Context {
+export class StorageContext {
   readonly time = new VirtualTime();
   readonly random: Random;
   readonly trace: Trace;
@@ -25,10 +25,10 @@ export class Context {
   readonly #slowRate: number;
   #serial = 0;
 
-  constructor({ seed, print }: RunOptions) {
+  constructor({ seed, print }: StorageRunOptions) {
     this.random = seededRandom(seed);
     this.trace = new Trace({ now: () => this.now, ...(print && { print }) });
-    this.#slowRate = this.one([0, 0.1, 0.5]);
+    this.#slowRate = this.pickOne([0, 0.1, 0.5]);
   }
 
   get now(): number {
@@ -53,7 +53,7 @@ export class Context {
     return values[randomBelow(this.random, values.length)];
   }
 
-  one<const Value>(values: readonly Value[]): Value {
+  pickOne<const Value>(values: readonly Value[]): Value {
     const value = this.pick(values);
     assert(value !== undefined, "there is something to choose from");
     return value;
@@ -65,20 +65,20 @@ export class Context {
 
   after(ms: number, run: () => void): void {
     this.time.queue.after(ms, () => {
-      this.time.stir();
+      this.time.markPendingWork();
       run();
     });
   }
 
-  pass(ms: number): Promise<void> {
-    return this.time.passUntil(this.now + ms);
+  advance(ms: number): Promise<void> {
+    return this.time.advanceTo(this.now + ms);
   }
 
-  newProcess(id: NodeId): Machine {
-    return new Machine(id, {
+  newProcess(id: NodeId): SimProcess {
+    return new SimProcess(id, {
       queue: this.time.queue,
       clockRate: 1,
-      onStir: () => this.time.stir(),
+      onWake: () => this.time.markPendingWork(),
     });
   }
 }

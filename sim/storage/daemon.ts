@@ -12,14 +12,14 @@ import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
 import { ContentService } from "../../src/transport/blobs/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
-import { type Machine, never } from "../gossip/machine.ts";
-import type { Context } from "./context.ts";
-import type { Engine } from "./engine.ts";
-import { memoryPieceStore } from "./piece-store.ts";
+import { never, type SimProcess } from "../gossip/machine.ts";
+import type { StorageContext } from "./context.ts";
+import type { StorageEngine } from "./engine.ts";
+import { createMemoryBlobStore } from "./piece-store.ts";
 
 type Options = {
-  readonly process: Machine;
-  readonly engine: Engine;
+  readonly process: SimProcess;
+  readonly engine: StorageEngine;
   readonly network: PeerNetwork;
   readonly dataDirectory: string;
   readonly snapshot: { readonly bytes: Uint8Array; readonly index: number };
@@ -31,21 +31,21 @@ type Options = {
 };
 
 /** One daemon process: the production state machine, scheduler, agent, reports and volumes. */
-export class Daemon {
+export class StorageDaemon {
   readonly store = new ClusterStore();
   readonly observations = new Cell(noObservations);
   readonly isLeader = new Cell(false);
-  readonly process: Machine;
+  readonly process: SimProcess;
   readonly content: ContentService;
   readonly volumes: ReturnType<typeof runVolumes>;
   readonly parts;
   scheduler: SchedulerLoop | undefined;
   /** The number of containers between their first prestart hook and their start. */
   starting = 0;
-  readonly #context: Context;
+  readonly #context: StorageContext;
   readonly #options: Options;
 
-  constructor(context: Context, options: Options) {
+  constructor(context: StorageContext, options: Options) {
     this.#context = context;
     this.#options = options;
     const { process, engine, network, snapshot, propose, dataDirectory } = options;
@@ -58,7 +58,7 @@ export class Daemon {
     store.restore(snapshot.bytes, snapshot.index);
     this.process = process;
     this.content = new ContentService({
-      store: memoryPieceStore(),
+      store: createMemoryBlobStore(),
       network,
       voters: () => [],
       nameOf: String,
@@ -94,7 +94,7 @@ export class Daemon {
         context.trace.line(() => `${self} reports: ${message}`),
       beforeFilling: async () => undefined,
     });
-    this.#start().catch((error: unknown) => context.time.violated(messageOf(error)));
+    this.#start().catch((error: unknown) => context.time.reportViolation(messageOf(error)));
   }
 
   crash(): void {
@@ -147,7 +147,7 @@ export class Daemon {
 
   #report({ statuses, hasListed, isEngineDown }: Agent): void {
     const { parts } = this;
-    const { kind, version, os, arch, cpuMillis, memoryBytes } = this.#options.engine.machine.info;
+    const { kind, version, os, arch, cpuMillis, memoryBytes } = this.#options.engine.backend.info;
     startReportLoop({
       ...parts,
       fixed: {

@@ -1,11 +1,11 @@
 import type { Directory, Disk } from "./disk.ts";
-import type { Form } from "./project.ts";
+import type { MountForm } from "./project.ts";
 
 /**
  * The data of one replica, as tracked by the storage oracle. Each of its containers must find it.
  */
 export type Dataset = {
-  readonly form: Form;
+  readonly form: MountForm;
   /** Where it was last mounted. */
   readonly directory: Directory;
   /** The role of the container that mounted it last. Absent if it predates the cluster. */
@@ -56,16 +56,18 @@ export class Datasets {
     if (this.isHeldBy(dataset, directory)) return true;
     if (!dataset.isReleased) return false;
     // Replicas on one node share a volume, and a reset only unbinds a path or settings folder.
-    const isOfSibling = this.named(directory.name).some((each) => this.isHeldBy(each, directory));
+    const belongsToSibling = this.findByName(directory.name).some((each) =>
+      this.isHeldBy(each, directory),
+    );
     return (
       directory.writes.size === 0 ||
-      isOfSibling ||
+      belongsToSibling ||
       dataset.form === "path" ||
       dataset.form === "roaming"
     );
   }
 
-  named(name: string): readonly Dataset[] {
+  findByName(name: string): readonly Dataset[] {
     return [...this.all.values()].filter(({ directory }) => directory.name === name);
   }
 
@@ -73,14 +75,14 @@ export class Datasets {
   release(name: string, disk: Disk | undefined): void {
     this.forget(({ role, directory }) => role === undefined && directory.name === name);
     if (disk === undefined) return;
-    for (const dataset of this.#on(name, disk)) dataset.isReleased = true;
+    for (const dataset of this.#findOnDisk(name, disk)) dataset.isReleased = true;
     this.#abandon(name, disk);
   }
 
   adopt(directory: Directory, to: Disk, from: Disk | undefined): void {
     const { name } = directory;
-    const moved = [to, from ?? to].flatMap((disk) => this.#on(name, disk));
-    for (const dataset of this.named(name)) {
+    const moved = [to, from ?? to].flatMap((disk) => this.#findOnDisk(name, disk));
+    for (const dataset of this.findByName(name)) {
       if (dataset.isReleased || dataset.isStranded || !dataset.role || moved.includes(dataset))
         dataset.adopted.push(directory);
     }
@@ -89,7 +91,7 @@ export class Datasets {
 
   /** Marks the data on a disk as unreachable for the cluster. */
   strand(name: string, disk: Disk): void {
-    for (const dataset of this.#on(name, disk)) dataset.isStranded = true;
+    for (const dataset of this.#findOnDisk(name, disk)) dataset.isStranded = true;
   }
 
   /** A restored cluster knows the data of its backup, and can find a volume that has moved since. */
@@ -106,9 +108,10 @@ export class Datasets {
         );
       const canBeFound =
         form !== "path" && form !== "anonymous" && !directory.isDeleted && !isReleased && !isHidden;
-      const then = backup.get(key);
-      current.backedUp = then?.backedUp ?? then?.directory;
-      if (then !== undefined && !canBeFound) current.adopted.push(then.directory, ...then.adopted);
+      const backedUp = backup.get(key);
+      current.backedUp = backedUp?.backedUp ?? backedUp?.directory;
+      if (backedUp !== undefined && !canBeFound)
+        current.adopted.push(backedUp.directory, ...backedUp.adopted);
     }
   }
 
@@ -117,8 +120,8 @@ export class Datasets {
   }
 
   /** Includes data that was copied or imported there and has not been mounted since. */
-  #on(name: string, { history }: Disk): readonly Dataset[] {
-    return this.named(name).filter((dataset) =>
+  #findOnDisk(name: string, { history }: Disk): readonly Dataset[] {
+    return this.findByName(name).filter((dataset) =>
       history.some(
         (each) => each === dataset.backedUp || (each.name === name && this.isHeldBy(dataset, each)),
       ),

@@ -1,5 +1,5 @@
 import { containerLabels, type Volume } from "../../src/agent/runtime/index.ts";
-import type { Context } from "./context.ts";
+import type { StorageContext } from "./context.ts";
 
 /** A volume or host path. The object outlives its deletion, so the oracle knows what it held. */
 export type Directory = {
@@ -23,10 +23,10 @@ export function describeDirectory({ name, host, writes }: Directory): string {
 export class Disk {
   /** Includes the deleted ones. */
   readonly history: Directory[] = [];
-  readonly #context: Context;
+  readonly #context: StorageContext;
   readonly #host: string;
 
-  constructor(context: Context, host: string) {
+  constructor(context: StorageContext, host: string) {
     this.#context = context;
     this.#host = host;
   }

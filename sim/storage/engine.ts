@@ -13,9 +13,9 @@ import {
 import { anonymousLabel } from "../../src/agent/runtime/volume-store.ts";
 import { type Abortable, nodeId } from "../../src/lib/index.ts";
 import { isSharedVolume, type MountSpec } from "../../src/model/spec/index.ts";
-import { type Machine, never } from "../gossip/machine.ts";
+import { never, type SimProcess } from "../gossip/machine.ts";
 import { packWrites, unpackWrites } from "./archive.ts";
-import type { Context } from "./context.ts";
+import type { StorageContext } from "./context.ts";
 import { type Directory, Disk } from "./disk.ts";
 
 /** One mount of one run of a container. */
@@ -30,9 +30,9 @@ export type Attachment = {
 
 export type EngineObserver = {
   /** Called before the container's first write. */
-  mounted(attachment: Attachment): void;
+  onMounted(attachment: Attachment): void;
   /** Called before Skein deletes a volume. */
-  deleting(directory: Directory): void;
+  onDelete(directory: Directory): void;
 };
 
 type Options = {
@@ -42,20 +42,20 @@ type Options = {
 };
 
 /** A container engine whose containers write to their mounts when they start and when they stop. */
-export class Engine {
+export class StorageEngine {
   readonly disk: Disk;
-  readonly machine: MemoryHost;
-  readonly #context: Context;
+  readonly backend: MemoryHost;
+  readonly #context: StorageContext;
   readonly #options: Options;
   readonly #attachments = new Map<string, readonly Attachment[]>();
 
-  constructor(context: Context, options: Options) {
+  constructor(context: StorageContext, options: Options) {
     this.#context = context;
     this.#options = options;
     this.disk = new Disk(context, options.host);
-    this.machine = new MemoryHost({
+    this.backend = new MemoryHost({
       clock: context.newProcess(nodeId(options.host)).clock,
-      startDelayMs: () => context.one([0, 0, 300]),
+      startDelayMs: () => context.pickOne([0, 0, 300]),
       program: (process) => this.#run(process),
     });
   }
@@ -68,25 +68,25 @@ export class Engine {
   /** Like `docker rm -f` of its containers, followed by `docker volume rm` or `rm -r`. */
   deleteByHand(directory: Directory): void {
     for (const each of this.#all()) {
-      if (each.directory === directory) this.machine.remove(each.containerId);
+      if (each.directory === directory) this.backend.remove(each.containerId);
     }
     this.disk.delete(directory);
   }
 
   connect(
-    daemon: Machine,
+    daemon: SimProcess,
     clusterId: string,
   ): ContainerRuntime & { readonly volumes: VolumeStore } {
-    const runtime = new MemoryRuntime({ host: this.machine, nodeId: daemon.id, clusterId });
+    const runtime = new MemoryRuntime({ host: this.backend, nodeId: daemon.id, clusterId });
     return Object.assign(runtime, { volumes: this.#volumeStore(daemon, clusterId) });
   }
 
   #all(): readonly Attachment[] {
-    return this.machine.containers.flatMap(({ id }) => this.#attachments.get(id) ?? []);
+    return this.backend.containers.flatMap(({ id }) => this.#attachments.get(id) ?? []);
   }
 
   #isRunning(containerId: string): boolean {
-    return this.machine.find(containerId)?.state.kind === "running";
+    return this.backend.find(containerId)?.state.kind === "running";
   }
 
   #run({ containerId, request, onSignal, exit }: MemoryProcess): void {
@@ -102,7 +102,7 @@ export class Engine {
       const directory = this.#resolve(request, mount);
       return { host, containerId, request, mount, directory, startedAtMs: context.now };
     });
-    for (const each of attachments) observer.mounted(each);
+    for (const each of attachments) observer.onMounted(each);
     this.#attachments.set(containerId, attachments);
     const write = () => {
       for (const { mount, directory } of attachments) {
@@ -112,7 +112,7 @@ export class Engine {
     write();
     context.count("containers started");
     onSignal(() =>
-      context.after(context.one([1, 500, 4_000]), () => {
+      context.after(context.pickOne([1, 500, 4_000]), () => {
         if (!this.#isRunning(containerId) || this.#attachments.get(containerId) !== attachments)
           return;
         context.trace.line(() => `${host} stops ${request.name}`);
@@ -138,12 +138,12 @@ export class Engine {
     });
   }
 
-  #volumeStore(daemon: Machine, clusterId: string): VolumeStore {
+  #volumeStore(daemon: SimProcess, clusterId: string): VolumeStore {
     const { disk } = this;
     const context = this.#context;
     /** Some calls are slow, and those of a daemon that has crashed never arrive. */
     const call = async <Result>({ signal }: Abortable, run: () => Result) => {
-      if (context.chance(0.1)) await daemon.clock.sleep(context.one([5, 200]), { signal });
+      if (context.chance(0.1)) await daemon.clock.sleep(context.pickOne([5, 200]), { signal });
       signal.throwIfAborted();
       return daemon.isUp ? run() : await never();
     };
@@ -210,7 +210,7 @@ export class Engine {
     const directory = this.disk.find(name);
     if (directory === undefined) return;
     // A container holds its volumes from its creation.
-    const isCreating = this.machine.containers.some(({ request }) =>
+    const isCreating = this.backend.containers.some(({ request }) =>
       request.template.mounts.some(
         ({ source, target }) => (source ?? request.recordedVolumes?.[target]) === name,
       ),
@@ -218,7 +218,7 @@ export class Engine {
     if (isCreating || this.#users().some(({ volume }) => volume === name)) {
       throw new RuntimeError("invalid_request", `The volume ${name} is in use.`);
     }
-    this.#options.observer.deleting(directory);
+    this.#options.observer.onDelete(directory);
     this.disk.delete(directory);
   }
 }

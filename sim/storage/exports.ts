@@ -3,8 +3,8 @@ import {
   type ExportArchive,
   expiredArchives,
 } from "../../src/features/volumes/export-retention.ts";
-import type { Cluster } from "./cluster.ts";
-import type { Context } from "./context.ts";
+import type { StorageCluster } from "./cluster.ts";
+import type { StorageContext } from "./context.ts";
 
 const keep = 1;
 
@@ -15,7 +15,7 @@ export class Exports {
   /** By volume and host, the newest first. */
   readonly #archives = new Map<string, readonly Archive[]>();
 
-  run(context: Context, { hosts }: Cluster): void {
+  run(context: StorageContext, { hosts }: StorageCluster): void {
     for (const { daemon, engine } of hosts) {
       for (const { source, host, volume, writes } of engine.disk.directories) {
         if (daemon === undefined || volume === undefined) continue;
@@ -34,7 +34,7 @@ export class Exports {
         for (const archive of expired) {
           context.count("archive rotated");
           if (kept.some((each) => archive.writes.isSubsetOf(each.writes))) continue;
-          context.time.violated(
+          context.time.reportViolation(
             `invariant 5: the last archive of ${key} [${[...archive.writes]}] expired`,
           );
         }

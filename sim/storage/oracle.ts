@@ -5,12 +5,17 @@ import { noticeSplitStorage } from "../../src/features/services/split-storage.ts
 import { assert, type NodeId } from "../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, noObservations, type Task } from "../../src/model/state/index.ts";
-import { type Cluster, type ClusterObserver, type Host, isReachable } from "./cluster.ts";
-import { type Context, maxDelayMs } from "./context.ts";
+import {
+  type ClusterObserver,
+  isReachable,
+  type StorageCluster,
+  type StorageHost,
+} from "./cluster.ts";
+import { maxDelayMs, type StorageContext } from "./context.ts";
 import { Datasets } from "./datasets.ts";
 import { type Directory, describeDirectory } from "./disk.ts";
 import type { Attachment } from "./engine.ts";
-import { type Form, formOf } from "./project.ts";
+import { formOf, type MountForm } from "./project.ts";
 
 /** Storage that is claimed after the start must be known once its node was connected this long. */
 const claimWithinMs = 6 * maxDelayMs;
@@ -23,9 +28,9 @@ const moves: readonly Command["kind"][] = [
 ];
 
 /** An operator command in progress for a volume on a host. */
-export type Order = {
+export type VolumeOperation = {
   readonly name: string;
-  readonly host: Host;
+  readonly host: StorageHost;
   /** `fill` may only delete what it has written itself, and `prune` what is in one of `copies`. */
   readonly kind: "fill" | "replace" | "remove" | "prune";
   readonly copies?: readonly Directory[];
@@ -34,11 +39,11 @@ export type Order = {
 /** Checks the five invariants of decision 45 against the contents of the disks. */
 export class Oracle implements ClusterObserver {
   readonly datasets = new Datasets();
-  readonly orders = new Set<Order>();
+  readonly operations = new Set<VolumeOperation>();
   /** By namespace: the slots that its replicas have had since it was last scaled. */
   readonly slots = new Map<string, ReadonlySet<number>>();
-  readonly #context: Context;
-  readonly #cluster: () => Cluster;
+  readonly #context: StorageContext;
+  readonly #cluster: () => StorageCluster;
   readonly #mounted = new Set<Directory>();
   #movedAtMs = 0;
   #deployedAtMs = 0;
@@ -46,18 +51,18 @@ export class Oracle implements ClusterObserver {
   readonly #splitPaths = new Set<string>();
   #upgrade = { index: Infinity, atMs: Infinity };
 
-  constructor(context: Context, cluster: () => Cluster) {
+  constructor(context: StorageContext, cluster: () => StorageCluster) {
     this.#context = context;
     this.#cluster = cluster;
   }
 
   /** Records the upgrade to cluster version 7. */
-  upgraded(): void {
+  recordUpgrade(): void {
     this.#upgrade = { index: this.#cluster().state.index, atMs: this.#context.now };
   }
 
   /** Invariant 2: `up` must warn when each replica gets its own storage. */
-  deploying(specs: readonly ServiceSpec[]): void {
+  checkDeploy(specs: readonly ServiceSpec[]): void {
     this.#deployedAtMs = this.#context.now;
     const warnings = this.#splitWarnings(specs);
     const mounts = specs
@@ -66,21 +71,21 @@ export class Oracle implements ClusterObserver {
     for (const { source = "", delivery } of mounts) {
       if (warnings.some((text) => text.includes(delivery?.path ?? source)))
         this.#context.count("split warning");
-      else this.#violated(2, `up does not warn that ${source} is split`);
+      else this.#reportViolation(2, `up does not warn that ${source} is split`);
     }
   }
 
   /** Whether a host has had time to record the inodes of data that was moved or migrated to it. */
-  isSteady(host: Host): boolean {
+  isSteady(host: StorageHost): boolean {
     return (
       isReachable(host) &&
       this.#context.now - Math.max(host.changedAtMs, this.#movedAtMs) > claimWithinMs
     );
   }
 
-  committed(command: Command, { isOrdered }: { readonly isOrdered: boolean }): void {
+  onCommitted(command: Command, { isFromOperator }: { readonly isFromOperator: boolean }): void {
     if (moves.includes(command.kind)) this.#movedAtMs = this.#context.now;
-    if (!isOrdered) return;
+    if (!isFromOperator) return;
     const diskOf = (id: NodeId | undefined) =>
       this.#cluster().hosts.find(({ name }) => id?.startsWith(name))?.engine.disk;
     if (command.kind === "reset_storage")
@@ -91,7 +96,7 @@ export class Oracle implements ClusterObserver {
     if (disk && directory) this.datasets.adopt(directory, disk, diskOf(command.from));
   }
 
-  mounted(attachment: Attachment): void {
+  onMounted(attachment: Attachment): void {
     const { request, directory, mount, host } = attachment;
     this.#context.trace.line(
       () => `${host} runs ${request.name} with ${describeDirectory(directory)}`,
@@ -99,14 +104,14 @@ export class Oracle implements ClusterObserver {
     this.#mounted.add(directory);
     if (formOf(mount) === "required") return;
     this.#checkExclusion(attachment);
-    if (!this.#isWanted(request) && this.datasets.abandoned.has(directory)) return;
+    if (!this.#isDesired(request) && this.datasets.abandoned.has(directory)) return;
     this.#checkContents(attachment);
     const isKnown = this.datasets.all.has(this.#keyOf(attachment));
     if (isKnown || this.#isClaimedBeforeStart(attachment)) this.#track(attachment);
   }
 
   /** Invariant 4: a start that one mount rules out creates no other. */
-  preparing({ name: host, engine: { disk } }: Host, request: ContainerRequest): Disposable {
+  onPrestart({ name: host, engine: { disk } }: StorageHost, request: ContainerRequest): Disposable {
     const { mounts } = request.template;
     const isUnfit = (mount: MountSpec) => {
       if (mount.source === undefined || formOf(mount) === "shared") return false;
@@ -122,7 +127,7 @@ export class Oracle implements ClusterObserver {
     // A sidecar, another revision or an import may create a volume at the same time.
     const isExclusive = ({ source }: Directory) =>
       mounts.some((mount) => mount.source === source) &&
-      !this.orders.values().some(({ name }) => name === source) &&
+      !this.operations.values().some(({ name }) => name === source) &&
       !this.#cluster()
         .state.services.values()
         .some(
@@ -133,8 +138,8 @@ export class Oracle implements ClusterObserver {
     return {
       [Symbol.dispose]: () => {
         const [mount, created] = [unfit.find(isUnfit), disk.history.slice(known).find(isExclusive)];
-        if (mount === undefined || created === undefined || !this.#isWanted(request)) return;
-        this.#violated(
+        if (mount === undefined || created === undefined || !this.#isDesired(request)) return;
+        this.#reportViolation(
           4,
           `${host} created ${created.name} for ${request.name}, but lacks ${mount.source}`,
         );
@@ -143,28 +148,28 @@ export class Oracle implements ClusterObserver {
   }
 
   /** Invariant 5. */
-  deleting(directory: Directory): void {
+  onDelete(directory: Directory): void {
     const { name, source, host, writes } = directory;
-    const orders = [...this.orders].filter(
+    const operations = [...this.operations].filter(
       (each) => [name, source].includes(each.name) && each.host.name === host,
     );
     for (const {
       kind,
       host: { engine },
-    } of orders) {
+    } of operations) {
       if (kind === "remove") this.datasets.release(name, engine.disk);
       if (kind === "replace") this.datasets.strand(name, engine.disk);
     }
-    const allowsDeletion = ({ kind }: Order) =>
+    const allowsDeletion = ({ kind }: VolumeOperation) =>
       kind === "fill" ? !this.#mounted.has(directory) : kind !== "prune";
-    if (orders.some(allowsDeletion)) return;
+    if (operations.some(allowsDeletion)) return;
     const hasCopy = [
       ...this.#cluster().directories,
       ...this.datasets.imports,
-      ...orders.flatMap(({ copies = [] }) => copies),
+      ...operations.flatMap(({ copies = [] }) => copies),
     ].some((each) => each !== directory && each.name === name && writes.isSubsetOf(each.writes));
-    if (hasCopy || writes.size === 0 || this.datasets.named(name).length === 0) return;
-    this.#violated(5, `the only copy of ${describeDirectory(directory)} was deleted`);
+    if (hasCopy || writes.size === 0 || this.datasets.findByName(name).length === 0) return;
+    this.#reportViolation(5, `the only copy of ${describeDirectory(directory)} was deleted`);
   }
 
   /** Begins to track storage that the cluster has had time to claim, and the slots in use. */
@@ -177,7 +182,7 @@ export class Oracle implements ClusterObserver {
         engine.running.filter(
           ({ request, startedAtMs, mount }) =>
             now - Math.max(startedAtMs, changedAtMs, this.#upgrade.atMs) > claimWithinMs &&
-            this.#isWanted(request) &&
+            this.#isDesired(request) &&
             formOf(mount) !== "required",
         ),
       );
@@ -201,10 +206,10 @@ export class Oracle implements ClusterObserver {
     const { service, slot } = this.#taskOf(request);
     const [namespace = ""] = service.split("/");
     const slots = this.slots.get(namespace);
-    const isReleased = this.datasets.named(directory.name).some((each) => each.isReleased);
+    const isReleased = this.datasets.findByName(directory.name).some((each) => each.isReleased);
     if (isReleased) this.slots.delete(namespace);
-    else if (slots?.has(slot) === false && this.#isWanted(request)) {
-      this.#violated(1, `${start}, but the current data is that of slots ${[...slots]}`);
+    else if (slots?.has(slot) === false && this.#isDesired(request)) {
+      this.#reportViolation(1, `${start}, but the current data is that of slots ${[...slots]}`);
     }
     const key = this.#keyOf(attachment);
     const sharer = this.#running().find(
@@ -212,11 +217,11 @@ export class Oracle implements ClusterObserver {
         this.#keyOf(each) === key &&
         each.directory !== directory &&
         roleOf(each) !== roleOf(attachment) &&
-        this.#isWanted(each.request) &&
+        this.#isDesired(each.request) &&
         !this.#isReplaced(each.request),
     );
-    if (sharer !== undefined && this.#isWanted(request) && !this.#acceptsSplit(directory)) {
-      this.#violated(
+    if (sharer !== undefined && this.#isDesired(request) && !this.#acceptsSplit(directory)) {
+      this.#reportViolation(
         2,
         `${start}, while ${sharer.request.name} has ${describeDirectory(sharer.directory)}`,
       );
@@ -228,7 +233,10 @@ export class Oracle implements ClusterObserver {
       dataset.role !== roleOf(attachment) &&
       !dataset.isStranded &&
       !dataset.directory.isDeleted;
-    this.#violated(isSplit ? 2 : 1, `${start} in place of ${describeDirectory(dataset.directory)}`);
+    this.#reportViolation(
+      isSplit ? 2 : 1,
+      `${start} in place of ${describeDirectory(dataset.directory)}`,
+    );
   }
 
   /** Sharers of a host path may be kept apart by their other mounts, if `up` warns about it. */
@@ -262,13 +270,14 @@ export class Oracle implements ClusterObserver {
     );
     if (previous === undefined) return;
     // Without a fence, a writer on an unreachable node is not waited for.
-    const isAway = (each: Host) =>
+    const isUnstable = (each: StorageHost) =>
       !isReachable(each) || this.#context.now - each.changedAtMs < claimWithinMs;
-    const away = this.#cluster()
-      .hosts.filter(isAway)
+    const unstable = this.#cluster()
+      .hosts.filter(isUnstable)
       .map(({ name }) => name);
-    if (previous.host !== host && (away.includes(host) || away.includes(previous.host))) return;
-    this.#violated(
+    if (previous.host !== host && (unstable.includes(host) || unstable.includes(previous.host)))
+      return;
+    this.#reportViolation(
       3,
       `${request.name} starts while ${previous.request.name} writes to ${directory.name}`,
     );
@@ -279,7 +288,7 @@ export class Oracle implements ClusterObserver {
     // Reading a host path binds nothing.
     if (mount.kind === "bind" && mount.readOnly) return;
     const key = this.#keyOf(attachment);
-    if (this.datasets.all.get(key)?.directory === directory && !this.#isWanted(request)) return;
+    if (this.datasets.all.get(key)?.directory === directory && !this.#isDesired(request)) return;
     this.datasets.abandoned.delete(directory);
     this.datasets.all.set(key, {
       form: formOf(mount),
@@ -291,7 +300,7 @@ export class Oracle implements ClusterObserver {
 
   #isClaimedBeforeStart({ mount, request }: Attachment): boolean {
     const isNew = (this.#taskOf(request).createdAtIndex ?? 0) > this.#upgrade.index;
-    const forms: readonly Form[] = isNew
+    const forms: readonly MountForm[] = isNew
       ? ["volume", "external", "synced", "shared", "path"]
       : this.#isGlobal(request)
         ? []
@@ -315,7 +324,7 @@ export class Oracle implements ClusterObserver {
     return task;
   }
 
-  #isWanted({ taskId }: ContainerRequest): boolean {
+  #isDesired({ taskId }: ContainerRequest): boolean {
     return this.#cluster().state.tasks.get(taskId)?.desired === "running";
   }
 
@@ -329,8 +338,8 @@ export class Oracle implements ClusterObserver {
     return this.#cluster().hosts.flatMap(({ engine }) => engine.running);
   }
 
-  #violated(invariant: number, text: string): void {
-    this.#context.time.violated(`invariant ${invariant}: ${text}`);
+  #reportViolation(invariant: number, text: string): void {
+    this.#context.time.reportViolation(`invariant ${invariant}: ${text}`);
   }
 }
 

@@ -4,16 +4,16 @@ import { ContentError } from "../../src/transport/blobs/errors.ts";
 import type { BlobStore } from "../../src/transport/blobs/piece-store.ts";
 
 /** Creates an in-memory blob store for the archives of copies and imports. */
-export function memoryPieceStore(): BlobStore {
-  const pieces = new Map<string, Buffer>();
+export function createMemoryBlobStore(): BlobStore {
+  const blobs = new Map<string, Buffer>();
   async function put(bytes: Bytes) {
     const all = Buffer.concat(await Array.fromAsync(bytes));
     const digest = `sha256:${hash("sha256", all)}`;
-    pieces.set(digest, all);
+    blobs.set(digest, all);
     return { digest, size: all.length };
   }
   async function* read(digest: string, offset = 0) {
-    const bytes = pieces.get(digest);
+    const bytes = blobs.get(digest);
     if (bytes === undefined) throw new ContentError("not_found", `There is no blob ${digest}.`);
     yield bytes.subarray(offset);
   }
@@ -21,9 +21,9 @@ export function memoryPieceStore(): BlobStore {
     put,
     read,
     readFrom: read,
-    has: (digest) => pieces.has(digest),
-    digests: () => [...pieces.keys()],
-    resume: async (_piece, rest) => void (await put(rest(0))),
-    remove: async (digest) => void pieces.delete(digest),
+    has: (digest) => blobs.has(digest),
+    digests: () => [...blobs.keys()],
+    resume: async (_blob, rest) => void (await put(rest(0))),
+    remove: async (digest) => void blobs.delete(digest),
   };
 }

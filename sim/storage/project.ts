@@ -1,7 +1,7 @@
 // Generates the Compose projects of the storage simulation, with every form of mount.
 
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
-import type { Context } from "./context.ts";
+import type { StorageContext } from "./context.ts";
 
 const forms = {
   volume: { kind: "volume" },
@@ -15,11 +15,11 @@ const forms = {
   required: { kind: "bind", readOnly: true },
 } satisfies Record<string, Partial<MountSpec>>;
 
-export type Form = keyof typeof forms;
+export type MountForm = keyof typeof forms;
 
 /** The target of each mount names its form. */
-export function formOf({ target }: MountSpec): Form {
-  return target.split("/")[1] as Form;
+export function formOf({ target }: MountSpec): MountForm {
+  return target.split("/")[1] as MountForm;
 }
 
 /** A Compose file as the operator edits it: a main service, and perhaps one that shares a mount. */
@@ -31,13 +31,13 @@ export class Project {
   replicas = 1;
   version = 1;
   sidecar: MountSpec | undefined;
-  readonly #context: Context;
-  readonly #asksForOverlap: boolean;
+  readonly #context: StorageContext;
+  readonly #allowsOverlap: boolean;
 
-  constructor(context: Context, namespace: string) {
+  constructor(context: StorageContext, namespace: string) {
     this.#context = context;
     this.namespace = namespace;
-    this.shape = context.one([
+    this.shape = context.pickOne([
       "single",
       "single",
       "single",
@@ -46,8 +46,8 @@ export class Project {
       "scaled",
       "global",
     ]);
-    this.#asksForOverlap = context.chance(0.1);
-    if (this.shape === "scaled") this.replicas = context.one([2, 3]);
+    this.#allowsOverlap = context.chance(0.1);
+    if (this.shape === "scaled") this.replicas = context.pickOne([2, 3]);
     do this.addMount();
     while (this.mounts.length < 3 && context.chance(0.4));
     if (context.chance(0.4)) this.addSidecar();
@@ -63,7 +63,7 @@ export class Project {
     const special = (["external", "anonymous", "shared", "roaming", "required"] as const).filter(
       (form) => this.shape === "single" && !this.mounts.some((mount) => formOf(mount) === form),
     );
-    const form = this.#context.one([...common, ...special]);
+    const form = this.#context.pickOne([...common, ...special]);
     const number = this.mounts.length + 1;
     const source = `${forms[form].kind === "bind" ? "/srv/" : ""}${this.namespace}_${form}${number}`;
     this.#context.count(`mount: ${form}`);
@@ -76,7 +76,7 @@ export class Project {
   }
 
   addSidecar(): void {
-    const shareable: readonly Form[] = ["volume", "external", "shared", "synced", "path"];
+    const shareable: readonly MountForm[] = ["volume", "external", "shared", "synced", "path"];
     const mount = this.#context.pick(
       this.mounts.filter((each) => shareable.includes(formOf(each))),
     );
@@ -100,7 +100,7 @@ export class Project {
   }
 
   #spec(name: string, role: string, mounts: readonly MountSpec[]): ServiceSpec {
-    const sourceOf = (form: Form) => mounts.find((mount) => formOf(mount) === form)?.source;
+    const sourceOf = (form: MountForm) => mounts.find((mount) => formOf(mount) === form)?.source;
     const [external, required] = [sourceOf("external"), sourceOf("required")];
     // As the compiler does it: only named volumes and writable paths make stop-first the default.
     const stopsFirst = mounts.some(
@@ -120,7 +120,7 @@ export class Project {
       ...(external && { volumes: { [external]: { isExternal: true } } }),
       ...(required && { requiredPaths: [required] }),
       update: {
-        order: stopsFirst && !this.#asksForOverlap ? "stop-first" : "start-first",
+        order: stopsFirst && !this.#allowsOverlap ? "stop-first" : "start-first",
         parallelism: 1,
         delayMs: 0,
         monitorMs: 0,
@@ -135,7 +135,7 @@ export class Project {
           ROLE: role,
           SHAPE: this.shape,
           VERSION: String(this.version),
-          ...(this.#asksForOverlap && { OVERLAP: "yes" }),
+          ...(this.#allowsOverlap && { OVERLAP: "yes" }),
         },
         restart: { condition: "any", delayMs: 0, windowMs: 0 },
         stopGracePeriodMs: 5_000,

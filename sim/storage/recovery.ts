@@ -1,7 +1,7 @@
 // The liveness check at the end of a storage simulation run.
 
 import { locationNodeName, serviceKeyOf, storageOf, tasksOf } from "../../src/model/state/index.ts";
-import type { Host } from "./cluster.ts";
+import type { StorageHost } from "./cluster.ts";
 import type { Project } from "./project.ts";
 import type { Scenario } from "./scenario.ts";
 
@@ -22,10 +22,10 @@ export async function recover(scenario: Scenario): Promise<void> {
   for (let waitedMs = 0; waitedMs < recoverMs; waitedMs += remedyEveryMs) {
     for (const project of stuck()) createPaths(scenario, project);
     if ((await context.time.until(remedyEveryMs, isDone, 1_000)) !== undefined) return;
-    for (const project of stuck()) if (damaged.has(project)) remedy(scenario, project);
+    for (const project of stuck()) if (damaged.has(project)) applyRemedies(scenario, project);
   }
   const reasons = stuck()
-    .flatMap((project) => pendingOf(scenario, project))
+    .flatMap((project) => listPending(scenario, project))
     .map(({ message }) => message);
   const names = stuck().map((each) => `${each.namespace}${damaged.has(each) ? " (damaged)" : ""}`);
   throw new Error(`liveness: ${names.join(", ") || "a lock"} is stuck. ${reasons.join(" ")}`);
@@ -35,19 +35,19 @@ function isRunning({ cluster }: Scenario, project: Project): boolean {
   const running = cluster.hosts
     .flatMap(({ engine }) => engine.running)
     .filter(({ request }) => request.template.environment["VERSION"] === String(project.version));
-  const wanted = project.shape === "global" ? cluster.members.length : project.replicas;
+  const desiredCount = project.shape === "global" ? cluster.members.length : project.replicas;
   return project.specs.every((spec) => {
     const tasks = tasksOf(cluster.state, serviceKeyOf(spec)).filter(
       ({ desired }) => desired === "running",
     );
     return (
-      tasks.length === wanted &&
+      tasks.length === desiredCount &&
       tasks.every(({ id }) => running.some(({ request }) => request.taskId === id))
     );
   });
 }
 
-function pendingOf({ cluster }: Scenario, { specs }: Project) {
+function listPending({ cluster }: Scenario, { specs }: Project) {
   return specs.flatMap(
     (spec) => cluster.leader?.scheduler?.explanations.get().get(serviceKeyOf(spec)) ?? [],
   );
@@ -65,7 +65,7 @@ function createPaths({ cluster }: Scenario, { mounts, shape }: Project): void {
 }
 
 /** Does what the alerts and the messages of pending tasks suggest. */
-function remedy(scenario: Scenario, project: Project): void {
+function applyRemedies(scenario: Scenario, project: Project): void {
   const {
     context,
     cluster: { state, hosts },
@@ -91,10 +91,10 @@ function remedy(scenario: Scenario, project: Project): void {
   }
   if (lost.length > 0) return;
   // The mounts of a replica are on different nodes, or copies compete. One node gets them all.
-  for (const { slot, nodes } of pendingOf(scenario, project)) {
+  for (const { slot, nodes } of listPending(scenario, project)) {
     const locate = (name?: string) =>
       locations.find((each) => each.name === name && each.slot === slot)?.node;
-    const blockerOn = ({ id }: Host) => nodes.find(({ nodeId }) => nodeId === id)?.volume;
+    const blockerOn = ({ id }: StorageHost) => nodes.find(({ nodeId }) => nodeId === id)?.volume;
     // Unrecorded files in a host path stay where they are.
     const host =
       hosts.find((each) => !blockerOn(each)?.startsWith("/") || locate(blockerOn(each))) ??

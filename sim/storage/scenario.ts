@@ -1,5 +1,5 @@
-import { Cluster, type Host } from "./cluster.ts";
-import type { Context } from "./context.ts";
+import { StorageCluster, type StorageHost } from "./cluster.ts";
+import type { StorageContext } from "./context.ts";
 import { Exports } from "./exports.ts";
 import { Oracle } from "./oracle.ts";
 import { Project } from "./project.ts";
@@ -7,8 +7,8 @@ import { VolumeCommands } from "./volume-commands.ts";
 
 /** The cluster, oracle and projects of one storage simulation run. */
 export class Scenario {
-  readonly context: Context;
-  readonly cluster: Cluster;
+  readonly context: StorageContext;
+  readonly cluster: StorageCluster;
   readonly oracle: Oracle;
   readonly volumes: VolumeCommands;
   readonly exports = new Exports();
@@ -18,13 +18,13 @@ export class Scenario {
   /** Restores the last backup. */
   restore: (() => void) | undefined;
 
-  constructor(context: Context, directory: string) {
+  constructor(context: StorageContext, directory: string) {
     this.context = context;
     this.oracle = new Oracle(context, () => this.cluster);
-    this.cluster = new Cluster(context, this.oracle, directory);
+    this.cluster = new StorageCluster(context, this.oracle, directory);
     this.volumes = new VolumeCommands(context, this.cluster, this.oracle);
     this.projects = context
-      .one([["a"], ["a"], ["a", "b"]])
+      .pickOne([["a"], ["a"], ["a", "b"]])
       .map((name) => new Project(context, name));
   }
 
@@ -37,7 +37,7 @@ export class Scenario {
           spec.namespace === namespace && !specs.some(({ name }) => name === spec.name),
       )
       .map(([key]) => key);
-    this.oracle.deploying(specs);
+    this.oracle.checkDeploy(specs);
     return cluster.commit({
       kind: "put_services",
       specs,
@@ -51,10 +51,10 @@ export class Scenario {
   }
 
   /** Data from before the cluster cannot be found on an unreachable node. */
-  hideUnusedData({ name }: Host, { isForGood }: { readonly isForGood: boolean }): void {
+  hideUnusedData({ name }: StorageHost, { isPermanent }: { readonly isPermanent: boolean }): void {
     this.oracle.datasets.forget(({ role, form, directory }) => {
       const isHidden =
-        role === undefined && directory.host === name && (isForGood || form === "volume");
+        role === undefined && directory.host === name && (isPermanent || form === "volume");
       if (isHidden) this.damage(directory.name);
       return isHidden;
     });

@@ -4,11 +4,11 @@ import { ApiError, type VolumeView } from "../../src/api/contract/index.ts";
 import { planPrune } from "../../src/features/volumes/deletion.ts";
 import { codeOf, messageOf } from "../../src/lib/index.ts";
 import { packWrites } from "./archive.ts";
-import type { Cluster, Host } from "./cluster.ts";
-import type { Context } from "./context.ts";
-import type { Daemon } from "./daemon.ts";
+import type { StorageCluster, StorageHost } from "./cluster.ts";
+import type { StorageContext } from "./context.ts";
+import type { StorageDaemon } from "./daemon.ts";
 import type { Directory } from "./disk.ts";
-import type { Oracle, Order } from "./oracle.ts";
+import type { Oracle, VolumeOperation } from "./oracle.ts";
 
 /** A copy or import continues for a while after its client disconnects. */
 const lingerMs = 10_000;
@@ -20,7 +20,7 @@ type CopyFlags = {
   readonly tied: readonly string[];
 };
 
-type Api = Daemon["volumes"]["handlers"];
+type Api = StorageDaemon["volumes"]["handlers"];
 type Base = ReturnType<typeof baseRequest>;
 
 function baseRequest(signal: AbortSignal) {
@@ -29,33 +29,35 @@ function baseRequest(signal: AbortSignal) {
 
 /** `skein volume ...`, sent to the production API handlers of a random node. */
 export class VolumeCommands {
-  readonly #context: Context;
-  readonly #cluster: Cluster;
+  readonly #context: StorageContext;
+  readonly #cluster: StorageCluster;
   readonly #oracle: Oracle;
 
-  constructor(context: Context, cluster: Cluster, oracle: Oracle) {
+  constructor(context: StorageContext, cluster: StorageCluster, oracle: Oracle) {
     this.#context = context;
     this.#cluster = cluster;
     this.#oracle = oracle;
   }
 
-  copy(volume: string, host: Host, { tied, ...flags }: CopyFlags): void {
+  copy(volume: string, host: StorageHost, { tied, ...flags }: CopyFlags): void {
     const { replace } = flags;
-    const orders = tied.map((name): Order => ({ name, host, kind: replace ? "replace" : "fill" }));
+    const operations = tied.map(
+      (name): VolumeOperation => ({ name, host, kind: replace ? "replace" : "fill" }),
+    );
     const body = { to: host.name, ...flags };
-    this.#call("copy", { volume, ...body }, orders, (api, base) =>
+    this.#call("copy", { volume, ...body }, operations, (api, base) =>
       Array.fromAsync(api.copyVolume.handle({ ...base, params: { volume }, body })),
     );
   }
 
-  import(volume: string, host: Host, replace: boolean): void {
+  import(volume: string, host: StorageHost, replace: boolean): void {
     const writes = [this.#context.serial(), this.#context.serial()];
-    const order: Order = { name: volume, host, kind: replace ? "replace" : "fill" };
+    const operation: VolumeOperation = { name: volume, host, kind: replace ? "replace" : "fill" };
     this.#oracle.datasets.imports.push({ name: volume, writes: new Set(writes) });
     this.#call(
       "import",
       { volume, node: host.name, replace, writes },
-      [order],
+      [operation],
       async (api, base, { content }) => {
         const body = {
           node: host.name,
@@ -67,7 +69,7 @@ export class VolumeCommands {
     );
   }
 
-  remove(volume: string, host: Host): void {
+  remove(volume: string, host: StorageHost): void {
     const query = { node: host.name };
     const { disk } = host.engine;
     if (disk.find(volume) === undefined) this.#oracle.datasets.release(volume, disk);
@@ -87,7 +89,7 @@ export class VolumeCommands {
         if (host === undefined || directory === undefined) continue;
         const isUnused = unusedBefore.includes(directory) || this.#isUnused(directory);
         const isSynced = this.#oracle.datasets
-          .named(name)
+          .findByName(name)
           .some(({ form }) => form === "synced" || form === "roaming");
         const kind = isUnused && !(isSynced && isUnattended) ? "remove" : "prune";
         this.#call("prune", { name, node }, [{ name, host, kind, copies }], (api, base) =>
@@ -122,27 +124,28 @@ export class VolumeCommands {
 
   #call(
     verb: string,
-    shown: object,
-    orders: readonly Order[],
-    run: (api: Api, base: Base, daemon: Daemon) => Promise<unknown>,
+    traced: object,
+    operations: readonly VolumeOperation[],
+    run: (api: Api, base: Base, daemon: StorageDaemon) => Promise<unknown>,
   ): void {
     const context = this.#context;
     const daemon = context.pick(this.#cluster.hosts.flatMap((host) => host.daemon ?? []));
     if (daemon === undefined) return;
-    const note = (text: string) =>
-      context.trace.line(() => `operator: ${verb} ${JSON.stringify(shown)} ${text}`);
-    note(`at ${daemon.process.id}`);
-    for (const order of orders) this.#oracle.orders.add(order);
+    const trace = (text: string) =>
+      context.trace.line(() => `operator: ${verb} ${JSON.stringify(traced)} ${text}`);
+    trace(`at ${daemon.process.id}`);
+    for (const operation of operations) this.#oracle.operations.add(operation);
     const onDone = () => {
-      note("is done");
+      trace("is done");
       context.count(`volume ${verb}`);
-      for (const order of orders) this.#oracle.orders.delete(order);
+      for (const operation of operations) this.#oracle.operations.delete(operation);
     };
     const onError = (error: unknown) => {
-      note(`failed: ${messageOf(error)}`);
+      trace(`failed: ${messageOf(error)}`);
       const isExpected = error instanceof ApiError || codeOf(error) === "no_quorum";
-      if (!isExpected) context.time.violated(`volume ${verb} threw: ${messageOf(error)}`);
-      for (const order of orders) context.after(lingerMs, () => this.#oracle.orders.delete(order));
+      if (!isExpected) context.time.reportViolation(`volume ${verb} threw: ${messageOf(error)}`);
+      for (const operation of operations)
+        context.after(lingerMs, () => this.#oracle.operations.delete(operation));
     };
     run(daemon.volumes.handlers, baseRequest(new AbortController().signal), daemon).then(
       onDone,

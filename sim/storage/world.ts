@@ -2,9 +2,9 @@ import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isUnboundVolume, storageMinVersion } from "../../src/model/state/index.ts";
-import { type Action, changes, faults, leaveData, volumeCommands } from "./actions.ts";
+import { type Action, changes, faults, seedExistingData, volumeCommands } from "./actions.ts";
 import { isReachable } from "./cluster.ts";
-import { Context, type RunOptions } from "./context.ts";
+import { StorageContext, type StorageRunOptions } from "./context.ts";
 import { formOf } from "./project.ts";
 import { recover } from "./recovery.ts";
 import { Scenario } from "./scenario.ts";
@@ -17,17 +17,18 @@ const steps = 14;
  * requires all to run again. Returns how often each operation and each wait occurred.
  * @throws if an invariant is violated.
  */
-export async function runStorageWorld(options: RunOptions): Promise<Record<string, number>> {
+export async function runStorageWorld(options: StorageRunOptions): Promise<Record<string, number>> {
   // Holds the markers of incomplete volumes. Writes are synchronous, so runs stay deterministic.
   using directory = mkdtempDisposableSync(join(tmpdir(), "skein-sim-"));
-  const context = new Context(options);
+  const context = new StorageContext(options);
   const scenario = new Scenario(context, directory.path);
   const { cluster, oracle, projects } = scenario;
   const isOld = context.chance(0.2);
   cluster.bootstrap(isOld ? storageMinVersion - 1 : storageMinVersion);
-  if (!isOld) oracle.upgraded();
+  if (!isOld) oracle.recordUpgrade();
   for (const project of projects) {
-    if (!isOld && project.shape === "single" && context.chance(0.4)) leaveData(scenario, project);
+    if (!isOld && project.shape === "single" && context.chance(0.4))
+      seedExistingData(scenario, project);
     scenario.up(project);
   }
   tick(scenario);
@@ -40,18 +41,18 @@ export async function runStorageWorld(options: RunOptions): Promise<Record<strin
         scenario.damage(name);
     }
     cluster.commit({ kind: "raise_rules", rules: storageMinVersion });
-    oracle.upgraded();
+    oracle.recordUpgrade();
     context.count("upgrade");
   }
   // Swarm testing: omitting some actions makes the others interact more often.
   const all = Object.entries({ ...changes, ...faults, ...volumeCommands });
-  const [favorite, rate] = [context.one(["update", "copy"]), context.one([0.2, 0.5])];
+  const [favorite, rate] = [context.pickOne(["update", "copy"]), context.pickOne([0.2, 0.5])];
   await act(
     scenario,
     all.filter(([name]) => name === favorite || context.chance(rate)),
     steps,
   );
-  await context.pass(25_000);
+  await context.advance(25_000);
   context.trace.line(() => "all outages have ENDED");
   await recover(scenario);
   return context.counts;
@@ -61,10 +62,11 @@ async function act(scenario: Scenario, actions: readonly [string, Action][], cou
   const { context, cluster, projects } = scenario;
   for (let step = 0; step < count; step += 1) {
     scenario.exports.run(context, cluster);
-    const [name, action] = context.one(actions);
-    if (action(scenario, context.one(projects), context.one(cluster.members))) context.count(name);
-    await context.pass(
-      Math.round(context.random.next() * context.one([100, 2_000, 8_000, 20_000])),
+    const [name, action] = context.pickOne(actions);
+    if (action(scenario, context.pickOne(projects), context.pickOne(cluster.members)))
+      context.count(name);
+    await context.advance(
+      Math.round(context.random.next() * context.pickOne([100, 2_000, 8_000, 20_000])),
     );
   }
 }

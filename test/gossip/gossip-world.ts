@@ -19,7 +19,7 @@ export class GossipWorld {
   readonly trace: string[] = [];
   readonly clock = {
     now: () => 1_700_000_000_000 + this.#cluster.queue.now,
-    advance: (ms: number) => this.#cluster.passUntil(this.#cluster.queue.now + ms),
+    advance: (ms: number) => this.#cluster.advanceTo(this.#cluster.queue.now + ms),
   };
   readonly #cluster: GossipCluster;
 
@@ -27,10 +27,10 @@ export class GossipWorld {
     this.#cluster = new GossipCluster({
       random: seededRandom(seed),
       timing: preset,
-      weather: { lossRate: 0, duplicateRate: 0, maxDelayMs: 20, hasGate: false },
+      conditions: { lossRate: 0, duplicateRate: 0, maxDelayMs: 20, hasGate: false },
       clockSkew: 0,
       maxLagMs: 1,
-      note: (text) => this.trace.push(text()),
+      trace: (text) => this.trace.push(text()),
     });
     const nodes = Array.from({ length: count }, (_, at) => this.#cluster.admit(`node-${at}`));
     this.ids = nodes.map(({ id }) => id);
@@ -51,12 +51,12 @@ export class GossipWorld {
 
   set faults({ lossRate, duplicateRate }: { lossRate: number; duplicateRate: number }) {
     const { network } = this.#cluster;
-    network.weather = { ...network.weather, lossRate, duplicateRate };
+    network.conditions = { ...network.conditions, lossRate, duplicateRate };
   }
 
   /** Sets the wall clock offset of all running nodes. */
   set wallClockErrorMs(errorMs: number) {
-    for (const { machine } of this.#cluster.running) {
+    for (const { process: machine } of this.#cluster.running) {
       if (machine !== undefined) machine.wallErrorMs = errorMs;
     }
   }

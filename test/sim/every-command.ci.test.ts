@@ -1,6 +1,6 @@
 import t from "tap";
-import { Ring } from "../../sim/ring/ring.ts";
-import { drawSwarm } from "../../sim/ring/swarm.ts";
+import { SimCluster } from "../../sim/ring/ring.ts";
+import { drawClusterSwarm } from "../../sim/ring/swarm.ts";
 import { formCluster } from "../../sim/ring/world.ts";
 import { assert, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
@@ -8,25 +8,25 @@ import { everyCommand } from "../model/state/every-command.ts";
 import { perTier } from "../tier.ts";
 
 /** Three nodes that take frequent snapshots, and whose states are compared at every index. */
-function comparingRing(seed: number): Ring {
+function comparingRing(seed: number): SimCluster {
   const random = seededRandom(seed);
-  const swarm = drawSwarm(random);
+  const swarm = drawClusterSwarm(random);
   const snapshots = { ...swarm.timing.snapshots, everyEntries: 7, retainedEntries: 2 };
   const states = new Map<number, Buffer>();
   const ignore = () => undefined;
-  const ring: Ring = new Ring({
+  const ring: SimCluster = new SimCluster({
     swarm: { ...swarm, nodes: 3, timing: { ...swarm.timing, snapshots } },
     random,
-    note: ignore,
-    onAsk: ignore,
-    onAnswer: ignore,
+    trace: ignore,
+    onRequest: ignore,
+    onResponse: ignore,
     onDaemon: ({ id }, { store }) =>
       store.state.subscribe(() => {
         const state = store.state.get();
         const bytes = Buffer.from(encodeState(state));
         if (!states.getOrInsert(state.index, bytes).equals(bytes))
-          ring.violated(`${id} differs at index ${state.index}`);
-        if (state.index > ring.agreed.index) ring.agreed = state;
+          ring.reportViolation(`${id} differs at index ${state.index}`);
+        if (state.index > ring.committed.index) ring.committed = state;
       }),
   });
   return ring;
@@ -44,10 +44,10 @@ for (let seed = 0; seed < perTier({ gate: 1, full: 3, long: 20 }); seed += 1) {
         ring.leader !== undefined &&
         hosts.every(({ daemon }) => {
           const status = daemon?.raft.status.get();
-          return status?.hasQuorum && status.appliedIndex >= ring.agreed.index;
+          return status?.hasQuorum && status.appliedIndex >= ring.committed.index;
         });
       await formCluster(ring);
-      for (const command of everyCommand(() => ring.agreed)) {
+      for (const command of everyCommand(() => ring.committed)) {
         await until("all nodes catch up", isLevel);
         const [victim, { leader }] = [hosts[randomBelow(ring.context.random, hosts.length)], ring];
         assert(victim !== undefined && leader !== undefined, "the cluster has a leader");
@@ -58,13 +58,13 @@ for (let seed = 0; seed < perTier({ gate: 1, full: 3, long: 20 }); seed += 1) {
         ring.submit(leader, command, { onOutcome });
         await until(`${command.kind} completes`, () => isAnswered);
         victim.crash({ losesPower: true });
-        await ring.passUntil(ring.queue.now + 500);
+        await ring.advanceTo(ring.queue.now + 500);
         victim.start({ isFirst: false, seeds: hosts.map(({ id }) => id) });
-        await ring.passUntil(ring.queue.now + 5_000);
+        await ring.advanceTo(ring.queue.now + 5_000);
       }
       await until("all nodes catch up", isLevel);
       t.strictSame(
-        [ring.agreed.services.size, ring.agreed.nodes.size, ring.agreed.https?.hosts.size],
+        [ring.committed.services.size, ring.committed.nodes.size, ring.committed.https?.hosts.size],
         [0, 3, 1],
       );
     },

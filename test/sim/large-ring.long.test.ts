@@ -1,6 +1,6 @@
 import t from "tap";
-import { Ring } from "../../sim/ring/ring.ts";
-import { drawSwarm } from "../../sim/ring/swarm.ts";
+import { SimCluster } from "../../sim/ring/ring.ts";
+import { drawClusterSwarm } from "../../sim/ring/swarm.ts";
 import { deploy, formCluster } from "../../sim/ring/world.ts";
 import { seededRandom } from "../../src/lib/index.ts";
 import { serviceSpec, template } from "../builders.ts";
@@ -10,19 +10,19 @@ const skip = notLong ?? false;
 
 t.test("[A9] 100 daemons converge on 2,000 running tasks within 30 s", { skip }, async (t) => {
   const random = seededRandom(1);
-  const swarm = { ...drawSwarm(random), nodes: 100 };
+  const swarm = { ...drawClusterSwarm(random), nodes: 100 };
   const ignore = () => undefined;
-  const ring: Ring = new Ring({
+  const ring: SimCluster = new SimCluster({
     swarm,
     random,
-    note: ignore,
+    trace: ignore,
     onDaemon: (_, { store: { state } }) => {
       state.subscribe(() => {
-        if (state.get().index > ring.agreed.index) ring.agreed = state.get();
+        if (state.get().index > ring.committed.index) ring.committed = state.get();
       });
     },
-    onAsk: ignore,
-    onAnswer: ignore,
+    onRequest: ignore,
+    onResponse: ignore,
   });
   await formCluster(ring);
   const environment = {
@@ -31,6 +31,6 @@ t.test("[A9] 100 daemons converge on 2,000 running tasks within 30 s", { skip },
   const mode = { kind: "replicated", replicas: 2_000 } as const;
   const tookMs = await deploy(ring, [serviceSpec({ mode, template: template({ environment }) })]);
   t.ok(tookMs < 30_000, `${tookMs} ms`);
-  t.equal(ring.agreed.tasks.size, 2_000);
+  t.equal(ring.committed.tasks.size, 2_000);
   t.equal(ring.hosts.flatMap(({ engine }) => engine.memory.containers).length, 2_000);
 });

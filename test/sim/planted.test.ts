@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
-import { plantedRingBugs } from "../../sim/ring/planted-bugs.ts";
+import { plantedClusterBugs } from "../../sim/ring/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 
@@ -9,7 +9,7 @@ import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 t.test("the text that a planted bug replaces is in its source exactly once", async (t) => {
   for (const { name, file, find } of [
     ...plantedGossipBugs,
-    ...plantedRingBugs,
+    ...plantedClusterBugs,
     ...plantedRunnerBugs,
     ...plantedStorageBugs,
   ]) {

@@ -1,7 +1,7 @@
 import t from "tap";
 import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
 import { defaultThreads } from "../../sim/pool.ts";
-import { harmlessVariants, plantedBugs } from "../../sim/raft/planted-bugs.ts";
+import { harmlessVariants, plantedRaftBugs } from "../../sim/raft/planted-bugs.ts";
 import { runRaftWorld } from "../../sim/raft/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { freshSeed, isLong, notFull, perTier } from "../tier.ts";
@@ -65,8 +65,11 @@ for (const variant of harmlessVariants) {
 }
 
 t.test("the Raft simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
-  const bugs = plantedBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
-  t.ok(plantedBugs.length >= 20 && bugs.length >= 20, `${bugs.length} of ${plantedBugs.length}`);
+  const bugs = plantedRaftBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
+  t.ok(
+    plantedRaftBugs.length >= 20 && bugs.length >= 20,
+    `${bugs.length} of ${plantedRaftBugs.length}`,
+  );
   const searches: BugSearch[] = [];
   await findPlantedBugs(
     { name: "raft", bugs },

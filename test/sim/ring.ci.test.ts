@@ -1,8 +1,8 @@
 import t from "tap";
 import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
 import { defaultThreads } from "../../sim/pool.ts";
-import { plantedRingBugs } from "../../sim/ring/planted-bugs.ts";
-import { runRingWorld } from "../../sim/ring/world.ts";
+import { plantedClusterBugs } from "../../sim/ring/planted-bugs.ts";
+import { runClusterSimulation } from "../../sim/ring/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
 
@@ -55,14 +55,15 @@ t.test("the cluster's invariants hold in simulated runs, and all runs recover", 
 
 t.test("a cluster run is determined by its seed", async (t) => {
   const stories: string[][] = [[], []];
-  for (const story of stories) await runRingWorld({ seed: 7, print: (line) => story.push(line) });
+  for (const story of stories)
+    await runClusterSimulation({ seed: 7, print: (line) => story.push(line) });
   t.ok((stories[0]?.length ?? 0) > 100);
   t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true);
 });
 
 t.test("the cluster simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {
-  const bugs = plantedRingBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
-  t.ok(plantedRingBugs.length >= 20 && bugs.length >= 8, `${bugs.length} here`);
+  const bugs = plantedClusterBugs.filter(({ seeds }) => seeds <= maxSeedsHere);
+  t.ok(plantedClusterBugs.length >= 20 && bugs.length >= 8, `${bugs.length} here`);
   const searches: BugSearch[] = [];
   await findPlantedBugs(
     { name: "cluster", bugs },

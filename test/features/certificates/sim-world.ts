@@ -29,7 +29,12 @@ export async function runOrders(seed: number): Promise<void> {
   let hasFaults = true;
   const befalls = (chance: number) => hasFaults && randomBelow(random, 1_000) < chance * 1_000;
   const delay = (ms: number) => clock.sleep(randomBelow(random, befalls(0.3) ? ms : 50), never);
-  const acme = new SimIssuer({ clock, befalls, delay, violated: (text) => time.violated(text) });
+  const acme = new SimIssuer({
+    clock,
+    befalls,
+    delay,
+    violated: (text) => time.reportViolation(text),
+  });
   let agreed = routing(hosts.map((host) => rule(host)));
   const nodes = [0, 1, 2].map(() => ({ state: new Cell(agreed), isLeader: new Cell(false) }));
   const submitter =
@@ -66,9 +71,9 @@ export async function runOrders(seed: number): Promise<void> {
     const leader = nodes[randomBelow(random, nodes.length)];
     leader?.state.set(agreed);
     leader?.isLeader.set(true);
-    await time.passUntil(clock.monotonic() + randomBelow(random, befalls(0.3) ? 100_000 : 500));
+    await time.advanceTo(clock.monotonic() + randomBelow(random, befalls(0.3) ? 100_000 : 500));
     for (const node of nodes) node.isLeader.set(node === leader);
-    await time.passUntil(clock.monotonic() + randomBelow(random, befalls(0.5) ? 10_000 : 500));
+    await time.advanceTo(clock.monotonic() + randomBelow(random, befalls(0.5) ? 10_000 : 500));
   }
   hasFaults = false;
   const isDone = () => hosts.every((host) => getStoredHost(agreed, host).record.certificate);
@@ -102,7 +107,7 @@ function clockOf(time: VirtualTime): Clock {
         signal.addEventListener("abort", abort);
         queue.after(ms, () => {
           signal.removeEventListener("abort", abort);
-          time.stir();
+          time.markPendingWork();
           resolve();
         });
       }),
