@@ -5,12 +5,12 @@ import type { Test } from "tap";
  * array for `[]`.
  */
 export function matchWhole(t: Test, found: unknown, pattern: unknown, message = "matches"): void {
-  t.equal(otherLength(found, pattern, ""), undefined, message);
+  t.equal(findLengthMismatch(found, pattern, ""), undefined, message);
   t.match(found, pattern, message);
 }
 
 /** Describes the first array whose length differs from the pattern's. */
-function otherLength(found: unknown, pattern: unknown, path: string): string | undefined {
+function findLengthMismatch(found: unknown, pattern: unknown, path: string): string | undefined {
   if (typeof pattern !== "object" || pattern === null || pattern instanceof RegExp)
     return undefined;
   const given: Readonly<Record<string, unknown>> = Object(found);
@@ -18,8 +18,8 @@ function otherLength(found: unknown, pattern: unknown, path: string): string | u
     return `${path || "the list"} has ${given["length"]} items, not ${pattern.length}`;
   }
   for (const [key, value] of Object.entries(pattern)) {
-    const other = otherLength(given[key], value, `${path}.${key}`);
-    if (other !== undefined) return other;
+    const mismatch = findLengthMismatch(given[key], value, `${path}.${key}`);
+    if (mismatch !== undefined) return mismatch;
   }
   return undefined;
 }

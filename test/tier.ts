@@ -22,7 +22,7 @@ export function perTier(counts: { gate: number; full: number; long?: number }): 
  * finds usually predates the change under test. `SIM_FROM` repeats a seed.
  */
 export function freshSeed(): number {
-  const asked = Number(process.env["SIM_FROM"]);
-  if (asked > 0) return asked;
+  const requested = Number(process.env["SIM_FROM"]);
+  if (requested > 0) return requested;
   return isFull ? randomInt(1, 2 ** 31) : 1_000;
 }

@@ -1,7 +1,12 @@
 // Measures the errors that clients see during rolling updates and a node's power loss.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { echoService, failureKinds, loadDuring, unrepeated } from "../../test/e2e/edge/load.ts";
+import {
+  echoService,
+  failureKinds,
+  listRetryableFailures,
+  loadDuring,
+} from "../../test/e2e/edge/load.ts";
 import { neighbour } from "../../test/e2e/machines.ts";
 import { hostNumbers, up, waitForService } from "./edge-rig.ts";
 import { UnableToRun } from "./errors.ts";
@@ -58,7 +63,7 @@ export async function measurePowerLoss(testbed: ClusterTestbed): Promise<readonl
   return [
     limitCase("power-loss: until the last error", [lastMs], bound),
     limitCase("power-loss: slowest response", [longestMs], { ...bound, isTarget: false }),
-    neverCase("power-loss: GETs not retried", unrepeated(result).length),
+    neverCase("power-loss: GETs not retried", listRetryableFailures(result).length),
   ];
 }
 

@@ -1,7 +1,7 @@
 // Measures how quickly autoscaling follows load, and the latency of waking from zero replicas.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { startClients, stepsOf } from "../../test/e2e/autoscale/load.ts";
+import { listScalingEvents, startClients } from "../../test/e2e/autoscale/load.ts";
 import { createClient, down, hostNumbers, up, waitForService } from "./edge-rig.ts";
 import { UnableToRun } from "./errors.ts";
 import { limitCase, neverCase } from "./limit-case.ts";
@@ -49,7 +49,7 @@ async function measureRamp(
 ) {
   const { hosts, signal } = testbed;
   await up(testbed, name, app({ ...rule, window: `${windowMs}ms`, cooldown: `${cooldownMs}ms` }));
-  const { input, tally } = startClients(hosts, 0, `8001/${path}`, hostNumbers);
+  const { input, results } = startClients(hosts, 0, `8001/${path}`, hostNumbers);
   input.write("2\n");
   await sleep(windowMs, undefined, { signal });
   const roseAtMs = Date.now();
@@ -66,8 +66,8 @@ async function measureRamp(
   await waitForService(testbed, name, ({ desired }) => desired === rule.min);
   const downMs = Date.now() - fellAtMs;
   input.end();
-  const { failures } = await tally;
-  const steps = await stepsOf(createClient(testbed), name, signal);
+  const { failures } = await results;
+  const steps = await listScalingEvents(createClient(testbed), name, signal);
   testbed.log(
     `${name}: ${steps.map(({ to, atMs }) => `${to} at ${atMs - roseAtMs} ms`).join(", ")}`,
   );
@@ -116,7 +116,7 @@ export async function measureWaking(
     }
   }
   await untilAsleep();
-  const { answered } = await startClients(testbed.hosts, burstClients, "8001/", [2]).tally;
+  const { answered } = await startClients(testbed.hosts, burstClients, "8001/", [2]).results;
   await down(testbed, name);
   const bound = { unit: "ms", limit: median(bare) + wakeMarginMs };
   return [
@@ -132,7 +132,7 @@ async function measureFirstResponseMs(
   count: number,
   on: readonly number[],
 ): Promise<number> {
-  const { first, failures } = await startClients(testbed.hosts, count, "8001/", on).tally;
+  const { first, failures } = await startClients(testbed.hosts, count, "8001/", on).results;
   if (first === undefined) throw new UnableToRun(`The service did not wake: ${failures}`);
   const { askedAtMs, listensAtMs, answeredAtMs } = first;
   testbed.log(

@@ -3,7 +3,7 @@
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { measurePowerLoss, measureUpdates } from "./edge-faults.ts";
 import { buildApp, hostNumbers, waitForVoters } from "./edge-rig.ts";
@@ -36,14 +36,14 @@ export const edgeBench: Bench = {
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const unavailable = machinesUnavailable();
+  const unavailable = testHostsUnavailable();
   if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
   findPrograms(needed);
   options.log(describeLoad());
   await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
   const directory = temporary.path;
   const skein = await buildPackage(directory);
-  await using hosts = await Machines.start(hostNumbers.length, { skein });
+  await using hosts = await TestHosts.start(hostNumbers.length, { skein });
   const testbed = { ...options, hosts, directory, skein, load: buildApp(directory) };
   await Promise.all([importLoad(testbed, hostNumbers), startCluster(testbed, [[], [], []])]);
   await waitForVoters(testbed);

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
-import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { findPrograms } from "./processes.ts";
@@ -36,19 +36,19 @@ export const imagesBench: Bench = {
 };
 
 type Testbed = BenchOptions & {
-  readonly hosts: Machines;
+  readonly hosts: TestHosts;
   readonly directory: string;
   readonly skein: string;
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const unavailable = machinesUnavailable();
+  const unavailable = testHostsUnavailable();
   if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
   const sshd = findPrograms(needed).get("sshd") ?? "sshd";
   options.log(describeLoad());
   await using temporary = await mkdtempDisposable(join(tmpdir(), "skein-bench-"));
   const skein = await buildPackage(temporary.path);
-  await using hosts = await Machines.start(3, { skein });
+  await using hosts = await TestHosts.start(3, { skein });
   const testbed = { ...options, hosts, directory: temporary.path, skein };
   await startSsh(testbed, sshd);
   await startCluster(testbed);

@@ -3,13 +3,13 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { Machines } from "../../test/e2e/machines.ts";
+import type { TestHosts } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 import { retryUntilSuccess } from "./orchestrate-sides.ts";
 import type { BenchOptions } from "./report.ts";
 
 export type ClusterTestbed = BenchOptions & {
-  readonly hosts: Machines;
+  readonly hosts: TestHosts;
   readonly directory: string;
   /** Paths of the programs. */
   readonly skein: string;

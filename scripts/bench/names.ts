@@ -3,7 +3,7 @@
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { measureDiscoveryScale } from "./names-crowd.ts";
@@ -35,7 +35,7 @@ export const discoveryBench: Bench = {
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
-  const unavailable = hasSpareCore ? machinesUnavailable() : "needs two cores";
+  const unavailable = hasSpareCore ? testHostsUnavailable() : "needs two cores";
   if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
   findPrograms(needed);
   options.log(describeLoad());
@@ -46,7 +46,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const cases: Case[] = [];
   for (const { loads, count, measure } of parts) {
     if (!loads.some((name) => options.loads.includes(name))) continue;
-    await using hosts = await Machines.start(count, { skein });
+    await using hosts = await TestHosts.start(count, { skein });
     cases.push(...(await measure({ ...options, hosts, directory, skein, load })));
   }
   return cases;

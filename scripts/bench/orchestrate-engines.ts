@@ -1,7 +1,7 @@
 // Tracks running containers through the Docker engines' event streams.
 
 import { type IncomingMessage, request } from "node:http";
-import type { Machines } from "../../test/e2e/machines.ts";
+import type { TestHosts } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 
 const filters = encodeURIComponent(
@@ -26,13 +26,13 @@ type RunningContainer = {
 
 /** Uses the engines' own events and timestamps, so both orchestrators are measured alike. */
 export class EngineWatch implements Disposable {
-  readonly #hosts: Machines;
+  readonly #hosts: TestHosts;
   readonly #streams = new Map<number, AbortController>();
   readonly #running = new Map<string, RunningContainer>();
   readonly #listeners = new Set<() => void>();
   #lastDeathAtMs = 0;
 
-  constructor(hosts: Machines) {
+  constructor(hosts: TestHosts) {
     this.#hosts = hosts;
   }
 

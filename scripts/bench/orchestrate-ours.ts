@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
-import type { Machines } from "../../test/e2e/machines.ts";
+import type { TestHosts } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 import {
   type BenchService,
@@ -19,7 +19,7 @@ const scope = { namespace: "bench", name: "web" };
 
 /** Starts a daemon with default settings on each host. */
 export async function startSkein(
-  hosts: Machines,
+  hosts: TestHosts,
   { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
 ): Promise<Orchestrator> {
   const file = join(directory, "compose.yaml");
@@ -88,7 +88,7 @@ export async function startSkein(
   return side;
 }
 
-function logEnd(hosts: Machines): string {
+function logEnd(hosts: TestHosts): string {
   return hosts.daemonLog(1).slice(-2_000);
 }
 

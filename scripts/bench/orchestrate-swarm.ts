@@ -1,4 +1,4 @@
-import type { CommandResult, Machines } from "../../test/e2e/machines.ts";
+import type { CommandResult, TestHosts } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
 import { callEngine } from "./orchestrate-engines.ts";
 import {
@@ -19,7 +19,7 @@ type SwarmService = {
 };
 
 /** Starts Docker Swarm with all three hosts as managers. */
-export async function startSwarm(hosts: Machines, signal: AbortSignal): Promise<Orchestrator> {
+export async function startSwarm(hosts: TestHosts, signal: AbortSignal): Promise<Orchestrator> {
   const docker = async (host: number, ...args: readonly string[]) =>
     requireSuccess(await hosts.execAsync(host, ["docker", ...args]), args);
   const advertise = (host: number) => `--advertise-addr=${hosts.address(host)}`;

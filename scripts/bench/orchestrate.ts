@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Machines, machinesUnavailable } from "../../test/e2e/machines.ts";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { measureBadUpdate } from "./orchestrate-bad-update.ts";
@@ -44,7 +44,7 @@ export const orchestrateBench: Bench = {
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
   const { signal, log, rounds, seconds, loads } = options;
-  const unavailable = machinesUnavailable();
+  const unavailable = testHostsUnavailable();
   if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
   log(describeLoad());
   await using started = new AsyncDisposableStack();
@@ -53,7 +53,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const skein = await buildPackage(directory);
   // Swarm queries a registry for each task, even if the image is present.
   const how = { skein, resolvConf: "nameserver 127.0.0.1\n" };
-  const hosts = started.use(await Machines.start(hostNumbers.length, how));
+  const hosts = started.use(await TestHosts.start(hostNumbers.length, how));
   signal.throwIfAborted();
   const watch = started.use(new EngineWatch(hosts));
   for (const host of hostNumbers) await watch.follow(host);

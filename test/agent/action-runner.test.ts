@@ -11,16 +11,16 @@ const [t1, t2] = [taskId("t1"), taskId("t2")];
 const main = { name: "", role: "main", template: template(), startsAfterHealthy: [] } as const;
 
 /** Creates a runner whose runtime records its calls, with the given delays and error codes. */
-function runnerOf(
+function createRunner(
   takesMs: Partial<Record<Step, number>> = {},
   fails: Partial<Record<Step, string>> = {},
 ) {
   const clock = new WatchedClock();
   const calls: unknown[][] = [];
-  const answer =
+  const stub =
     (step: Step) =>
-    async (what: string, { signal, ...how }: { readonly signal: AbortSignal }) => {
-      calls.push([step, what, how]);
+    async (target: string, { signal, ...args }: { readonly signal: AbortSignal }) => {
+      calls.push([step, target, args]);
       await clock.sleep(takesMs[step] ?? 0, { signal });
       if (fails[step] !== undefined) throw new CodedError(fails[step], "no");
     };
@@ -30,19 +30,19 @@ function runnerOf(
     nodeId: self,
     clusterId: "c1",
   });
-  runtime.ensureImage = answer("pull");
-  runtime.stop = answer("stop");
-  runtime.remove = answer("remove");
-  runtime.run = ({ name, taskId: _id, template: _template, labels: _labels, ...how }, options) =>
-    answer("run")(name, { ...how, ...options }).then(() => "new");
+  runtime.ensureImage = stub("pull");
+  runtime.stop = stub("stop");
+  runtime.remove = stub("remove");
+  runtime.run = ({ name, taskId: _id, template: _template, labels: _labels, ...args }, options) =>
+    stub("run")(name, { ...args, ...options }).then(() => "new");
   const outcomes: ActionOutcome[] = [];
-  const told: string[] = [];
+  const results: string[] = [];
   const logged: string[] = [];
   const log = (_: unknown, message: string) => logged.push(message);
   const stopping = new AbortController();
   const onDone = (outcome: ActionOutcome) => {
     outcomes.push(outcome);
-    told.push(`${outcome.taskId} ${outcome.kind} at ${clock.monotonic()}`);
+    results.push(`${outcome.taskId} ${outcome.kind} at ${clock.monotonic()}`);
   };
   const runner = new ActionRunner({
     runtime,
@@ -59,7 +59,7 @@ function runnerOf(
     runner.run(action);
     await clock.advance(ms);
   };
-  return { clock, runner, perform, calls, outcomes, told, logged, stopping, fails };
+  return { clock, runner, perform, calls, outcomes, told: results, logged, stopping, fails };
 }
 
 function start(
@@ -81,8 +81,8 @@ function start(
   };
 }
 
-function stop(...orders: readonly Partial<StopRequest>[]): NodeAction {
-  const usual = {
+function stop(...requests: readonly Partial<StopRequest>[]): NodeAction {
+  const defaults = {
     id: "a",
     isRunning: true,
     graceMs: 5_000,
@@ -91,11 +91,15 @@ function stop(...orders: readonly Partial<StopRequest>[]): NodeAction {
     isLast: false,
     volumeOwner: undefined,
   };
-  return { kind: "stop", taskId: t1, containers: orders.map((each) => ({ ...usual, ...each })) };
+  return {
+    kind: "stop",
+    taskId: t1,
+    containers: requests.map((each) => ({ ...defaults, ...each })),
+  };
 }
 
 t.test("start pulls the image, removes leftovers and passes on the volume owner", async (t) => {
-  const { clock, perform, calls, outcomes } = runnerOf();
+  const { clock, perform, calls, outcomes } = createRunner();
   const shared = {
     networkOf: "web",
     reuseId: "last",
@@ -120,7 +124,7 @@ t.test("start pulls the image, removes leftovers and passes on the volume owner"
 
 t.test("start of a single-container job passes no network, volumes or owner", async (t) => {
   for (const volumesFrom of [[], undefined]) {
-    const { perform, calls, outcomes } = runnerOf();
+    const { perform, calls, outcomes } = createRunner();
     await perform(start({ task: task({ run: 1 }), leftovers: ["old"], volumesFrom }));
     t.strictSame(calls.slice(1), [
       ["remove", "old", { isEnded: true }],
@@ -133,7 +137,7 @@ t.test("start of a single-container job passes no network, volumes or owner", as
 t.test(
   "stop removes the containers that are not kept, and stops the main container last",
   async (t) => {
-    const { perform, calls } = runnerOf();
+    const { perform, calls } = createRunner();
     await perform(
       stop(
         { id: "web", isLast: true, volumeOwner: "me" },
@@ -151,7 +155,7 @@ t.test(
 );
 
 t.test("runs one action per task at a time and reports its activity", async (t) => {
-  const { runner, perform, told } = runnerOf({ pull: 10, run: 10, stop: 10 });
+  const { runner, perform, told: results } = createRunner({ pull: 10, run: 10, stop: 10 });
   await perform(start());
   const seen = [runner.activityOf(t1)];
   for (const ms of [10, 10, 5]) {
@@ -159,24 +163,24 @@ t.test("runs one action per task at a time and reports its activity", async (t) 
     seen.push(runner.activityOf(t1));
   }
   t.strictSame(seen, ["preparing", "starting", undefined, "stopping"]);
-  t.strictSame(told, ["t1 started at 20"]);
+  t.strictSame(results, ["t1 started at 20"]);
 });
 
 t.test(
   "concurrent starts share one pull, which survives the first one's cancellation",
   async (t) => {
-    const { clock, runner, perform, told } = runnerOf({ pull: 100 });
+    const { clock, runner, perform, told: results } = createRunner({ pull: 100 });
     await perform(start(), 30);
     await perform(start({ taskId: t2 }), 30);
     runner.cancelObsoleteStarts([task({ desired: "stopped" }), task({ id: t2 })]);
     await clock.advance(40);
     await perform(start(), 100);
-    t.strictSame(told, ["t1 ended at 60", "t2 started at 100", "t1 started at 200"]);
+    t.strictSame(results, ["t1 ended at 60", "t2 started at 100", "t1 started at 200"]);
   },
 );
 
 t.test("a stop is not cancelled when its task is removed, and waitForIdle awaits it", async (t) => {
-  const { clock, runner, perform } = runnerOf({ stop: 100 });
+  const { clock, runner, perform } = createRunner({ stop: 100 });
   await perform(stop({}));
   runner.cancelObsoleteStarts([]);
   const finishedAtMs = runner.waitForIdle().then(() => clock.monotonic());
@@ -185,12 +189,12 @@ t.test("a stop is not cancelled when its task is removed, and waitForIdle awaits
 });
 
 t.test("an aborted runner reports no outcomes and starts no actions", async (t) => {
-  const { clock, runner, perform, told, stopping } = runnerOf({ pull: 100 });
+  const { clock, runner, perform, told: results, stopping } = createRunner({ pull: 100 });
   await perform(start());
   stopping.abort();
   await clock.advance(0);
   runner.run(start());
-  t.strictSame([told, runner.busyTasks().size, clock.sleepers], [[], 0, 0]);
+  t.strictSame([results, runner.busyTasks().size, clock.sleepers], [[], 0, 0]);
 });
 
 for (const [step, action, end] of [
@@ -199,9 +203,9 @@ for (const [step, action, end] of [
   ["stop", stop({}), "ended at 36000"],
 ] as const) {
   t.test(`a hanging ${step} times out`, async (t) => {
-    const { perform, told } = runnerOf({ [step]: 2_000_000 });
+    const { perform, told: results } = createRunner({ [step]: 2_000_000 });
     await perform(action, 1_000_000);
-    t.strictSame(told, [`t1 ${end}`]);
+    t.strictSame(results, [`t1 ${end}`]);
   });
 }
 
@@ -212,35 +216,35 @@ t.test("a transient error delays the retry and does not fail the start", async (
     ["stopped", "ended at 1000"],
     ["engine_unreachable", "ended at 1000"],
   ] as const) {
-    const { perform, told } = runnerOf({}, { run: code });
+    const { perform, told: results } = createRunner({}, { run: code });
     await perform(start(), 1_000);
-    t.strictSame(told, [`t1 ${end}`], code);
+    t.strictSame(results, [`t1 ${end}`], code);
   }
 });
 
 t.test("a persistent engine error", async (t) => {
-  async function troubledFor(ms: number) {
-    const rig = runnerOf({}, { run: "engine_unreachable" });
-    await rig.perform(start(), ms);
-    const next = () => rig.perform(start(), 1_000).then(() => rig.outcomes.at(-1)?.kind);
-    return { ...rig, next };
+  async function failEngineFor(ms: number) {
+    const harness = createRunner({}, { run: "engine_unreachable" });
+    await harness.perform(start(), ms);
+    const next = () => harness.perform(start(), 1_000).then(() => harness.outcomes.at(-1)?.kind);
+    return { ...harness, next };
   }
 
   t.test("fails the start after 15 s, then restarts the timer", async (t) => {
-    t.equal(await (await troubledFor(14_999)).next(), "ended");
-    const { runner, next } = await troubledFor(15_000);
+    t.equal(await (await failEngineFor(14_999)).next(), "ended");
+    const { runner, next } = await failEngineFor(15_000);
     runner.cancelObsoleteStarts([task()]);
     t.strictSame([await next(), await next()], ["start_failed", "ended"]);
   });
 
   t.test("is forgotten when the task is removed", async (t) => {
-    const { runner, next } = await troubledFor(15_000);
+    const { runner, next } = await failEngineFor(15_000);
     runner.cancelObsoleteStarts([]);
     t.equal(await next(), "ended");
   });
 
   t.test("is forgotten after a successful start", async (t) => {
-    const { fails, next } = await troubledFor(15_000);
+    const { fails, next } = await failEngineFor(15_000);
     delete fails.run;
     t.equal(await next(), "started");
     fails.run = "engine_unreachable";
@@ -249,7 +253,7 @@ t.test("a persistent engine error", async (t) => {
 });
 
 t.test("logs every start, stop and failure", async (t) => {
-  const { perform, logged } = runnerOf({}, { remove: "engine_failed" });
+  const { perform, logged } = createRunner({}, { remove: "engine_failed" });
   for (const action of [start(), stop({ isKept: true }), stop({})]) await perform(action);
   t.strictSame(logged, ["container started", "container stopped", "action failed"]);
 });

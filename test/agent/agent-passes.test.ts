@@ -5,26 +5,26 @@ import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import type { TaskStatus } from "../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, template } from "../builders.ts";
 import { healthCheck } from "./containers.ts";
-import { Rig } from "./rig.ts";
+import { AgentHarness } from "./rig.ts";
 import { WatchedClock } from "./watched-clock.ts";
 
 const self = nodeId("n1");
 
 /** Starts an agent and counts its listings, saves, probes and reports. */
-async function startCounted(t: Test, rig: Rig) {
+async function startInstrumentedAgent(t: Test, harness: AgentHarness) {
   const clock = new WatchedClock();
   const counts = { lists: 0, saves: 0, probes: 0, reports: 0 };
   const warnings: string[] = [];
-  const runtime = new MemoryRuntime({ host: rig.machine, nodeId: self, clusterId: "c1" });
+  const runtime = new MemoryRuntime({ host: harness.host, nodeId: self, clusterId: "c1" });
   const list = runtime.list.bind(runtime);
   runtime.list = async (options) => {
     counts.lists += 1;
-    await clock.sleep(rig.listMs, options);
+    await clock.sleep(harness.listMs, options);
     return await list(options);
   };
   const probe = async () => {
     counts.probes += 1;
-    return rig.probeResult;
+    return harness.probeResult;
   };
   const saveState = async () => {
     counts.saves += 1;
@@ -32,13 +32,13 @@ async function startCounted(t: Test, rig: Rig) {
   const agent = await startAgent({
     self,
     clusterId: new Cell("c1"),
-    state: rig.state,
+    state: harness.state,
     saveState,
     runtime,
     probes: { http: probe, tcp: probe },
-    isSettled: rig.isSettled,
+    isSettled: harness.isSettled,
     drained: () => false,
-    drainChanged: rig.drained,
+    drainChanged: harness.drained,
     clock,
     logger: { ...silentLogger, warn: (_, message) => warnings.push(message) },
   });
@@ -51,54 +51,54 @@ async function startCounted(t: Test, rig: Rig) {
 }
 
 t.test("an idle agent lists every 30 s and ignores the tasks of other nodes", async (t) => {
-  const [own, second] = [task(), task({ id: taskId("t2"), slot: 2 })];
-  const rig = new Rig({ tasks: [own, second] });
-  const { clock, counts } = await startCounted(t, rig);
-  t.equal(rig.running[0]?.labels[containerLabels.clusterId], "c1");
+  const [first, second] = [task(), task({ id: taskId("t2"), slot: 2 })];
+  const harness = new AgentHarness({ tasks: [first, second] });
+  const { clock, counts } = await startInstrumentedAgent(t, harness);
+  t.equal(harness.running[0]?.labels[containerLabels.clusterId], "c1");
   const before = { ...counts };
-  rig.setTasks(own, second, task({ id: taskId("t3"), nodeId: nodeId("n2") }));
+  harness.setTasks(first, second, task({ id: taskId("t3"), nodeId: nodeId("n2") }));
   await clock.advance(25_000);
   t.strictSame(counts, before);
   await clock.advance(10_000);
   t.strictSame(counts, { ...before, lists: before.lists + 1 });
-  rig.setTasks(own, { ...second, desired: "stopped" });
+  harness.setTasks(first, { ...second, desired: "stopped" });
   t.equal(counts.saves, before.saves + 1, "a change to a local task is persisted immediately");
 });
 
 t.test("a draining task is not probed, and is stopped at its drain timeout", async (t) => {
-  const rig = new Rig({ template: { healthCheck } });
-  const { clock, counts } = await startCounted(t, rig);
+  const harness = new AgentHarness({ template: { healthCheck } });
+  const { clock, counts } = await startInstrumentedAgent(t, harness);
   await clock.advance(500);
-  rig.setTasks(task({ desired: "stopped" }));
+  harness.setTasks(task({ desired: "stopped" }));
   await clock.advance(0);
   const before = { ...counts };
   await clock.advance(9_999);
   t.strictSame(counts, before);
   await clock.advance(1);
-  t.strictSame(rig.running, []);
+  t.strictSame(harness.running, []);
 });
 
 t.test("a disposed agent leaves no timers or subscriptions", async (t) => {
   const second = task({ id: taskId("t2"), slot: 2 });
-  const rig = new Rig({ template: { healthCheck }, tasks: [task(), second] });
-  const { agent, clock, counts } = await startCounted(t, rig);
+  const harness = new AgentHarness({ template: { healthCheck }, tasks: [task(), second] });
+  const { agent, clock, counts } = await startInstrumentedAgent(t, harness);
   for (const stoppedAtIndex of [1, 2]) {
-    rig.setTasks(task({ desired: "stopped", stoppedAtIndex }), second);
+    harness.setTasks(task({ desired: "stopped", stoppedAtIndex }), second);
     await clock.advance(0);
   }
   await agent[Symbol.asyncDispose]();
   const before = { ...counts };
-  rig.setTasks();
+  harness.setTasks();
   await clock.advance(0);
   t.strictSame([counts, clock.sleepers], [before, 0]);
 });
 
 t.test("the engine counts as down 15 s after the first failed listing began", async (t) => {
   for (const listMs of [14_999, 15_000]) {
-    const rig = new Rig();
-    rig.listMs = listMs;
-    rig.machine.isReachable = false;
-    const { agent, clock, warnings } = await startCounted(t, rig);
+    const harness = new AgentHarness();
+    harness.listMs = listMs;
+    harness.host.isReachable = false;
+    const { agent, clock, warnings } = await startInstrumentedAgent(t, harness);
     await clock.advance(listMs);
     t.equal(agent.isEngineDown.get(), listMs === 15_000);
     t.strictSame([agent.statuses.get(), warnings], [[], ["agent pass failed"]]);
@@ -106,22 +106,22 @@ t.test("the engine counts as down 15 s after the first failed listing began", as
 });
 
 t.test("short engine outages do not accumulate", async (t) => {
-  const rig = new Rig();
-  const { agent, clock } = await startCounted(t, rig);
+  const harness = new AgentHarness();
+  const { agent, clock } = await startInstrumentedAgent(t, harness);
   for (const isReachable of [false, true, false]) {
-    rig.machine.isReachable = isReachable;
-    rig.drained.set(new Set());
+    harness.host.isReachable = isReachable;
+    harness.drained.set(new Set());
     await clock.advance(12_000);
     t.equal(agent.isEngineDown.get(), false);
   }
 });
 
 t.test("detects the removal of a container that was never listed", async (t) => {
-  const rig = new Rig();
-  rig.listMs = 100;
-  const { agent, clock } = await startCounted(t, rig);
+  const harness = new AgentHarness();
+  harness.listMs = 100;
+  const { agent, clock } = await startInstrumentedAgent(t, harness);
   await clock.advance(150);
-  rig.machine.remove(rig.running[0]?.id ?? "");
+  harness.host.remove(harness.running[0]?.id ?? "");
   await clock.advance(1_000);
   t.strictSame(
     agent.statuses.get().map(({ restarts, message }) => [restarts, message]),
@@ -132,7 +132,7 @@ t.test("detects the removal of a container that was never listed", async (t) => 
 t.test(
   "an image is prefetched once, and the pull is cancelled when no longer needed",
   async (t) => {
-    const { state } = new Rig();
+    const { state } = new AgentHarness();
     const clock = new WatchedClock();
     const put = (image: string) => {
       const spec = serviceSpec({
@@ -148,7 +148,7 @@ t.test(
       return clock.sleep(60_000, { signal });
     };
     const statuses = new Cell<readonly TaskStatus[]>([]);
-    const ahead = startImagePrefetch({
+    const prefetcher = startImagePrefetch({
       self,
       state,
       statuses,
@@ -156,10 +156,10 @@ t.test(
       logger: silentLogger,
       runtime: { ensureImage },
     });
-    const told: string[] = [];
-    ahead.images.subscribe(() =>
-      told.push(
-        ahead.images
+    const published: string[] = [];
+    prefetcher.images.subscribe(() =>
+      published.push(
+        prefetcher.images
           .get()
           .map(({ image }) => image)
           .join(),
@@ -172,8 +172,8 @@ t.test(
       pulls.map(({ aborted }) => aborted),
       [true, false],
     );
-    ahead[Symbol.dispose]();
+    prefetcher[Symbol.dispose]();
     await put("web:4");
-    t.strictSame([told, clock.sleepers], [["web:2", "web:3"], 0]);
+    t.strictSame([published, clock.sleepers], [["web:2", "web:3"], 0]);
   },
 );

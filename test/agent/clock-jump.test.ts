@@ -4,13 +4,13 @@ import { emptyTaskRecord } from "../../src/agent/task-record.ts";
 import { task, template } from "../builders.ts";
 
 t.test("setting the wall clock back does not extend a restart delay", async (t) => {
-  const wanted = task();
+  const desired = task();
   const plan = (now: number, monotonicMs: number) =>
     planNode({
-      tasks: [wanted],
+      tasks: [desired],
       templateOf: () => template(),
       containers: [],
-      records: new Map([[wanted.id, { ...emptyTaskRecord, startAtMs: 2_000 }]]),
+      records: new Map([[desired.id, { ...emptyTaskRecord, startAtMs: 2_000 }]]),
       healthOf: () => undefined,
       isDrained: () => false,
       busy: new Set(),

@@ -42,7 +42,7 @@ export function container(
 }
 
 /** Builds a pod container whose id is its name. */
-export function part(name: string, state: Container["state"] = upSince(100)): Container {
+export function podContainer(name: string, state: Container["state"] = upSince(100)): Container {
   return container(name, { name, state });
 }
 
@@ -80,15 +80,15 @@ export function health(
 }
 
 /** Builds a pod of `web` and these containers, which default to sidecars. */
-export function podOf(others: Readonly<Record<string, Partial<PodContainer>>>): TaskTemplate {
+export function podTemplate(others: Readonly<Record<string, Partial<PodContainer>>>): TaskTemplate {
   const { pod: _, ...plain } = template();
   const named = Object.entries(others).map(
-    ([name, own]): PodContainer => ({
+    ([name, overrides]): PodContainer => ({
       ...plain,
       role: "companion",
       name,
       image: `${name}:1`,
-      ...own,
+      ...overrides,
     }),
   );
   return template({ pod: { main: "web", others: named } });

@@ -18,8 +18,8 @@ function startUpdating(t: Test, ensureImage: (image: string) => Promise<void>) {
   const commands = [put("web:1"), updateTasks({ create: [task()] }), put("web:2")];
   const state = new Cell<ClusterState>(applyAll(commands, clusterOf("n1")));
   const clock = new VirtualClock();
-  const asked: string[] = [];
-  const ahead = startImagePrefetch({
+  const pulls: string[] = [];
+  const prefetcher = startImagePrefetch({
     self: nodeId("n1"),
     state,
     statuses: new Cell([]),
@@ -27,36 +27,36 @@ function startUpdating(t: Test, ensureImage: (image: string) => Promise<void>) {
     logger: silentLogger,
     runtime: {
       ensureImage: (image) => {
-        asked.push(image);
+        pulls.push(image);
         return ensureImage(image);
       },
     },
   });
-  t.teardown(() => ahead[Symbol.dispose]());
+  t.teardown(() => prefetcher[Symbol.dispose]());
   const change = (...more: Parameters<typeof applyAll>[0]) =>
     state.set(applyAll(more, state.get()));
-  return { clock, asked, images: ahead.images, put, change };
+  return { clock, pulls, images: prefetcher.images, put, change };
 }
 
 t.test("pulls the image of a pending update and reports when it is present", async (t) => {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const { clock, asked, images, change, put } = startUpdating(t, () => promise);
+  const { clock, pulls, images, change, put } = startUpdating(t, () => promise);
   await clock.advance(1);
   t.strictSame(images.get(), [{ image: "web:2", isThere: false, failures: 0 }]);
   resolve();
   await clock.advance(1);
   t.strictSame(images.get(), [{ image: "web:2", isThere: true, failures: 0 }]);
-  t.strictSame(asked, ["web:2"]);
+  t.strictSame(pulls, ["web:2"]);
   change(put("web:1"));
   t.strictSame(images.get(), [], "an image that is no longer needed is not reported");
 });
 
 t.test("a failed pull is counted and retried with backoff", async (t) => {
-  const { clock, asked, images } = startUpdating(t, () =>
+  const { clock, pulls, images } = startUpdating(t, () =>
     Promise.reject(new CodedError("image_not_found", "no such image")),
   );
   await clock.advance(3_500);
-  t.equal(asked.length, 3, "immediately, after 1 s and after another 2 s");
+  t.equal(pulls.length, 3, "immediately, after 1 s and after another 2 s");
   const image = {
     image: "web:2",
     isThere: false,
@@ -67,7 +67,7 @@ t.test("a failed pull is counted and retried with backoff", async (t) => {
   };
   t.strictSame(images.get(), [image]);
   await clock.advance(3_000);
-  t.equal(asked.length, 3);
+  t.equal(pulls.length, 3);
 });
 
 t.test("an unreachable engine does not count as an image failure", async (t) => {

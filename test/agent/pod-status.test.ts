@@ -16,11 +16,11 @@ import {
   health,
   healthCheck,
   noRestart,
-  part,
-  podOf,
+  podContainer,
+  podTemplate,
 } from "./containers.ts";
 
-const pod = podOf({ setup: { role: "init", healthCheck }, log: { healthCheck } });
+const pod = podTemplate({ setup: { role: "init", healthCheck }, log: { healthCheck } });
 const statusesOf = (...containers: Container[]) =>
   buildContainerStatuses(pod, undefined, containers, () => undefined);
 const interrupted = exited(0, { isInterrupted: true });
@@ -29,7 +29,9 @@ t.test(
   "only a non-init container with a health check is starting before its first probe",
   async (t) => {
     t.strictSame(
-      statusesOf(part("setup"), part("web"), part("log")).map((each) => each.health),
+      statusesOf(podContainer("setup"), podContainer("web"), podContainer("log")).map(
+        (each) => each.health,
+      ),
       ["none", "none", "starting"],
     );
   },
@@ -37,17 +39,19 @@ t.test(
 
 t.test("a container has succeeded if it exited 0 without being interrupted", async (t) => {
   t.strictSame(
-    statusesOf(part("setup", exited(0)), part("web", exited(1)), part("log", interrupted)).map(
-      (each) => each.state,
-    ),
+    statusesOf(
+      podContainer("setup", exited(0)),
+      podContainer("web", exited(1)),
+      podContainer("log", interrupted),
+    ).map((each) => each.state),
     ["succeeded", "failed", "failed"],
   );
 });
 
 t.test("a pod is up while its main container runs and no sidecar has failed", async (t) => {
-  t.equal(isPodUp(statusesOf(part("web"), part("log", exited(0)))), true);
-  t.equal(isPodUp(statusesOf(part("web"), part("log", exited(1)))), false);
-  t.equal(isPodUp(statusesOf(part("web", exited(0)), part("log"))), false);
+  t.equal(isPodUp(statusesOf(podContainer("web"), podContainer("log", exited(0)))), true);
+  t.equal(isPodUp(statusesOf(podContainer("web"), podContainer("log", exited(1)))), false);
+  t.equal(isPodUp(statusesOf(podContainer("web", exited(0)), podContainer("log"))), false);
 });
 
 t.test("a pod has the worst health of its containers", async (t) => {
@@ -80,20 +84,20 @@ t.test("a container waits until its dependencies run and, if checked, are health
     template: template(),
     startsAfterHealthy: ["web", "log"],
   } as const;
-  const may = (containers: Container[], known: Record<string, TaskHealth>) =>
+  const canStart = (containers: Container[], known: Record<string, TaskHealth>) =>
     canStartContainer(
       { healthOf: (id) => known[id] && health(known[id]) },
       pod,
       next,
       new Map(containers.map((each) => [each.id, each])),
     );
-  const [web, log] = [part("web"), part("log")];
-  t.equal(may([web, log], { log: "healthy" }), true);
-  t.equal(may([web, log], {}), false);
-  t.equal(may([log], { log: "healthy" }), false);
-  t.equal(may([part("web", exited(0)), log], { log: "healthy" }), false);
-  const ofImage = { ...web, imageHealth: { status: "starting", message: "" } } as const;
-  t.equal(may([ofImage, log], { log: "healthy", web: "starting" }), false);
+  const [web, log] = [podContainer("web"), podContainer("log")];
+  t.equal(canStart([web, log], { log: "healthy" }), true);
+  t.equal(canStart([web, log], {}), false);
+  t.equal(canStart([log], { log: "healthy" }), false);
+  t.equal(canStart([podContainer("web", exited(0)), log], { log: "healthy" }), false);
+  const withImageCheck = { ...web, imageHealth: { status: "starting", message: "" } } as const;
+  t.equal(canStart([withImageCheck, log], { log: "healthy", web: "starting" }), false);
 });
 
 t.test(
@@ -101,20 +105,20 @@ t.test(
   async (t) => {
     const others = [
       container("old", { name: "web", restarts: 1, endpoints: [endpoint(1)] }),
-      part("setup"),
-      part("unknown"),
-      part("log"),
+      podContainer("setup"),
+      podContainer("unknown"),
+      podContainer("log"),
     ];
     const target = { containerId: "log", spec: healthCheck, startedAtMs: 100, host: "localhost" };
     const endpoints = [endpoint(80)];
-    t.strictSame(buildHealthTargets(pod, [...others, { ...part("web"), endpoints }]), [
+    t.strictSame(buildHealthTargets(pod, [...others, { ...podContainer("web"), endpoints }]), [
       { ...target, endpoints },
     ]);
     const ingress = [{ host: "a.example", path: "/", port: 80 }];
     t.strictSame(buildHealthTargets(pod, others, { ports: [], ingress }), [
       { ...target, endpoints: [] },
     ]);
-    t.strictSame(buildHealthTargets(pod, [part("log", exited(1))]), []);
+    t.strictSame(buildHealthTargets(pod, [podContainer("log", exited(1))]), []);
   },
 );
 
@@ -122,7 +126,7 @@ t.test(
   "without a health check, the main container's published and ingress TCP ports are probed",
   async (t) => {
     const endpoints = [80, 81, 82, 83].map(endpoint);
-    const containers = ["web", "log"].map((name) => ({ ...part(name), endpoints }));
+    const containers = ["web", "log"].map((name) => ({ ...podContainer(name), endpoints }));
     const targetsOf = (protocol: "tcp" | "udp") => {
       const access: ServiceExposure = {
         ports: [{ target: 81, protocol: "tcp", mode: "ingress", appProtocol: "auto" }],
@@ -130,7 +134,7 @@ t.test(
       };
       return buildHealthTargets(
         {
-          ...podOf({ log: {} }),
+          ...podTemplate({ log: {} }),
           hostPorts: [{ target: 82, protocol, mode: "host", appProtocol: "auto" }],
         },
         containers,

@@ -12,8 +12,8 @@ import {
   exited,
   health,
   healthCheck,
-  part,
-  podOf,
+  podContainer,
+  podTemplate,
   record,
   upSince,
 } from "./containers.ts";
@@ -34,7 +34,7 @@ const waiting: TaskStatus = {
 const running: TaskStatus = { ...waiting, phase: "running", containerId: "a", sinceMs: 100 };
 const stopping: TaskStatus = { ...waiting, phase: "stopping", containerId: "a" };
 
-function reportOf(
+function buildReport(
   containers: readonly Container[],
   { known, ...input }: Partial<ReportInput> & { readonly known?: TaskRecord } = {},
 ) {
@@ -57,16 +57,16 @@ function reportOf(
 t.test("reports tasks in id order", async (t) => {
   const tasks = ["b", "c", "a"].map((id) => task({ id: taskId(id) }));
   t.strictSame(
-    reportOf([], { tasks }).map((each) => each.taskId),
+    buildReport([], { tasks }).map((each) => each.taskId),
     ["a", "b", "c"],
   );
 });
 
 t.test("a task in backoff reports its retry time on the wall clock", async (t) => {
   const known = record({ startAtMs: 2_001.2 });
-  t.strictSame(reportOf([], { known }), [{ ...waiting, retryAtMs: 9_001 }]);
-  t.strictSame(reportOf([], { known: record({ startAtMs: 2_000 }) }), [waiting]);
-  t.strictSame(reportOf([], { known, activityOf: () => "starting" }), [
+  t.strictSame(buildReport([], { known }), [{ ...waiting, retryAtMs: 9_001 }]);
+  t.strictSame(buildReport([], { known: record({ startAtMs: 2_000 }) }), [waiting]);
+  t.strictSame(buildReport([], { known, activityOf: () => "starting" }), [
     { ...waiting, phase: "starting" },
   ]);
 });
@@ -76,68 +76,73 @@ t.test("reports the previous failure, truncated to 1,000 characters", async (t) 
     { exitCode: 3, startFailures: 2, failure: uncoded("x".repeat(1_001)) },
     { interruptions: 1 },
   );
-  const told = { exitCode: 3, startFailures: 2, interruptions: 1, ...uncoded("x".repeat(1_000)) };
-  t.strictSame(reportOf([], { known }), [{ ...waiting, ...told }]);
-  t.strictSame(reportOf([up], { known }), [{ ...running, ...told }]);
+  const expected = {
+    exitCode: 3,
+    startFailures: 2,
+    interruptions: 1,
+    ...uncoded("x".repeat(1_000)),
+  };
+  t.strictSame(buildReport([], { known }), [{ ...waiting, ...expected }]);
+  t.strictSame(buildReport([up], { known }), [{ ...running, ...expected }]);
 });
 
 t.test("reports the newest of several running containers", async (t) => {
   const containers = [1, 2, 0].map((restarts) => container(`c${restarts}`, { restarts }));
-  t.strictSame(reportOf(containers), [{ ...running, containerId: "c2", restarts: 2 }]);
+  t.strictSame(buildReport(containers), [{ ...running, containerId: "c2", restarts: 2 }]);
 });
 
 t.test("reports an orphan container while it runs", async (t) => {
-  t.strictSame(reportOf([down, up], { tasks: [] }), [running]);
-  t.strictSame(reportOf([up], { tasks: [], activityOf: () => "stopping" }), [stopping]);
-  t.strictSame(reportOf([down], { tasks: [] }), []);
+  t.strictSame(buildReport([down, up], { tasks: [] }), [running]);
+  t.strictSame(buildReport([up], { tasks: [], activityOf: () => "stopping" }), [stopping]);
+  t.strictSame(buildReport([down], { tasks: [] }), []);
 });
 
 t.test("omits a stopped task once it has no containers and no action in flight", async (t) => {
-  const atRest = [{ ...waiting, phase: "stopping" }];
-  t.strictSame(reportOf([up], { tasks: stopped }), [stopping]);
-  t.strictSame(reportOf([down], { tasks: stopped }), atRest);
-  t.strictSame(reportOf([], { tasks: stopped, activityOf: () => "starting" }), atRest);
-  t.strictSame(reportOf([], { tasks: stopped, isChanging: () => true }), atRest);
-  t.strictSame(reportOf([], { tasks: stopped }), []);
+  const inactive = [{ ...waiting, phase: "stopping" }];
+  t.strictSame(buildReport([up], { tasks: stopped }), [stopping]);
+  t.strictSame(buildReport([down], { tasks: stopped }), inactive);
+  t.strictSame(buildReport([], { tasks: stopped, activityOf: () => "starting" }), inactive);
+  t.strictSame(buildReport([], { tasks: stopped, isChanging: () => true }), inactive);
+  t.strictSame(buildReport([], { tasks: stopped }), []);
 });
 
 t.test("reports a committed result, with any container that still runs", async (t) => {
   const failed = [task({ result: { outcome: "failed", exitCode: 4, message: "no", atMs: 7 } })];
-  t.strictSame(reportOf([up], { tasks: failed }), [
+  t.strictSame(buildReport([up], { tasks: failed }), [
     { ...running, phase: "failed", exitCode: 4, ...uncoded("no"), sinceMs: 7 },
   ]);
   const done = [task({ result: { outcome: "succeeded", message: "", atMs: 7 } })];
-  t.strictSame(reportOf([], { tasks: done }), [{ ...waiting, phase: "completed", sinceMs: 7 }]);
+  t.strictSame(buildReport([], { tasks: done }), [{ ...waiting, phase: "completed", sinceMs: 7 }]);
 });
 
 t.test("a failed task that will be replaced is stopping while its container runs", async (t) => {
   const known = record({ final: "failed" });
   const failed = [{ ...stopping, phase: "failed" }];
-  t.strictSame(reportOf([up], { known }), [stopping]);
-  t.strictSame(reportOf([up], { known, tasks: [task({ run: 1 })] }), failed);
-  t.strictSame(reportOf([up], { known, templateOf: () => undefined }), failed);
+  t.strictSame(buildReport([up], { known }), [stopping]);
+  t.strictSame(buildReport([up], { known, tasks: [task({ run: 1 })] }), failed);
+  t.strictSame(buildReport([up], { known, templateOf: () => undefined }), failed);
 });
 
 t.test("a container with a health check is starting before its first probe", async (t) => {
-  t.strictSame(reportOf([up], { templateOf: () => template({ healthCheck }) }), [
+  t.strictSame(buildReport([up], { templateOf: () => template({ healthCheck }) }), [
     { ...running, health: "starting" },
   ]);
-  t.strictSame(reportOf([up], { templateOf: () => undefined }), [running]);
+  t.strictSame(buildReport([up], { templateOf: () => undefined }), [running]);
 });
 
-for (const [state, before, told] of [
+for (const [state, before, expected] of [
   ["unhealthy", "crashed", "refused"],
   ["starting", "crashed", "crashed"],
   ["starting", "", "refused"],
   ["healthy", "", ""],
 ] as const) {
   t.test(
-    `with health ${state}, previous failure "${before}" and a refused probe, the message is "${told}"`,
+    `with health ${state}, previous failure "${before}" and a refused probe, the message is "${expected}"`,
     async (t) => {
       const healthOf = () => health(state, { message: "refused" });
       t.strictSame(
-        reportOf([up], { healthOf, known: record(before ? { failure: uncoded(before) } : {}) }),
-        [{ ...running, health: state, ...(told && uncoded(told)) }],
+        buildReport([up], { healthOf, known: record(before ? { failure: uncoded(before) } : {}) }),
+        [{ ...running, health: state, ...(expected && uncoded(expected)) }],
       );
     },
   );
@@ -151,29 +156,35 @@ t.test("any container's volumes and pause apply to its own task only", async (t)
   });
   const message = "paused by somebody outside Skein; to resume it, run: docker unpause log";
   const pause = { reason: "paused", message, details: { engineName: "log" } };
-  t.strictSame(reportOf([up, paused, { ...up, taskId: t2 }]), [
+  t.strictSame(buildReport([up, paused, { ...up, taskId: t2 }]), [
     { ...running, health: "starting", holdsVolumes: true, isPaused: true, ...pause },
     { ...running, taskId: t2 },
   ]);
-  t.strictSame(reportOf([up, paused], { tasks: stopped }), [
+  t.strictSame(buildReport([up, paused], { tasks: stopped }), [
     { ...stopping, holdsVolumes: true, isPaused: true, ...pause },
   ]);
 });
 
 t.test("a pod's sinceMs is the latest start of its current containers", async (t) => {
-  const templateOf = () => podOf({ setup: { role: "init" }, log: {} });
-  const shortly = (...containers: Container[]) =>
-    reportOf(containers, { templateOf }).map((each) => [
+  const templateOf = () => podTemplate({ setup: { role: "init" }, log: {} });
+  const summarize = (...containers: Container[]) =>
+    buildReport(containers, { templateOf }).map((each) => [
       each.phase,
       each.containerId,
       each.sinceMs,
     ]);
   const stray = container("stray", { restarts: 5, state: upSince(800) });
-  t.strictSame(shortly(part("setup", exited(0)), part("web"), part("log", upSince(300)), stray), [
-    ["running", "web", 300],
-  ]);
-  t.strictSame(shortly(part("web")), [["starting", undefined, 9_000]]);
-  t.strictSame(shortly(), [["preparing", undefined, 9_000]]);
+  t.strictSame(
+    summarize(
+      podContainer("setup", exited(0)),
+      podContainer("web"),
+      podContainer("log", upSince(300)),
+      stray,
+    ),
+    [["running", "web", 300]],
+  );
+  t.strictSame(summarize(podContainer("web")), [["starting", undefined, 9_000]]);
+  t.strictSame(summarize(), [["preparing", undefined, 9_000]]);
 });
 
 t.test("an unchanged phase keeps its timestamps, except for running", async (t) => {
@@ -181,9 +192,9 @@ t.test("an unchanged phase keeps its timestamps, except for running", async (t) 
     { ...waiting, sinceMs: 5 },
     { ...waiting, sinceMs: 5, retryAtMs: 6 },
   ]) {
-    t.strictSame(reportOf([], { previous: [before] }), [before]);
+    t.strictSame(buildReport([], { previous: [before] }), [before]);
   }
-  t.strictSame(reportOf([up], { previous: [{ ...running, sinceMs: 5 }] }), [running]);
+  t.strictSame(buildReport([up], { previous: [{ ...running, sinceMs: 5 }] }), [running]);
 });
 
 for (const [restarts, phase, isKept] of [
@@ -198,7 +209,7 @@ for (const [restarts, phase, isKept] of [
     `"${phase}" at restart ${restarts} ${isKept ? "takes precedence over" : "is replaced by"} "running" at restart 1`,
     async (t) => {
       const before = { ...running, restarts, phase, sinceMs: 5 };
-      t.strictSame(reportOf([container("a", { restarts: 1 })], { previous: [before] }), [
+      t.strictSame(buildReport([container("a", { restarts: 1 })], { previous: [before] }), [
         isKept ? before : { ...running, restarts: 1 },
       ]);
     },
@@ -207,7 +218,7 @@ for (const [restarts, phase, isKept] of [
 
 t.test("a not-listening message names the ports that the task does listen on", async (t) => {
   const messageWith = (tcp: readonly number[]) =>
-    reportOf([up], {
+    buildReport([up], {
       healthOf: () => ({ ...startingHealth, message: "Not on 81.", details: { ports: [81] } }),
       networkOf: () => ({ tcp, udp: [] }),
     })[0]?.message;

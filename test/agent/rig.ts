@@ -14,33 +14,33 @@ import { VirtualClock } from "./virtual-clock.ts";
 
 const self = nodeId("n1");
 
-function savedAlready(): PromiseWithResolvers<void> {
+function resolvedDeferred(): PromiseWithResolvers<void> {
   const saved = Promise.withResolvers<void>();
   saved.resolve();
   return saved;
 }
 
-type RigOptions = {
+type HarnessOptions = {
   readonly tasks?: readonly Task[];
   readonly template?: Partial<TaskTemplate>;
   readonly ingress?: ServiceSpec["ingress"];
-  readonly machine?: Partial<MemoryHostOptions>;
+  readonly host?: Partial<MemoryHostOptions>;
   readonly isSettled?: boolean;
 };
 
 /** A runtime with configurable latency. A delayed listing is stale by that delay. */
 class SlowRuntime extends MemoryRuntime {
-  readonly #rig: Rig;
+  readonly #harness: AgentHarness;
 
-  constructor(rig: Rig) {
-    super({ host: rig.machine, nodeId: self, clusterId: "c1" });
-    this.#rig = rig;
+  constructor(harness: AgentHarness) {
+    super({ host: harness.host, nodeId: self, clusterId: "c1" });
+    this.#harness = harness;
   }
 
   override async list(options: { readonly signal: AbortSignal }): Promise<readonly Container[]> {
     const seen = await super.list(options);
-    if (this.#rig.listMs > 0) await this.#rig.clock.sleep(this.#rig.listMs, options);
-    if (!this.#rig.hasProcesses) return seen;
+    if (this.#harness.listMs > 0) await this.#harness.clock.sleep(this.#harness.listMs, options);
+    if (!this.#harness.hasProcesses) return seen;
     return seen.map((each) => ({ ...each, pid: Number(each.id.slice(-6)) }));
   }
 
@@ -48,21 +48,21 @@ class SlowRuntime extends MemoryRuntime {
     image: string,
     options: { readonly signal: AbortSignal },
   ): Promise<void> {
-    if (this.#rig.pullMs > 0) await this.#rig.clock.sleep(this.#rig.pullMs, options);
+    if (this.#harness.pullMs > 0) await this.#harness.clock.sleep(this.#harness.pullMs, options);
     await super.ensureImage(image, options);
   }
 }
 
 /** One simulated node: a host that outlives its agents, a cluster state and a virtual clock. */
-export class Rig implements AsyncDisposable {
+export class AgentHarness implements AsyncDisposable {
   readonly clock = new VirtualClock();
-  readonly machine: MemoryHost;
+  readonly host: MemoryHost;
   readonly state: Cell<ClusterState>;
   readonly isSettled: Cell<boolean>;
   readonly drained = new Cell<ReadonlySet<TaskId>>(new Set());
   readonly fencedOff = new Cell<ReadonlySet<TaskId>>(new Set());
   /** Controls when `saveState` resolves. */
-  saved = savedAlready();
+  saved = resolvedDeferred();
   /** The latencies of listings and pulls. */
   listMs = 0;
   pullMs = 0;
@@ -71,16 +71,16 @@ export class Rig implements AsyncDisposable {
   probeResult: ProbeResult = { kind: "passed" };
   readonly #open: AsyncDisposable[] = [];
 
-  constructor(options: RigOptions = {}) {
-    const { tasks = [task()], template: part, ingress = [], machine, isSettled = true } = options;
-    this.machine = new MemoryHost({ clock: this.clock, ...machine });
-    const spec = serviceSpec({ template: template(part), ingress });
+  constructor(options: HarnessOptions = {}) {
+    const { tasks = [task()], template: overrides, ingress = [], host, isSettled = true } = options;
+    this.host = new MemoryHost({ clock: this.clock, ...host });
+    const spec = serviceSpec({ template: template(overrides), ingress });
     const known = applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], clusterOf("n1"));
     this.state = new Cell<ClusterState>({ ...known, tasks: asMap(tasks) });
     this.isSettled = new Cell(isSettled);
   }
 
-  async start(more: Partial<AgentOptions> = {}) {
+  async start(overrides: Partial<AgentOptions> = {}) {
     const runtime = new SlowRuntime(this);
     const agent = await startAgent({
       self,
@@ -95,7 +95,7 @@ export class Rig implements AsyncDisposable {
       fencedOff: this.fencedOff,
       clock: this.clock,
       logger: silentLogger,
-      ...more,
+      ...overrides,
     });
     this.#open.push(runtime, agent);
     await this.clock.advance(0);
@@ -107,7 +107,7 @@ export class Rig implements AsyncDisposable {
   }
 
   get running(): readonly { readonly id: string; readonly labels: Container["labels"] }[] {
-    return this.machine.containers
+    return this.host.containers
       .filter(({ state }) => state.kind === "running")
       .map(({ id, request }) => ({ id, labels: request.labels }));
   }
@@ -116,7 +116,7 @@ export class Rig implements AsyncDisposable {
   crash(exitCode = 1): void {
     const [container] = this.running;
     if (container === undefined) throw new Error("No container is running.");
-    this.machine.crash(container.id, exitCode);
+    this.host.crash(container.id, exitCode);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

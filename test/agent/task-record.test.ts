@@ -39,7 +39,7 @@ t.test("recordRunning keeps the first start time and clears a start failure", as
 });
 
 t.test("describeExit classifies an exit and formats its message", async (t) => {
-  for (const [state, cause, how] of [
+  for (const [state, cause, phrase] of [
     [exited(0), "exited", 'exited (exit code 0). It printed last: "bye".'],
     [
       exited(127, { error: "no sh" }),
@@ -57,7 +57,7 @@ t.test("describeExit classifies an exit and formats its message", async (t) => {
     t.strictSame(describeExit(up, { name: "", role: "main" }, { ...state, lastOutput: "bye" }), {
       cause,
       exitCode: state.exitCode,
-      failure: parseLegacyFailure(`The container ${how}`),
+      failure: parseLegacyFailure(`The container ${phrase}`),
       uptimeMs: 400,
     });
   }

@@ -83,7 +83,7 @@ export class VirtualClock implements Clock {
     heap.push(sleeper);
     for (let at = heap.length - 1; at > 0; ) {
       const parent = (at - 1) >> 1;
-      if (!this.#swapWhere(at, parent)) break;
+      if (!this.#swapIfEarlier(at, parent)) break;
       at = parent;
     }
   }
@@ -98,14 +98,14 @@ export class VirtualClock implements Clock {
       const left = 2 * at + 1;
       const right = left + 1;
       const child = isEarlier(heap[right], heap[left]) ? right : left;
-      if (child >= heap.length || !this.#swapWhere(child, at)) break;
+      if (child >= heap.length || !this.#swapIfEarlier(child, at)) break;
       at = child;
     }
     return first;
   }
 
   /** Swaps a child with its parent if it is due earlier, and returns whether it was. */
-  #swapWhere(child: number, parent: number): boolean {
+  #swapIfEarlier(child: number, parent: number): boolean {
     const heap = this.#sleepers;
     const [lower, upper] = [heap[child], heap[parent]];
     if (lower === undefined || upper === undefined || !isEarlier(lower, upper)) return false;

@@ -8,14 +8,14 @@ import { caFingerprint, createClusterCredentials } from "../../src/transport/io/
 export const self = nodeId("n1");
 
 /** Creates the credentials of a new cluster's first node. */
-export async function credentialsOf(clusterId: string) {
+export async function createCredentials(clusterId: string) {
   return await createClusterCredentials({ clusterId, self, nowMs: Date.now() });
 }
 
-type Keys = Awaited<ReturnType<typeof credentialsOf>>;
+type Keys = Awaited<ReturnType<typeof createCredentials>>;
 
 /** Stands in for the cluster port: terminates TLS and forwards to the API socket. */
-export async function startEdge(t: Test, keys: Keys, apiSocketPath: string) {
+export async function startTlsListener(t: Test, keys: Keys, apiSocketPath: string) {
   const { tlsKeyPem: key, tlsCertificatePem, caPem } = keys;
   const pem = { key, cert: `${tlsCertificatePem}\n${caPem}`, ca: caPem };
   const server = createServer({ ...pem, minVersion: "TLSv1.3" }, (socket) => {

@@ -21,7 +21,7 @@ const services = ["shop/web", "shop/db", "blog/web"].map((key) => {
   return { namespace, name };
 });
 
-async function offered(line: string): Promise<string> {
+async function completeLine(line: string): Promise<string> {
   const call = async (route: string, { query }: { readonly query?: { namespace?: string } }) => {
     if (route === "listNodes") return [{ name: "n1" }, { name: "n2" }, { name: "n 3" }];
     if (route === "listVolumes") throw new Error("no answer");
@@ -55,7 +55,7 @@ t.test("completion offers candidates for the position of the word", async (t) =>
     "exec web -": "",
     "volume rm ": "",
   };
-  for (const [line, words] of Object.entries(cases)) t.equal(await offered(line), words, line);
+  for (const [line, words] of Object.entries(cases)) t.equal(await completeLine(line), words, line);
 });
 
 const bin = new URL("../../bin", import.meta.url).pathname;
@@ -79,7 +79,7 @@ for (const [name, [start = "", setUp]] of Object.entries(shells)) {
     t.teardown(() => shell.kill());
     const screen = shell.stdout.setEncoding("utf8")[Symbol.asyncIterator]();
     /** Types the keys and returns the resulting line, by prefixing it with `echo` after Ctrl-A. */
-    const after = async (keys: string) => {
+    const type = async (keys: string) => {
       shell.stdin.write(`${keys} E''ND\x01echo BE''GIN \n`);
       for (let seen = ""; ; ) {
         const { value, done } = await screen.next();
@@ -89,13 +89,13 @@ for (const [name, [start = "", setUp]] of Object.entries(shells)) {
       }
     };
     shell.stdin.write(`${setUp}\n`);
-    t.equal(await after("skein nod\tdr\t"), "skein node drain");
+    t.equal(await type("skein nod\tdr\t"), "skein node drain");
     t.equal(
-      await after("skein up -f comp\t--pull=al\t--sca\tw\t3 deb\t"),
+      await type("skein up -f comp\t--pull=al\t--sca\tw\t3 deb\t"),
       "skein up -f compose.yaml --pull=always --scale web=3 debug",
     );
     t.equal(
-      await after("skein logs c\t"),
+      await type("skein logs c\t"),
       "skein logs c",
       "without a daemon, files are not offered instead",
     );
@@ -111,11 +111,11 @@ t.test(
     const path = join(folder, "skein.sock");
     await using server = createServer((socket) => socket.resume()).listen(path);
     await once(server, "listening");
-    const said = await promisify(execFile)(
+    const output = await promisify(execFile)(
       "skein",
       ["__complete", "--", "--host", path, "ps", ""],
       { env },
     );
-    t.same(said, { stdout: "", stderr: "" });
+    t.same(output, { stdout: "", stderr: "" });
   },
 );

@@ -27,7 +27,7 @@ t.test("the launcher works from any directory and through symlinks", async (t) =
 });
 
 t.test("a command that needs no directory works in a deleted one", async (t) => {
-  const { stdout, stderr } = fromGoneDirectory(t, "version");
+  const { stdout, stderr } = runInDeletedDirectory(t, "version");
   t.match(stdout, /^skein \S+ \(node /, stderr);
 });
 
@@ -35,7 +35,7 @@ t.test("a deleted directory has no manifest, not even Skein's own", async (t) =>
   const manifest = "services: {web: {image: nginx}}";
   const remade = `mkdir ../gone && echo '${manifest}' > ../gone/compose.yaml`;
   for (const meanwhile of ["true", remade]) {
-    const { status, stdout, stderr } = fromGoneDirectory(t, "config --services", meanwhile);
+    const { status, stdout, stderr } = runInDeletedDirectory(t, "config --services", meanwhile);
     t.strictSame([status, stdout], [2, ""]);
     t.match(stderr, /The current directory no longer exists/);
   }
@@ -68,7 +68,7 @@ t.test("an incomplete package reports how to get the missing part", async (t) =>
   }
 });
 
-function fromGoneDirectory(t: Test, command: string, meanwhile = "true") {
+function runInDeletedDirectory(t: Test, command: string, meanwhile = "true") {
   const cwd = t.testdir({ gone: {} });
   const script = [
     // The test runner's preloaded modules fail in a deleted directory.

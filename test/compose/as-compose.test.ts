@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import t from "tap";
 import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
 import { keyTable } from "../../src/compose/schema/key-table.ts";
-import { problemsOf, valid, web, webFile } from "./parse.ts";
+import { findProblems, parseValid, web, webFile } from "./parse.ts";
 
 /** Alternative spellings that Compose or Swarm accept, each paired with its canonical form. */
 
@@ -39,10 +39,10 @@ t.test("an alternative spelling compiles to the same spec, with at most one noti
   ] as const;
   for (const [written, plain] of cases) {
     t.strictSame(web(written), web(plain), written);
-    t.ok(valid(webFile(written)).notices.length <= 1);
+    t.ok(parseValid(webFile(written)).notices.length <= 1);
   }
   t.equal(web("hostname: mail_relay").template.hostname, "mail_relay");
-  t.equal(valid(`name: My Shop\n${webFile("")}`).namespace, "myshop");
+  t.equal(parseValid(`name: My Shop\n${webFile("")}`).namespace, "myshop");
 });
 
 t.test(
@@ -52,10 +52,10 @@ t.test(
       `${webFile(lines)}  other: {image: a, container_name: box, ${other}}\n${rest}`;
     const awaits = "depends_on: {other: {condition: service_completed_successfully}}";
     const ends = (mode: string) => `deploy: {mode: ${mode}, restart_policy: {condition: none}}`;
-    const guest = "network_mode: service:other";
+    const sidecar = "network_mode: service:other";
     const cases = [
-      [file("network_mode: container:box", ""), file(guest, "")],
-      [file(`${guest}\nscale: 2`, "scale: 2"), file(guest, "scale: 2")],
+      [file("network_mode: container:box", ""), file(sidecar, "")],
+      [file(`${sidecar}\nscale: 2`, "scale: 2"), file(sidecar, "scale: 2")],
       [
         file("network_mode: edge", ""),
         file("networks: [edge]", "", "networks: {edge: {external: true}}"),
@@ -71,21 +71,24 @@ t.test(
       ],
     ] as const;
     for (const [written, plain] of cases) {
-      const manifest = valid(written);
-      t.strictSame(manifest.services, valid(plain).services);
-      t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+      const manifest = parseValid(written);
+      t.strictSame(manifest.services, parseValid(plain).services);
+      t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
     }
     for (const other of ["command: 'true'", "restart: always, networks: [inner]"]) {
       const text = file("volumes_from: [other]\nexpose: [80]", other, "networks: {inner: {}}");
-      t.equal(valid(text).services.length, 2, other);
+      t.equal(parseValid(text).services.length, 2, other);
     }
   },
 );
 
 t.test("features that need Compose itself are rejected with the reason", async (t) => {
-  t.match(problemsOf(webFile("develop: {watch: [a]}")).join(), "keeps running next to the sources");
-  t.match(problemsOf(webFile("models: [a]")).join(), "Model Runner");
-  t.match(problemsOf(webFile("provider: {type: a}")).join(), "Compose plugin");
+  t.match(
+    findProblems(webFile("develop: {watch: [a]}")).join(),
+    "keeps running next to the sources",
+  );
+  t.match(findProblems(webFile("models: [a]")).join(), "Model Runner");
+  t.match(findProblems(webFile("provider: {type: a}")).join(), "Compose plugin");
 });
 
 t.test("zero replicas disable a job, even one that others wait for", async (t) => {
@@ -97,20 +100,20 @@ t.test("zero replicas disable a job, even one that others wait for", async (t) =
     "scale: 0, x-schedule: '@daily'",
   ];
   for (const keys of steps) {
-    const manifest = valid(`${awaits}  step: {image: a, ${keys}}`);
+    const manifest = parseValid(`${awaits}  step: {image: a, ${keys}}`);
     const { mode, schedule } = manifest.services[0] ?? {};
     t.strictSame([mode, schedule], [{ kind: "replicated", replicas: 0 }, undefined], keys);
-    t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+    t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
   }
   const sidecar = `${webFile("")}  side: {image: a, network_mode: "service:web", scale: 0}`;
-  t.match(valid(sidecar).notices.join(), "disables the whole pod `web`");
+  t.match(parseValid(sidecar).notices.join(), "disables the whole pod `web`");
 });
 
 t.test("the guide lists every key that is refused", async (t) => {
   const guide = new URL("../../docs/how-to/bring-a-compose-file.md", import.meta.url);
   const [, listed = ""] = readFileSync(guide, "utf8").split("## What is refused");
   const missing = Object.values(keyTable)
-    .flatMap((rules) => Object.entries(rules))
+    .flatMap((keys) => Object.entries(keys))
     .filter(([, { status }]) => status === "not-yet" || status === "never-ignored")
     .flatMap(([key]) => (listed.includes(`\`${key}\``) ? [] : key));
   t.strictSame(missing, []);

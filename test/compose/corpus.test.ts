@@ -3,7 +3,7 @@ import t from "tap";
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
 import { refusedByMatrix } from "./matrix.ts";
-import { valid } from "./parse.ts";
+import { parseValid } from "./parse.ts";
 
 /**
  * Manifests modelled on the Compose Specification's examples (`spec-`) and on published projects.
@@ -30,7 +30,7 @@ function readFile(path: string): string | undefined {
   return other[path.replace(/^\.\//, "")] ?? "A=1";
 }
 
-function judge(name: string, text: string) {
+function classify(name: string, text: string) {
   const files = [{ name, text }];
   const parsed = parseManifest({ files, environment, readFile, directory: "corpus" });
   if (parsed.kind === "valid") return { verdict: "accepted", keys: [], values: [] };
@@ -41,14 +41,16 @@ function judge(name: string, text: string) {
       )?.[1];
     const isKey = /^unknown key |^`[^`:]+` is not supported yet$/.test(message);
     const place = `${position.line}:${position.column}`;
-    return { place, key: isKey ? key : undefined };
+    return { position: place, key: isKey ? key : undefined };
   });
-  const keys = problems.flatMap(({ place, key }) => (key === undefined ? [] : [`${place} ${key}`]));
-  const values = problems.flatMap(({ place, key }) => (key === undefined ? [place] : []));
+  const keys = problems.flatMap(({ position, key }) =>
+    key === undefined ? [] : [`${position} ${key}`],
+  );
+  const values = problems.flatMap(({ position, key }) => (key === undefined ? [position] : []));
   return { verdict: "refused", keys, values };
 }
 
-function headOf({ verdict, keys, values }: ReturnType<typeof judge>): string {
+function formatHeader({ verdict, keys, values }: ReturnType<typeof classify>): string {
   return [
     `# verdict: ${verdict}`,
     ...(keys.length > 0 ? [`# keys: ${keys.join(", ")}`] : []),
@@ -66,7 +68,7 @@ function split(text: string): { readonly head: string; readonly body: string } {
 if (process.env["SKEIN_WRITE_CORPUS"] === "1") {
   for (const name of files) {
     const { body } = split(readFileSync(new URL(name, folder), "utf8"));
-    writeFileSync(new URL(name, folder), headOf(judge(name, body)) + body);
+    writeFileSync(new URL(name, folder), formatHeader(classify(name, body)) + body);
   }
 }
 
@@ -79,17 +81,17 @@ t.test("The corpus is large and varied", async (t) => {
 for (const name of files) {
   t.test(`The manifest ${name} has its expected verdict`, async (t) => {
     const { head, body } = split(readFileSync(new URL(name, folder), "utf8"));
-    const judged = judge(name, body);
-    t.equal(headOf(judged), head);
-    const refused = refusedByMatrix(body).map(({ key, place }) => `${place} ${key}`);
+    const result = classify(name, body);
+    t.equal(formatHeader(result), head);
+    const refused = refusedByMatrix(body).map(({ key, position }) => `${position} ${key}`);
     // If a file cannot be loaded, the first error hides the rest.
-    const isUnreadable = judged.values.length > 0 && judged.keys.length === 0;
+    const isUnreadable = result.values.length > 0 && result.keys.length === 0;
     if (!isUnreadable)
-      t.strictSame([...judged.keys].sort(), refused.sort(), "matches the reference page");
-    if (judged.verdict === "refused") return;
+      t.strictSame([...result.keys].sort(), refused.sort(), "matches the reference page");
+    if (result.verdict === "refused") return;
     const options = { environment, readFile, directory: "corpus" };
-    const { namespace, services, extensions } = valid(body, options);
-    const again = valid(renderManifestText({ namespace, services, extensions }));
+    const { namespace, services, extensions } = parseValid(body, options);
+    const again = parseValid(renderManifestText({ namespace, services, extensions }));
     t.strictSame(again.services, services, "round-trips through export");
   });
 }

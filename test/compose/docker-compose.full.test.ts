@@ -16,7 +16,7 @@ const script = new URL("docker-compose.py", import.meta.url).pathname;
 /** Prefer Debian's Python, which has docker-compose. Another may come first in PATH. */
 const python = existsSync("/usr/bin/python3") ? "/usr/bin/python3" : "python3";
 
-function whyNot(): string | false {
+function findSkipReason(): string | false {
   try {
     execFileSync(python, ["-c", "import compose.config"], { stdio: "ignore" });
     return false;
@@ -31,9 +31,11 @@ type Case = {
   readonly environment: Readonly<Record<string, string>>;
 };
 
-const answers = z.array(z.union([z.object({ text: z.string() }), z.object({ error: z.string() })]));
+const resultsSchema = z.array(
+  z.union([z.object({ text: z.string() }), z.object({ error: z.string() })]),
+);
 
-async function dockerCompose(cases: readonly Case[]): Promise<z.infer<typeof answers>> {
+async function dockerCompose(cases: readonly Case[]): Promise<z.infer<typeof resultsSchema>> {
   const stdout = await new Promise<string>((resolve, reject) => {
     const child = execFile(python, [script], { maxBuffer: 64 * 2 ** 20 }, (error, out, err) => {
       if (error === null) resolve(out);
@@ -41,7 +43,7 @@ async function dockerCompose(cases: readonly Case[]): Promise<z.infer<typeof ans
     });
     child.stdin?.end(JSON.stringify(cases));
   });
-  return answers.parse(JSON.parse(stdout));
+  return resultsSchema.parse(JSON.parse(stdout));
 }
 
 function services(
@@ -167,13 +169,13 @@ const cases: readonly {
   },
 ];
 
-t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
+t.test("docker-compose", { skip: findSkipReason(), timeout: 120_000 }, async (t) => {
   t.test("agrees on merging and variables", async (t) => {
     const folderOf = (name: string) => name.replace(/\W+/g, "-");
     const directory = t.testdir(
       Object.fromEntries(cases.map(({ name, files }) => [folderOf(name), { ...files }])),
     );
-    const said = await dockerCompose(
+    const results = await dockerCompose(
       cases.map(({ name, files, environment = {}, dotEnv = {} }) => ({
         directory: join(directory, folderOf(name)),
         files: Object.keys(files).filter((file) => file.endsWith(".yaml")),
@@ -182,9 +184,9 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
     );
     for (const [index, { name, files, environment = {}, dotEnv = {} }] of cases.entries()) {
       t.test(name, async (t) => {
-        const answer = said[index];
-        if (answer === undefined || "error" in answer) {
-          t.fail(answer?.error ?? "no result");
+        const result = results[index];
+        if (result === undefined || "error" in result) {
+          t.fail(result?.error ?? "no result");
           return;
         }
         const texts = Object.entries(files)
@@ -193,7 +195,7 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
         const variables = { ...dotEnv, ...environment };
         const ours = services(texts, variables, join(directory, folderOf(name)));
         // Its output is already merged and interpolated.
-        t.strictSame(services([{ name: "config", text: answer.text }], {}), ours);
+        t.strictSame(services([{ name: "config", text: result.text }], {}), ours);
       });
     }
   });
@@ -202,17 +204,17 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
     const accepted = projects.filter(({ refusal }) => refusal === undefined);
     const texts = Object.fromEntries(accepted.map(({ name, text }) => [name, text]));
     const directory = t.testdir({ ...texts, app: {} });
-    const said = await dockerCompose(
+    const results = await dockerCompose(
       accepted.map(({ name }) => ({ directory, files: [name], environment: {} })),
     );
     for (const [index, file] of accepted.entries()) {
-      const answer = said[index];
-      if (answer === undefined || "error" in answer) {
-        t.fail(`${file.name}: ${answer?.error}`);
+      const result = results[index];
+      if (result === undefined || "error" in result) {
+        t.fail(`${file.name}: ${result?.error}`);
         continue;
       }
       // It prints paths in full.
-      const text = answer.text.replaceAll(directory, ".");
+      const text = result.text.replaceAll(directory, ".");
       t.strictSame(services([{ ...file, text }], {}), services([file], {}), file.name);
     }
   });
@@ -226,8 +228,8 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
     const parsed = parseManifest({ files, environment: {}, directory: "project" });
     if (parsed.kind !== "valid") throw new Error(parsed.problems.map(formatProblem).join("\n"));
     const directory = t.testdir({ "a.yaml": renderManifestText(parsed.manifest) });
-    const [answer] = await dockerCompose([{ directory, files: ["a.yaml"], environment: {} }]);
-    const printed = answer !== undefined && "text" in answer ? answer.text : "";
+    const [result] = await dockerCompose([{ directory, files: ["a.yaml"], environment: {} }]);
+    const printed = result !== undefined && "text" in result ? result.text : "";
     t.strictSame(services([{ name: "config", text: printed }], {}), parsed.manifest.services);
   });
 
@@ -248,14 +250,14 @@ t.test("docker-compose", { skip: whyNot(), timeout: 120_000 }, async (t) => {
     const directory = t.testdir(exported);
     const names = Object.keys(exported);
     t.ok(names.length >= 80);
-    const said = await dockerCompose(
+    const results = await dockerCompose(
       names.map((file) => ({ directory, files: [file], environment: {} })),
     );
     for (const [index, name] of names.entries()) {
-      const answer = said[index];
+      const result = results[index];
       t.ok(
-        answer !== undefined && "text" in answer,
-        `${name}: ${answer && "error" in answer ? answer.error : ""}`,
+        result !== undefined && "text" in result,
+        `${name}: ${result && "error" in result ? result.error : ""}`,
       );
     }
   });

@@ -1,5 +1,5 @@
 import t from "tap";
-import { problemsOf, valid, webFile } from "./parse.ts";
+import { findProblems, parseValid, webFile } from "./parse.ts";
 
 const lenient = { allowIgnored: true };
 
@@ -18,8 +18,8 @@ t.test("Keys that protect data or access are rejected even with allowIgnored", a
   for (const [why, lines, rest] of cases) {
     t.test(why, async (t) => {
       const [strict, anyway] = [
-        problemsOf(file(lines, rest)),
-        problemsOf(file(lines, rest), lenient),
+        findProblems(file(lines, rest)),
+        findProblems(file(lines, rest), lenient),
       ];
       t.equal(strict.length, 1, strict.join("\n"));
       t.match(strict[0], /^c\.yaml:\d+:\d+: .*not (?:supported|brought to the machines) yet/);
@@ -33,7 +33,7 @@ t.test("Keys that protect data or access are rejected even with allowIgnored", a
       "profiles: [debug]\nnetwork_mode: container:vpn\nsecrets: [a]\nnetworks: [front]",
       "networks: {front: {driver: macvlan}}",
     );
-    t.strictSame(problemsOf(text), []);
+    t.strictSame(findProblems(text), []);
   });
 });
 
@@ -56,7 +56,7 @@ t.test("Harmless keys are accepted with a notice, without allowIgnored", async (
   ];
   for (const [lines, notice, rest] of cases) {
     t.test(lines, async (t) => {
-      const { notices } = valid(file(lines, rest));
+      const { notices } = parseValid(file(lines, rest));
       t.strictSame(
         notices.map((each) => each.replace(/^c\.yaml:\d+:\d+: /, "")),
         [notice],
@@ -67,7 +67,7 @@ t.test("Harmless keys are accepted with a notice, without allowIgnored", async (
   t.test("default values produce no notice", async (t) => {
     const lines =
       "ports: ['0.0.0.0:80:80', '${NONE:-}:81:81']\ntmpfs: '/a:rw,noexec,nosuid'\nnetwork_mode: default\nsecrets: []\nisolation: default";
-    t.strictSame(valid(file(lines)).notices, []);
+    t.strictSame(parseValid(file(lines)).notices, []);
   });
 });
 
@@ -78,13 +78,13 @@ t.test(
       ["use_api_socket: true", "`use_api_socket`"],
       ["pid: service:db", "`pid: service:db`"],
     ];
-    for (const [lines, what] of cases) {
+    for (const [lines, subject] of cases) {
       t.test(lines, async (t) => {
-        const [problem = "", ...others] = problemsOf(file(lines));
+        const [problem = "", ...others] = findProblems(file(lines));
         t.match(problem, /^c\.yaml:4:\d+: .* is not supported yet/);
-        t.ok(problem.includes(what), problem);
+        t.ok(problem.includes(subject), problem);
         t.strictSame(others, []);
-        const { notices } = valid(file(lines), lenient);
+        const { notices } = parseValid(file(lines), lenient);
         const notice = problem.replace("not supported yet", "not supported yet, and is ignored");
         t.strictSame(notices, [notice]);
       });
@@ -93,7 +93,7 @@ t.test(
 );
 
 t.test("An undeclared network is rejected", async (t) => {
-  t.strictSame(problemsOf(file("networks: [default, frnt]")), [
+  t.strictSame(findProblems(file("networks: [default, frnt]")), [
     "c.yaml:4:25: the network `frnt` is not declared; add `frnt:` under the top-level `networks:`",
   ]);
 });

@@ -12,7 +12,7 @@ import {
 
 /** Checks a file's keys against the published reference page, independently of the parser. */
 
-const page = new URL("../../docs/reference/manifest.md", import.meta.url);
+const referencePage = new URL("../../docs/reference/manifest.md", import.meta.url);
 
 /** The heading for each path in a manifest. `*` is any name, and `[]` a list item. */
 const chapters: Readonly<Record<string, string>> = {
@@ -54,12 +54,12 @@ const chapters: Readonly<Record<string, string>> = {
 
 type Verdict = "used" | "ignored" | "refused";
 
-type Said = { readonly verdict: Verdict; readonly accepted?: readonly string[] };
+type KeyStatus = { readonly verdict: Verdict; readonly accepted?: readonly string[] };
 
-function readChapters(): ReadonlyMap<string, ReadonlyMap<string, Said>> {
-  const found = new Map<string, ReadonlyMap<string, Said>>();
-  for (const chapter of readFileSync(page, "utf8").split(/^## /m).slice(1)) {
-    const keys = new Map<string, Said>();
+function readChapters(): ReadonlyMap<string, ReadonlyMap<string, KeyStatus>> {
+  const found = new Map<string, ReadonlyMap<string, KeyStatus>>();
+  for (const chapter of readFileSync(referencePage, "utf8").split(/^## /m).slice(1)) {
+    const keys = new Map<string, KeyStatus>();
     let list: Verdict = "used";
     for (const line of chapter.split("\n")) {
       if (line.startsWith("Accepted without effect")) list = "ignored";
@@ -77,7 +77,7 @@ function readChapters(): ReadonlyMap<string, ReadonlyMap<string, Said>> {
 
 const published = readChapters();
 
-export type RefusedKey = { readonly key: string; readonly place: string };
+export type RefusedKey = { readonly key: string; readonly position: string };
 
 /** Lists the keys that the reference rejects or does not know, with `LINE:COLUMN`. */
 export function refusedByMatrix(text: string): readonly RefusedKey[] {
@@ -95,23 +95,23 @@ export function refusedByMatrix(text: string): readonly RefusedKey[] {
     const keys = published.get(chapters[path] ?? "");
     if (isSeq(node)) for (const item of node.items) visit(item, `${path}[]`);
     if (!isMap(node)) return;
-    const isLeftOut = path === "services.*" && node.has("profiles");
-    for (const { key, value } of pairsOf(node)) {
+    const isInactive = path === "services.*" && node.has("profiles");
+    for (const { key, value } of listPairs(node)) {
       const name = String(key.value ?? "");
       const isOpen = keys === undefined;
-      const said = keys?.get(name);
-      const isAccepted = isScalar(value) && said?.accepted?.includes(String(value.value));
+      const status = keys?.get(name);
+      const isAccepted = isScalar(value) && status?.accepted?.includes(String(value.value));
       const unknown = name.startsWith("x-") ? "used" : "refused";
-      const verdict = isAccepted ? "ignored" : (said?.verdict ?? unknown);
-      if (!isOpen && verdict === "refused" && !isLeftOut) {
+      const verdict = isAccepted ? "ignored" : (status?.verdict ?? unknown);
+      if (!isOpen && verdict === "refused" && !isInactive) {
         const { line, col } = lines.linePos(key.range?.[0] ?? 0);
-        refused.set(`${line}:${col}`, { key: name, place: `${line}:${col}` });
+        refused.set(`${line}:${col}`, { key: name, position: `${line}:${col}` });
       }
       if (isOpen || verdict !== "refused") visit(value, childPath(path, name, isOpen));
     }
   };
   const seen = new Set<Node>();
-  const pairsOf = (
+  const listPairs = (
     map: YAMLMap,
   ): {
     readonly key: { readonly value: unknown; readonly range?: readonly number[] | null };
@@ -119,7 +119,7 @@ export function refusedByMatrix(text: string): readonly RefusedKey[] {
   }[] => {
     if (seen.has(map)) return [];
     seen.add(map);
-    const own: ReturnType<typeof pairsOf> = [];
+    const own: ReturnType<typeof listPairs> = [];
     const names = new Set<unknown>();
     const merged: unknown[] = [];
     for (const { key, value } of map.items) {
@@ -132,7 +132,7 @@ export function refusedByMatrix(text: string): readonly RefusedKey[] {
     }
     for (const each of merged.flatMap((value) => (isSeq(value) ? value.items : [value]))) {
       const node = isAlias(each) ? each.resolve(document) : each;
-      if (isMap(node)) own.push(...pairsOf(node).filter(({ key }) => !names.has(key.value)));
+      if (isMap(node)) own.push(...listPairs(node).filter(({ key }) => !names.has(key.value)));
     }
     seen.delete(map);
     return own;
@@ -141,7 +141,7 @@ export function refusedByMatrix(text: string): readonly RefusedKey[] {
   return [...refused.values()];
 }
 
-const namedPlaces = [
+const namedMapPaths = [
   "services",
   "volumes",
   "configs",
@@ -153,6 +153,6 @@ const namedPlaces = [
 ];
 
 function childPath(path: string, name: string, isOpen: boolean): string {
-  if (isOpen && namedPlaces.includes(path)) return `${path}.*`;
+  if (isOpen && namedMapPaths.includes(path)) return `${path}.*`;
   return path === "" ? name : `${path}.${name}`;
 }

@@ -1,23 +1,23 @@
 import t from "tap";
-import { valid, webFile } from "./parse.ts";
+import { parseValid, webFile } from "./parse.ts";
 
-function noticesOf(lines: string): readonly string[] {
-  const { notices } = valid(webFile(lines));
+function collectNotices(lines: string): readonly string[] {
+  const { notices } = parseValid(webFile(lines));
   return notices.map((notice) => notice.replace(/^c\.yaml:/, ""));
 }
 
 t.test("Routing labels for other proxies produce one notice per service", async (t) => {
   const rule = "traefik.http.routers.web.rule: 'Host(`a.example`)'";
   const hint = '; write `x-ingress: ["a.example:PORT"]`, or see `skein convert`';
-  const what =
+  const message =
     "Skein does not route to `web` by its label `traefik.http.routers.web.rule` without the top-level line `x-ingress-from: traefik`";
-  t.strictSame(noticesOf(`deploy: {labels: {traefik.enable: true, ${rule}}}`), [
-    `4:13: ${what}${hint}`,
+  t.strictSame(collectNotices(`deploy: {labels: {traefik.enable: true, ${rule}}}`), [
+    `4:13: ${message}${hint}`,
   ]);
-  t.strictSame(noticesOf(`labels: {${rule}}`), [`4:13: ${what}${hint}`]);
-  t.equal(noticesOf("labels: {caddy: a.example}").length, 1);
-  t.strictSame(noticesOf(`labels: {${rule}}\nx-ingress: ['a.example:80']`), []);
-  t.strictSame(noticesOf("labels: {traefik.enable: false}"), []);
+  t.strictSame(collectNotices(`labels: {${rule}}`), [`4:13: ${message}${hint}`]);
+  t.equal(collectNotices("labels: {caddy: a.example}").length, 1);
+  t.strictSame(collectNotices(`labels: {${rule}}\nx-ingress: ['a.example:80']`), []);
+  t.strictSame(collectNotices("labels: {traefik.enable: false}"), []);
 });
 
 t.test("Privileged host access is reported in one notice", async (t) => {
@@ -45,7 +45,7 @@ t.test("Privileged host access is reported in one notice", async (t) => {
     ["privileged: true\npid: host\nvolumes: ['/:/h']", "`privileged`, `pid: host`, and `/`"],
   ];
   for (const [lines, expected] of cases) {
-    const notices = noticesOf(lines).filter((each) => !each.includes("sees only"));
+    const notices = collectNotices(lines).filter((each) => !each.includes("sees only"));
     t.equal(notices.length, 1, lines);
     t.equal(
       /has privileged access to its host: (.*); grant this/.exec(notices[0] ?? "")?.[1],
@@ -54,22 +54,22 @@ t.test("Privileged host access is reported in one notice", async (t) => {
   }
   const harmless =
     "cap_add: [NET_ADMIN]\ndevices: [/dev/ttyUSB0]\nvolumes: ['/srv:/a', '/proc:/b:ro', '/etc/localtime:/c:ro', '/etc/passwd:/d:ro']";
-  t.strictSame(noticesOf(harmless), []);
+  t.strictSame(collectNotices(harmless), []);
 });
 
 t.test("A Unicode space in place of a normal one is reported by name", async (t) => {
-  const { problemsOf } = await import("./parse.ts");
+  const { findProblems } = await import("./parse.ts");
   const space = "\u00a0";
   const hint = "; replace it with a normal space";
-  t.strictSame(problemsOf(`services:\n  web:\n    image:${space}a:1\n`), [
+  t.strictSame(findProblems(`services:\n  web:\n    image:${space}a:1\n`), [
     `c.yaml:3:5: there is a no-break space (U+00A0) after the colon of \`image\`, which YAML does not treat as a space${hint}`,
   ]);
-  t.strictSame(problemsOf(`name:${space}shop\nservices: {web: {image: 'a:1'}}`), [
+  t.strictSame(findProblems(`name:${space}shop\nservices: {web: {image: 'a:1'}}`), [
     `c.yaml:1:1: there is a no-break space (U+00A0) after the colon of \`name\`, which YAML does not treat as a space${hint}`,
   ]);
-  t.strictSame(problemsOf("```yaml\nservices: {web: {image: 'a:1'}}\n```"), [
+  t.strictSame(findProblems("```yaml\nservices: {web: {image: 'a:1'}}\n```"), [
     "c.yaml:1:1: a Markdown code fence is not valid YAML; remove the opening and closing fence",
   ]);
   const meant = `command: a${space}b\nlabels: {a: '${space}'}\nenvironment:\n  A: |\n    ${space}b`;
-  t.strictSame(noticesOf(meant), []);
+  t.strictSame(collectNotices(meant), []);
 });

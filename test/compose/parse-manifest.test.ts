@@ -1,11 +1,11 @@
 import t from "tap";
 import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
 import { matchWhole } from "../match-whole.ts";
-import { problemsOf, valid, web, webFile } from "./parse.ts";
+import { findProblems, parseValid, web, webFile } from "./parse.ts";
 
 t.test("A small service", async (t) => {
   t.test("gets every default", async (t) => {
-    const { namespace, services, notices } = valid("services: {web: {image: web}}");
+    const { namespace, services, notices } = parseValid("services: {web: {image: web}}");
     t.strictSame({ namespace, notices }, { namespace: "default", notices: [] });
     t.strictSame(services, [
       {
@@ -79,7 +79,7 @@ services:
 volumes:
   data:
 `;
-    const [service] = valid(text).services;
+    const [service] = parseValid(text).services;
     t.strictSame(serviceSpecSchema.parse(service), service);
     matchWhole(t, service, {
       namespace: "shop",
@@ -161,7 +161,7 @@ t.test("Ports", async (t) => {
 
   t.test("two services may bind one port in mode `host`, on different nodes", async (t) => {
     const port = "{image: a, ports: [{target: 80, published: 8080, mode: host}]}";
-    t.strictSame(problemsOf(`services: {a: ${port}, b: ${port}}`), []);
+    t.strictSame(findProblems(`services: {a: ${port}, b: ${port}}`), []);
   });
 });
 
@@ -285,7 +285,7 @@ t.test("Updates default to start-first unless the task holds an exclusive resour
   ];
   for (const [lines, order] of cases) {
     const text = `${webFile(lines)}volumes: {data: {}}`;
-    t.equal(valid(text).services[0]?.update.order, order, lines);
+    t.equal(parseValid(text).services[0]?.update.order, order, lines);
   }
 });
 
@@ -299,7 +299,7 @@ t.test("Volumes are named after the namespace, unless they have a name of their 
     ["{external: true, name: other}", "other"],
   ];
   for (const [volume, source] of cases) {
-    const [service] = valid(text(volume), { projectName: "shop" }).services;
+    const [service] = parseValid(text(volume), { projectName: "shop" }).services;
     t.equal(service?.template.mounts[0]?.source, source, volume);
   }
 });
@@ -307,17 +307,17 @@ t.test("Volumes are named after the namespace, unless they have a name of their 
 t.test("The namespace", async (t) => {
   const named = "name: file\nservices: {a: {image: a}}";
   const unnamed = "services: {a: {image: a}}";
-  t.equal(valid(named, { projectName: "Flag!", directory: "d" }).namespace, "flag");
-  t.equal(valid(named, { directory: "d" }).namespace, "file");
-  t.equal(valid(unnamed, { directory: "_My App.2" }).namespace, "myapp2");
-  t.equal(valid(unnamed, { directory: "!" }).namespace, "default");
-  t.equal(valid(unnamed, { directory: "a" }).services[0]?.namespace, "a");
+  t.equal(parseValid(named, { projectName: "Flag!", directory: "d" }).namespace, "flag");
+  t.equal(parseValid(named, { directory: "d" }).namespace, "file");
+  t.equal(parseValid(unnamed, { directory: "_My App.2" }).namespace, "myapp2");
+  t.equal(parseValid(unnamed, { directory: "!" }).namespace, "default");
+  t.equal(parseValid(unnamed, { directory: "a" }).services[0]?.namespace, "a");
 });
 
 t.test("The namespace is available as COMPOSE_PROJECT_NAME", async (t) => {
   const service = "services: {web: {image: 'a:1', hostname: $COMPOSE_PROJECT_NAME}}";
   const hostname = (text: string, options = {}) =>
-    valid(text, options).services[0]?.template.hostname;
+    parseValid(text, options).services[0]?.template.hostname;
   t.equal(hostname(`name: shop # ours\n${service}`), "shop");
   t.equal(hostname(`name: "\${A}-x"\n${service}`, { environment: { A: "b" } }), "b-x");
   t.equal(hostname(`name: shop\n${service}`, { projectName: "other" }), "other");
@@ -338,14 +338,14 @@ services:
     <<: *base
     environment: {<<: *env, B: "2"}
 `;
-    const [a, b] = valid(text).services;
+    const [a, b] = parseValid(text).services;
     t.match(a?.template, { image: "own:1", init: true, readOnlyRoot: true });
     t.strictSame(a?.template.environment, { A: "1", B: "1" });
     t.match(b?.template, { image: "base:1", environment: { A: "1", B: "2" } });
   });
 
   t.test("the order of services does not matter", async (t) => {
-    const { services } = valid("services: {b: {image: b}, a: {image: a}}");
+    const { services } = parseValid("services: {b: {image: b}, a: {image: a}}");
     t.strictSame(
       services.map(({ name }) => name),
       ["a", "b"],
@@ -365,15 +365,15 @@ t.test("Ineffective and ignored keys produce notices", async (t) => {
   const lines =
     "attach: true\nx-ingres: [a]\nx-anything: 1\ndeploy: {x-y: 1}\nuse_api_socket: true";
   const text = `version: "3"\n${webFile(lines)}`;
-  t.strictSame(valid(text, { allowIgnored: true }).notices, [
+  t.strictSame(parseValid(text, { allowIgnored: true }).notices, [
     "c.yaml:1:1: `version` has no effect",
     "c.yaml:5:5: `attach` has no effect; see `skein logs`",
     "c.yaml:6:5: `x-ingres` has no effect; did you mean `x-ingress`?",
     "c.yaml:9:5: `use_api_socket` is not supported yet, and is ignored",
   ]);
-  t.equal(problemsOf(text).length, 1);
+  t.equal(findProblems(text).length, 1);
   t.equal(
-    problemsOf(webFile("zzz: 1"), { allowIgnored: true }).length,
+    findProblems(webFile("zzz: 1"), { allowIgnored: true }).length,
     1,
     "unknown keys stay errors",
   );
@@ -382,7 +382,7 @@ t.test("Ineffective and ignored keys produce notices", async (t) => {
 t.test("A node.role constraint matches every node, with a notice", async (t) => {
   for (const role of ["manager", "worker"]) {
     const text = webFile(`deploy: {placement: {constraints: ["node.role==${role}"]}}`);
-    const { services, notices } = valid(text);
+    const { services, notices } = parseValid(text);
     t.strictSame(services[0]?.placement.constraints, []);
     t.strictSame(notices, [
       `c.yaml:4:40: \`node.role == ${role}\` matches every node, because Skein has no node roles; to choose machines, label them and write \`node.labels.NAME == value\``,
@@ -407,7 +407,7 @@ t.test("A wildcard address in a port is the same as none", async (t) => {
 
 t.test("An extension that export would drop produces a notice", async (t) => {
   const lines = "deploy: {x-y: 1, placement: {x-z: 1}}\nports: [{target: 80, x-a: 1}]";
-  t.strictSame(valid(webFile(lines)).notices, [
+  t.strictSame(parseValid(webFile(lines)).notices, [
     "c.yaml:4:34: `deploy.placement.x-z` has no effect, and `skein config` and `skein export` omit it",
     "c.yaml:5:26: `ports.x-a` has no effect, and `skein config` and `skein export` omit it",
   ]);
@@ -450,7 +450,7 @@ services:
   ];
 
   t.test("merge by the rules of Compose", async (t) => {
-    const { namespace, services } = valid("", { files });
+    const { namespace, services } = parseValid("", { files });
     t.equal(namespace, "base");
     t.strictSame(
       services.map(({ name }) => name),
@@ -479,7 +479,7 @@ services:
 
   t.test("problems name the file they are in", async (t) => {
     const wrong = [...files, { name: "wrong.yaml", text: "services: {web: {scale: x}}" }];
-    t.strictSame(problemsOf("", { files: wrong }), [
+    t.strictSame(findProblems("", { files: wrong }), [
       'wrong.yaml:1:25: `scale` must be a whole number from 0 to 10000, not the string "x"',
     ]);
   });
@@ -489,11 +489,11 @@ services:
       { name: "wrong.yaml", text: "a: [" },
       { name: "x.yaml", text: "zzz: 1" },
     ];
-    matchWhole(t, problemsOf("", { files: wrong }), [/^wrong.yaml:1:5: this is not valid YAML/]);
-    t.equal(problemsOf("", { files: wrong }).length, 1);
+    matchWhole(t, findProblems("", { files: wrong }), [/^wrong.yaml:1:5: this is not valid YAML/]);
+    t.equal(findProblems("", { files: wrong }).length, 1);
   });
 
   t.test("no file at all is a problem", async (t) => {
-    t.strictSame(problemsOf("", { files: [] }), ["compose.yaml:1:1: no Compose file was given"]);
+    t.strictSame(findProblems("", { files: [] }), ["compose.yaml:1:1: no Compose file was given"]);
   });
 });

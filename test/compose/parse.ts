@@ -5,14 +5,14 @@ import type { ServiceSpec } from "../../src/model/spec/index.ts";
 type Overrides = Partial<ParseManifestOptions>;
 
 /** Returns the formatted problems of the file `c.yaml`. Empty if it is valid. */
-export function problemsOf(text: string, overrides: Overrides = {}): readonly string[] {
+export function findProblems(text: string, overrides: Overrides = {}): readonly string[] {
   const files = [{ name: "c.yaml", text }];
   const parsed = parseManifest({ files, environment: {}, ...overrides });
   return parsed.kind === "valid" ? [] : parsed.problems.map(formatProblem);
 }
 
 /** Parses a manifest, and throws if it is invalid. */
-export function valid(text: string, overrides: Overrides = {}) {
+export function parseValid(text: string, overrides: Overrides = {}) {
   const files = [{ name: "c.yaml", text }];
   const parsed = parseManifest({ files, environment: {}, ...overrides });
   if (parsed.kind === "valid") {
@@ -23,7 +23,7 @@ export function valid(text: string, overrides: Overrides = {}) {
 
 /** Compiles the service `web` with the given additional lines. */
 export function web(lines: string, overrides: Overrides = {}): ServiceSpec {
-  const service = valid(webFile(lines), overrides).services.find(({ name }) => name === "web");
+  const service = parseValid(webFile(lines), overrides).services.find(({ name }) => name === "web");
   if (service === undefined) throw new Error("The service `web` is missing.");
   return service;
 }

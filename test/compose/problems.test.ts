@@ -1,6 +1,6 @@
 import t from "tap";
 import { Diagnostics } from "../../src/compose/load/diagnostics.ts";
-import { problemsOf, valid, webFile } from "./parse.ts";
+import { findProblems, parseValid, webFile } from "./parse.ts";
 
 /** Lines under `web:`, starting at line 4, column 5, and their expected problems. */
 const cases: readonly {
@@ -400,7 +400,7 @@ const cases: readonly {
 t.test("Problems of a service", async (t) => {
   for (const { name, lines, expected } of cases) {
     t.test(name, async (t) => {
-      t.strictSame(problemsOf(webFile(lines)), expected);
+      t.strictSame(findProblems(webFile(lines)), expected);
     });
   }
 });
@@ -590,18 +590,18 @@ const files: readonly {
 t.test("Problems of a file", async (t) => {
   for (const { name, text, expected } of files) {
     t.test(name, async (t) => {
-      t.strictSame(problemsOf(text), expected);
+      t.strictSame(findProblems(text), expected);
     });
   }
 
   t.test("at most 100 problems are reported", async (t) => {
     const lines = Array.from({ length: 300 }, (_, index) => `zzz${index}: 1`).join("\n");
-    t.equal(problemsOf(webFile(lines)).length, 100);
+    t.equal(findProblems(webFile(lines)).length, 100);
   });
 });
 
 t.test("A NUL byte in any key or value is rejected at its position", async (t) => {
-  for (const [lines, place] of [
+  for (const [lines, prefix] of [
     [String.raw`command: "sleep \0 1"`, "c.yaml:4:14: `sleep \\0 1`"],
     [String.raw`entrypoint: [sh, "-\x00c"]`, "c.yaml:4:22: `-\\0c`"],
     [String.raw`user: "a\0"`, "c.yaml:4:11: `a\\0`"],
@@ -615,8 +615,8 @@ t.test("A NUL byte in any key or value is rejected at its position", async (t) =
     ["user: a\0b", "c.yaml:4:11: `a\\0b`"],
     ["user: $NUL", "c.yaml:4:11: `a\\0`"],
   ] as const) {
-    const problems = problemsOf(webFile(lines), { environment: { NUL: "a\0" } });
-    const expected = `${place} contains a NUL byte, which cannot be passed to a process; remove it`;
+    const problems = findProblems(webFile(lines), { environment: { NUL: "a\0" } });
+    const expected = `${prefix} contains a NUL byte, which cannot be passed to a process; remove it`;
     t.strictSame(problems, [expected], JSON.stringify(lines));
   }
 });
@@ -624,7 +624,7 @@ t.test("A NUL byte in any key or value is rejected at its position", async (t) =
 t.test("Bounds", async (t) => {
   t.test("a file larger than 1 MiB is not read", async (t) => {
     const text = `services: {}\n#${"a".repeat(2 ** 20)}`;
-    t.strictSame(problemsOf(text), ["c.yaml:1:1: the file is larger than 1 MiB"]);
+    t.strictSame(findProblems(text), ["c.yaml:1:1: the file is larger than 1 MiB"]);
   });
 
   t.test("nested aliases are limited", async (t) => {
@@ -632,7 +632,7 @@ t.test("Bounds", async (t) => {
       const aliases = Array.from({ length: 10 }, () => `*l${level}`).join(",");
       return `x-l${level + 1}: &l${level + 1} [${aliases}]`;
     });
-    t.strictSame(problemsOf(["x-l0: &l0 [a]", ...levels].join("\n")), [
+    t.strictSame(findProblems(["x-l0: &l0 [a]", ...levels].join("\n")), [
       "c.yaml:6:11: this contains more than 100000 values with its aliases expanded",
     ]);
   });
@@ -640,31 +640,31 @@ t.test("Bounds", async (t) => {
   t.test("merge keys are limited", async (t) => {
     const keys = Array.from({ length: 2_000 }, (_, index) => `k${index}: 1`).join(", ");
     const merges = Array.from({ length: 100 }, (_, index) => `x-m${index}: {<<: *m}`).join("\n");
-    const [problem] = problemsOf(`x-m: &m {${keys}}\n${merges}`);
+    const [problem] = findProblems(`x-m: &m {${keys}}\n${merges}`);
     t.match(problem, /contains more than 100000 values with its aliases expanded/);
   });
 
   t.test("interpolation is limited", async (t) => {
     const text = webFile(`user: "${"$BIG".repeat(1_000)}"`);
-    t.strictSame(problemsOf(text, { environment: { BIG: "x".repeat(10_000) } }), [
+    t.strictSame(findProblems(text, { environment: { BIG: "x".repeat(10_000) } }), [
       "c.yaml:4:428: the value is longer than 1 MiB after interpolation",
     ]);
   });
 
   t.test("notices about missing variables are limited", async (t) => {
-    const { notices } = valid(webFile(`user: "a${"$A ".repeat(300_000)}"`));
+    const { notices } = parseValid(webFile(`user: "a${"$A ".repeat(300_000)}"`));
     t.equal(notices.length, 100);
   });
 
   t.test("a hint is computed only if it is shown", async (t) => {
     const diagnostics = new Diagnostics({ allowIgnored: false });
-    let looked = 0;
-    const hint = () => `hint ${++looked}`;
+    let calls = 0;
+    const hint = () => `hint ${++calls}`;
     for (let line = 1; line <= 300; line += 1) {
       diagnostics.problem({ file: "c.yaml", line, column: 1 }, "wrong", hint);
       diagnostics.problem({ file: "c.yaml", line: 1, column: 1 }, "wrong", hint);
     }
-    t.equal(looked, 100);
+    t.equal(calls, 100);
     t.match(diagnostics.problems()[0], { message: "wrong", hint: "hint 1" });
   });
 
@@ -678,19 +678,19 @@ t.test("Bounds", async (t) => {
       (_, n) => `  ${n}${nameOf(n)}: {image: a, depends_on: [${n}${nameOf(n)}x]}`,
     );
     const before = process.cpuUsage().user;
-    const problems = problemsOf(["services:", ...services].join("\n"));
+    const problems = findProblems(["services:", ...services].join("\n"));
     t.ok(process.cpuUsage().user - before < 5_000_000);
     t.match(problems[0], /there is no service `0a+x`; did you mean `0a+`\?$/);
   });
 
   t.test("values nested too deeply are refused", async (t) => {
     const text = `x-a: ${"[".repeat(60)}${"]".repeat(60)}`;
-    t.strictSame(problemsOf(text), ["c.yaml:1:56: values are nested more than 50 deep"]);
+    t.strictSame(findProblems(text), ["c.yaml:1:56: values are nested more than 50 deep"]);
   });
 
   t.test("nesting beyond the YAML parser's own limit is rejected", async (t) => {
     const text = `x-a: ${"[".repeat(5_000)}${"]".repeat(5_000)}`;
-    t.match(problemsOf(text)[0], /values are nested more than 50 deep$/);
+    t.match(findProblems(text)[0], /values are nested more than 50 deep$/);
   });
 
   t.test("100 files are accepted, and 101 are rejected", async (t) => {
@@ -700,8 +700,8 @@ t.test("Bounds", async (t) => {
         text: "services: {a: {image: a}}",
       })),
     });
-    t.strictSame(problemsOf("", given(100)), []);
-    t.strictSame(problemsOf("", given(101)), [
+    t.strictSame(findProblems("", given(100)), []);
+    t.strictSame(findProblems("", given(101)), [
       "100.yaml:1:1: the manifest consists of more than 100 files",
     ]);
   });

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { readTextFile, requireText } from "../../src/cli/session/text-file.ts";
 import { renderManifestText } from "../../src/compose/render/render-manifest.ts";
-import { problemsOf, valid } from "./parse.ts";
+import { findProblems, parseValid } from "./parse.ts";
 import { projects } from "./projects.ts";
 
 const accepted = projects.filter(({ refusal }) => refusal === undefined);
@@ -14,18 +14,18 @@ t.test(
     t.ok(projects.length >= 150 && accepted.length >= 0.95 * projects.length);
     for (const { name, text, refusal } of projects) {
       if (refusal !== undefined) {
-        t.match(problemsOf(text).join(), refusal, name);
+        t.match(findProblems(text).join(), refusal, name);
         continue;
       }
-      const manifest = valid(text);
-      t.strictSame(valid(renderManifestText(manifest)).services, manifest.services, name);
+      const manifest = parseValid(text);
+      t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services, name);
     }
   },
 );
 
-type Saving = (text: string) => string | Buffer;
+type Encoding = (text: string) => string | Buffer;
 
-const harmless: Readonly<Record<string, Saving>> = {
+const validEncodings: Readonly<Record<string, Encoding>> = {
   "a byte-order mark": (text) => `\ufeff${text}`,
   "CRLF line endings": (text) => text.replaceAll("\n", "\r\n"),
   "CR line endings": (text) => text.replaceAll("\n", "\r"),
@@ -35,7 +35,7 @@ const harmless: Readonly<Record<string, Saving>> = {
   "capitalised booleans": (text) => text.replaceAll(": true", ": True"),
 };
 
-const harmful: readonly (readonly [Saving, RegExp])[] = [
+const invalidEncodings: readonly (readonly [Encoding, RegExp])[] = [
   [(text) => Buffer.from(`\ufeff${text}`, "utf16le"), /save the file as UTF-8/],
   [(text) => Buffer.from(text, "utf16le"), /save the file as UTF-8/],
   [(text) => Buffer.from(`# Größe\n${text}`, "latin1"), /:1:5: this is not UTF-8/],
@@ -51,14 +51,14 @@ t.test("re-encoded projects parse identically, or the error names the cause", as
   const path = join(t.testdir(), "Compose.YML");
   const read = (saved: string | Buffer) => {
     writeFileSync(path, saved);
-    return valid(requireText(readTextFile(path, "c.yaml"), "c.yaml")).services;
+    return parseValid(requireText(readTextFile(path, "c.yaml"), "c.yaml")).services;
   };
   for (const { name, text } of accepted.filter((_, i) => i % 15 === 0)) {
     const plain = read(text);
-    for (const [how, save] of Object.entries(harmless)) {
+    for (const [how, save] of Object.entries(validEncodings)) {
       t.strictSame(read(save(text)), plain, `${name}: ${how}`);
     }
-    for (const [save, cause] of harmful)
+    for (const [save, cause] of invalidEncodings)
       t.throws(() => read(save(text)), cause, `${name}: ${cause}`);
   }
 });

@@ -24,7 +24,7 @@ const file = `services:
 const variables = `A=${secret}\nB ${secret}\n${secret} x\nC='${secret}\n`;
 
 /** Returns all problems and notices. Any part of a malformed line may be a secret. */
-function saidOf(text: string): string {
+function collectDiagnostics(text: string): string {
   const files = [{ name: "c.yaml", text }];
   const parsed = parseManifest({ files, environment: {}, readFile: () => variables });
   const problems = parsed.kind === "invalid" ? parsed.problems : [];
@@ -32,30 +32,32 @@ function saidOf(text: string): string {
 }
 
 t.test("No syntax error quotes a value that may be secret", async (t) => {
-  t.notMatch(saidOf(file), secret);
-  const slips = [":", " ", "\n", "- ", "\t", "'", '"', "{", "}", "[", "]", "#"];
+  t.notMatch(collectDiagnostics(file), secret);
+  const typos = [":", " ", "\n", "- ", "\t", "'", '"', "{", "}", "[", "]", "#"];
   const starts = ["&", "*", "!", "|", ">", "%", "@", "`", "=", "$", "${", "\\", "?"];
-  const places = [...file.matchAll(new RegExp(secret, "g"))].map(({ index }) => index);
+  const offsets = [...file.matchAll(new RegExp(secret, "g"))].map(({ index }) => index);
   const leaks: string[] = [];
-  for (const place of places) {
+  for (const offset of offsets) {
     // Also before the quote or the space in front of it.
-    for (const at of [place, place - 1, place - 2]) {
-      for (const slip of [...slips, ...starts]) {
-        const said = saidOf(file.slice(0, at) + slip + file.slice(at));
-        if (said.includes(secret)) leaks.push(`${JSON.stringify(slip)} at ${at}: ${said}`);
+    for (const at of [offset, offset - 1, offset - 2]) {
+      for (const typo of [...typos, ...starts]) {
+        const output = collectDiagnostics(file.slice(0, at) + typo + file.slice(at));
+        if (output.includes(secret)) leaks.push(`${JSON.stringify(typo)} at ${at}: ${output}`);
       }
-      const said = saidOf(file.slice(0, at) + file.slice(at + 1));
-      if (said.includes(secret)) leaks.push(`without ${at}: ${said}`);
+      const output = collectDiagnostics(file.slice(0, at) + file.slice(at + 1));
+      if (output.includes(secret)) leaks.push(`without ${at}: ${output}`);
     }
   }
   t.strictSame(leaks, []);
 });
 
 t.test("A password with a dollar sign is not quoted as a variable name", async (t) => {
-  const said = saidOf(`services: {web: {image: a, environment: {A: 'pa$${secret}', B: $NONE}}}`);
+  const output = collectDiagnostics(
+    `services: {web: {image: a, environment: {A: 'pa$${secret}', B: $NONE}}}`,
+  );
   t.match(
-    said,
+    output,
     /the variable after this `\$` is not set and .*; write `\$\$` for a literal dollar sign/,
   );
-  t.match(said, /the variable `NONE` is not set/);
+  t.match(output, /the variable `NONE` is not set/);
 });

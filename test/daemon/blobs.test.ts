@@ -9,12 +9,12 @@ import type { NodeContext } from "../../src/node/context.ts";
 import { blobWarnings } from "../../src/node/report/blob-warning.ts";
 import { unusedBlobTtlMs } from "../../src/transport/blobs/content.ts";
 import { serviceSpec, template } from "../builders.ts";
-import { pieceOf } from "../transport/blobs/members.ts";
+import { describeBlob } from "../transport/blobs/members.ts";
 import { virtualCluster } from "./nodes.ts";
 
 /** Reads the disk directly, since a lookup in the store would count as a use. */
 const fileOf = ({ paths }: NodeContext, blob: string) =>
-  join(paths.content, pieceOf(Buffer.from(blob)).digest.slice("sha256:".length));
+  join(paths.content, describeBlob(Buffer.from(blob)).digest.slice("sha256:".length));
 const blobsOf = (namespace: string) =>
   [1, 2].flatMap((version) =>
     ["config", "listing", "pack"].map((kind) => `${namespace} ${kind} ${version}`),
@@ -22,7 +22,7 @@ const blobsOf = (namespace: string) =>
 const all = ["shop", "blog"].flatMap(blobsOf);
 
 /** Sets up two voters and two namespaces. Each namespace has two revisions with distinct blobs. */
-async function deployed(t: Test) {
+async function deployFixture(t: Test) {
   const cluster = virtualCluster(t, "a", "b");
   const [a, b] = [await cluster.open("a"), await cluster.open("b")];
   for (const node of [a, b]) {
@@ -61,13 +61,13 @@ async function deployed(t: Test) {
 }
 
 t.test("garbage collection keeps the blobs of current and past revisions", async (t) => {
-  const { a, b, put, submit, until, clock, status } = await deployed(t);
+  const { a, b, put, submit, until, clock, status } = await deployFixture(t);
   await put("never used");
   status.set({ ...status.get(), hasQuorum: false });
   await submit({ kind: "remove_services", services: [serviceKey("blog", "web")] });
   await clock.advance(2 * unusedBlobTtlMs);
   t.ok(
-    a.content.has(pieceOf(Buffer.from("never used")).digest),
+    a.content.has(describeBlob(Buffer.from("never used")).digest),
     "nothing is deleted without a quorum",
   );
   status.set({ ...status.get(), hasQuorum: true });
@@ -76,15 +76,15 @@ t.test("garbage collection keeps the blobs of current and past revisions", async
       ["never used", ...blobsOf("blog")].every((blob) => !existsSync(fileOf(node, blob))),
     );
     for (const blob of blobsOf("shop"))
-      t.equal(await text(node.content.read(pieceOf(Buffer.from(blob)).digest)), blob);
+      t.equal(await text(node.content.read(describeBlob(Buffer.from(blob)).digest)), blob);
   }
 });
 
 t.test("deleted blobs are fetched again, and raise a warning once no node has them", async (t) => {
-  const { a, b, put, until, state } = await deployed(t);
+  const { a, b, put, until, state } = await deployFixture(t);
   const warnings = () => blobWarnings(state.get(), a.content.lost);
   rmSync(a.paths.content, { recursive: true });
-  await until(() => all.every((blob) => a.content.has(pieceOf(Buffer.from(blob)).digest)));
+  await until(() => all.every((blob) => a.content.has(describeBlob(Buffer.from(blob)).digest)));
   // A fetch can time out in virtual time while the disk is busy. The next pass clears its warning.
   await until(() => warnings().length === 0);
 

@@ -9,7 +9,7 @@ import { shortDirectory } from "../e2e/directory.ts";
 const entry = new URL("../../src/main.mjs", import.meta.url).pathname;
 const address = "127.0.96.1";
 
-async function answers(target: { readonly path: string } | { readonly port: number }) {
+async function acceptsConnections(target: { readonly path: string } | { readonly port: number }) {
   const socket = connect({ host: address, ...target });
   try {
     await once(socket, "connect");
@@ -30,16 +30,16 @@ function start(data: string) {
     ],
     { stdio: ["ignore", "pipe", "pipe"] },
   );
-  let said = "";
+  let output = "";
   const isFounded = Promise.withResolvers<boolean>();
   for (const stream of [daemon.stdout, daemon.stderr]) {
     stream.on("data", (chunk: Buffer) => {
-      said += chunk.toString();
-      if (said.includes("Created a new cluster.")) isFounded.resolve(true);
+      output += chunk.toString();
+      if (output.includes("Created a new cluster.")) isFounded.resolve(true);
     });
   }
   const ended = once(daemon, "exit").finally(() => isFounded.resolve(false));
-  return { daemon, ended, isFounded: isFounded.promise, said: () => said };
+  return { daemon, ended, isFounded: isFounded.promise, output: () => output };
 }
 
 t.test(
@@ -52,16 +52,16 @@ t.test(
     mkdirSync(join(obstacle, "full"), { recursive: true });
     const first = start(data);
     const [code] = await first.ended;
-    t.not(code, 0, first.said());
-    t.match(first.said(), /starting the proxy/);
-    t.notOk(await answers({ path: join(data, "proxy.sock") }));
-    t.notOk(await answers({ port: 7946 }));
+    t.not(code, 0, first.output());
+    t.match(first.output(), /starting the proxy/);
+    t.notOk(await acceptsConnections({ path: join(data, "proxy.sock") }));
+    t.notOk(await acceptsConnections({ port: 7946 }));
 
     rmSync(obstacle, { recursive: true });
     const second = start(data);
     t.teardown(() => second.daemon.kill("SIGKILL"));
     const limit = setTimeout(() => second.daemon.kill("SIGINT"), 60_000);
-    t.ok(await second.isFounded, second.said());
+    t.ok(await second.isFounded, second.output());
     clearTimeout(limit);
     second.daemon.kill("SIGINT");
     await second.ended;

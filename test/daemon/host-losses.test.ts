@@ -4,7 +4,7 @@ import t from "tap";
 import { watchEngineNetwork } from "../../src/features/diagnostics/network/io/engine-network-watch.ts";
 import { watchDataDirectory } from "../../src/node/identity/data-watch.ts";
 import { matchWhole } from "../match-whole.ts";
-import { reportOf, taskStatus } from "../model/state/reports.ts";
+import { reportEntry, taskStatus } from "../model/state/reports.ts";
 import { virtualCluster } from "./nodes.ts";
 
 t.test("deleted keys are restored; a deleted socket or Raft log raises a warning", async (t) => {
@@ -43,7 +43,7 @@ t.test("a lost part of the engine's network raises a warning until it is restore
   const present = { bridge: true, "IP forwarding": false, "masquerade rule": true };
   const warnings = watchEngineNetwork(await open("a"), async () => present);
   const tasks = [taskStatus({ network: { address: "172.17.0.2", tcp: [], udp: [] } })];
-  observations.set({ ...observations.get(), reports: new Map([reportOf("a", { tasks })]) });
+  observations.set({ ...observations.get(), reports: new Map([reportEntry("a", { tasks })]) });
   await clock.advance(70_000);
   t.strictSame(warnings(), [], "a part that never existed raises none");
   present["masquerade rule"] = false;

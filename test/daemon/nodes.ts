@@ -18,7 +18,7 @@ import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { shortDirectory } from "../e2e/directory.ts";
-import { reportOf } from "../model/state/reports.ts";
+import { reportEntry } from "../model/state/reports.ts";
 import { freePort } from "../proxy/fixtures/rig.ts";
 
 /**
@@ -35,7 +35,7 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
   const state = new Cell<ClusterState>(
     applyAll([{ kind: "raise_rules", rules: maxClusterVersion }], clusterOf(...names)),
   );
-  const reports = new Map(names.map((name) => reportOf(name, { runtime: "docker" })));
+  const reports = new Map(names.map((name) => reportEntry(name, { runtime: "docker" })));
   const observations = new Cell<Observations>({ ...noObservations, reports });
   const status = new Cell({ voters: names.map(nodeId), hasQuorum: true });
   const submit = async (command: Command) => {

@@ -9,7 +9,7 @@ const help = new Help();
 const program = makeProgram("0.0.0");
 addDaemonCommand(program, { version: "0.0.0", mainPath: "" });
 
-function tableOf(options: readonly Option[]): readonly string[] {
+function renderOptions(options: readonly Option[]): readonly string[] {
   const rows = options
     .filter(({ hidden }) => !hidden)
     .map((option) => [`\`${option.flags}\``, help.optionDescription(option)])
@@ -17,7 +17,7 @@ function tableOf(options: readonly Option[]): readonly string[] {
   return rows.length === 0 ? [] : [["| Flag | |", "|---|---|", ...rows].join("\n")];
 }
 
-function sectionsBelow(parent: Command, path: readonly string[]): readonly string[] {
+function renderSections(parent: Command, path: readonly string[]): readonly string[] {
   const commands = help.visibleCommands(parent).filter((each) => each.name() !== "help");
   return commands
     .toSorted((a, b) => a.name().localeCompare(b.name(), "en"))
@@ -30,8 +30,8 @@ function sectionsBelow(parent: Command, path: readonly string[]): readonly strin
         ...command.registeredArguments
           .filter(({ description }) => description !== "")
           .map((each) => `- \`${each.name()}\`: ${help.argumentDescription(each)}`),
-        ...tableOf(command.options.filter((option) => !program.options.includes(option))),
-        ...sectionsBelow(command, words),
+        ...renderOptions(command.options.filter((option) => !program.options.includes(option))),
+        ...renderSections(command, words),
       ];
     });
 }
@@ -39,8 +39,8 @@ function sectionsBelow(parent: Command, path: readonly string[]): readonly strin
 const text = `${[
   "# Commands",
   "Generated from the `--help` output. See also [exit statuses](exit-statuses.md). These global flags go before the command name, and most also work after it:",
-  ...tableOf(program.options),
-  ...sectionsBelow(program, []),
+  ...renderOptions(program.options),
+  ...renderSections(program, []),
 ].join("\n\n")}\n`;
 
 if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, text);

@@ -3,7 +3,7 @@ import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
 import { tierOf } from "../../scripts/test-plan.ts";
-import { rows } from "./rows.ts";
+import { requirementGroups } from "./rows.ts";
 
 const root = new URL("../../", import.meta.url);
 const page = new URL("docs/contributing/coverage.md", root);
@@ -11,7 +11,7 @@ const page = new URL("docs/contributing/coverage.md", root);
 type Found = { readonly file: string; readonly name: string };
 
 /** Finds the tests whose names start with requirement ids, by id. */
-function testsByRow(): ReadonlyMap<string, readonly Found[]> {
+function findTestsByRequirement(): ReadonlyMap<string, readonly Found[]> {
   const found = new Map<string, Found[]>();
   const files = globSync("test/**/*.{test,checks}.ts", { cwd: fileURLToPath(root) }).sort();
   for (const file of files) {
@@ -37,7 +37,7 @@ function findTier(file: string): string {
   return tierOf(importer);
 }
 
-function coveragePage(found: ReadonlyMap<string, readonly Found[]>): string {
+function renderPage(found: ReadonlyMap<string, readonly Found[]>): string {
   const lines = [
     "# What the tests cover",
     "",
@@ -45,7 +45,7 @@ function coveragePage(found: ReadonlyMap<string, readonly Found[]>): string {
     "",
     "Each test is marked with the [tier](../../CONTRIBUTING.md#tests) of its file. Only `fast` and `ci` run for every change. A `full` file may leave single cases to `--long`.",
   ];
-  for (const [group, requirements] of rows) {
+  for (const [group, requirements] of requirementGroups) {
     lines.push("", `## ${group}`);
     for (const [row, title] of Object.entries(requirements)) {
       const tests = found.get(row) ?? [];
@@ -60,11 +60,11 @@ function coveragePage(found: ReadonlyMap<string, readonly Found[]>): string {
   return `${lines.join("\n")}\n`;
 }
 
-const found = testsByRow();
+const found = findTestsByRequirement();
 // `SKEIN_WRITE_DOCS=1` regenerates the page.
-if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, coveragePage(found));
+if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, renderPage(found));
 
 t.test("the coverage page matches the test names", async (t) => {
   const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/coverage.test.ts` to regenerate it.";
-  t.equal(readFileSync(page, "utf8"), coveragePage(found), hint);
+  t.equal(readFileSync(page, "utf8"), renderPage(found), hint);
 });

@@ -3,7 +3,7 @@ import t from "tap";
 import { discoveryMinVersion } from "../../src/model/state/index.ts";
 import { describeServices, findPolicyDenial } from "../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf } from "../builders.ts";
-import { valid } from "../compose/parse.ts";
+import { parseValid } from "../compose/parse.ts";
 
 const root = new URL("../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");
@@ -14,12 +14,12 @@ for (const name of readdirSync(new URL("examples", root))) {
     const text = read(`examples/${name}`);
     const page = pages.find((each) => each.includes(`(../../examples/${name})`));
     t.ok(page?.includes(`\`\`\`yaml\n${text}\`\`\``));
-    t.strictSame(valid(text).notices, []);
+    t.strictSame(parseValid(text).notices, []);
   });
 }
 
 t.test("the network policy example allows the connections that its guide lists", async (t) => {
-  const { services: specs } = valid(read("examples/network-policy.yaml"));
+  const { services: specs } = parseValid(read("examples/network-policy.yaml"));
   const state = applyAll(
     [
       { kind: "raise_rules", rules: discoveryMinVersion },
@@ -30,10 +30,10 @@ t.test("the network policy example allows the connections that its guide lists",
   const page = read("docs/how-to/network-policy.md");
   const rows = [...page.matchAll(/^\| `(\w+)` \| `(\w+)` \| (yes|no) /gm)];
   t.equal(rows.length, 5);
-  for (const [row, caller, called, answer] of rows) {
-    const [from, to] = [caller, called].map((name) =>
+  for (const [row, caller, callee, expected] of rows) {
+    const [from, to] = [caller, callee].map((name) =>
       describeServices(state).find(({ key }) => key === `bank/${name}`),
     );
-    t.equal(from && to && findPolicyDenial(from, to) === undefined, answer === "yes", row);
+    t.equal(from && to && findPolicyDenial(from, to) === undefined, expected === "yes", row);
   }
 });

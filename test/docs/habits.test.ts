@@ -8,7 +8,7 @@ const page = new URL("../../docs/reference/other-tools.md", import.meta.url);
 const marker = "<!-- From here on generated from src/cli/compat/table/. -->\n";
 
 const code = (text: string) => `\`${text.replaceAll("|", "\\|")}\``;
-const noteOf = (habit: CompatAlias) => (habit.kind === "same" ? "works" : habit.note);
+const noteOf = (alias: CompatAlias) => (alias.kind === "same" ? "works" : alias.note);
 
 function section(title: string, headings: readonly string[], rows: readonly string[][]): string {
   const lines = [headings, headings.map(() => "---"), ...rows].map(
@@ -18,42 +18,42 @@ function section(title: string, headings: readonly string[], rows: readonly stri
 }
 
 /** Keeps only the first of kubectl's names for a kind. */
-function shortened(typed: string): string {
-  return typed.replace(/([ [][a-z]+)(?:\|[a-z]+){2,}/g, "$1");
+function shorten(pattern: string): string {
+  return pattern.replace(/([ [][a-z]+)(?:\|[a-z]+){2,}/g, "$1");
 }
 
 const commands = aliasTables.map(({ title, aliases }) =>
   section(
     title,
     ["There", "Here", "Note"],
-    aliases.map((habit) => [
-      code(title === "kubectl" ? shortened(habit.pattern) : habit.pattern),
-      habit.replacement === undefined ? "" : code(habit.replacement),
-      noteOf(habit),
+    aliases.map((alias) => [
+      code(title === "kubectl" ? shorten(alias.pattern) : alias.pattern),
+      alias.replacement === undefined ? "" : code(alias.replacement),
+      noteOf(alias),
     ]),
   ),
 );
 
 const flags = flagAliases.flatMap(({ commands, aliases }) =>
-  aliases.map((habit) => [
+  aliases.map((alias) => [
     commands?.map(code).join(", ") ?? "all",
-    code(habit.pattern),
-    habit.replacement === "" ? "left out" : ((habit.replacement && code(habit.replacement)) ?? ""),
-    noteOf(habit),
+    code(alias.pattern),
+    alias.replacement === "" ? "left out" : ((alias.replacement && code(alias.replacement)) ?? ""),
+    noteOf(alias),
   ]),
 );
 
 const [introduction] = readFileSync(page, "utf8").split(marker);
-const wanted = [
+const expected = [
   introduction,
   marker,
   ...commands,
   section("Flags", ["Commands", "There", "Here", "Note"], flags),
 ].join("");
 
-if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, wanted);
+if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, expected);
 
 t.test("the page on other tools matches the alias tables", async (t) => {
   const hint = "Run `SKEIN_WRITE_DOCS=1 npm test -- test/docs` to regenerate it.";
-  t.equal(readFileSync(page, "utf8"), wanted, hint);
+  t.equal(readFileSync(page, "utf8"), expected, hint);
 });

@@ -6,13 +6,13 @@ import manifest from "../../package.json" with { type: "json" };
 const root = join(import.meta.dirname, "../..");
 const pages = globSync(["*.md", "docs/**/*.md"], { cwd: root });
 
-function proseOf(page: string): string {
+function readProse(page: string): string {
   return readFileSync(join(root, page), "utf8").replaceAll(/^ *```.*?^ *```/gms, "");
 }
 
 /** Returns a page's links within the repository, with paths relative to its root. */
-function linksOf(page: string) {
-  const text = proseOf(page).replaceAll(/`[^`\n]*`/g, "");
+function findLinks(page: string) {
+  const text = readProse(page).replaceAll(/`[^`\n]*`/g, "");
   return [...text.matchAll(/\]\((?!\w+:)([^)#]*)(?:#([^)]*))?\)/g)].map(([, path, anchor]) => ({
     page,
     target: path ? join(dirname(page), path) : page,
@@ -21,8 +21,8 @@ function linksOf(page: string) {
 }
 
 /** Derives anchors from headings as GitHub does. */
-function anchorsOf(page: string): readonly string[] {
-  return [...proseOf(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
+function findAnchors(page: string): readonly string[] {
+  return [...readProse(page).matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
     heading
       .toLowerCase()
       .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
@@ -31,12 +31,12 @@ function anchorsOf(page: string): readonly string[] {
 }
 
 t.test("every link points to an existing file and heading", async (t) => {
-  const links = pages.flatMap(linksOf);
+  const links = pages.flatMap(findLinks);
   t.ok(links.some(({ anchor }) => anchor !== undefined));
   const broken = links.filter(
     ({ target, anchor }) =>
       !existsSync(join(root, target)) ||
-      (anchor !== undefined && !anchorsOf(target).includes(anchor)),
+      (anchor !== undefined && !findAnchors(target).includes(anchor)),
   );
   t.strictSame(broken, []);
 });
@@ -45,22 +45,22 @@ t.test("the npm package contains every file that its README links to", async (t)
   const isPacked = (path: string) =>
     manifest.files.some((entry) => `${path}/`.startsWith(`${entry}/`));
   t.strictSame(
-    linksOf("README.md").filter(({ target }) => !isPacked(target)),
+    findLinks("README.md").filter(({ target }) => !isPacked(target)),
     [],
   );
 });
 
 t.test("every page is at most two links away from the README", async (t) => {
   const near = (page: string) =>
-    [page, ...linksOf(page).map(({ target }) => target)].filter((each) => pages.includes(each));
+    [page, ...findLinks(page).map(({ target }) => target)].filter((each) => pages.includes(each));
   const reached = near("README.md").flatMap(near);
   const lost = pages.filter((page) => !reached.includes(page));
   t.strictSame(lost, [], "List a new page in docs/README.md or docs/decisions/README.md.");
 });
 
 t.test("the basic guides exist, and no how-to is for contributors", async (t) => {
-  const listed = linksOf("docs/README.md").map(({ target }) => target);
-  const textOf = (page: string) => readFileSync(join(root, page), "utf8");
+  const listed = findLinks("docs/README.md").map(({ target }) => target);
+  const read = (page: string) => readFileSync(join(root, page), "utf8");
   for (const [name, shown] of Object.entries({
     install: /^sudo .* install$/m,
     uninstall: /^sudo skein uninstall$/m,
@@ -69,11 +69,11 @@ t.test("the basic guides exist, and no how-to is for contributors", async (t) =>
   })) {
     const page = `docs/how-to/${name}.md`;
     t.ok(listed.includes(page), `the index lists ${page}`);
-    t.match(textOf(page), shown);
+    t.match(read(page), shown);
   }
-  const ofContributors = /\bnpm (?:test|run (?:sim|mutants|bench|check|e2e))\b|--seeds?\b/;
+  const contributorCommands = /\bnpm (?:test|run (?:sim|mutants|bench|check|e2e))\b|--seeds?\b/;
   t.strictSame(
-    pages.filter((page) => page.startsWith("docs/how-to/") && ofContributors.test(textOf(page))),
+    pages.filter((page) => page.startsWith("docs/how-to/") && contributorCommands.test(read(page))),
     [],
   );
 });

@@ -29,7 +29,7 @@ t.test("the manifest reference", async (t) => {
 
   t.test("names every key of the table", async (t) => {
     const text = renderSupportMatrix();
-    for (const key of Object.values(keyTable).flatMap((rules) => Object.keys(rules))) {
+    for (const key of Object.values(keyTable).flatMap((keys) => Object.keys(keys))) {
       t.ok(text.includes(`\`${key}\``), key);
     }
     t.equal(text.match(/^## /gm)?.length, Object.keys(keyTable).length + 3);

@@ -14,7 +14,7 @@ type Rule = {
   readonly annotations: { readonly summary: string };
 };
 
-function metricsPage(): string {
+function renderPage(): string {
   const buckets = requestDurationHistogram.boundsMs.map((ms) => ms / 1_000).join(", ");
   const histogram = {
     ...requestDurationHistogram,
@@ -59,9 +59,9 @@ ${rules.join("\n")}
 }
 
 // `SKEIN_WRITE_DOCS=1` regenerates the page.
-if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, metricsPage());
+if (process.env["SKEIN_WRITE_DOCS"] === "1") writeFileSync(page, renderPage());
 
 t.test("the metrics reference matches the table of metrics", async (t) => {
   const hint = "Run `SKEIN_WRITE_DOCS=1 tap test/docs/metrics.test.ts` to regenerate it.";
-  t.equal(readFileSync(page, "utf8"), metricsPage(), hint);
+  t.equal(readFileSync(page, "utf8"), renderPage(), hint);
 });

@@ -2,7 +2,10 @@
  * The requirements of an orchestrator for small teams. A test that covers one starts its name with
  * the id in brackets.
  */
-export const rows: readonly (readonly [group: string, rows: Readonly<Record<string, string>>])[] = [
+export const requirementGroups: readonly (readonly [
+  group: string,
+  rows: Readonly<Record<string, string>>,
+])[] = [
   [
     "Clustering",
     {

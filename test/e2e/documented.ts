@@ -21,7 +21,7 @@ export type OpenApi = {
  * Validates requests and responses against an OpenAPI document, independently of the product's
  * schemas.
  */
-export class Documented {
+export class OpenApiValidator {
   readonly #document: OpenApi;
   readonly #ajv: Ajv2020;
   readonly #compiled = new Map<string, ReturnType<Ajv2020["compile"]>>();
@@ -33,7 +33,7 @@ export class Documented {
   }
 
   /** A literal path takes precedence over one with parameters. */
-  operationOf({ method, url }: Exchange): Operation | undefined {
+  findOperation({ method, url }: Exchange): Operation | undefined {
     return Object.entries(this.#document.paths)
       .filter(([path]) => new RegExp(`^${path.replace(/\{\w+\}/g, "[^/]+")}$`).test(url.pathname))
       .sort(([a], [b]) => Number(a.includes("{")) - Number(b.includes("{")))
@@ -41,34 +41,34 @@ export class Documented {
   }
 
   /** Lists every way in which an exchange violates the document. */
-  problemsOf(exchange: Exchange): readonly string[] {
-    const operation = this.operationOf(exchange);
+  validate(exchange: Exchange): readonly string[] {
+    const operation = this.findOperation(exchange);
     const problems =
       operation === undefined
         ? ["is not documented"]
-        : [...this.#ofRequest(operation, exchange), ...this.#ofAnswer(operation, exchange)];
+        : [...this.#checkRequest(operation, exchange), ...this.#checkResponse(operation, exchange)];
     return problems.map((problem) => `${exchange.method} ${exchange.url.pathname} ${problem}`);
   }
 
-  *#ofRequest({ parameters = [], requestBody }: Operation, { url, sent }: Exchange) {
+  *#checkRequest({ parameters = [], requestBody }: Operation, { url, sent }: Exchange) {
     const query = parameters.filter((each) => each.in === "query");
     for (const [name, text] of url.searchParams) {
       const { schema } = query.find((each) => each.name === name) ?? {};
       const isNumber = schema !== undefined && "type" in schema && schema.type === "integer";
       if (schema === undefined) yield `has no parameter ${name}`;
-      else yield* this.#unfit(schema, isNumber ? Number(text) : text);
+      else yield* this.#checkSchema(schema, isNumber ? Number(text) : text);
     }
     for (const { name, required } of query) {
       if (required && !url.searchParams.has(name)) yield `lacks ${name}`;
     }
     if (requestBody === undefined && sent !== "") yield "takes no body";
     const schema = requestBody?.content["application/json"]?.schema;
-    if (schema !== undefined) yield* this.#unfit(schema, JSON.parse(sent));
+    if (schema !== undefined) yield* this.#checkSchema(schema, JSON.parse(sent));
   }
 
-  *#ofAnswer(
+  *#checkResponse(
     { responses }: Operation,
-    { status, type = "", answered }: Exchange,
+    { status, type = "", received }: Exchange,
   ): Generator<string, void> {
     // The client disconnected before the response.
     if (status === undefined) return;
@@ -80,14 +80,14 @@ export class Documented {
     if (content[type] === undefined) return yield `has no documented content type ${type}`;
     const { schema } = content[type];
     if (schema === undefined) return;
-    const documents = type.endsWith("ndjson") ? answered.split("\n").slice(0, -1) : [answered];
-    for (const text of documents) yield* this.#unfit(schema, JSON.parse(text));
+    const documents = type.endsWith("ndjson") ? received.split("\n").slice(0, -1) : [received];
+    for (const text of documents) yield* this.#checkSchema(schema, JSON.parse(text));
   }
 
-  #unfit(schema: object, value: unknown): readonly string[] {
-    const placed = JSON.stringify(schema).replaceAll('"#/components/', '"api#/components/');
-    const validate = this.#compiled.getOrInsertComputed(placed, () =>
-      this.#ajv.compile(JSON.parse(placed)),
+  #checkSchema(schema: object, value: unknown): readonly string[] {
+    const rebased = JSON.stringify(schema).replaceAll('"#/components/', '"api#/components/');
+    const validate = this.#compiled.getOrInsertComputed(rebased, () =>
+      this.#ajv.compile(JSON.parse(rebased)),
     );
     return validate(value) ? [] : [this.#ajv.errorsText(validate.errors)];
   }

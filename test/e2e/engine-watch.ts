@@ -7,7 +7,7 @@ import { containerLabels } from "../../src/agent/runtime/index.ts";
 /** A running task container. */
 export type RunningContainer = {
   readonly id: string;
-  readonly machine: number;
+  readonly host: number;
   readonly service: string;
   readonly slot: string;
 };
@@ -21,7 +21,7 @@ type EngineEvent = {
 /** Sees every start and exit in order, so even a momentary excess of replicas is detected. */
 export class EngineWatch implements Disposable {
   readonly #running = new Map<string, RunningContainer>();
-  readonly #most = new Map<string, number>();
+  readonly #peaks = new Map<string, number>();
   readonly #sockets: ReadonlyMap<number, string>;
   readonly #streams = new Set<http.ClientRequest>();
   readonly #waiting = new Set<() => void>();
@@ -35,19 +35,19 @@ export class EngineWatch implements Disposable {
   /** @param sockets The engine sockets by host number. No task may be running yet. */
   static async start(sockets: ReadonlyMap<number, string>): Promise<EngineWatch> {
     const watch = new EngineWatch(sockets);
-    await Promise.all([...sockets].map(([machine, path]) => watch.#follow(machine, path)));
+    await Promise.all([...sockets].map(([host, path]) => watch.#follow(host, path)));
     return watch;
   }
 
   /** Sorted independently of the container ids. */
   get running(): readonly RunningContainer[] {
-    const keyOf = ({ service, machine, slot }: RunningContainer) => `${service} ${machine} ${slot}`;
+    const keyOf = ({ service, host, slot }: RunningContainer) => `${service} ${host} ${slot}`;
     return [...this.#running.values()].toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
   }
 
   /** The peak number of a service's containers running at once. */
-  mostOf(service: string): number {
-    return this.#most.get(service) ?? 0;
+  peakCount(service: string): number {
+    return this.#peaks.get(service) ?? 0;
   }
 
   /**
@@ -55,16 +55,18 @@ export class EngineWatch implements Disposable {
    */
   async until(
     what: string,
-    limitMs: number,
+    timeoutMs: number,
     test: (running: readonly RunningContainer[]) => boolean,
   ): Promise<number> {
     const from = performance.now();
-    const limit = AbortSignal.timeout(limitMs);
+    const limit = AbortSignal.timeout(timeoutMs);
     for (;;) {
       if (this.#broken !== undefined) throw this.#broken;
       if (test(this.running)) return performance.now() - from;
       if (limit.aborted) {
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}; ${this.#describe()}`);
+        throw new Error(
+          `timed out after ${timeoutMs} ms waiting for: ${what}; ${this.#describe()}`,
+        );
       }
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#waiting.add(resolve);
@@ -80,7 +82,7 @@ export class EngineWatch implements Disposable {
     const path = `/containers/json?filters=${encodeURIComponent(filters)}`;
     const lists = await Promise.all(
       [...this.#sockets.values()].map(async (socketPath) => {
-        const response = await answerOf(http.get({ socketPath, path, agent: false }));
+        const response = await awaitResponse(http.get({ socketPath, path, agent: false }));
         const text = await Array.fromAsync(response.setEncoding("utf8"));
         return JSON.parse(text.join("")) as readonly { readonly Id: string }[];
       }),
@@ -93,33 +95,33 @@ export class EngineWatch implements Disposable {
     for (const stream of this.#streams) stream.destroy();
   }
 
-  async #follow(machine: number, socketPath: string): Promise<void> {
+  async #follow(host: number, socketPath: string): Promise<void> {
     const event = ["start", "die"];
     const filters = JSON.stringify({ type: ["container"], label: [containerLabels.taskId], event });
     const path = `/events?filters=${encodeURIComponent(filters)}`;
     const outgoing = http.get({ socketPath, path, agent: false });
     this.#streams.add(outgoing);
-    const response = await answerOf(outgoing);
+    const response = await awaitResponse(outgoing);
     outgoing.on("error", () => undefined);
     response.on("error", () => undefined);
     response.on("close", () => {
       if (this.#isClosed) return;
-      this.#broken = new Error(`the event stream of host ${machine} closed`);
+      this.#broken = new Error(`the event stream of host ${host} closed`);
       this.#wake();
     });
     createInterface({ input: response })
-      .on("line", (line) => this.#note(machine, JSON.parse(line)))
+      .on("line", (line) => this.#record(host, JSON.parse(line)))
       .on("error", () => undefined);
   }
 
-  #note(machine: number, { Action, Actor }: EngineEvent): void {
+  #record(host: number, { Action, Actor }: EngineEvent): void {
     const { ID: id, Attributes: labels } = Actor;
     const service = labels[containerLabels.service] ?? "";
     if (Action === "start") {
       const slot = labels[containerLabels.slot] ?? "";
-      this.#running.set(id, { id, machine, service, slot });
+      this.#running.set(id, { id, host, service, slot });
       const count = this.running.filter((each) => each.service === service).length;
-      this.#most.set(service, Math.max(count, this.mostOf(service)));
+      this.#peaks.set(service, Math.max(count, this.peakCount(service)));
     } else {
       this.#running.delete(id);
     }
@@ -131,12 +133,12 @@ export class EngineWatch implements Disposable {
   }
 
   #describe(): string {
-    const list = this.running.map(({ service, machine }) => `${service} on m${machine}`);
+    const list = this.running.map(({ service, host }) => `${service} on m${host}`);
     return `running: ${list.join(", ")}`;
   }
 }
 
-async function answerOf(outgoing: http.ClientRequest): Promise<http.IncomingMessage> {
+async function awaitResponse(outgoing: http.ClientRequest): Promise<http.IncomingMessage> {
   const { promise, resolve, reject } = Promise.withResolvers<http.IncomingMessage>();
   outgoing.once("response", resolve);
   outgoing.once("error", reject);

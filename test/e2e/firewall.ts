@@ -1,10 +1,10 @@
-import type { Machines } from "./machines.ts";
+import type { TestHosts } from "./machines.ts";
 
 /**
  * Drops all inbound traffic to a test host, except replies, these TCP ports, and traffic from its
  * own containers.
  */
-export function denyAllBut(machines: Machines, number: number, ports: readonly number[]): void {
+export function denyAllBut(hosts: TestHosts, number: number, ports: readonly number[]): void {
   const accept = ports.map((port) => `tcp dport ${port} accept;`).join(" ");
   const rules = `table inet deny {
   chain input {
@@ -13,22 +13,22 @@ export function denyAllBut(machines: Machines, number: number, ports: readonly n
   }
 }
 `;
-  apply(machines, number, rules);
+  apply(hosts, number, rules);
 }
 
 /** Drops all traffic from an address. Returns a function that restores the link. */
-export function dropAllFrom(machines: Machines, number: number, address: string): () => void {
+export function dropAllFrom(hosts: TestHosts, number: number, address: string): () => void {
   const rules = `table inet apart {
   chain input { type filter hook input priority 0; ip saddr ${address} drop; }
 }
 `;
-  apply(machines, number, rules);
-  return () => apply(machines, number, "delete table inet apart\n");
+  apply(hosts, number, rules);
+  return () => apply(hosts, number, "delete table inet apart\n");
 }
 
 /** Blackholes the open connections with an address, like a firewall that has lost their state. */
-export function forgetConnections(machines: Machines, number: number, address: string): void {
-  const { stdout } = machines.exec(number, ["ss", "-Htn", "state", "established"]);
+export function forgetConnections(hosts: TestHosts, number: number, address: string): void {
+  const { stdout } = hosts.exec(number, ["ss", "-Htn", "state", "established"]);
   const drops = stdout
     .split("\n")
     .filter((line) => line.includes(address))
@@ -41,21 +41,21 @@ export function forgetConnections(machines: Machines, number: number, address: s
   chain input { type filter hook input priority 0; ${drops.join(" ")} }
 }
 `;
-  apply(machines, number, rules);
+  apply(hosts, number, rules);
 }
 
-function apply(machines: Machines, number: number, rules: string): void {
-  const { status, stderr } = machines.exec(number, ["nft", "-f", "-"], { input: rules });
+function apply(hosts: TestHosts, number: number, rules: string): void {
+  const { status, stderr } = hosts.exec(number, ["nft", "-f", "-"], { input: rules });
   if (status !== 0) throw new Error(`nft failed on host ${number}: ${stderr}`);
 }
 
 /** Why no firewall can be tested here; undefined when it can. */
-export function firewallUnavailable(machines: Machines, number: number): string | undefined {
+export function firewallUnavailable(hosts: TestHosts, number: number): string | undefined {
   const probe = `table inet probe {
   chain input { ct state established accept; }
 }
 delete table inet probe
 `;
-  const { status, stderr } = machines.exec(number, ["nft", "-f", "-"], { input: probe });
+  const { status, stderr } = hosts.exec(number, ["nft", "-f", "-"], { input: probe });
   return status === 0 ? undefined : `no nft here: ${stderr.trim()}`;
 }

@@ -10,35 +10,38 @@ export type Exchange = {
   sent: string;
   status?: number | undefined;
   type?: string | undefined;
-  answered: string;
+  received: string;
 };
 
 /** Proxies a daemon's socket and records every exchange. */
 export async function startLoggingRelay(path: string, socketPath: string) {
   const exchanges: Exchange[] = [];
-  const note = ({ method = "", url = "" }: IncomingMessage) => {
+  const record = ({ method = "", url = "" }: IncomingMessage) => {
     const exchange: Exchange = {
       method,
       url: new URL(url, "http://daemon"),
       sent: "",
-      answered: "",
+      received: "",
     };
     exchanges.push(exchange);
     return exchange;
   };
   const server = createServer((incoming, reply) => {
-    const exchange = note(incoming);
+    const exchange = record(incoming);
     const { method, url, headers } = incoming;
-    const outgoing = request({ socketPath, method, path: url, headers, agent: false }, (answer) => {
-      exchange.status = answer.statusCode;
-      exchange.type = answer.headers["content-type"]?.split(";")[0];
-      answer.on("data", (chunk) => {
-        exchange.answered += chunk;
-      });
-      answer
-        .on("error", () => undefined)
-        .pipe(reply.writeHead(answer.statusCode ?? 0, answer.headers));
-    });
+    const outgoing = request(
+      { socketPath, method, path: url, headers, agent: false },
+      (response) => {
+        exchange.status = response.statusCode;
+        exchange.type = response.headers["content-type"]?.split(";")[0];
+        response.on("data", (chunk) => {
+          exchange.received += chunk;
+        });
+        response
+          .on("error", () => undefined)
+          .pipe(reply.writeHead(response.statusCode ?? 0, response.headers));
+      },
+    );
     outgoing.on("error", () => reply.destroy());
     // Sent in one write: the daemon may respond and close early, which would fail a second one.
     buffer(incoming).then(
@@ -51,7 +54,7 @@ export async function startLoggingRelay(path: string, socketPath: string) {
     reply.on("close", () => outgoing.destroy());
   });
   server.on("upgrade", (incoming: IncomingMessage, client: Socket) => {
-    const exchange = note(incoming);
+    const exchange = record(incoming);
     const fields = Object.entries(incoming.headers).map(([name, value]) => `${name}: ${value}\r\n`);
     const daemon = connect(socketPath);
     daemon.write(`${incoming.method} ${incoming.url} HTTP/1.1\r\n${fields.join("")}\r\n`);

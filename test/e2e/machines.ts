@@ -41,7 +41,7 @@ export const neighbour = { number: 254, address: `${subnet}.254` } as const;
 const tools = ["dockerd", "docker", "ip", "unshare", "nsenter", "setpriv", "busybox", "tar"];
 
 /** Returns why test hosts cannot be created here, or undefined if they can. */
-export function machinesUnavailable(): string | undefined {
+export function testHostsUnavailable(): string | undefined {
   if (process.platform !== "linux") return "needs Linux";
   if (process.getuid?.() !== 0) return "needs root, to create network namespaces";
   for (const tool of tools) {
@@ -69,7 +69,7 @@ export type Sample = {
   readonly error?: string;
 };
 
-type MachinesOptions = {
+type TestHostsOptions = {
   /** The `skein` program that they run. Defaults to this checkout's. */
   readonly skein?: string;
   /** Their /etc/resolv.conf. Defaults to the real host's. */
@@ -96,7 +96,7 @@ const images: readonly { readonly version: string; readonly changes: readonly st
 const imageCommand =
   'echo "$(hostname) $VERSION" > /www/index.html; trap "exit 0" TERM; httpd -f -p 80 -h /www & wait';
 
-export class Machines implements AsyncDisposable {
+export class TestHosts implements AsyncDisposable {
   readonly #prefix: string;
   readonly #directory: string;
   readonly #skein: string;
@@ -105,7 +105,7 @@ export class Machines implements AsyncDisposable {
   readonly #inits = new Map<number, ChildProcess>();
   readonly #daemons = new Map<number, ChildProcess>();
 
-  constructor(options: MachinesOptions = {}) {
+  constructor(options: TestHostsOptions = {}) {
     const { skein = ownSkein, resolvConf } = options;
     this.#resolvConf = resolvConf;
     this.#skein = skein;
@@ -115,19 +115,19 @@ export class Machines implements AsyncDisposable {
   }
 
   /** Boots hosts 1 to `count`, with the test images loaded. */
-  static async start(count: number, options: MachinesOptions = {}): Promise<Machines> {
+  static async start(count: number, options: TestHostsOptions = {}): Promise<TestHosts> {
     removeLeftovers();
-    const machines = new Machines(options);
+    const hosts = new TestHosts(options);
     try {
-      machines.#makeSwitch();
+      hosts.#makeSwitch();
       const numbers = Array.from({ length: count }, (_, i) => i + 1);
-      for (const number of numbers) machines.#boot(number);
-      await Promise.all(numbers.map((number) => machines.#engineReady(number)));
-      const archive = makeImageArchive(machines.#directory);
-      await Promise.all(numbers.map((number) => machines.#loadImages(number, archive)));
-      return machines;
+      for (const number of numbers) hosts.#boot(number);
+      await Promise.all(numbers.map((number) => hosts.#engineReady(number)));
+      const archive = makeImageArchive(hosts.#directory);
+      await Promise.all(numbers.map((number) => hosts.#loadImages(number, archive)));
+      return hosts;
     } catch (error) {
-      await machines[Symbol.asyncDispose]();
+      await hosts[Symbol.asyncDispose]();
       throw error;
     }
   }
@@ -209,7 +209,7 @@ export class Machines implements AsyncDisposable {
 
   /** The real path of a host's /var/lib/skein. */
   dataPath(number: number): string {
-    return join(this.#home(number), "skein");
+    return join(this.#hostDirectory(number), "skein");
   }
 
   /** The real path of a host's engine socket, which is cheaper than a process per request. */
@@ -224,7 +224,7 @@ export class Machines implements AsyncDisposable {
 
   /** Freezes or resumes a host's daemon. */
   freezeDaemon(number: number, signal: "SIGSTOP" | "SIGCONT"): void {
-    const { child, pid } = this.#daemonOf(number);
+    const { child, pid } = this.#requireDaemon(number);
     process.kill(pid, signal);
     // nsenter stops itself when its child stops, and needs its own SIGCONT.
     if (signal === "SIGCONT" && child.pid !== undefined) process.kill(child.pid, signal);
@@ -232,7 +232,7 @@ export class Machines implements AsyncDisposable {
 
   /** Signals a host's daemon (not its proxy) and waits for it to exit. */
   async signalDaemon(number: number, signal: NodeJS.Signals): Promise<number | null> {
-    const { child, pid } = this.#daemonOf(number);
+    const { child, pid } = this.#requireDaemon(number);
     const ended = new Promise<number | null>((resolve) => {
       child.once("exit", (code) => resolve(code));
     });
@@ -245,7 +245,7 @@ export class Machines implements AsyncDisposable {
     const stop =
       'pid=$(cat /run/docker.pid); kill "$pid"; while kill -0 "$pid"; do sleep 0.05; done';
     await this.execAsync(number, ["sh", "-c", stop]);
-    this.spawn(number, ["dockerd"], { logFile: join(this.#home(number), "dockerd.log") });
+    this.spawn(number, ["dockerd"], { logFile: join(this.#hostDirectory(number), "dockerd.log") });
     await this.#engineReady(number);
   }
 
@@ -312,10 +312,10 @@ export class Machines implements AsyncDisposable {
     rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  #daemonOf(number: number): { readonly child: ChildProcess; readonly pid: number } {
+  #requireDaemon(number: number): { readonly child: ChildProcess; readonly pid: number } {
     const child = this.#daemons.get(number);
     // nsenter forks into the pid namespace: its child there is the daemon.
-    const pid = child?.exitCode === null ? childOf(child) : undefined;
+    const pid = child?.exitCode === null ? findChildPid(child) : undefined;
     if (child === undefined || pid === undefined) {
       const log = this.daemonLog(number).slice(-2_000);
       throw new Error(`host ${number} runs no daemon; the end of its log:\n${log}`);
@@ -332,12 +332,12 @@ export class Machines implements AsyncDisposable {
     return `${this.#prefix}-${number}`;
   }
 
-  #home(number: number): string {
+  #hostDirectory(number: number): string {
     return join(this.#directory, String(number));
   }
 
   #daemonLogFile(number: number): string {
-    return join(this.#home(number), "daemon.log");
+    return join(this.#hostDirectory(number), "daemon.log");
   }
 
   #makeSwitch(): void {
@@ -350,12 +350,12 @@ export class Machines implements AsyncDisposable {
   }
 
   #boot(number: number): void {
-    const home = this.#home(number);
+    const directory = this.#hostDirectory(number);
     for (const folder of ["etc", "docker", "skein"]) {
-      mkdirSync(join(home, folder), { recursive: true });
+      mkdirSync(join(directory, folder), { recursive: true });
     }
     const settings = {
-      "data-root": join(home, "docker"),
+      "data-root": join(directory, "docker"),
       "exec-root": "/run/docker",
       pidfile: "/run/docker.pid",
       hosts: ["unix:///run/docker.sock"],
@@ -366,25 +366,25 @@ export class Machines implements AsyncDisposable {
         features: { "containerd-snapshotter": true },
       }),
     };
-    writeFileSync(join(home, "etc", "daemon.json"), JSON.stringify(settings));
+    writeFileSync(join(directory, "etc", "daemon.json"), JSON.stringify(settings));
     if (this.#resolvConf !== undefined) {
-      writeFileSync(join(home, "etc", "resolv.conf"), this.#resolvConf);
+      writeFileSync(join(directory, "etc", "resolv.conf"), this.#resolvConf);
     }
     const namespace = this.#namespace(number);
     const [lan, link] = [this.#namespace(0), `m${number}`];
     ip("netns", "add", namespace);
     // The MAC address is fixed: after a power loss, peers would otherwise use a stale ARP entry.
-    const hardware = `02:00:0a:62:00:${number.toString(16).padStart(2, "0")}`;
-    const peer = ["peer", "name", "eth0", "netns", namespace, "address", hardware];
+    const mac = `02:00:0a:62:00:${number.toString(16).padStart(2, "0")}`;
+    const peer = ["peer", "name", "eth0", "netns", namespace, "address", mac];
     ip("-n", lan, "link", "add", link, "type", "veth", ...peer);
     ip("-n", lan, "link", "set", link, "master", "lan", "up");
     ip("-n", namespace, "link", "set", "lo", "up");
     ip("-n", namespace, "addr", "add", `${this.address(number)}/24`, "dev", "eth0");
     ip("-n", namespace, "link", "set", "eth0", "up");
     ip("-n", namespace, "route", "add", "default", "via", neighbour.address);
-    const log = openSync(join(home, "boot.log"), "a");
+    const log = openSync(join(directory, "boot.log"), "a");
     const isolate = ["--mount", "--uts", "--pid", "--fork", "--kill-child"];
-    const init = [join(here, "test-host-init.sh"), link, home];
+    const init = [join(here, "test-host-init.sh"), link, directory];
     // The host dies with this process, even if that is killed and cannot clean up.
     const child = spawn(
       "setpriv",
@@ -402,7 +402,7 @@ export class Machines implements AsyncDisposable {
   #initPid(number: number): number | undefined {
     const child = this.#inits.get(number);
     if (child === undefined) throw new Error(`host ${number} is off`);
-    return childOf(child);
+    return findChildPid(child);
   }
 
   #enter(number: number, argv: readonly string[]): string[] {
@@ -422,7 +422,9 @@ export class Machines implements AsyncDisposable {
         if (this.exec(number, argv).status === 0) return;
       }
       if (Date.now() > deadline) {
-        throw new Error(`the engine of host ${number} did not start; see ${this.#home(number)}`);
+        throw new Error(
+          `the engine of host ${number} did not start; see ${this.#hostDirectory(number)}`,
+        );
       }
       await sleep(100);
     }
@@ -445,7 +447,7 @@ export class Machines implements AsyncDisposable {
     this.#inits.delete(number);
     if (child === undefined || child.exitCode !== null) return;
     const ended = new Promise((resolve) => child.once("exit", resolve));
-    const pid = childOf(child);
+    const pid = findChildPid(child);
     if (pid !== undefined) process.kill(pid, "SIGKILL");
     else child.kill("SIGKILL");
     await ended;
@@ -453,7 +455,7 @@ export class Machines implements AsyncDisposable {
 }
 
 /** The real pid of the process that `unshare` or `nsenter` forked. */
-function childOf({ pid }: ChildProcess): number | undefined {
+function findChildPid({ pid }: ChildProcess): number | undefined {
   try {
     const [child = ""] = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
     return child === "" ? undefined : Number(child);

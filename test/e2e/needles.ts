@@ -7,7 +7,7 @@ import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import { shortDirectory } from "./directory.ts";
 
 /** Whether data contains a secret or its SHA-256: raw, in hex, or at any offset in base64. */
-export function holds(haystack: Uint8Array | string, secret: string): boolean {
+export function containsSecret(haystack: Uint8Array | string, secret: string): boolean {
   const plain = Buffer.from(secret);
   const forms = [plain, hash("sha256", plain, "buffer")].flatMap((bytes) => [
     bytes,
@@ -18,13 +18,13 @@ export function holds(haystack: Uint8Array | string, secret: string): boolean {
   return forms.some((form) => bytes.includes(form));
 }
 
-export function filesHolding(directory: string, secret: string): readonly string[] {
+export function findFilesWithSecret(directory: string, secret: string): readonly string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map(({ parentPath, name }) => join(parentPath, name))
     .filter((path) => {
       try {
-        return holds(readFileSync(path), secret);
+        return containsSecret(readFileSync(path), secret);
       } catch (error) {
         if (codeOf(error) === "ENOENT") return false; // Deleted by the running daemon.
         throw error;

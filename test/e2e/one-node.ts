@@ -10,7 +10,10 @@ export async function whyNoNode(): Promise<string | false> {
 }
 
 /** Short timeouts, for services whose start and stop are not under test. */
-export const brief = { stop_grace_period: "1s", deploy: { update_config: { monitor: "1s" } } };
+export const shortTimeouts = {
+  stop_grace_period: "1s",
+  deploy: { update_config: { monitor: "1s" } },
+};
 
 /** A loopback daemon with the real container engine, driven through the CLI. */
 export class OneNode implements AsyncDisposable {
@@ -48,11 +51,11 @@ export class OneNode implements AsyncDisposable {
     return await this.node.skein("up", "-f", file, ...flags);
   }
 
-  async until(what: string, limitMs: number, test: () => Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + limitMs;
+  async until(what: string, timeoutMs: number, test: () => Promise<boolean>): Promise<void> {
+    const deadline = performance.now() + timeoutMs;
     while (!(await test())) {
       if (performance.now() > deadline)
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+        throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`);
       await sleep(100);
     }
   }

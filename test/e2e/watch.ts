@@ -5,25 +5,25 @@ import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
-import type { CommandResult, Machines } from "./machines.ts";
+import type { CommandResult, TestHosts } from "./machines.ts";
 
 const pollMs = 100;
-const answerMs = 5_000;
+const requestTimeoutMs = 5_000;
 export const defaultSocket = "/run/skein/skein.sock";
 
 /**
  * Scales a time limit for dedicated hosts by the CPU overload of this host, which simulates them
  * all.
  */
-export function allowedMs(promisedMs: number): number {
+export function allowedMs(nominalMs: number): number {
   const [load = 0] = loadavg();
-  return promisedMs * Math.max(1, load / availableParallelism());
+  return nominalMs * Math.max(1, load / availableParallelism());
 }
 
 /** Observes a cluster on test hosts from outside, as an operator would. */
-export class Watch {
+export class ClusterObserver {
   readonly #t: Test;
-  readonly #machines: Machines;
+  readonly #hosts: TestHosts;
   readonly #numbers: readonly number[];
   readonly #hostFlags: readonly string[];
   readonly #socketPath: string;
@@ -31,14 +31,14 @@ export class Watch {
   /** `socketPath` is needed if the daemons use a non-default data directory. */
   constructor(
     t: Test,
-    machines: Machines,
+    hosts: TestHosts,
     numbers: readonly number[],
     { socketPath }: { readonly socketPath?: string } = {},
   ) {
     this.#hostFlags = socketPath === undefined ? [] : [`--host=${socketPath}`];
     this.#socketPath = socketPath ?? defaultSocket;
     this.#t = t;
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#numbers = numbers;
   }
 
@@ -48,7 +48,7 @@ export class Watch {
    */
   async until(
     what: string,
-    limitMs: number,
+    timeoutMs: number,
     test: () => boolean | Promise<boolean>,
   ): Promise<number> {
     const from = performance.now();
@@ -58,11 +58,11 @@ export class Watch {
         this.#t.comment(`${what}: after ${tookMs} ms`);
         return tookMs;
       }
-      if (performance.now() - from > allowedMs(limitMs)) {
+      if (performance.now() - from > allowedMs(timeoutMs)) {
         for (const number of this.#numbers) {
-          this.#t.comment(`m${number}: ${this.#machines.daemonLog(number).slice(-3_000)}`);
+          this.#t.comment(`m${number}: ${this.#hosts.daemonLog(number).slice(-3_000)}`);
         }
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+        throw new Error(`timed out after ${timeoutMs} ms waiting for: ${what}`);
       }
       await sleep(pollMs);
     }
@@ -72,12 +72,12 @@ export class Watch {
   async skein(from: number, ...args: readonly string[]): Promise<CommandResult> {
     // Flags after the service name would go to the command in the container.
     const at = args[0] === "exec" ? 1 : args.length;
-    return await this.#machines.skein(from, ...args.toSpliced(at, 0, ...this.#hostFlags));
+    return await this.#hosts.skein(from, ...args.toSpliced(at, 0, ...this.#hostFlags));
   }
 
   /** Empty while the daemon does not respond. */
   async nodes(from: number): Promise<readonly NodeView[]> {
-    return await this.#ask(from, (api, signal) => api.call("listNodes", { signal }));
+    return await this.#query(from, (api, signal) => api.call("listNodes", { signal }));
   }
 
   /** Whether this host's daemon responds and sees every node as ready. */
@@ -100,7 +100,7 @@ export class Watch {
 
   /** Tasks that should run. */
   async tasks(from: number): Promise<readonly TaskView[]> {
-    const list = await this.#ask(from, (api, signal) => api.call("listTasks", { signal }));
+    const list = await this.#query(from, (api, signal) => api.call("listTasks", { signal }));
     return list.filter(({ desired }) => desired === "running");
   }
 
@@ -109,7 +109,7 @@ export class Watch {
     const filter = ["--no-trunc", "--filter", "label=skein.task"];
     return new Map(
       on.map((number) => {
-        const { stdout } = this.#machines.docker(number, "ps", "-q", ...filter);
+        const { stdout } = this.#hosts.docker(number, "ps", "-q", ...filter);
         return [number, stdout.split("\n").filter((id) => id !== "")] as const;
       }),
     );
@@ -120,12 +120,12 @@ export class Watch {
   }
 
   /** Queries the daemon's socket directly, which avoids a CLI process per request. */
-  async #ask<T>(
+  async #query<T>(
     from: number,
-    question: (api: ApiClient, signal: AbortSignal) => Promise<readonly T[]>,
+    request: (api: ApiClient, signal: AbortSignal) => Promise<readonly T[]>,
   ): Promise<readonly T[]> {
-    const path = this.#machines.pathOf(from, this.#socketPath);
+    const path = this.#hosts.pathOf(from, this.#socketPath);
     const api = createApiClient(socketTransport(path));
-    return await question(api, AbortSignal.timeout(answerMs)).catch(() => []);
+    return await request(api, AbortSignal.timeout(requestTimeoutMs)).catch(() => []);
   }
 }

@@ -137,7 +137,7 @@ const sealedJoin = seal(
 );
 const text = (value: string) => Buffer.from(value, "latin1");
 
-const consoleFrames: readonly ExecFrame[] = [
+const execFrames: readonly ExecFrame[] = [
   {
     kind: "request",
     request: {
@@ -230,7 +230,7 @@ const cases: readonly Case[] = [
   },
   {
     name: "exec frames",
-    samples: consoleFrames.map(encodeExecFrame),
+    samples: execFrames.map(encodeExecFrame),
     decode: decodeExecFrame,
   },
   {
@@ -304,7 +304,7 @@ const bombs: readonly Buffer[] = [
   [0xff, 0xff, 0xff, 0xff],
 ].map((bytes) => Buffer.from(bytes));
 
-function damaged(random: Random, sample: Uint8Array): Buffer {
+function mutate(random: Random, sample: Uint8Array): Buffer {
   let bytes: Buffer = Buffer.from(sample);
   const changes = 1 + randomBelow(random, 4);
   for (let change = 0; change < changes; change += 1) {
@@ -329,7 +329,7 @@ function usedBytes(): number {
 }
 
 /** Decodes one input and describes any violation. */
-function complaint({ decode }: Case, bytes: Buffer): string | undefined {
+function findViolation({ decode }: Case, bytes: Buffer): string | undefined {
   const before = usedBytes();
   try {
     decode(Buffer.from(bytes));
@@ -349,13 +349,13 @@ for (const each of cases) {
     const inputs = [...bombs];
     for (let round = 0; round < rounds; round += 1) {
       const sample = each.samples[round % each.samples.length] ?? new Uint8Array();
-      inputs.push(damaged(random, sample));
+      inputs.push(mutate(random, sample));
     }
-    const complaints = inputs.flatMap((bytes) => {
-      const text = complaint(each, bytes);
+    const violations = inputs.flatMap((bytes) => {
+      const text = findViolation(each, bytes);
       return text === undefined ? [] : [`${text}: ${bytes.subarray(0, 200).toString("hex")}`];
     });
-    t.strictSame(complaints, []);
+    t.strictSame(violations, []);
     t.end();
   });
 }

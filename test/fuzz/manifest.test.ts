@@ -61,18 +61,18 @@ function check(text: string, name: string): ParsedManifest {
       `${name}: the export is rejected: ${again.problems.map(formatProblem).join("\n")}\n${rendered}`,
     );
   }
-  if (JSON.stringify(sorted(again.manifest.services)) !== JSON.stringify(sorted(services))) {
+  if (JSON.stringify(sortKeys(again.manifest.services)) !== JSON.stringify(sortKeys(services))) {
     throw new Error(`${name}: the export changes the meaning:\n${rendered}`);
   }
   return parsed;
 }
 
 /** Sorts object keys recursively. */
-function sorted(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sorted);
+function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys);
   if (typeof value !== "object" || value === null) return value;
   const entries = Object.entries(value).sort(([left], [right]) => (left < right ? -1 : 1));
-  return Object.fromEntries(entries.map(([key, inner]) => [key, sorted(inner)]));
+  return Object.fromEntries(entries.map(([key, inner]) => [key, sortKeys(inner)]));
 }
 
 function run(
@@ -165,9 +165,9 @@ t.test("parseManifest handles files with inserted, deleted and moved characters"
       const at = randomBelow(random, text.length + 1);
       const length = randomBelow(random, 12);
       const kind = randomBelow(random, 4);
-      const piece = kind === 0 ? pick(random, fragments) : "";
+      const fragment = kind === 0 ? pick(random, fragments) : "";
       const moved =
-        kind === 1 ? text.slice(randomBelow(random, text.length + 1)).slice(0, 40) : piece;
+        kind === 1 ? text.slice(randomBelow(random, text.length + 1)).slice(0, 40) : fragment;
       text = text.slice(0, at) + moved + text.slice(kind === 2 ? at + length : at);
     }
     return text;
@@ -180,7 +180,7 @@ t.test("parseManifest handles files with inserted, deleted and moved characters"
 
 t.test("parseManifest handles files with replaced keys and values", async (t) => {
   const seed = freshSeed();
-  const keys = Object.values(keyTable).flatMap((rules) => Object.keys(rules));
+  const keys = Object.values(keyTable).flatMap((schemas) => Object.keys(schemas));
   const values: readonly unknown[] = [
     ...[
       null,
@@ -297,14 +297,14 @@ t.test(
       "many services": `services:\n${Array.from({ length: 40_000 }, (_, n) => `  s${n}: {image: a}\n`).join("")}`,
     };
     // Measure an ordinary file as the baseline, so that a slow host does not fail the test.
-    const usual = `services:\n${Array.from({ length: 900 }, (_, n) => `  s${n}: {image: 'a:1', environment: {A: b}, ports: ['${2_000 + n}:80']}\n`).join("")}`;
+    const baseline = `services:\n${Array.from({ length: 900 }, (_, n) => `  s${n}: {image: 'a:1', environment: {A: b}, ports: ['${2_000 + n}:80']}\n`).join("")}`;
     const start = performance.now();
-    check(usual, "baseline");
-    const usualMs = performance.now() - start;
+    check(baseline, "baseline");
+    const baselineMs = performance.now() - start;
     for (const [name, text] of Object.entries(hostile)) {
       const before = performance.now();
       const { kind } = check(text, name);
-      const ratio = (performance.now() - before) / usualMs;
+      const ratio = (performance.now() - before) / baselineMs;
       t.equal(kind, "invalid", name);
       t.ok(ratio < 10, `${name} takes ${ratio.toFixed(2)} times as long as 900 ordinary services`);
     }

@@ -56,8 +56,8 @@ export class GossipWorld {
 
   /** Sets the wall clock offset of all running nodes. */
   set wallClockErrorMs(errorMs: number) {
-    for (const { process: machine } of this.#cluster.running) {
-      if (machine !== undefined) machine.wallErrorMs = errorMs;
+    for (const { process } of this.#cluster.running) {
+      if (process !== undefined) process.wallErrorMs = errorMs;
     }
   }
 
@@ -94,17 +94,17 @@ export class GossipWorld {
   }
 
   /** Returns the status of `subject` as seen by `observer`. */
-  view(of: NodeId, on: NodeId): MemberStatus | undefined {
-    return this.gossip(on).members.get().get(of)?.status;
+  view(subject: NodeId, observer: NodeId): MemberStatus | undefined {
+    return this.gossip(observer).members.get().get(subject)?.status;
   }
 
   /** Partitions two groups. Their traffic is dropped, not refused. */
-  separate(left: readonly NodeId[], right: readonly NodeId[]): void {
-    this.#eachWay(left, right, (from, to) => this.#cluster.network.cut(from, to));
+  partition(left: readonly NodeId[], right: readonly NodeId[]): void {
+    this.#forEachLink(left, right, (from, to) => this.#cluster.network.cut(from, to));
   }
 
-  join(left: readonly NodeId[], right: readonly NodeId[]): void {
-    this.#eachWay(left, right, (from, to) => this.#cluster.network.heal(from, to));
+  heal(left: readonly NodeId[], right: readonly NodeId[]): void {
+    this.#forEachLink(left, right, (from, to) => this.#cluster.network.heal(from, to));
   }
 
   /** Advances time until the condition holds. Returns the elapsed time, or undefined on timeout. */
@@ -113,25 +113,27 @@ export class GossipWorld {
   }
 
   /** Whether every running node sees running nodes as alive and all others as failed. */
-  isTrueEverywhere(): boolean {
+  isConverged(): boolean {
     const running = new Set(this.#cluster.running.map(({ id }) => id));
-    return [...running].every((on) =>
-      this.ids.every((of) => this.view(of, on) === (running.has(of) ? "alive" : "failed")),
+    return [...running].every((observer) =>
+      this.ids.every(
+        (subject) => this.view(subject, observer) === (running.has(subject) ? "alive" : "failed"),
+      ),
     );
   }
 
   /** Returns a live list of running nodes that get marked failed. */
-  watchForSlander(): readonly string[] {
-    const slander: string[] = [];
-    for (const { id: on, gossip } of this.#cluster.running) {
+  watchFalsePositives(): readonly string[] {
+    const falsePositives: string[] = [];
+    for (const { id: observer, gossip } of this.#cluster.running) {
       gossip?.members.subscribe(() => {
-        for (const [of, { status }] of gossip.members.get()) {
-          const isRunning = this.#node(of).state === "running";
-          if (status === "failed" && isRunning) slander.push(`${on} of ${of}`);
+        for (const [subject, { status }] of gossip.members.get()) {
+          const isRunning = this.#node(subject).state === "running";
+          if (status === "failed" && isRunning) falsePositives.push(`${observer} of ${subject}`);
         }
       });
     }
-    return slander;
+    return falsePositives;
   }
 
   #node(id: NodeId): SimNode {
@@ -140,7 +142,7 @@ export class GossipWorld {
     return node;
   }
 
-  #eachWay(
+  #forEachLink(
     left: readonly NodeId[],
     right: readonly NodeId[],
     change: (from: NodeId, to: NodeId) => void,

@@ -13,7 +13,7 @@ t.test("an isolated node shows its peers as suspect since the isolation began", 
   const clock = new VirtualClock(0);
   const view = new MemberView(nodeId("self"), clock);
   const entries = [entry("self", "alive", 0), entry("old", "alive", 0), entry("bad", "failed", 5)];
-  const shown = (isIsolated: boolean, more: readonly MemberEntry[] = []) => {
+  const render = (isIsolated: boolean, more: readonly MemberEntry[] = []) => {
     view.update([...entries, ...more], isIsolated);
     return Object.fromEntries(
       [...view.members].map(([node, { status, sinceMs }]) => [node, `${status} ${sinceMs}`]),
@@ -21,19 +21,19 @@ t.test("an isolated node shows its peers as suspect since the isolation began", 
   };
   const before = { self: "alive 0", old: "alive 0", bad: "failed 5" };
   await clock.advance(900_000);
-  t.strictSame(shown(false), before);
-  t.strictSame(shown(true), { ...before, old: "suspect 900000" });
+  t.strictSame(render(false), before);
+  t.strictSame(render(true), { ...before, old: "suspect 900000" });
   await clock.advance(20_000);
   const late = entry("late", "alive", 910_000);
   t.strictSame(
-    shown(true, [late]),
+    render(true, [late]),
     { ...before, old: "suspect 900000", late: "suspect 910000" },
     "the time is stable, and a later member uses its own",
   );
-  t.strictSame(shown(false), before);
+  t.strictSame(render(false), before);
   await clock.advance(80_000);
   t.strictSame(
-    shown(true),
+    render(true),
     { ...before, old: "suspect 1000000" },
     "each isolation has its own start time",
   );

@@ -10,7 +10,7 @@ const timing = gossipTimings.lan;
 const [helper, target] = [nodeId("helper"), nodeId("target")];
 
 /** Starts three probers. Messages to the `slow` one take a minute. */
-function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: NodeId } = {}) {
+function setUp(t: Test, { known, slow }: { known?: Claim | undefined; slow?: NodeId } = {}) {
   const clock = new VirtualClock();
   const hub = createMemoryNetwork({ clock, delayMs: (_, to) => (to === slow ? 60_000 : 0) });
   const stopping = new AbortController();
@@ -25,7 +25,7 @@ function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: Nod
       incarnation: () => incarnation,
       getClaim: () => known,
       onClaimAboutSelf: ({ status }, from) => events.push(`${from} claims ${node} ${status}`),
-      onContact: (from, life) => events.push(`${node} sees ${from} ${life}`),
+      onContact: (from, peerIncarnation) => events.push(`${node} sees ${from} ${peerIncarnation}`),
       onBroken: () => undefined,
       signal,
     });
@@ -35,22 +35,22 @@ function stage(t: Test, { known, slow }: { known?: Claim | undefined; slow?: Nod
 }
 
 t.test("a ping records contact on both sides and carries any claim to refute", async (t) => {
-  const heard = ["target sees self 1", "self sees target 3"];
-  for (const [known, wanted] of [
-    [undefined, heard],
-    [claim(target, "alive"), heard],
-    [claim(target, "suspect"), ["self claims target suspect", ...heard]],
+  const contacts = ["target sees self 1", "self sees target 3"];
+  for (const [known, expected] of [
+    [undefined, contacts],
+    [claim(target, "alive"), contacts],
+    [claim(target, "suspect"), ["self claims target suspect", ...contacts]],
   ] as const) {
-    const { prober, events, signal } = stage(t, { known });
+    const { prober, events, signal } = setUp(t, { known });
     await prober.pingOnce(target, { timeoutMs: 1, signal });
-    t.strictSame([events.splice(0), prober.hasOpenStream(target)], [wanted, false]);
+    t.strictSame([events.splice(0), prober.hasOpenStream(target)], [expected, false]);
     await prober.ping(target, signal);
-    t.strictSame([events, prober.hasOpenStream(target)], [wanted, true]);
+    t.strictSame([events, prober.hasOpenStream(target)], [expected, true]);
   }
 });
 
 t.test("an indirect ping distinguishes an ack, a refusal and an unreachable helper", async (t) => {
-  const { prober, hub, signal } = stage(t);
+  const { prober, hub, signal } = setUp(t);
   t.equal(await prober.indirectPing(helper, target, signal), "acked");
   hub.cut(helper, target);
   t.equal(await prober.indirectPing(helper, target, signal), "refused");
@@ -58,16 +58,16 @@ t.test("an indirect ping distinguishes an ack, a refusal and an unreachable help
   t.equal(await prober.indirectPing(helper, target, signal), undefined);
 });
 
-for (const [slow, afterMs, wanted] of [
+for (const [slow, afterMs, expected] of [
   [target, timing.helperPingTimeoutMs, "unresponsive"],
   [helper, timing.indirectTimeoutMs, undefined],
 ] as const) {
   t.test(`an unresponsive ${slow} times out after ${afterMs} ms`, async (t) => {
-    const { prober, clock, signal } = stage(t, { slow });
+    const { prober, clock, signal } = setUp(t, { slow });
     const outcome = prober
       .indirectPing(helper, target, signal)
-      .then((reach) => [reach, clock.monotonic()]);
+      .then((result) => [result, clock.monotonic()]);
     await clock.advance(5_000);
-    t.strictSame(await outcome, [wanted, afterMs]);
+    t.strictSame(await outcome, [expected, afterMs]);
   });
 }

@@ -1,7 +1,7 @@
 import t from "tap";
 import { gossipTimings } from "../../src/gossip/index.ts";
 import { nodeId } from "../../src/lib/index.ts";
-import { amongPeers, nameOf, record, self } from "./scripted-peers.ts";
+import { formatRecordId, record, self, startWithPeers } from "./scripted-peers.ts";
 
 const withoutPings = { timing: { ...gossipTimings.lan, pingIntervalMs: 1e6 } };
 const announcement = {
@@ -10,16 +10,16 @@ const announcement = {
 } as const;
 
 t.test("a newly connected peer receives a digest and then its missing records", async (t) => {
-  const { gossip, hub, clock, a, b } = await amongPeers(t);
+  const { gossip, hub, clock, a, b } = await startWithPeers(t);
   gossip.publish(Buffer.alloc(1));
   const sentOnReturn = async () => {
     hub.cut(self, a.network.self);
     hub.heal(self, a.network.self);
     await clock.advance(0);
-    return a.exchanges.splice(0).map(({ records }) => records.map(nameOf));
+    return a.exchanges.splice(0).map(({ records }) => records.map(formatRecordId));
   };
   t.strictSame(await sentOnReturn(), [[], ["self 5.1"]]);
-  a.holds = { digest: [record(self, { epoch: 5 })] };
+  a.syncResponse = { digest: [record(self, { epoch: 5 })] };
   t.strictSame(await sentOnReturn(), [[]]);
   t.strictSame(b.exchanges, [], "a peer that stayed connected is not synced");
 });
@@ -27,10 +27,10 @@ t.test("a newly connected peer receives a digest and then its missing records", 
 t.test(
   "a sync times out after five seconds, and queued requests cause one follow-up",
   async (t) => {
-    const { clock, a, logged } = await amongPeers(t, withoutPings);
-    a.isSilent = true;
+    const { clock, a, logged } = await startWithPeers(t, withoutPings);
+    a.isUnresponsive = true;
     for (let times = 0; times < 4; times += 1) await a.publish(announcement);
-    a.isSilent = false;
+    a.isUnresponsive = false;
     await clock.advance(4_999);
     t.equal(a.exchanges.length, 1);
     await clock.advance(1);
@@ -42,8 +42,8 @@ t.test(
 );
 
 t.test("a sync aborted by a stop is neither logged nor repeated", async (t) => {
-  const { clock, a, network, logged, stop } = await amongPeers(t);
-  a.isSilent = true;
+  const { clock, a, network, logged, stop } = await startWithPeers(t);
+  a.isUnresponsive = true;
   for (let times = 0; times < 2; times += 1) await a.publish(announcement);
   const requests = t.capture(network, "request", network.request);
   await stop();
@@ -51,14 +51,14 @@ t.test("a sync aborted by a stop is neither logged nor repeated", async (t) => {
   t.strictSame([requests().length, logged("anti-entropy sync failed")], [0, []]);
 });
 
-for (const [drawn, afterMs, wanted] of [
+for (const [drawn, afterMs, expected] of [
   [0, 22_500, [1, 0, 0]],
   [0.75, 33_750, [0, 0, 1]],
 ] as const) {
   t.test(
     `a random value of ${drawn} selects a peer in name order for a sync every ${afterMs} ms`,
     async (t) => {
-      const { clock, a, b, connect } = await amongPeers(t, {
+      const { clock, a, b, connect } = await startWithPeers(t, {
         ...withoutPings,
         random: { next: () => drawn },
       });
@@ -70,14 +70,14 @@ for (const [drawn, afterMs, wanted] of [
         await clock.advance(afterMs - 1);
         t.strictSame(exchanges(), [0, 0, 0]);
         await clock.advance(1);
-        t.strictSame(exchanges(), wanted);
+        t.strictSame(exchanges(), expected);
       }
     },
   );
 }
 
 t.test("a node without connections attempts no sync", async (t) => {
-  const { clock, a, b, logged } = await amongPeers(t, withoutPings);
+  const { clock, a, b, logged } = await startWithPeers(t, withoutPings);
   for (const { network } of [a, b]) await network[Symbol.asyncDispose]();
   await clock.advance(60_000);
   t.strictSame(logged("anti-entropy sync failed"), []);

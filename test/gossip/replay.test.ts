@@ -9,7 +9,7 @@ import { failedWithinMs, GossipWorld } from "./gossip-world.ts";
 const forgottenAfterMs = 130_000;
 const topics = ["skein/members/1", "skein/state/1"];
 
-type Said = { readonly topic: string; readonly from: NodeId; readonly body: Uint8Array };
+type CapturedMessage = { readonly topic: string; readonly from: NodeId; readonly body: Uint8Array };
 
 t.test("replayed old messages change nothing", async (t) => {
   for (const seed of [1, 2, 3]) {
@@ -18,31 +18,33 @@ t.test("replayed old messages change nothing", async (t) => {
     if (observer === undefined || subject === undefined)
       throw new Error("the world needs four nodes");
     await world.startAll();
-    const said: Said[] = [];
+    const captured: CapturedMessage[] = [];
     for (const topic of topics) {
-      world.networkOf(observer).subscribe(topic, (from, body) => said.push({ topic, from, body }));
+      world
+        .networkOf(observer)
+        .subscribe(topic, (from, body) => captured.push({ topic, from, body }));
     }
-    await world.until(5_000, () => world.isTrueEverywhere());
+    await world.until(5_000, () => world.isConverged());
     for (const text of ["one", "two"]) {
       world.gossip(subject).publish(Buffer.from(text));
       await world.clock.advance(1_000);
       world.crash(subject);
-      t.not(await world.until(failedWithinMs, () => world.isTrueEverywhere()), undefined);
+      t.not(await world.until(failedWithinMs, () => world.isConverged()), undefined);
       await world.start(subject);
-      t.not(await world.until(10_000, () => world.isTrueEverywhere()), undefined);
+      t.not(await world.until(10_000, () => world.isConverged()), undefined);
     }
     world.gossip(subject).publish(Buffer.from("three"));
     await world.clock.advance(forgottenAfterMs);
     t.ok(
-      said.some(({ from }) => from === subject),
+      captured.some(({ from }) => from === subject),
       "the capture includes the subject's own messages",
     );
-    const heard = [...said];
-    t.ok(heard.length > 10, `${heard.length} messages`);
+    const replayable = [...captured];
+    t.ok(replayable.length > 10, `${replayable.length} messages`);
 
     const random = seededRandom(seed);
-    for (let round = 0; round < Math.min(2 * heard.length, 200); round += 1) {
-      const message = heard[randomBelow(random, heard.length)];
+    for (let round = 0; round < Math.min(2 * replayable.length, 200); round += 1) {
+      const message = replayable[randomBelow(random, replayable.length)];
       if (message === undefined) continue;
       await world.networkOf(message.from).publish(message.topic, message.body);
       await world.clock.advance(20);
@@ -54,6 +56,6 @@ t.test("replayed old messages change nothing", async (t) => {
         if (status !== "alive") t.fail(`${node} sees the subject as ${status}`);
       }
     }
-    t.ok(world.isTrueEverywhere());
+    t.ok(world.isConverged());
   }
 });

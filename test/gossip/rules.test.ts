@@ -36,17 +36,17 @@ function newTable(): MemberTable {
   return new MemberTable({ self, incarnation: 1, nowMs: 0, saveIncarnation: () => undefined });
 }
 
-function shuffled<T>(random: Random, items: readonly T[]): readonly T[] {
+function shuffle<T>(random: Random, items: readonly T[]): readonly T[] {
   const rest = [...items];
   return items.flatMap(() => rest.splice(randomBelow(random, rest.length), 1));
 }
 
-function someClaim(random: Random): Claim {
+function randomClaim(random: Random): Claim {
   return claim(statuses[randomBelow(random, 4)] ?? "alive", randomBelow(random, 4));
 }
 
 /** Applies a claim as the runner does: a suspicion is attributed to its sender. */
-function hear(table: MemberTable, each: Claim): void {
+function applyClaim(table: MemberTable, each: Claim): void {
   if (each.status === "suspect") {
     const { incarnation } = each;
     table.suspect(each.nodeId, third, 1, { incarnation });
@@ -57,14 +57,14 @@ t.test("suspicions and claims converge on one status in any order", (t) => {
   const random = seededRandom(21);
   const differing: string[] = [];
   for (let round = 0; round < 500; round += 1) {
-    const claims = Array.from({ length: 8 }, () => someClaim(random));
-    const believed = [claims, shuffled(random, claims), [...claims, ...claims]].map((order) => {
+    const claims = Array.from({ length: 8 }, () => randomClaim(random));
+    const results = [claims, shuffle(random, claims), [...claims, ...claims]].map((order) => {
       const table = newTable();
-      for (const each of order) hear(table, each);
+      for (const each of order) applyClaim(table, each);
       const { status, incarnation } = table.get(other) ?? {};
       return JSON.stringify({ status, incarnation });
     });
-    if (new Set(believed).size !== 1) differing.push(JSON.stringify([claims, believed]));
+    if (new Set(results).size !== 1) differing.push(JSON.stringify([claims, results]));
   }
   t.strictSame(differing, []);
   t.end();
@@ -76,8 +76,8 @@ t.test("supersedes is a strict total order", (t) => {
     for (const b of all) {
       if (a !== b && supersedes(a, b) === supersedes(b, a)) t.fail(JSON.stringify([a, b]));
       for (const c of all) {
-        const isCircle = supersedes(a, b) && supersedes(b, c) && !supersedes(a, c);
-        if (isCircle) t.fail(JSON.stringify([a, b, c]));
+        const isCycle = supersedes(a, b) && supersedes(b, c) && !supersedes(a, c);
+        if (isCycle) t.fail(JSON.stringify([a, b, c]));
       }
     }
     t.notOk(supersedes(a, a), JSON.stringify(a));
@@ -85,7 +85,7 @@ t.test("supersedes is a strict total order", (t) => {
   t.end();
 });
 
-for (const [known, said, wanted] of [
+for (const [known, suspectedIncarnation, expected] of [
   [claim("alive", 3), 3, claim("suspect", 3)],
   [claim("alive", 3), 5, claim("suspect", 5)],
   [claim("alive", 3), 2, claim("alive", 3)],
@@ -95,12 +95,12 @@ for (const [known, said, wanted] of [
   [claim("left", 3), 4, claim("suspect", 4)],
 ] as const) {
   t.test(
-    `a suspicion at incarnation ${said} is merged with ${known.status} at ${known.incarnation}`,
+    `a suspicion at incarnation ${suspectedIncarnation} is merged with ${known.status} at ${known.incarnation}`,
     (t) => {
       const table = newTable();
       table.applyClaim(known, 0);
-      table.suspect(other, third, 1, { incarnation: said });
-      t.match(table.get(other), wanted);
+      table.suspect(other, third, 1, { incarnation: suspectedIncarnation });
+      t.match(table.get(other), expected);
       t.end();
     },
   );
@@ -133,7 +133,7 @@ t.test(
   "isPlausible limits incarnation jumps by third parties, but not by the member itself",
   (t) => {
     const far = Number.MAX_SAFE_INTEGER;
-    for (const [from, incarnation, known, wanted] of [
+    for (const [from, incarnation, known, expected] of [
       [other, far, 0, true],
       [third, far, 0, false],
       [undefined, far, 0, false],
@@ -141,7 +141,7 @@ t.test(
       [third, 0, 1_000, true],
       [third, far, far - 1, true],
     ] as const) {
-      t.equal(isPlausible({ about: other, from, incarnation }, known), wanted);
+      t.equal(isPlausible({ about: other, from, incarnation }, known), expected);
     }
     t.end();
   },
@@ -150,7 +150,7 @@ t.test(
 t.test("only the winning claim about each member is selected", (t) => {
   const random = seededRandom(31);
   for (let round = 0; round < 100; round += 1) {
-    const claims = Array.from({ length: 10 }, () => someClaim(random));
+    const claims = Array.from({ length: 10 }, () => randomClaim(random));
     const [winner, ...more] = selectWinningClaims([...claims, claim("alive", 9, third)]);
     t.equal(more.length, 1);
     if (winner === undefined || claims.some((each) => supersedes(each, winner))) {
@@ -171,7 +171,7 @@ t.test("record tables converge despite reordering and duplication", (t) => {
       const owner = nodeId(`n${randomBelow(random, 3)}`);
       return { owner, epoch, version, body: Uint8Array.of(epoch, version), signature };
     });
-    const digests = [records, shuffled(random, records), [...records, ...records]].map((order) => {
+    const digests = [records, shuffle(random, records), [...records, ...records]].map((order) => {
       const table = new RecordTable();
       for (const record of order) table.put(record);
       return table.digest().toSorted((a, b) => (a.owner < b.owner ? -1 : 1));
@@ -223,10 +223,7 @@ t.test("the watch ring does not depend on member order", (t) => {
   const nodes = Array.from({ length: 12 }, (_, at) => nodeId(`node-${at}`));
   const random = seededRandom(51);
   for (const node of nodes) {
-    t.strictSame(
-      selectWatchTargets(node, shuffled(random, nodes)),
-      selectWatchTargets(node, nodes),
-    );
+    t.strictSame(selectWatchTargets(node, shuffle(random, nodes)), selectWatchTargets(node, nodes));
   }
   const [alone] = nodes;
   t.strictSame(selectWatchTargets(alone ?? self, []), []);

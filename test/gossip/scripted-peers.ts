@@ -24,18 +24,18 @@ import { VirtualClock } from "../agent/virtual-clock.ts";
 
 export const self = nodeId("self");
 const { signal } = new AbortController();
-const nothing: GossipSync = { claims: [], digest: [], records: [] };
+const emptySync: GossipSync = { claims: [], digest: [], records: [] };
 const [memberTopic, stateTopic] = ["skein/members/1", "skein/state/1"];
 
-export function claim(of: string, status: MemberStatus, incarnation = 1): Claim {
-  return { nodeId: nodeId(of), status, incarnation };
+export function claim(node: string, status: MemberStatus, incarnation = 1): Claim {
+  return { nodeId: nodeId(node), status, incarnation };
 }
 
 export function record(
-  of: string,
-  { epoch = 1, version = 1, bytes = 1, by = of } = {},
+  node: string,
+  { epoch = 1, version = 1, bytes = 1, by = node } = {},
 ): StateRecord {
-  const unsigned = { owner: nodeId(of), epoch, version, body: Buffer.alloc(bytes) };
+  const unsigned = { owner: nodeId(node), epoch, version, body: Buffer.alloc(bytes) };
   return { ...unsigned, signature: simSigner(nodeId(by)).sign(recordSigningBytes(unsigned)) };
 }
 
@@ -49,8 +49,8 @@ class ScriptedPeer {
   readonly streamedPings: Ping[] = [];
   openStreams = 0;
   /** Its response in a sync. */
-  holds: Partial<GossipSync> = {};
-  isSilent = false;
+  syncResponse: Partial<GossipSync> = {};
+  isUnresponsive = false;
   readonly #clock: VirtualClock;
 
   constructor(network: PeerNetwork, clock: VirtualClock) {
@@ -63,19 +63,19 @@ class ScriptedPeer {
     }
     network.handle("/skein/sync/1", (_, body) => {
       this.exchanges.push(decodeSync(body));
-      return this.#answer({ ...nothing, ...this.holds });
+      return this.#respond({ ...emptySync, ...this.syncResponse });
     });
     network.handle("/skein/ping/1", (_, body) => {
       this.singlePings.push(decodePing(body));
-      return this.#answer({ incarnation: 1 });
+      return this.#respond({ incarnation: 1 });
     });
-    network.handle("/skein/indirect-ping/1", () => this.#answer(nothing));
+    network.handle("/skein/indirect-ping/1", () => this.#respond(emptySync));
     network.handleStream("/skein/watch/1", async (_, stream) => {
       this.openStreams += 1;
       try {
         for await (const ping of stream.frames()) {
           this.streamedPings.push(decodePing(ping));
-          if (!this.isSilent) await stream.send(encodeGossip({ incarnation: 1 }), { signal });
+          if (!this.isUnresponsive) await stream.send(encodeGossip({ incarnation: 1 }), { signal });
         }
       } finally {
         this.openStreams -= 1;
@@ -91,26 +91,28 @@ class ScriptedPeer {
     await this.#clock.advance(0);
   }
 
-  tell(...claims: Claim[]): Promise<void> {
+  sendClaims(...claims: Claim[]): Promise<void> {
     return this.publish({ kind: "claims", claims });
   }
 
-  async exchange(what: Partial<GossipSync> = {}): Promise<GossipSync> {
-    return decodeSync(await this.#ask("/skein/sync/1", { ...nothing, ...what }));
+  async exchange(message: Partial<GossipSync> = {}): Promise<GossipSync> {
+    return decodeSync(await this.#request("/skein/sync/1", { ...emptySync, ...message }));
   }
 
   async ping(ping: Ping): Promise<Ping> {
-    return decodePing(await this.#ask("/skein/ping/1", ping));
+    return decodePing(await this.#request("/skein/ping/1", ping));
   }
 
-  async #ask(protocol: string, what: Ping | GossipSync): Promise<Uint8Array> {
-    const answer = await this.network.request(self, protocol, encodeGossip(what), { signal });
+  async #request(protocol: string, message: Ping | GossipSync): Promise<Uint8Array> {
+    const response = await this.network.request(self, protocol, encodeGossip(message), { signal });
     await this.#clock.advance(0);
-    return answer;
+    return response;
   }
 
-  #answer(what: Ping | GossipSync): Promise<Uint8Array> {
-    return this.isSilent ? new Promise(() => undefined) : Promise.resolve(encodeGossip(what));
+  #respond(message: Ping | GossipSync): Promise<Uint8Array> {
+    return this.isUnresponsive
+      ? new Promise(() => undefined)
+      : Promise.resolve(encodeGossip(message));
   }
 }
 
@@ -118,7 +120,7 @@ class ScriptedPeer {
  * Starts one real node at incarnation 5, connected to the scripted members `a` and `b`. Its startup
  * traffic is recorded only in `atStart`.
  */
-export async function amongPeers(t: Test, options: Partial<GossipOptions> = {}) {
+export async function startWithPeers(t: Test, options: Partial<GossipOptions> = {}) {
   const clock = new VirtualClock();
   const hub = createMemoryNetwork();
   const connect = (name: string) => new ScriptedPeer(hub.join(nodeId(name)), clock);
@@ -129,8 +131,8 @@ export async function amongPeers(t: Test, options: Partial<GossipOptions> = {}) 
   const admitted = new Cell<ReadonlySet<NodeId>>(new Set([self, "a", "b"].map(nodeId)));
   const saved: number[] = [];
   const lines: { readonly message: string; readonly fields: unknown }[] = [];
-  const note = (fields: unknown, message: string) => void lines.push({ message, fields });
-  const logger: Logger = { debug: note, info: note, warn: note, error: note, child: () => logger };
+  const log = (fields: unknown, message: string) => void lines.push({ message, fields });
+  const logger: Logger = { debug: log, info: log, warn: log, error: log, child: () => logger };
   const gossip = await startGossip({
     network,
     signer: simSigner(self),
@@ -156,10 +158,10 @@ export async function amongPeers(t: Test, options: Partial<GossipOptions> = {}) 
     logged: (text: string) =>
       lines.filter(({ message }) => message.startsWith(text)).map(({ fields }) => fields),
     statusOf: (name: string) => gossip.members.get().get(nodeId(name))?.status,
-    held: () => [...gossip.records.get().values()].map(nameOf),
+    held: () => [...gossip.records.get().values()].map(formatRecordId),
   };
 }
 
-export function nameOf({ owner, epoch, version }: StateRecord): string {
+export function formatRecordId({ owner, epoch, version }: StateRecord): string {
   return `${owner} ${epoch}.${version}`;
 }

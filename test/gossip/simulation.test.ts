@@ -24,14 +24,16 @@ for (const [count, seeds] of [
         if (first === undefined || victim === undefined)
           throw new Error("the world has too few nodes");
         t.not(
-          await world.until(5_000, () => world.isTrueEverywhere()),
+          await world.until(5_000, () => world.isConverged()),
           undefined,
           "converged after startup",
         );
 
         world.gossip(victim).publish(Buffer.from("one"));
         const isEverywhere = (body: string) =>
-          world.ids.every((on) => text(world.gossip(on).records.get().get(victim)?.body) === body);
+          world.ids.every(
+            (observer) => text(world.gossip(observer).records.get().get(victim)?.body) === body,
+          );
         t.not(
           await world.until(1_000, () => isEverywhere("one")),
           undefined,
@@ -39,14 +41,14 @@ for (const [count, seeds] of [
         );
 
         world.crash(victim);
-        const tookMs = await world.until(failedWithinMs, () => world.isTrueEverywhere());
+        const tookMs = await world.until(failedWithinMs, () => world.isConverged());
         t.not(tookMs, undefined, `marked failed everywhere within ${failedWithinMs} ms`);
         t.ok((tookMs ?? 0) >= timing.silenceMs, "not before silenceMs");
 
         const again = await world.start(victim);
         again.publish(Buffer.from("two"));
         t.not(
-          await world.until(3_000, () => world.isTrueEverywhere()),
+          await world.until(3_000, () => world.isConverged()),
           undefined,
           "alive after the restart",
         );
@@ -63,12 +65,12 @@ for (const [count, seeds] of [
 t.test("message loss and duplication cause no false positives", async (t) => {
   const world = new GossipWorld(10, fresh);
   await world.startAll();
-  await world.until(5_000, () => world.isTrueEverywhere());
+  await world.until(5_000, () => world.isConverged());
   world.faults = { lossRate: 0.05, duplicateRate: 0.05 };
-  const slander = world.watchForSlander();
+  const falsePositives = world.watchFalsePositives();
   const before = world.sent;
   await world.clock.advance(60_000);
-  t.strictSame(slander, []);
+  t.strictSame(falsePositives, []);
   const perNodeSecond = (world.sent - before) / world.ids.length / 60;
   t.ok(perNodeSecond < 20, `${perNodeSecond.toFixed(1)} messages per second and node`);
   t.ok(world.largestBytes < 16 * 1024, "all messages are small");
@@ -77,12 +79,12 @@ t.test("message loss and duplication cause no false positives", async (t) => {
   const [owner] = world.ids;
   const isEverywhere = () =>
     world.ids.every(
-      (on) =>
+      (observer) =>
         text(
           world
-            .gossip(on)
+            .gossip(observer)
             .records.get()
-            .get(owner ?? on)?.body,
+            .get(owner ?? observer)?.body,
         ) === "news",
     );
   t.not(
@@ -95,46 +97,50 @@ t.test("message loss and duplication cause no false positives", async (t) => {
 t.test("the halves of a partition mark each other failed and converge after healing", async (t) => {
   const world = new GossipWorld(10, fresh);
   await world.startAll();
-  await world.until(5_000, () => world.isTrueEverywhere());
+  await world.until(5_000, () => world.isConverged());
   const [left, right] = [world.ids.slice(0, 5), world.ids.slice(5)];
-  world.separate(left, right);
+  world.partition(left, right);
   const isSplit = () =>
-    left.every((on) => right.every((of) => world.view(of, on) === "failed")) &&
-    right.every((on) => left.every((of) => world.view(of, on) === "failed"));
+    left.every((observer) =>
+      right.every((subject) => world.view(subject, observer) === "failed"),
+    ) &&
+    right.every((observer) => left.every((subject) => world.view(subject, observer) === "failed"));
   // If all helpers are on the other side, the partition first looks like isolation.
   t.not(await world.until(3 * failedWithinMs, isSplit), undefined, "marked failed");
-  t.ok(left.every((on) => left.every((of) => world.view(of, on) === "alive")));
-  world.join(left, right);
-  t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "converged");
+  t.ok(
+    left.every((observer) => left.every((subject) => world.view(subject, observer) === "alive")),
+  );
+  world.heal(left, right);
+  t.not(await world.until(5_000, () => world.isConverged()), undefined, "converged");
 });
 
 t.test("a partitioned node detects its isolation and marks no member failed", async (t) => {
   const world = new GossipWorld(5, fresh);
   await world.startAll();
-  await world.until(5_000, () => world.isTrueEverywhere());
-  const [lonely, ...others] = world.ids;
-  if (lonely === undefined) throw new Error("the world has no nodes");
-  world.separate([lonely], others);
-  const isAlone = () => others.every((of) => world.view(of, lonely) === "suspect");
-  t.not(await world.until(5_000, isAlone), undefined, "it shows its peers as suspect");
+  await world.until(5_000, () => world.isConverged());
+  const [isolated, ...others] = world.ids;
+  if (isolated === undefined) throw new Error("the world has no nodes");
+  world.partition([isolated], others);
+  const isIsolated = () => others.every((subject) => world.view(subject, isolated) === "suspect");
+  t.not(await world.until(5_000, isIsolated), undefined, "it shows its peers as suspect");
   t.not(
     await world.until(failedWithinMs, () =>
-      others.every((on) => world.view(lonely, on) === "failed"),
+      others.every((observer) => world.view(isolated, observer) === "failed"),
     ),
     undefined,
   );
-  t.ok(isAlone(), "still only suspect");
-  const slander = world.watchForSlander();
-  world.join([lonely], others);
-  t.not(await world.until(5_000, () => world.isTrueEverywhere()), undefined, "back");
-  const ofOthers = slander.filter((each) => !each.endsWith(lonely));
-  t.strictSame(ofOthers, [], "its return gets no other member marked failed");
+  t.ok(isIsolated(), "still only suspect");
+  const falsePositives = world.watchFalsePositives();
+  world.heal([isolated], others);
+  t.not(await world.until(5_000, () => world.isConverged()), undefined, "back");
+  const aboutOthers = falsePositives.filter((each) => !each.endsWith(isolated));
+  t.strictSame(aboutOthers, [], "its return gets no other member marked failed");
 });
 
 t.test("invalid messages from a member change no state and crash no node", async (t) => {
   const world = new GossipWorld(3, 5);
   await world.startAll();
-  await world.until(5_000, () => world.isTrueEverywhere());
+  await world.until(5_000, () => world.isConverged());
   const [a, b, c] = world.ids;
   if (a === undefined || b === undefined || c === undefined)
     throw new Error("the world needs three nodes");
@@ -168,10 +174,10 @@ t.test("invalid messages from a member change no state and crash no node", async
     "the forged record is rejected",
   );
   t.equal(world.view(nodeId("outsider"), a), undefined);
-  t.ok(world.isTrueEverywhere());
+  t.ok(world.isConverged());
   const { signal } = new AbortController();
-  const asked = world.networkOf(c).request(a, "/skein/ping/1", Uint8Array.of(0xc1), { signal });
-  const refused = t.rejects(asked);
+  const request = world.networkOf(c).request(a, "/skein/ping/1", Uint8Array.of(0xc1), { signal });
+  const refused = t.rejects(request);
   await world.clock.advance(1_000);
   await refused;
 });

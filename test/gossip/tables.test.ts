@@ -15,7 +15,7 @@ import {
 import { selectWatchTargets } from "../../src/gossip/watch-ring.ts";
 import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { matchWhole } from "../match-whole.ts";
-import { nameOf, record } from "./scripted-peers.ts";
+import { formatRecordId, record } from "./scripted-peers.ts";
 
 const [self, other] = [nodeId("self"), nodeId("other")];
 const statuses: readonly MemberStatus[] = ["alive", "suspect", "failed", "left"];
@@ -26,7 +26,7 @@ function claim(status: MemberStatus, incarnation: number, node = other): Claim {
   return { nodeId: node, status, incarnation };
 }
 
-function tableOf(incarnation = 5) {
+function createTable(incarnation = 5) {
   const saved: number[] = [];
   const saveIncarnation = (value: number) => saved.push(value);
   const table = new MemberTable({ self, incarnation, nowMs: 0, saveIncarnation });
@@ -44,8 +44,8 @@ t.test("a claim replaces another by incarnation, then by the worse status", (t) 
     [claim("left", 1), claim("failed", 1), true],
     [claim("alive", 1), claim("alive", 1), false],
   ];
-  for (const [fresh, known, wanted] of cases) {
-    t.equal(supersedes(fresh, known), wanted, JSON.stringify([fresh, known]));
+  for (const [fresh, known, expected] of cases) {
+    t.equal(supersedes(fresh, known), expected, JSON.stringify([fresh, known]));
   }
   t.end();
 });
@@ -61,27 +61,27 @@ t.test("claims converge despite reordering and duplication", (t) => {
       claims.toReversed(),
       [...claims, ...claims].toSorted(() => random.next() - 0.5),
     ];
-    const beliefs = orders.map((order) => {
-      const { table } = tableOf();
+    const results = orders.map((order) => {
+      const { table } = createTable();
       for (const each of order) table.applyClaim(each, 1);
       const entry = table.get(other);
       return [entry?.status, entry?.incarnation];
     });
-    t.strictSame(beliefs[1], beliefs[0]);
-    t.strictSame(beliefs[2], beliefs[0]);
+    t.strictSame(results[1], results[0]);
+    t.strictSame(results[2], results[0]);
   }
   t.end();
 });
 
 t.test("each confirmation shortens a suspicion, within its bounds", (t) => {
-  const lasts = [0, 1, 2, 3].map((confirmations) => suspicionTimeoutMs(confirmations, bounds));
-  t.equal(lasts[0], 8_000);
-  t.ok((lasts[1] ?? 0) < 8_000 && (lasts[1] ?? 0) > 4_000);
-  t.strictSame(lasts.slice(2), [4_000, 4_000]);
+  const timeouts = [0, 1, 2, 3].map((confirmations) => suspicionTimeoutMs(confirmations, bounds));
+  t.equal(timeouts[0], 8_000);
+  t.ok((timeouts[1] ?? 0) < 8_000 && (timeouts[1] ?? 0) > 4_000);
+  t.strictSame(timeouts.slice(2), [4_000, 4_000]);
   t.end();
 });
 
-for (const [members, by, lastsMs] of [
+for (const [members, by, timeoutMs] of [
   [2, 1, 4_000],
   [3, 1, 8_000],
   [3, 2, 4_000],
@@ -89,14 +89,14 @@ for (const [members, by, lastsMs] of [
   [4, 3, 4_000],
 ] as const) {
   t.test(
-    `with ${members} members and ${by} accusers, a suspect fails after ${Math.round(lastsMs)} ms`,
+    `with ${members} members and ${by} accusers, a suspect fails after ${Math.round(timeoutMs)} ms`,
     (t) => {
-      const { table } = tableOf();
+      const { table } = createTable();
       const others = ["b", "c"].slice(0, members - 2).map((name) => nodeId(name));
       for (const node of [other, ...others]) table.applyClaim(claim("alive", 1, node), 0);
       for (const node of [self, ...others].slice(0, by)) table.suspect(other, node, 1_000);
-      t.strictSame(table.expire(1_000 + lastsMs - 1, bounds), []);
-      matchWhole(t, table.expire(1_000 + lastsMs + 1, bounds), [{ status: "failed" }]);
+      t.strictSame(table.expire(1_000 + timeoutMs - 1, bounds), []);
+      matchWhole(t, table.expire(1_000 + timeoutMs + 1, bounds), [{ status: "failed" }]);
       t.end();
     },
   );
@@ -104,22 +104,22 @@ for (const [members, by, lastsMs] of [
 
 t.test("a suspicion is short if the process has exited, even if that is learned later", (t) => {
   for (const isLearnedLater of [false, true]) {
-    const { table } = tableOf();
+    const { table } = createTable();
     for (const node of [other, nodeId("b"), nodeId("c")])
       table.applyClaim(claim("alive", 1, node), 0);
     if (isLearnedLater) table.suspect(other, self, 1_000);
-    const told = table.suspect(other, self, 1_000, { isGone: true });
-    t.equal(told === undefined, isLearnedLater, "a suspicion is broadcast only once");
+    const broadcast = table.suspect(other, self, 1_000, { isGone: true });
+    t.equal(broadcast === undefined, isLearnedLater, "a suspicion is broadcast only once");
     t.strictSame(table.expire(2_499, bounds), []);
     const failed = table.expire(2_500, bounds);
     matchWhole(t, failed, [{ status: "failed", isGone: true }]);
-    const elsewhere = tableOf().table;
+    const elsewhere = createTable().table;
     for (const each of failed) elsewhere.applyClaim(each, 0);
     t.equal(elsewhere.get(other)?.isGone, true, "isGone propagates");
     elsewhere.recordContact(other, 2, 1);
     t.equal(elsewhere.get(other)?.isGone, false, "it clears when the member returns");
   }
-  const { table } = tableOf();
+  const { table } = createTable();
   for (const node of [other, nodeId("b"), nodeId("c")])
     table.applyClaim(claim("alive", 1, node), 0);
   table.suspect(other, self, 1_000, { isGone: true });
@@ -131,7 +131,7 @@ t.test("a suspicion is short if the process has exited, even if that is learned 
 });
 
 t.test("claims and records of a removed member are ignored", (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   table.applyClaim(claim("alive", 1), 0);
   table.keepOnly(new Set([self]));
   const records = new RecordTable();
@@ -152,7 +152,7 @@ t.test("claims and records of a removed member are ignored", (t) => {
 });
 
 t.test("a suspicion is cleared only if all of its accusers were removed", (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   const [removed, staying] = [nodeId("removed"), nodeId("staying")];
   const accused = [nodeId("a"), nodeId("b")] as const;
   for (const node of [removed, staying, ...accused]) table.applyClaim(claim("alive", 1, node), 0);
@@ -168,7 +168,7 @@ t.test("a suspicion is cleared only if all of its accusers were removed", (t) =>
 });
 
 t.test("a suspect fails after the timeout unless it refutes", (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   for (const node of [other, nodeId("b"), nodeId("c")])
     table.applyClaim(claim("alive", 1, node), 0);
   t.match(table.suspect(other, self, 1_000), { status: "suspect", incarnation: 1 });
@@ -197,7 +197,7 @@ t.test("a suspect fails after the timeout unless it refutes", (t) => {
 });
 
 t.test("a false claim about this node is refuted with a higher, persisted incarnation", (t) => {
-  const { table, saved } = tableOf(5);
+  const { table, saved } = createTable(5);
   t.equal(
     table.applyClaim(claim("failed", 4, self), 1),
     undefined,
@@ -217,7 +217,7 @@ t.test("a false claim about this node is refuted with a higher, persisted incarn
 });
 
 t.test("keepOnly forgets unadmitted members, but never this node", (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   table.applyClaim(claim("alive", 1), 0);
   t.equal(table.keepOnly(new Set([other])), false);
   t.equal(table.keepOnly(new Set()), true);
@@ -229,15 +229,16 @@ t.test("keepOnly forgets unadmitted members, but never this node", (t) => {
 });
 
 t.test("the newest record of each owner wins, by epoch and version, never by order", (t) => {
-  const of = (epoch: number, version: number, owner = other) => record(owner, { epoch, version });
+  const makeRecord = (epoch: number, version: number, owner = other) =>
+    record(owner, { epoch, version });
   const table = new RecordTable();
-  t.equal(table.put(of(1, 9)), true);
-  t.equal(table.put(of(1, 9)), false);
-  t.equal(table.put(of(1, 8)), false);
-  t.equal(table.put(of(2, 1)), true, "a higher epoch wins");
-  t.equal(table.put(of(1, 99)), false);
-  table.put(of(1, 1, self));
-  t.strictSame(table.newerThan([{ owner: other, epoch: 2, version: 1 }]), [of(1, 1, self)]);
+  t.equal(table.put(makeRecord(1, 9)), true);
+  t.equal(table.put(makeRecord(1, 9)), false);
+  t.equal(table.put(makeRecord(1, 8)), false);
+  t.equal(table.put(makeRecord(2, 1)), true, "a higher epoch wins");
+  t.equal(table.put(makeRecord(1, 99)), false);
+  table.put(makeRecord(1, 1, self));
+  t.strictSame(table.newerThan([{ owner: other, epoch: 2, version: 1 }]), [makeRecord(1, 1, self)]);
   t.strictSame(table.newerThan(table.digest()), []);
   t.equal(table.keepOnly(new Set([self, other])), false);
   t.equal(table.keepOnly(new Set([self])), true);
@@ -273,9 +274,9 @@ t.test("the ring order is fixed, since all versions must agree on it", async (t)
     "foobar",
     "d",
   ]);
-  const alike = ["costarring", "liquid"].map(nodeId);
-  for (const named of [alike, alike.toReversed()]) {
-    t.strictSame(selectWatchTargets(self, named), alike, "colliding hashes are ordered by id");
+  const colliding = ["costarring", "liquid"].map(nodeId);
+  for (const named of [colliding, colliding.toReversed()]) {
+    t.strictSame(selectWatchTargets(self, named), colliding, "colliding hashes are ordered by id");
   }
 });
 
@@ -291,24 +292,24 @@ t.test("a signature covers the owner, epoch, version and body", async (t) => {
 
 t.test("only the newest record of each owner is selected", async (t) => {
   const records = [...[1, 3, 2].map((version) => record(other, { version })), record(self)];
-  t.strictSame(selectNewestRecords(records).map(nameOf), ["other 1.3", "self 1.1"]);
+  t.strictSame(selectNewestRecords(records).map(formatRecordId), ["other 1.3", "self 1.1"]);
 });
 
 t.test("isGone is sent and accepted only with the failed status", async (t) => {
   for (const status of statuses) {
     for (const isGone of [true, false, undefined]) {
-      const said = { ...claim(status, 1), isGone };
+      const received = { ...claim(status, 1), isGone };
       const counts = status === "failed" && isGone === true;
-      t.strictSame(toClaim(said), counts ? said : claim(status, 1));
-      const { table } = tableOf();
-      table.applyClaim(said, 0);
+      t.strictSame(toClaim(received), counts ? received : claim(status, 1));
+      const { table } = createTable();
+      table.applyClaim(received, 0);
       t.equal(table.get(other)?.isGone, counts);
     }
   }
 });
 
 t.test("the revision increases with each change, but not when it is repeated", async (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   for (const change of [
     () => table.recordContact(other, 1, 0),
     () => table.recordContact(other, 2, 0),
@@ -326,7 +327,7 @@ t.test("the revision increases with each change, but not when it is repeated", a
 });
 
 t.test("sinceMs changes with the status, not with the incarnation", async (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   const since = [claim("alive", 1), claim("alive", 2), claim("left", 2)].map((each, at) => {
     table.applyClaim(each, 10 + at);
     return table.get(other)?.sinceMs;
@@ -335,7 +336,7 @@ t.test("sinceMs changes with the status, not with the incarnation", async (t) =>
 });
 
 t.test("with isGoneOnly, only suspicions of exited members expire", async (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   const silent = nodeId("silent");
   table.suspect(silent, self, 0);
   table.suspect(other, self, 0, { isGone: true });
@@ -346,7 +347,7 @@ t.test("with isGoneOnly, only suspicions of exited members expire", async (t) =>
 });
 
 t.test("no confirmation is awaited from members that have failed or left", async (t) => {
-  const { table } = tableOf();
+  const { table } = createTable();
   for (const status of ["failed", "left"] as const)
     table.applyClaim(claim(status, 1, nodeId(status)), 0);
   table.suspect(other, self, 0);

@@ -36,21 +36,21 @@ t.test("a node that receives a newer record with its own signature warns once", 
     timing: gossipTimings.lan,
   });
   gossip.publish(Buffer.from("mine"));
-  const hand = async (by: NodeId, { epoch, version }: { epoch: number; version: number }) => {
+  const sendRecord = async (by: NodeId, { epoch, version }: { epoch: number; version: number }) => {
     const unsigned = { owner: self, epoch, version, body: Buffer.from("duplicate") };
     const record = { ...unsigned, signature: simSigner(by).sign(recordSigningBytes(unsigned)) };
     const body = encodeGossip({ claims: [], digest: [], records: [record] });
     await other.request(self, "/skein/sync/1", body, { signal });
   };
-  await hand(self, { epoch: 3, version: 900 });
-  await hand(self, { epoch: 5, version: 1 });
+  await sendRecord(self, { epoch: 3, version: 900 });
+  await sendRecord(self, { epoch: 5, version: 1 });
   t.strictSame(errors, [], "its own older records are ignored");
-  await hand(peer, { epoch: 5, version: 50 });
+  await sendRecord(peer, { epoch: 5, version: 50 });
   t.strictSame(errors, [], "a forged record is ignored");
   t.strictSame(gossip.warnings(), []);
-  await hand(self, { epoch: 5, version: 100 });
+  await sendRecord(self, { epoch: 5, version: 100 });
   t.equal(errors.length, 1, "logged on the first evidence");
-  await hand(self, { epoch: 6, version: 1 });
+  await sendRecord(self, { epoch: 6, version: 1 });
   t.equal(errors.length, 1);
   t.match(errors[0], /in this node's name/);
   matchWhole(t, gossip.warnings(), [

@@ -3,15 +3,15 @@ import t from "tap";
 import { backoffMs, deadline, isTimeout, raceAbort, withTimeout } from "../../src/lib/index.ts";
 import { timeoutSignal } from "../../src/lib/io/system.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
-import { outcomeOf, patiently } from "../raft/builders.ts";
+import { noAbort, trackOutcome } from "../raft/builders.ts";
 
 const limit = { timeoutMs: 100, reason: new Error("late") };
 const hang = (signal: AbortSignal) => raceAbort(new Promise(() => undefined), signal);
 
 t.test("withTimeout aborts work at the deadline, or with the caller's signal", async (t) => {
   const [clock, caller] = [new VirtualClock(), new AbortController()];
-  const late = outcomeOf(withTimeout(clock, { ...limit, ...patiently }, hang));
-  const withdrawn = outcomeOf(withTimeout(clock, { ...limit, signal: caller.signal }, hang));
+  const late = trackOutcome(withTimeout(clock, { ...limit, ...noAbort }, hang));
+  const withdrawn = trackOutcome(withTimeout(clock, { ...limit, signal: caller.signal }, hang));
   caller.abort(new Error("withdrawn"));
   await clock.advance(99);
   t.strictSame([await late(), await withdrawn()], ["waiting", "withdrawn"]);
@@ -21,7 +21,7 @@ t.test("withTimeout aborts work at the deadline, or with the caller's signal", a
 
 t.test("finished work leaves no timer or listener", async (t) => {
   const clock = new VirtualClock();
-  const signal = await withTimeout(clock, { ...limit, ...patiently }, (signal) =>
+  const signal = await withTimeout(clock, { ...limit, ...noAbort }, (signal) =>
     raceAbort(Promise.resolve(signal), signal),
   );
   await clock.advance(100);
@@ -30,7 +30,10 @@ t.test("finished work leaves no timer or listener", async (t) => {
 
 t.test("raceAbort with an aborted signal ignores the work's failure", async (t) => {
   const signal = AbortSignal.abort(new Error("withdrawn"));
-  t.equal(await outcomeOf(raceAbort(Promise.reject(new Error("failed")), signal))(), "withdrawn");
+  t.equal(
+    await trackOutcome(raceAbort(Promise.reject(new Error("failed")), signal))(),
+    "withdrawn",
+  );
 });
 
 t.test("a deadline aborts on time, with its duration in the message", async (t) => {
@@ -70,7 +73,7 @@ t.test("finished work leaves no listener on a long-lived signal", async (t) => {
 
 t.test("isTimeout distinguishes expiry from cancellation", async (t) => {
   const clock = new VirtualClock();
-  using expired = deadline(clock, { timeoutMs: 1, ...patiently });
+  using expired = deadline(clock, { timeoutMs: 1, ...noAbort });
   await clock.advance(1);
   t.ok(isTimeout(expired.signal.reason));
   const cancelled = timeoutSignal(60_000, AbortSignal.abort());

@@ -4,13 +4,13 @@ import { Cell, whenCell } from "../../src/lib/index.ts";
 t.test("Cell", async (t) => {
   t.test("notifies subscribers of a change, but not of an identical value", async (t) => {
     const cell = new Cell(1);
-    let told = 0;
+    let notifications = 0;
     cell.subscribe(() => {
-      told += 1;
+      notifications += 1;
     });
     cell.set(2);
     cell.set(2);
-    t.equal(told, 1);
+    t.equal(notifications, 1);
   });
 
   t.test("whenCell resolves with the first matching value", async (t) => {

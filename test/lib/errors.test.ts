@@ -5,7 +5,7 @@ import { CodedError, messageOf } from "../../src/lib/index.ts";
 
 t.test("messageOf explains a filesystem error, with its path and code", async (t) => {
   const directory = t.testdir({ file: "" });
-  const of = (act: () => unknown): string => {
+  const errorFrom = (act: () => unknown): string => {
     try {
       act();
       return "";
@@ -16,23 +16,23 @@ t.test("messageOf explains a filesystem error, with its path and code", async (t
   const file = join(directory, "file");
   const missing = join(directory, "missing");
   t.equal(
-    of(() => openSync(missing, "r")),
+    errorFrom(() => openSync(missing, "r")),
     `${missing}: it does not exist [ENOENT, open]`,
   );
   t.equal(
-    of(() => mkdirSync(file)),
+    errorFrom(() => mkdirSync(file)),
     `${file}: it already exists [EEXIST, mkdir]`,
   );
   t.equal(
-    of(() => readFileSync(directory)),
+    errorFrom(() => readFileSync(directory)),
     "it is a directory [EISDIR, read]",
   );
   t.match(
-    of(() => writeFileSync(join(file, "below"), "")),
+    errorFrom(() => writeFileSync(join(file, "below"), "")),
     /below: a component of its path is not a directory \[ENOTDIR, open\]/,
   );
   t.match(
-    of(() => writeFileSync("/dev/full", "x")),
+    errorFrom(() => writeFileSync("/dev/full", "x")),
     /^the disk is full \(free some space\) \[ENOSPC, write\]$/,
   );
 });

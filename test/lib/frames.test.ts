@@ -3,7 +3,7 @@ import { encodeFrame, FrameReader } from "../../src/lib/frames.ts";
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { peerFrameFormat } from "../../src/transport/limits.ts";
 
-function framed(bytes: Uint8Array): Uint8Array {
+function addHeader(bytes: Uint8Array): Uint8Array {
   const header = Buffer.alloc(4);
   header.writeUInt32BE(bytes.byteLength);
   return Buffer.concat([header, bytes]);
@@ -15,7 +15,7 @@ t.test("frames are the same however the stream is chunked", async (t) => {
     const frames = Array.from({ length: randomBelow(random, 6) }, (_, index) =>
       new Uint8Array(randomBelow(random, 2_000)).fill(index + 1),
     );
-    const stream = Buffer.concat(frames.map(framed));
+    const stream = Buffer.concat(frames.map(addHeader));
     const reader = new FrameReader(peerFrameFormat);
     const read: Uint8Array[] = [];
     for (let start = 0; start < stream.byteLength; ) {
@@ -63,7 +63,7 @@ t.test("the format sets the position and width of the length", async (t) => {
 });
 
 t.test("a large frame in small chunks is not copied once per chunk", async (t) => {
-  const bytes = framed(new Uint8Array(2 ** 20));
+  const bytes = addHeader(new Uint8Array(2 ** 20));
   const reader = new FrameReader(peerFrameFormat);
   const joins = t.capture(Buffer, "concat", Buffer.concat);
   for (let start = 0; start < bytes.length; start += 4_096)

@@ -3,12 +3,12 @@ import t from "tap";
 import { keepToolShells, runTool, toolEnvironment } from "../../src/lib/io/run-tool.ts";
 import { ToolShell } from "../../src/lib/io/tool-shell.ts";
 
-const starter = async () => Number(await runTool("sh", ["-c", "echo $PPID"]));
+const shellPid = async () => Number(await runTool("sh", ["-c", "echo $PPID"]));
 
 t.test("a pooled shell is reused, even after a tool fails", async (t) => {
-  t.not(await starter(), await starter(), "shells are not pooled by default");
+  t.not(await shellPid(), await shellPid(), "shells are not pooled by default");
   using _shells = keepToolShells();
-  const first = await starter();
+  const first = await shellPid();
   t.not(first, process.pid);
   await t.rejects(runTool("sh", ["-c", "echo half; echo why >&2; echo more >&2; exit 127"]), {
     message: /^sh failed: why$/,
@@ -19,7 +19,7 @@ t.test("a pooled shell is reused, even after a tool fails", async (t) => {
   await t.rejects(runTool("no-such-tool", []), { message: "no-such-tool is not installed" });
   t.equal(await runTool("cat", []), "", "a tool does not read the next command");
   process.kill(first, "SIGTERM");
-  t.equal(await starter(), first, "it survives SIGTERM");
+  t.equal(await shellPid(), first, "it survives SIGTERM");
 });
 
 t.test("arguments and input are not interpreted by the shell", async (t) => {
@@ -33,9 +33,9 @@ t.test("arguments and input are not interpreted by the shell", async (t) => {
 
 t.test("a shell that was killed is replaced", async (t) => {
   using _shells = keepToolShells();
-  const first = await starter();
+  const first = await shellPid();
   await t.rejects(runTool("sh", ["-c", "kill -KILL $PPID"]), { message: /its shell has exited/ });
-  t.not(await starter(), first);
+  t.not(await shellPid(), first);
 });
 
 t.test("a command is killed when it exceeds the time or output limit", async (t) => {

@@ -6,14 +6,14 @@ import { DemoNode } from "../../scripts/demo/cluster.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 
 /** The signals that are logged. SIGUSR1 has no effect at all. */
-const habitual = ["SIGHUP", "SIGUSR2"] as const;
+const reloadSignals = ["SIGHUP", "SIGUSR2"] as const;
 
 /** Waits until all the signals appear in the log, and returns their names. */
-async function answeredIn(file: string): Promise<readonly string[]> {
+async function readLoggedSignals(file: string): Promise<readonly string[]> {
   for (;;) {
     const lines = existsSync(file) ? readFileSync(file, "utf8").trimEnd().split("\n") : [];
     const found = lines.flatMap((line) => /"signal":"(\w+)"/.exec(line)?.[1] ?? []);
-    if (found.length >= habitual.length) return found.toSorted();
+    if (found.length >= reloadSignals.length) return found.toSorted();
     await sleep(20);
   }
 }
@@ -27,11 +27,11 @@ t.test("the daemon and proxy survive reload signals, and open no debugger", asyn
   const proxy = Number(
     /"pid":(\d+).*"msg":"proxy started"/.exec(readFileSync(proxyLog, "utf8"))?.[1],
   );
-  for (const signal of ["SIGUSR1", "SIGPIPE", ...habitual] as const) {
+  for (const signal of ["SIGUSR1", "SIGPIPE", ...reloadSignals] as const) {
     for (const pid of [node.pid ?? 0, proxy]) process.kill(pid, signal);
   }
   for (const log of [`${node.dataDirectory}.log`, proxyLog]) {
-    t.strictSame(await answeredIn(log), [...habitual]);
+    t.strictSame(await readLoggedSignals(log), [...reloadSignals]);
     t.notMatch(readFileSync(log, "utf8"), /Debugger/);
   }
   t.ok(await node.get("/v1/status"));

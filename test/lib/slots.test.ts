@@ -12,16 +12,16 @@ async function turn(): Promise<void> {
  * Two waiters queue for one permit, and the first cancels as it is released. Returns the second's
  * state.
  */
-async function whoGetsIt(inOneTurn: (free: () => void, giveUp: () => void) => void) {
-  const slots = new Semaphore(1);
-  const held = await slots.acquire({ signal });
-  const gone = new AbortController();
-  const first = slots.acquire({ signal: gone.signal }).then(
+async function raceReleaseAndCancel(inOneTurn: (release: () => void, cancel: () => void) => void) {
+  const semaphore = new Semaphore(1);
+  const held = await semaphore.acquire({ signal });
+  const controller = new AbortController();
+  const first = semaphore.acquire({ signal: controller.signal }).then(
     () => "first",
     () => "cancelled",
   );
   let second = "waiting";
-  slots.acquire({ signal }).then(
+  semaphore.acquire({ signal }).then(
     () => {
       second = "acquired";
     },
@@ -30,7 +30,7 @@ async function whoGetsIt(inOneTurn: (free: () => void, giveUp: () => void) => vo
   await turn();
   inOneTurn(
     () => held[Symbol.dispose](),
-    () => gone.abort(),
+    () => controller.abort(),
   );
   await first;
   await turn();
@@ -38,27 +38,27 @@ async function whoGetsIt(inOneTurn: (free: () => void, giveUp: () => void) => vo
 }
 
 t.test("a permit released while a waiter cancels goes to the next waiter", async (t) => {
-  const early = await whoGetsIt((free, giveUp) => {
-    free();
-    giveUp();
+  const early = await raceReleaseAndCancel((release, cancel) => {
+    release();
+    cancel();
   });
   t.equal(early, "acquired", "released, then cancelled");
-  const late = await whoGetsIt((free, giveUp) => {
-    queueMicrotask(free);
-    giveUp();
+  const late = await raceReleaseAndCancel((release, cancel) => {
+    queueMicrotask(release);
+    cancel();
   });
   t.equal(late, "acquired", "cancelled, then released in the same turn");
 });
 
 t.test("permits are granted in FIFO order, and never twice", async (t) => {
-  const slots = new Semaphore(2);
+  const semaphore = new Semaphore(2);
   const held: Disposable[] = [];
   const order: number[] = [];
   for (const each of [1, 2, 3, 4]) {
-    slots.acquire({ signal }).then(
-      (place) => {
+    semaphore.acquire({ signal }).then(
+      (permit) => {
         order.push(each);
-        held.push(place);
+        held.push(permit);
       },
       () => undefined,
     );
@@ -70,5 +70,5 @@ t.test("permits are granted in FIFO order, and never twice", async (t) => {
   first?.[Symbol.dispose]();
   await turn();
   t.strictSame(order, [1, 2, 3], "a double release frees one permit");
-  await t.rejects(slots.acquire({ signal: AbortSignal.abort(new Error("gone")) }), /gone/);
+  await t.rejects(semaphore.acquire({ signal: AbortSignal.abort(new Error("gone")) }), /gone/);
 });

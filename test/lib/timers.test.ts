@@ -18,16 +18,16 @@ t.test("every direct use of a Node timer has a bounded delay", async (t) => {
     if (!/timeout|setInterval|timers\/promises|export const \w+Ms\b/i.test(text)) continue;
     files.push(ts.createSourceFile(path, text, ts.ScriptTarget.Latest, true));
   }
-  const exported = files.flatMap((file) => [...constantsOf(file)]);
+  const exported = files.flatMap((file) => [...collectConstants(file)]);
   const unbounded: string[] = [];
   let timers = 0;
   for (const file of files) {
     const path = file.fileName;
     if (path === clocks) continue;
-    const constants = new Map([...exported, ...constantsOf(file)]);
-    for (const { call, length } of timersIn(file)) {
+    const constants = new Map([...exported, ...collectConstants(file)]);
+    for (const { call, length } of findTimers(file)) {
       timers += 1;
-      const ms = length === undefined ? 0 : boundOf(length, constants);
+      const ms = length === undefined ? 0 : findUpperBound(length, constants);
       if (ms !== undefined && ms <= longestMs) continue;
       const { line } = file.getLineAndCharacterOfPosition(call.getStart());
       unbounded.push(`${path}:${line + 1}: ${call.expression.getText()}`);
@@ -39,8 +39,8 @@ t.test("every direct use of a Node timer has a bounded delay", async (t) => {
 
 type Timer = { readonly call: ts.CallExpression; readonly length: ts.Expression | undefined };
 
-function timersIn(file: ts.SourceFile): readonly Timer[] {
-  const sleeps = promisedTimersOf(file);
+function findTimers(file: ts.SourceFile): readonly Timer[] {
+  const sleeps = findPromiseTimers(file);
   const found: Timer[] = [];
   const visit = (node: ts.Node): void => {
     if (ts.isCallExpression(node)) {
@@ -58,7 +58,7 @@ function timersIn(file: ts.SourceFile): readonly Timer[] {
 }
 
 /** Returns the local names of the timers imported from `node:timers/promises`. */
-function promisedTimersOf(file: ts.SourceFile): ReadonlySet<string> {
+function findPromiseTimers(file: ts.SourceFile): ReadonlySet<string> {
   const names = new Set<string>();
   for (const statement of file.statements) {
     if (!ts.isImportDeclaration(statement)) continue;
@@ -74,7 +74,7 @@ function promisedTimersOf(file: ts.SourceFile): ReadonlySet<string> {
   return names;
 }
 
-function constantsOf(file: ts.SourceFile): ReadonlyMap<string, ts.Expression> {
+function collectConstants(file: ts.SourceFile): ReadonlyMap<string, ts.Expression> {
   const declared = file.statements
     .filter(ts.isVariableStatement)
     .flatMap(({ declarationList }) => declarationList.declarations);
@@ -86,33 +86,33 @@ function constantsOf(file: ts.SourceFile): ReadonlyMap<string, ts.Expression> {
 }
 
 /** Returns a static upper bound for an expression, if there is one. */
-function boundOf(
+function findUpperBound(
   expression: ts.Expression,
   constants: ReadonlyMap<string, ts.Expression>,
 ): number | undefined {
-  const of = (each: ts.Expression) => boundOf(each, constants);
+  const bound = (each: ts.Expression) => findUpperBound(each, constants);
   if (ts.isNumericLiteral(expression)) return Number(expression.text);
-  if (ts.isParenthesizedExpression(expression)) return of(expression.expression);
+  if (ts.isParenthesizedExpression(expression)) return bound(expression.expression);
   if (ts.isIdentifier(expression)) {
     const value = constants.get(expression.text);
-    return value === undefined ? undefined : of(value);
+    return value === undefined ? undefined : bound(value);
   }
   if (ts.isCallExpression(expression) && expression.expression.getText() === "Math.min") {
-    const known = expression.arguments.map(of).filter((each) => each !== undefined);
+    const known = expression.arguments.map(bound).filter((each) => each !== undefined);
     return known.length === 0 ? undefined : Math.min(...known);
   }
   if (ts.isCallExpression(expression) && expression.expression.getText() === "backoffMs") {
     const [, policy] = expression.arguments;
-    return policy && of(policy);
+    return policy && bound(policy);
   }
   if (ts.isObjectLiteralExpression(expression)) {
     const cap = expression.properties
       .filter(ts.isPropertyAssignment)
       .find(({ name }) => name.getText() === "maxMs");
-    return cap && of(cap.initializer);
+    return cap && bound(cap.initializer);
   }
   if (!ts.isBinaryExpression(expression)) return undefined;
-  const [left, right] = [of(expression.left), of(expression.right)];
+  const [left, right] = [bound(expression.left), bound(expression.right)];
   if (left === undefined || right === undefined) return undefined;
   switch (expression.operatorToken.kind) {
     case ts.SyntaxKind.PlusToken:

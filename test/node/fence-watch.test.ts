@@ -15,22 +15,22 @@ const graceMs = 10_000;
 const lease = leaseMs({ failover }) ?? 0;
 
 /** A node with one fenced task, and a quorum whose reachability the test controls. */
-class Rig implements AsyncDisposable {
+class FenceHarness implements AsyncDisposable {
   readonly clock = new VirtualClock();
   readonly state: Cell<ClusterState>;
   readonly watch;
-  answers = true;
+  hasQuorum = true;
   held: Deadlines = new Map();
   isWatchdogDown = false;
   /** The latency of a barrier. */
-  answerMs = 5;
+  latencyMs = 5;
 
   constructor({
-    answers = true,
+    hasQuorum = true,
     sinceMs,
     found = new Map(),
     rules = storageMinVersion,
-  }: { answers?: boolean; sinceMs?: number; found?: Deadlines; rules?: number } = {}) {
+  }: { hasQuorum?: boolean; sinceMs?: number; found?: Deadlines; rules?: number } = {}) {
     const put = { kind: "put_services", specs: [serviceSpec({ failover })], nowMs: 0 } as const;
     const known = applyAll([put], clusterOf("n1"));
     this.state = new Cell<ClusterState>({
@@ -38,7 +38,7 @@ class Rig implements AsyncDisposable {
       rules,
       tasks: new Map([[taskId("t1"), task()]]),
     });
-    this.answers = answers;
+    this.hasQuorum = hasQuorum;
     this.watch = startFenceWatch({
       self,
       state: this.state,
@@ -50,8 +50,8 @@ class Rig implements AsyncDisposable {
         },
       },
       barrier: async ({ signal }) => {
-        await this.clock.sleep(this.answerMs, { signal });
-        if (!this.answers) throw new Error("no leader can be found");
+        await this.clock.sleep(this.latencyMs, { signal });
+        if (!this.hasQuorum) throw new Error("no leader can be found");
       },
       ...(sinceMs === undefined ? {} : { sinceMs }),
       clock: this.clock,
@@ -59,15 +59,15 @@ class Rig implements AsyncDisposable {
     });
   }
 
-  get isOff(): boolean {
+  get isFencedOff(): boolean {
     return this.watch.fencedOff.get().has(taskId("t1"));
   }
 
   /** Returns the time until the task is fenced off, or infinity if that exceeds `limitMs`. */
-  async untilOff(limitMs: number): Promise<number> {
+  async untilFencedOff(limitMs: number): Promise<number> {
     const from = this.clock.monotonic();
     while (this.clock.monotonic() - from < limitMs) {
-      if (this.isOff) return this.clock.monotonic() - from;
+      if (this.isFencedOff) return this.clock.monotonic() - from;
       await this.clock.advance(100);
     }
     return Number.POSITIVE_INFINITY;
@@ -80,90 +80,90 @@ class Rig implements AsyncDisposable {
 
 t.test("A fenced task", async (t) => {
   t.test("keeps running while the quorum responds", async (t) => {
-    await using rig = new Rig();
-    t.equal(await rig.untilOff(300_000), Number.POSITIVE_INFINITY);
+    await using harness = new FenceHarness();
+    t.equal(await harness.untilFencedOff(300_000), Number.POSITIVE_INFINITY);
   });
 
   t.test("stops before its lease expires, with the safety margin", async (t) => {
-    await using rig = new Rig();
-    await rig.clock.advance(20_000);
-    rig.answers = false;
-    const tookMs = await rig.untilOff(300_000);
+    await using harness = new FenceHarness();
+    await harness.clock.advance(20_000);
+    harness.hasQuorum = false;
+    const tookMs = await harness.untilFencedOff(300_000);
     // The lease was last renewed within the past second.
     const latestMs = lease - fenceMarginMs - graceMs;
     t.ok(tookMs <= latestMs + 100 && tookMs >= latestMs - 1_200, `${tookMs} ms`);
   });
 
   t.test("stops in time even if the barrier hangs", async (t) => {
-    await using rig = new Rig();
-    await rig.clock.advance(20_000);
-    rig.answerMs = 3_600_000;
-    const tookMs = await rig.untilOff(300_000);
+    await using harness = new FenceHarness();
+    await harness.clock.advance(20_000);
+    harness.latencyMs = 3_600_000;
+    const tookMs = await harness.untilFencedOff(300_000);
     t.ok(tookMs <= lease - fenceMarginMs - graceMs + 100, `${tookMs} ms`);
   });
 
   t.test("counts its lease from the request, not from the response", async (t) => {
-    await using rig = new Rig();
-    rig.answerMs = 1_900;
-    await rig.clock.advance(20_000);
-    rig.answers = false;
-    const tookMs = await rig.untilOff(300_000);
+    await using harness = new FenceHarness();
+    harness.latencyMs = 1_900;
+    await harness.clock.advance(20_000);
+    harness.hasQuorum = false;
+    const tookMs = await harness.untilFencedOff(300_000);
     t.ok(tookMs <= lease - fenceMarginMs - graceMs + 100, `${tookMs} ms`);
   });
 
   t.test("may run again when the quorum returns", async (t) => {
-    await using rig = new Rig();
-    await rig.clock.advance(5_000);
-    rig.answers = false;
-    await rig.clock.advance(60_000);
-    t.equal(rig.isOff, true);
-    rig.answers = true;
-    await rig.clock.advance(3_000);
-    t.equal(rig.isOff, false);
+    await using harness = new FenceHarness();
+    await harness.clock.advance(5_000);
+    harness.hasQuorum = false;
+    await harness.clock.advance(60_000);
+    t.equal(harness.isFencedOff, true);
+    harness.hasQuorum = true;
+    await harness.clock.advance(3_000);
+    t.equal(harness.isFencedOff, false);
   });
 
   t.test("that is stopping gets no renewal, even with a quorum", async (t) => {
-    await using rig = new Rig();
-    await rig.clock.advance(5_000);
+    await using harness = new FenceHarness();
+    await harness.clock.advance(5_000);
     const stopped = task({ desired: "stopped", stoppedAtIndex: 9 });
-    rig.state.set({ ...rig.state.get(), tasks: new Map([[taskId("t1"), stopped]]) });
-    const tookMs = await rig.untilOff(300_000);
+    harness.state.set({ ...harness.state.get(), tasks: new Map([[taskId("t1"), stopped]]) });
+    const tookMs = await harness.untilFencedOff(300_000);
     t.ok(tookMs <= lease - fenceMarginMs - graceMs + 100, `${tookMs} ms`);
   });
 
   t.test(
     "is fenced off at daemon start before the agent acts on the last committed state",
     async (t) => {
-      await using rig = new Rig({ answers: false });
+      await using harness = new FenceHarness({ hasQuorum: false });
       const settled = watchSettled({
         barrier: () => Promise.reject(new Error("no leader can be found")),
-        clock: rig.clock,
+        clock: harness.clock,
         logger: silentLogger,
         signal: new AbortController().signal,
       });
-      const tookMs = await rig.untilOff(300_000);
+      const tookMs = await harness.untilFencedOff(300_000);
       t.ok(tookMs >= 0.8 * settlingMs && !settled.get(), `after ${tookMs} ms`);
-      await rig.clock.advance(settlingMs);
-      t.ok(settled.get() && rig.isOff, "it stays fenced off once the agent acts");
+      await harness.clock.advance(settlingMs);
+      t.ok(settled.get() && harness.isFencedOff, "it stays fenced off once the agent acts");
     },
   );
 
   t.test("is fenced off immediately if the daemon has long been without a leader", async (t) => {
-    await using rig = new Rig({ answers: false, sinceMs: -settlingMs });
-    t.equal(rig.isOff, true);
+    await using harness = new FenceHarness({ hasQuorum: false, sinceMs: -settlingMs });
+    t.equal(harness.isFencedOff, true);
   });
 
   t.test("that is new does not start before its first lease", async (t) => {
-    await using rig = new Rig({ answers: false });
-    rig.state.set({ ...rig.state.get(), tasks: new Map() });
-    await rig.clock.advance(30_000);
-    t.equal(rig.isOff, false);
-    rig.state.set({ ...rig.state.get(), tasks: new Map([[taskId("t1"), task()]]) });
-    await rig.clock.advance(10);
-    t.equal(rig.isOff, true);
-    rig.answers = true;
-    await rig.clock.advance(3_000);
-    t.equal(rig.isOff, false);
+    await using harness = new FenceHarness({ hasQuorum: false });
+    harness.state.set({ ...harness.state.get(), tasks: new Map() });
+    await harness.clock.advance(30_000);
+    t.equal(harness.isFencedOff, false);
+    harness.state.set({ ...harness.state.get(), tasks: new Map([[taskId("t1"), task()]]) });
+    await harness.clock.advance(10);
+    t.equal(harness.isFencedOff, true);
+    harness.hasQuorum = true;
+    await harness.clock.advance(3_000);
+    t.equal(harness.isFencedOff, false);
   });
 });
 
@@ -172,45 +172,45 @@ t.test("The watchdog", async (t) => {
   const never = { signal: new AbortController().signal };
 
   t.test("holds the lease before a container starts, and none starts after expiry", async (t) => {
-    await using rig = new Rig();
-    rig.isWatchdogDown = true;
-    await t.rejects(rig.watch.confirmLease(t1, never), { code: "no_lease" });
-    await rig.clock.advance(100);
-    const isHeldAtStart = rig.watch.confirmLease(t1, never).then(() => rig.held.has(t1));
-    await rig.clock.advance(1_000);
-    rig.isWatchdogDown = false;
-    await rig.clock.advance(5_000);
+    await using harness = new FenceHarness();
+    harness.isWatchdogDown = true;
+    await t.rejects(harness.watch.confirmLease(t1, never), { code: "no_lease" });
+    await harness.clock.advance(100);
+    const isHeldAtStart = harness.watch.confirmLease(t1, never).then(() => harness.held.has(t1));
+    await harness.clock.advance(1_000);
+    harness.isWatchdogDown = false;
+    await harness.clock.advance(5_000);
     t.ok(await isHeldAtStart);
-    rig.answers = false;
-    await rig.clock.advance(lease - fenceMarginMs);
-    t.ok((rig.held.get(t1) ?? Infinity) <= rig.clock.monotonic());
-    await t.rejects(rig.watch.confirmLease(t1, never), { code: "no_lease" });
+    harness.hasQuorum = false;
+    await harness.clock.advance(lease - fenceMarginMs);
+    t.ok((harness.held.get(t1) ?? Infinity) <= harness.clock.monotonic());
+    await t.rejects(harness.watch.confirmLease(t1, never), { code: "no_lease" });
   });
 
   t.test("keeps a previous daemon's deadline for a forgotten task, for a while", async (t) => {
-    await using rig = new Rig({ found: new Map([[t2, 10_000]]) });
-    await rig.clock.advance(20_000);
-    t.equal(rig.held.get(t2), 10_000);
-    await rig.clock.advance(200_000);
-    t.strictSame([...rig.held.keys()], [t1]);
+    await using harness = new FenceHarness({ found: new Map([[t2, 10_000]]) });
+    await harness.clock.advance(20_000);
+    t.equal(harness.held.get(t2), 10_000);
+    await harness.clock.advance(200_000);
+    t.strictSame([...harness.held.keys()], [t1]);
   });
 
   t.test("releases a task whose service is no longer fenced", async (t) => {
-    await using rig = new Rig();
-    await rig.clock.advance(2_000);
-    t.equal(rig.held.size, 1);
-    rig.state.set(
-      applyAll([{ kind: "put_services", specs: [serviceSpec()], nowMs: 0 }], rig.state.get()),
+    await using harness = new FenceHarness();
+    await harness.clock.advance(2_000);
+    t.equal(harness.held.size, 1);
+    harness.state.set(
+      applyAll([{ kind: "put_services", specs: [serviceSpec()], nowMs: 0 }], harness.state.get()),
     );
-    await rig.clock.advance(2_000);
-    t.equal(rig.held.size, 0);
+    await harness.clock.advance(2_000);
+    t.equal(harness.held.size, 0);
   });
 
   t.test("is not used while the node may fall back to 0.2", async (t) => {
-    await using rig = new Rig({ rules: storageMinVersion - 1 });
-    await rig.clock.advance(2_000);
-    await rig.watch.confirmLease(t1, never);
-    t.equal(rig.held.size, 0);
+    await using harness = new FenceHarness({ rules: storageMinVersion - 1 });
+    await harness.clock.advance(2_000);
+    await harness.watch.confirmLease(t1, never);
+    t.equal(harness.held.size, 0);
   });
 
   t.test("kills at the deadline, and again after a start that was in flight", async (t) => {

@@ -4,7 +4,7 @@ import ts from "typescript";
  * Extracts the commands that a test runs, without `sudo`: its shell lines and argument lists.
  * Arguments of `t.*` calls are names or expectations, and are skipped.
  */
-export function commandsIn(code: string): readonly string[] {
+export function findCommandsInTest(code: string): readonly string[] {
   const source = ts.createSourceFile("test.ts", code, ts.ScriptTarget.Latest, true);
   const constants = new Map<string, string>();
   const textOf = (node: ts.Node): string | undefined => {
@@ -15,12 +15,12 @@ export function commandsIn(code: string): readonly string[] {
     );
     return node.head.text + rest.join("");
   };
-  const isOfTap = (node: ts.Node) =>
+  const isTapCall = (node: ts.Node) =>
     ts.isCallExpression(node) && /^t\.\w+$/.test(node.expression.getText());
   const lines: string[] = [];
   const visit = (node: ts.Node): void => {
     const text = textOf(node);
-    if (text !== undefined && !isOfTap(node.parent)) {
+    if (text !== undefined && !isTapCall(node.parent)) {
       if (ts.isVariableDeclaration(node.parent)) constants.set(node.parent.name.getText(), text);
       // Quoted text may be a command that another command runs.
       lines.push(...text.split(/[;\n]/), ...text.split("'").filter((_, index) => index % 2 === 1));

@@ -1,17 +1,17 @@
 // Turns a printed command into runnable lines by substituting its placeholders.
 
-import type { Printed } from "./find.ts";
+import type { PrintedCommand } from "./find.ts";
 
 /** A substitution. `where` must match the command followed by ` @FILE`. The first match wins. */
-type Filling = readonly [hole: RegExp, value: string, where?: RegExp];
+type Substitution = readonly [hole: RegExp, value: string, where?: RegExp];
 
-const ofJobs = /^skein (?:job|cron) |run-jobs/;
+const jobCommands = /^skein (?:job|cron) |run-jobs/;
 
 /**
  * Values for a message's interpolations, by their source code. A `key` includes the namespace and a
  * `name` does not, so a hint that gives only a service's name fails.
  */
-const holes: readonly Filling[] = [
+const holes: readonly Substitution[] = [
   [/^(?:reasons|unless|lines|lines\.join.*)$/, ""],
   [/^key$/, "tls", /^skein secret set /],
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
@@ -21,7 +21,7 @@ const holes: readonly Filling[] = [
   [/^id$/, "shop/web", /@src\/ui\/model/],
   [/^valueCommands/, "secret|config-file"],
   [/(?:^|\.)namespace$|^only$|^project$/, "shop"],
-  [/^(?:key|service)$/, "shop/backup", ofJobs],
+  [/^(?:key|service)$/, "shop/backup", jobCommands],
   [/(?:^|\.)key$|^keyOf\(|^(?:from|backend)\.service$|^(?:owner|known)$/, "shop/web"],
   [/^service$/, "shop/web", /deploy\/rollout\.ts/],
   [/^(?:old|services|shown)\.join/, "shop/web shop/db", /nameless\.ts|left-over\.ts/],
@@ -62,8 +62,8 @@ const holes: readonly Filling[] = [
 ];
 
 /** Values for the uppercase placeholders that a reader fills in. */
-const blanks: readonly Filling[] = [
-  [/^(?:NAME|SERVICE|JOB)$/, "backup", ofJobs],
+const blanks: readonly Substitution[] = [
+  [/^(?:NAME|SERVICE|JOB)$/, "backup", jobCommands],
   [/^NAME$/, "shop", /-n NAME|^skein ns /],
   [/^NAME$/, "index.html", /DIR\/NAME/],
   [/^NAME$/, "prod", /^skein ctx /],
@@ -115,7 +115,7 @@ const blanks: readonly Filling[] = [
 ];
 
 /** Arguments to append if a sentence only names a command or flag. */
-const rests: readonly (readonly [end: RegExp, rest: string])[] = [
+const suffixes: readonly (readonly [end: RegExp, rest: string])[] = [
   [
     /^skein (?:why|inspect|describe|history|rollback|rm|rollout \w+|logs|stop|start|restart)$/,
     "SERVICE",
@@ -147,8 +147,8 @@ const rests: readonly (readonly [end: RegExp, rest: string])[] = [
 ];
 
 /** Returns the lines that a reader would type. @throws if a placeholder is unknown */
-export function fill({ text, file, isInSentence }: Printed): readonly string[] {
-  const lookUp = (table: readonly Filling[], name: string, word: string) => {
+export function fill({ text, file, isInSentence }: PrintedCommand): readonly string[] {
+  const lookUp = (table: readonly Substitution[], name: string, word: string) => {
     const found = table.find(
       ([hole, , where]) => hole.test(word) && (where?.test(`${text} @${file}`) ?? true),
     );
@@ -156,8 +156,8 @@ export function fill({ text, file, isInSentence }: Printed): readonly string[] {
     throw new Error(`say what ${word} stands for, in \`${name}\` of test/printed/fill.ts`);
   };
   const filled = text.replace(/«(.*?)»/g, (_, code) => lookUp(holes, "holes", code));
-  return variantsOf(filled.replace(/(?<=[A-Z])(?:…|\.{3})| …$/g, "")).map((line) => {
-    const rest = isInSentence ? rests.find(([end]) => end.test(line)) : undefined;
+  return expandVariants(filled.replace(/(?<=[A-Z])(?:…|\.{3})| …$/g, "")).map((line) => {
+    const rest = isInSentence ? suffixes.find(([end]) => end.test(line)) : undefined;
     return (rest === undefined ? line : `${line} ${rest[1]}`).replace(
       /(?<=[ /=:.])[A-Z]+\b/g,
       (word) => lookUp(blanks, "blanks", word),
@@ -166,10 +166,10 @@ export function fill({ text, file, isInSentence }: Printed): readonly string[] {
 }
 
 /** Expands `[optional]` parts and `one|other` choices. */
-function variantsOf(line: string): readonly string[] {
+function expandVariants(line: string): readonly string[] {
   const [optional, inner] = / \[([^[\]]+)\]/.exec(line) ?? [];
   if (optional)
-    return ["", ` ${inner}`].flatMap((each) => variantsOf(line.replace(optional, each)));
+    return ["", ` ${inner}`].flatMap((each) => expandVariants(line.replace(optional, each)));
   const [choice] = /[\w-]+(?:\|[\w-]+)+/.exec(line) ?? [];
-  return choice?.split("|").flatMap((each) => variantsOf(line.replace(choice, each))) ?? [line];
+  return choice?.split("|").flatMap((each) => expandVariants(line.replace(choice, each))) ?? [line];
 }

@@ -4,7 +4,7 @@ import ts from "typescript";
 import { root } from "../../scripts/run.ts";
 
 /** A command that appears in the docs or in a message. */
-export type Printed = {
+export type PrintedCommand = {
   /** Interpolations appear as their source code, in «guillemets». */
   readonly text: string;
   readonly file: string;
@@ -27,67 +27,72 @@ const isCommand = (text: string) => new RegExp(`^${start}`).test(text);
 /** Its commands depend on each other: test/e2e/install/tutorial.long.test.ts runs them in order. */
 const tutorial = "docs/tutorial.md";
 
-export function findPrinted(): readonly Printed[] {
-  const each = (patterns: readonly string[], find: typeof inPage) =>
+export function findPrinted(): readonly PrintedCommand[] {
+  const each = (patterns: readonly string[], find: typeof findInPage) =>
     globSync(patterns, { cwd: root, exclude: [tutorial] })
       .sort()
       .flatMap((file) => find(file, readFileSync(join(root, file), "utf8")));
   return [
-    ...each(["README.md", "CHANGELOG.md", "docs/**/*.md"], inPage),
-    ...each(["src/**/*.{ts,tsx,mjs}", "scripts/demo.ts"], inSource),
+    ...each(["README.md", "CHANGELOG.md", "docs/**/*.md"], findInPage),
+    ...each(["src/**/*.{ts,tsx,mjs}", "scripts/demo.ts"], findInSource),
     ...each(["bin/skein"], (file, text) =>
-      inSource(file, text.replace(/^.*?("[^"\n]*: [^"\n]*").*$|^.+$/gm, "$1;")),
+      findInSource(file, text.replace(/^.*?("[^"\n]*: [^"\n]*").*$|^.+$/gm, "$1;")),
     ),
   ];
 }
 
-export function inPage(file: string, page: string): readonly Printed[] {
+export function findInPage(file: string, page: string): readonly PrintedCommand[] {
   const shown = [...page.matchAll(/^```yaml\n(.*?)^```/gms)]
     .map(({ 1: text = "", index }) => ({ text, line: page.slice(0, index).split("\n").length }))
     .filter(({ text }) => /^services:/m.test(text));
   let fence: string | undefined;
-  let begun = "";
+  let continued = "";
   let isTranslating = false;
   return page.split("\n").flatMap((raw, index) => {
-    const row = begun + raw.trim();
-    begun = fence !== undefined && row.endsWith("\\") ? row.slice(0, -1) : "";
-    if (begun !== "") return [];
+    const row = continued + raw.trim();
+    continued = fence !== undefined && row.endsWith("\\") ? row.slice(0, -1) : "";
+    if (continued !== "") return [];
     if (row.startsWith("```")) fence = fence === undefined ? row.slice(3) : undefined;
     else if (row.startsWith("#!")) fence = "script";
     isTranslating = row.startsWith(isTranslating ? "|" : "| There | Here |");
     // In the alias tables, the second column is a Skein command without `skein`.
-    const said = isTranslating
+    const expanded = isTranslating
       ? row.replace(/^\| `[^`]+` \| (`?)/, (_, tick) => tick && "`skein ")
       : row;
     const manifests = [
       ...shown.filter(({ line }) => line <= index).reverse(),
       ...shown.filter(({ line }) => line > index),
     ].map(({ text }) => text);
-    return inRow(said, fence).map((found) => ({ ...found, file, line: index + 1, manifests }));
+    return findInRow(expanded, fence).map((found) => ({
+      ...found,
+      file,
+      line: index + 1,
+      manifests,
+    }));
   });
 }
 
-type Found = Pick<Printed, "text" | "isInSentence">;
+type Found = Pick<PrintedCommand, "text" | "isInSentence">;
 
-function inRow(row: string, fence: string | undefined): readonly Found[] {
+function findInRow(row: string, fence: string | undefined): readonly Found[] {
   if (row === "" || row.startsWith("```")) return [];
-  if (fence === undefined) return inBackticks(row.replaceAll("\\|", "|"));
+  if (fence === undefined) return findInBackticks(row.replaceAll("\\|", "|"));
   // Commands in YAML run in a container, so only comments count.
-  if (fence === "yaml") return inMessage(/# .*/.exec(row)?.[0] ?? "");
+  if (fence === "yaml") return findInMessage(/# .*/.exec(row)?.[0] ?? "");
   const [, prompt, text = "", comment = ""] =
     /^(\w*\$ |\w+# )?(.*?)((?:^| +)# .*)?$/.exec(row) ?? [];
   const isTyped = prompt !== undefined || /^(?:ba|z|fi)?sh$/.test(fence) || isCommand(text);
-  if (!isTyped || text === "") return inMessage(row);
-  return [{ text, isInSentence: false }, ...inBackticks(comment)];
+  if (!isTyped || text === "") return findInMessage(row);
+  return [{ text, isInSentence: false }, ...findInBackticks(comment)];
 }
 
-function inBackticks(text: string): readonly Found[] {
+function findInBackticks(text: string): readonly Found[] {
   return [...text.matchAll(/`([^`]+)`/g)]
     .map(([, code = ""]) => ({ text: code, isInSentence: true }))
     .filter(({ text: code }) => isCommand(code));
 }
 
-const inText = new RegExp(
+const commandPattern = new RegExp(
   // Any program at the start of a hint, or `skein` anywhere,
   `(?:(?<=[:;,] |\\(|^ *|  )${start}|(?<=[ "])skein (?=[a-z«-]))` +
     // up to the punctuation of the surrounding sentence.
@@ -96,15 +101,15 @@ const inText = new RegExp(
 );
 
 /** Finds the commands in a message. */
-export function inMessage(message: string): readonly Found[] {
-  const hints = [...message.replace(/`[^`]+`/g, "``").matchAll(inText)].map((match) => ({
+export function findInMessage(message: string): readonly Found[] {
+  const hints = [...message.replace(/`[^`]+`/g, "``").matchAll(commandPattern)].map((match) => ({
     text: match[0].trim(),
     isInSentence: false,
   }));
-  return [...inBackticks(message), ...hints];
+  return [...findInBackticks(message), ...hints];
 }
 
-export function inSource(file: string, code: string): readonly Printed[] {
+export function findInSource(file: string, code: string): readonly PrintedCommand[] {
   if (!new RegExp(`\\b${start}`).test(code)) return [];
   const source = ts.createSourceFile(file, code, ts.ScriptTarget.Latest);
   const hole = (node: ts.Node) => `«${node.getText(source).replace(/[\s`]+/g, "")}»`;
@@ -114,10 +119,10 @@ export function inSource(file: string, code: string): readonly Printed[] {
     const rest = node.templateSpans.map((span) => hole(span.expression) + span.literal.text);
     return node.head.text + rest.join("");
   };
-  const found: Printed[] = [];
+  const found: PrintedCommand[] = [];
   const visit = (node: ts.Node): void => {
     const text = textOf(node);
-    for (const each of text.includes(" ") ? inMessage(text) : []) {
+    for (const each of text.includes(" ") ? findInMessage(text) : []) {
       const { line } = source.getLineAndCharacterOfPosition(node.getStart(source));
       found.push({ ...each, file, line: line + 1, manifests: [] });
     }

@@ -2,14 +2,14 @@ import { spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { collect } from "../e2e/machines.ts";
 import type { Result } from "./perform.ts";
-import type { Trial } from "./plan.ts";
+import type { CommandCase } from "./plan.ts";
 
 const isolate = [
   ...["--pdeathsig", "KILL", "unshare", ...(process.getuid?.() === 0 ? [] : ["--map-root-user"])],
   ...["--net", "--mount-proc", "--pid", "--fork", "--kill-child"],
 ];
 
-export function whyNoStage(): string | false {
+export function whyNoTestbed(): string | false {
   const { status } = spawnSync("setpriv", [
     ...isolate,
     "which",
@@ -23,15 +23,15 @@ export function whyNoStage(): string | false {
 }
 
 /** Runs cases on an in-memory cluster without network access. */
-export function performIsolated(trials: readonly Trial[]): Promise<readonly Result[]> {
-  return runIsolated("in-memory.ts", trials);
+export function runCasesIsolated(cases: readonly CommandCase[]): Promise<readonly Result[]> {
+  return runIsolated("in-memory.ts", cases);
 }
 
 /** Runs a script of this folder in new namespaces, and reads one result line per work item. */
-export async function runIsolated<Answer>(
+export async function runIsolated<Output>(
   script: string,
   work: readonly object[],
-): Promise<readonly Answer[]> {
+): Promise<readonly Output[]> {
   const child = spawn("setpriv", [...isolate, process.execPath, join(import.meta.dirname, script)]);
   child.stdin.end(JSON.stringify(work));
   const { status, stdout, stderr } = await collect(child);

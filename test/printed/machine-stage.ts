@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { skein } from "../../scripts/run.ts";
-import { collect, type Machines } from "../e2e/machines.ts";
-import type { Outcome, Stage, Typing } from "./stage.ts";
+import { collect, type TestHosts } from "../e2e/machines.ts";
+import type { Outcome, RunOptions, Testbed } from "./stage.ts";
 
 /** Every image named in the docs is replaced by busybox, serving HTTP on their ports. */
 const images = [
@@ -17,16 +17,16 @@ const images = [
 ];
 const serve = 'trap "exit 0" TERM; httpd -p 5432 -h /www; httpd -f -p 80 -h /www & wait';
 
-const numberOf = (machine: string) => Number(machine.slice(1));
+const numberOf = (node: string) => Number(node.slice(1));
 
 /** A testbed of hosts with their own container engines, and a shell in a real terminal. */
-export class MachineStage implements Stage {
+export class HostTestbed implements Testbed {
   readonly directory: string;
-  readonly #machines: Machines;
+  readonly #hosts: TestHosts;
 
-  constructor(machines: Machines, directory: string) {
+  constructor(hosts: TestHosts, directory: string) {
     this.directory = directory;
-    this.#machines = machines;
+    this.#hosts = hosts;
     mkdirSync(join(directory, "bin"));
     symlinkSync(skein, join(directory, "bin/skein"));
     writeFileSync(join(directory, "bin/sudo"), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
@@ -37,14 +37,8 @@ export class MachineStage implements Stage {
     execFileSync("sh", ["-ec", script], { cwd: directory });
     const command = `CMD ${JSON.stringify(["sh", "-c", serve])}`;
     for (const number of [1, 2, 3]) {
-      const id = machines.docker(
-        number,
-        "import",
-        "-c",
-        command,
-        join(directory, "image.tar"),
-      ).stdout;
-      machines.docker(
+      const id = hosts.docker(number, "import", "-c", command, join(directory, "image.tar")).stdout;
+      hosts.docker(
         number,
         "import",
         "-c",
@@ -52,11 +46,11 @@ export class MachineStage implements Stage {
         join(directory, "image.tar"),
         "example/once:1",
       );
-      for (const image of images) machines.docker(number, "tag", id.trim(), image);
+      for (const image of images) hosts.docker(number, "tag", id.trim(), image);
     }
   }
 
-  async type(line: string, { folder, on, answer }: Typing): Promise<Outcome> {
+  async type(line: string, { folder, on, reply }: RunOptions): Promise<Outcome> {
     const env = [
       "env",
       "-C",
@@ -68,11 +62,11 @@ export class MachineStage implements Stage {
     ];
     if (line.includes("skein daemon")) {
       const argv = [...env, `SKEIN_NAME=${on}`, "bash", "-c", line];
-      this.#machines.spawn(numberOf(on), argv, { logFile: join(this.directory, `${on}.log`) });
+      this.#hosts.spawn(numberOf(on), argv, { logFile: join(this.directory, `${on}.log`) });
       return await this.type(`until skein node inspect ${on}; do sleep 0.5; done`, { folder, on });
     }
-    const shell = answer === undefined ? ["bash", "-c"] : ["script", "/dev/null", "-qec"];
-    const child = this.#machines.open(numberOf(on), [
+    const shell = reply === undefined ? ["bash", "-c"] : ["script", "/dev/null", "-qec"];
+    const child = this.#hosts.open(numberOf(on), [
       ...env,
       "timeout",
       "90",
@@ -81,13 +75,13 @@ export class MachineStage implements Stage {
     ]);
     child.stdin.on("error", () => undefined);
     child.stdout.on("data", (text) => {
-      if (/password: |\[y\/N\] |\/ # /.test(text)) child.stdin.write(`${answer}\n`);
+      if (/password: |\[y\/N\] |\/ # /.test(text)) child.stdin.write(`${reply}\n`);
     });
     const { status, stdout, stderr } = await collect(child);
     return { status, output: stdout + stderr };
   }
 
-  stop(machine: string): Promise<void> {
-    return this.#machines.kill(numberOf(machine));
+  stop(node: string): Promise<void> {
+    return this.#hosts.kill(numberOf(node));
   }
 }

@@ -10,10 +10,10 @@ import { DaemonLog } from "../../src/node/log-output.ts";
 import { type DaemonFlags, readSettings } from "../../src/node/settings.ts";
 import { collect } from "../e2e/machines.ts";
 import { memoryEngine } from "./memory-engine.ts";
-import { Operator, type Outcome, type Stage, type Typing } from "./stage.ts";
-import { runHere } from "./terminal.ts";
+import { Operator, type Outcome, type RunOptions, type Testbed } from "./stage.ts";
+import { runInProcess } from "./terminal.ts";
 
-const own = {
+const launch = {
   version: "0.2.0",
   mainPath:
     process.env["SKEIN_BUNDLED"] === undefined
@@ -28,7 +28,7 @@ const plain = /^(?:sudo )?((?:[A-Z_]+=\S+ )*)(?:bin\/)?skein (?!proxy )([^|<>$&;
  * A testbed of real daemons in this process, with real proxies and in-memory engines. The process
  * has its own network and /run, so it can use the docs' addresses: `nN` is 10.0.0.N.
  */
-export class MemoryStage implements Stage {
+export class MemoryTestbed implements Testbed {
   readonly directory = "/run/stage";
   readonly #daemons = new Map<string, Daemon>();
   readonly #engines = new Map<string, ReturnType<typeof memoryEngine>>();
@@ -42,11 +42,11 @@ export class MemoryStage implements Stage {
     const bin = join(this.directory, "bin");
     mkdirSync(bin, { recursive: true });
     symlinkSync(skein, join(bin, "skein"));
-    const standIns = {
+    const stubs = {
       sudo: 'exec "$@"',
       ssh: `export SKEIN_DATA_DIR=${this.directory}/$1; shift; exec "$@"`,
     };
-    for (const [name, script] of Object.entries(standIns)) {
+    for (const [name, script] of Object.entries(stubs)) {
       writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     }
     const here = ["localhost", "shop.localhost"].map((name) => `connect-to ${name}::10.0.0.1:\n`);
@@ -56,13 +56,13 @@ export class MemoryStage implements Stage {
     );
   }
 
-  async type(line: string, typing: Typing): Promise<Outcome> {
-    const env = this.#environmentOf(typing.on);
+  async type(line: string, options: RunOptions): Promise<Outcome> {
+    const env = this.#environmentOf(options.on);
     const [, variables = "", words] = plain.exec(line) ?? [];
     if (words === undefined) {
       const { status, stdout, stderr } = await collect(
         spawn("bash", ["-o", "pipefail", "-c", line], {
-          cwd: typing.folder,
+          cwd: options.folder,
           env,
           stdio: ["ignore", "pipe", "pipe"],
           timeout: 90_000,
@@ -71,34 +71,34 @@ export class MemoryStage implements Stage {
       return { status, output: stdout + stderr };
     }
     for (const [, name = "", value] of variables.matchAll(/(\w+)=(\S+)/g)) env[name] = value;
-    const program = makeProgram(own.version);
-    addDaemonCommand(program, own);
+    const program = makeProgram(launch.version);
+    addDaemonCommand(program, launch);
     let name: string | undefined;
     program.commands
       .find((command) => command.name() === "daemon")
       ?.action(async (flags: DaemonFlags) => {
-        name = await this.#start(typing.on, flags);
+        name = await this.#start(options.on, flags);
       });
-    const outcome = await runHere(program, words.split(/ +/), { ...typing, env });
+    const outcome = await runInProcess(program, words.split(/ +/), { ...options, env });
     if (name !== undefined) {
       const isMember = (nodes: readonly { name: string }[]) =>
         nodes.some((node) => node.name === name);
-      await new Operator(this, typing.folder).until("skein node ls", isMember, typing.on);
+      await new Operator(this, options.folder).until("skein node ls", isMember, options.on);
     }
     return outcome;
   }
 
-  async stop(machine: string): Promise<void> {
-    await this.#daemons.get(machine)?.stop({ keepProxy: false });
-    this.#daemons.delete(machine);
+  async stop(node: string): Promise<void> {
+    await this.#daemons.get(node)?.stop({ keepProxy: false });
+    this.#daemons.delete(node);
   }
 
-  async #start(machine: string, flags: DaemonFlags): Promise<string> {
+  async #start(node: string, flags: DaemonFlags): Promise<string> {
     const settings = readSettings(flags, process.env);
     const daemon = await startDaemon({
-      ...own,
+      ...launch,
       settings,
-      openRuntime: this.#engines.getOrInsertComputed(machine, memoryEngine),
+      openRuntime: this.#engines.getOrInsertComputed(node, memoryEngine),
       logger: silentLogger,
       daemonLog: new DaemonLog(settings.logLevel),
       // Called when the node is removed. The step that removed it also stops it.
@@ -108,18 +108,18 @@ export class MemoryStage implements Stage {
       isTerminal: false,
       signal: new AbortController().signal,
     });
-    this.#daemons.set(machine, daemon);
+    this.#daemons.set(node, daemon);
     return settings.name;
   }
 
-  #environmentOf(machine: string): NodeJS.ProcessEnv {
+  #environmentOf(node: string): NodeJS.ProcessEnv {
     return {
       PATH: `${this.directory}/bin:${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin`,
       HOME: this.directory,
       NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"],
-      SKEIN_NAME: machine,
-      SKEIN_DATA_DIR: join(this.directory, machine),
-      SKEIN_LISTEN: `10.0.0.${machine.slice(1)}`,
+      SKEIN_NAME: node,
+      SKEIN_DATA_DIR: join(this.directory, node),
+      SKEIN_LISTEN: `10.0.0.${node.slice(1)}`,
       SKEIN_LABELS: "disk=ssd",
       SKEIN_NAMES: "off",
       SKEIN_ISSUER: "local",

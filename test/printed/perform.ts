@@ -2,90 +2,107 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ServiceView } from "../../src/api/contract/index.ts";
 import { messageOf } from "../../src/lib/index.ts";
-import type { Trial } from "./plan.ts";
-import { furnish, hurried, read, shop } from "./project.ts";
+import type { CommandCase } from "./plan.ts";
+import { read, shop, speedUp, writeFixtures } from "./project.ts";
 import { type Situation, situations } from "./situations.ts";
-import { Operator, type Stage } from "./stage.ts";
+import { Operator, type Testbed } from "./stage.ts";
 import { settle } from "./steps.ts";
 
-export type Result = { readonly trial: Trial; readonly problem?: string; readonly tookMs: number };
+export type Result = {
+  readonly testCase: CommandCase;
+  readonly problem?: string;
+  readonly tookMs: number;
+};
 
 /**
  * Runs each case while its Compose file is deployed, next to a namespace `staging` with the same
  * service names. The folder `shop` has the file; `elsewhere` has none.
  */
-export async function* perform(stage: Stage, trials: readonly Trial[]): AsyncGenerator<Result> {
-  for (const folder of ["shop", "elsewhere"]) furnish(join(stage.directory, folder));
-  const operator = new Operator(stage, join(stage.directory, "shop"));
+export async function* runCases(
+  testbed: Testbed,
+  cases: readonly CommandCase[],
+): AsyncGenerator<Result> {
+  for (const folder of ["shop", "elsewhere"]) writeFixtures(join(testbed.directory, folder));
+  const operator = new Operator(testbed, join(testbed.directory, "shop"));
   await operator.must("skein secret set tls key.pem");
-  await deployTwins(operator, trials);
+  await deployDuplicates(operator, cases);
   let running: string | undefined;
-  for (const trial of trials) {
-    const situation = situations[trial.situation];
-    if (situation === undefined) throw new Error(`no situation for ${trial.line}`);
+  for (const testCase of cases) {
+    const situation = situations[testCase.situation];
+    if (situation === undefined) throw new Error(`no situation for ${testCase.line}`);
     const from = performance.now();
     try {
-      if (running !== trial.manifest || situation.isFirst) {
+      if (running !== testCase.manifest || situation.isFirst) {
         running = undefined;
-        await deploy(operator, trial, situation);
+        await deploy(operator, testCase, situation);
       }
-      running = situation.disturbs || situation.isFirst ? undefined : trial.manifest;
-      await type(operator, trial, situation);
-      yield { trial, tookMs: performance.now() - from };
+      running = situation.disturbs || situation.isFirst ? undefined : testCase.manifest;
+      await runCase(operator, testCase, situation);
+      yield { testCase, tookMs: performance.now() - from };
     } catch (error) {
-      yield { trial, problem: messageOf(error), tookMs: performance.now() - from };
+      yield { testCase, problem: messageOf(error), tookMs: performance.now() - from };
     }
   }
 }
 
-async function deployTwins(operator: Operator, trials: readonly Trial[]): Promise<void> {
-  const manifests = new Set([shop, ...trials.map(({ manifest }) => manifest)]);
-  const twins = [...manifests]
+async function deployDuplicates(operator: Operator, cases: readonly CommandCase[]): Promise<void> {
+  const manifests = new Set([shop, ...cases.map(({ manifest }) => manifest)]);
+  const duplicates = [...manifests]
     .flatMap((manifest) => Object.keys(read(manifest).services))
     .map((name) => [
       name,
       { image: "example/web:1", deploy: { replicas: name === "web" ? 1 : 0 } },
     ]);
-  const file = join(operator.stage.directory, "staging.yaml");
+  const file = join(operator.testbed.directory, "staging.yaml");
   writeFileSync(
     file,
-    hurried(JSON.stringify({ name: "staging", services: Object.fromEntries(twins) })),
+    speedUp(JSON.stringify({ name: "staging", services: Object.fromEntries(duplicates) })),
   );
   await operator.must(`skein up -d -f ${file}`);
 }
 
-async function deploy(operator: Operator, { manifest, stage }: Trial, { isFirst }: Situation) {
-  const services = await new Operator(operator.stage, "/").json<readonly ServiceView[]>("skein ls");
+async function deploy(
+  operator: Operator,
+  { manifest, testbed }: CommandCase,
+  { isFirst }: Situation,
+) {
+  const services = await new Operator(operator.testbed, "/").json<readonly ServiceView[]>(
+    "skein ls",
+  );
   for (const namespace of new Set(services.map((service) => service.namespace))) {
     if (namespace !== "staging") await operator.must(`skein ns rm ${namespace}`);
   }
-  const isOnlyRead = isFirst && stage === "services";
+  const isOnlyRead = isFirst && testbed === "services";
   writeFileSync(
-    join(operator.stage.directory, "shop/compose.yaml"),
-    isOnlyRead ? manifest : hurried(manifest),
+    join(operator.testbed.directory, "shop/compose.yaml"),
+    isOnlyRead ? manifest : speedUp(manifest),
   );
   if (isFirst) return;
   await operator.must("skein up -d");
   await settle(operator);
 }
 
-async function type(operator: Operator, trial: Trial, situation: Situation): Promise<void> {
+async function runCase(
+  operator: Operator,
+  testCase: CommandCase,
+  situation: Situation,
+): Promise<void> {
   const {
     before = [],
     after = [],
     on = "n1",
-    answer = "y",
+    answer: reply = "y",
     isEndless,
     status = 0,
     shows,
   } = situation;
-  let { line } = trial;
+  let { line } = testCase;
   for (const step of before) {
     if (typeof step === "string") await operator.must(step);
     else line = (await step(operator, line)) ?? line;
   }
-  const folder = join(operator.stage.directory, trial.folder);
-  const outcome = await operator.stage.type(line, { folder, on, answer, isEndless });
+  const folder = join(operator.testbed.directory, testCase.folder);
+  const outcome = await operator.testbed.type(line, { folder, on, reply, isEndless });
   const isGood = outcome.status === status && (shows?.test(outcome.output) ?? true);
   const failure = new Error(`\`${line}\` exits with ${outcome.status}:\n${outcome.output}`);
   for (const step of after) {

@@ -1,4 +1,4 @@
-import { inPage, inSource, type Printed } from "./find.ts";
+import { findInPage, findInSource, type PrintedCommand } from "./find.ts";
 
 const hints = [
   ["See: skein history {name}", /several namespaces/],
@@ -34,24 +34,24 @@ const typos = [
   ["logs postgres", undefined],
 ] as const;
 
-function typed([line, near]: (typeof typos)[number], index: number): [Printed, RegExp] {
+function toTypoCase([line, near]: (typeof typos)[number], index: number): [PrintedCommand, RegExp] {
   const file = `planted-typo-${index}.ts`;
-  const offer = near === undefined ? "" : RegExp.escape(`Did you mean ${near}?\n`);
+  const suggestion = near === undefined ? "" : RegExp.escape(`Did you mean ${near}?\n`);
   return [
     { text: `skein ${line}`, file, line: 1, isInSentence: false, manifests: [] },
     // `exec` reserves the usual exit codes for its command.
-    new RegExp(`exits with ${line.startsWith("exec") ? 125 : 6}:\\nskein: .*\\n${offer}$`),
+    new RegExp(`exits with ${line.startsWith("exec") ? 125 : 6}:\\nskein: .*\\n${suggestion}$`),
   ];
 }
 
 /** Deliberate mistakes that run like any printed command, with their expected failures. */
-export const planted: ReadonlyMap<Printed, RegExp> = new Map([
-  ...typos.map(typed),
-  ...[...hints, ...pages].map(([text, failure], index): [Printed, RegExp] => {
+export const planted: ReadonlyMap<PrintedCommand, RegExp> = new Map([
+  ...typos.map(toTypoCase),
+  ...[...hints, ...pages].map(([text, failure], index): [PrintedCommand, RegExp] => {
     const [printed] =
       index < hints.length
-        ? inSource(`planted-${index}.ts`, `\`${text.replaceAll("{", "${")}\``)
-        : inPage(`planted-${index}.md`, text);
+        ? findInSource(`planted-${index}.ts`, `\`${text.replaceAll("{", "${")}\``)
+        : findInPage(`planted-${index}.md`, text);
     if (printed === undefined) throw new Error(`no command is found in: ${text}`);
     return [printed, failure];
   }),

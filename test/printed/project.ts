@@ -48,7 +48,7 @@ export function read(manifest: string): Required<Compose> {
  * Speeds up a manifest with at most four replicas and no monitor period, and adds missing
  * dependencies.
  */
-export function hurried(manifest: string): string {
+export function speedUp(manifest: string): string {
   const { services, ...rest }: Compose = parse(
     manifest
       .replace(/bake: \w+/, "bake: 0s")
@@ -76,7 +76,7 @@ export function hurried(manifest: string): string {
 const login = { auth: btoa("deploy:secret") };
 
 /** The files that the docs expect next to their Compose file. */
-const beside = {
+const fixtures = {
   ".env": "DB_PASSWORD=secret\n",
   ".docker/config.json": JSON.stringify({
     auths: { "registry.example.com": login, [toServerAddress(registryOf("web"))]: login },
@@ -94,11 +94,11 @@ const beside = {
   "web/Dockerfile": "FROM example/web:1\nENV BUILT=1\n",
 };
 
-export function furnish(folder: string): void {
+export function writeFixtures(folder: string): void {
   const examples = globSync("examples/*.yaml", { cwd: root }).map(
-    (path) => [path, hurried(readFileSync(join(root, path), "utf8"))] as const,
+    (path) => [path, speedUp(readFileSync(join(root, path), "utf8"))] as const,
   );
-  for (const [path, text] of [...Object.entries(beside), ...examples]) {
+  for (const [path, text] of [...Object.entries(fixtures), ...examples]) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), text, { mode: 0o755 });
   }

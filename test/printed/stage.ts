@@ -4,38 +4,38 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 export type Outcome = { readonly status: number; readonly output: string };
 
-export type Typing = {
+export type RunOptions = {
   readonly folder: string;
   /** The node to run the command on. */
   readonly on: string;
   /** The reply to a prompt. */
-  readonly answer?: string | undefined;
+  readonly reply?: string | undefined;
   /** The command never exits, so send Ctrl-C after its first output. */
   readonly isEndless?: boolean | undefined;
 };
 
 /** A cluster of `n1`, `n2` and `n3` that runs command lines. */
-export interface Stage {
+export interface Testbed {
   /** Contains the working folders and each node's data directory. */
   readonly directory: string;
   /** `skein daemon` resolves once its node is a member, and keeps running until stopped. */
-  type(line: string, typing: Typing): Promise<Outcome>;
+  type(line: string, typing: RunOptions): Promise<Outcome>;
   /** Stops a node's daemon. */
-  stop(machine: string): Promise<void>;
+  stop(node: string): Promise<void>;
 }
 
 /** Runs the setup commands of a testbed from one folder. */
 export class Operator {
-  readonly stage: Stage;
+  readonly testbed: Testbed;
   readonly #folder: string;
 
-  constructor(stage: Stage, folder: string) {
-    this.stage = stage;
+  constructor(testbed: Testbed, folder: string) {
+    this.testbed = testbed;
     this.#folder = folder;
   }
 
   try(line: string, on = "n1"): Promise<Outcome> {
-    return this.stage.type(line, { folder: this.#folder, on });
+    return this.testbed.type(line, { folder: this.#folder, on });
   }
 
   async must(line: string, on = "n1"): Promise<string> {
@@ -49,32 +49,32 @@ export class Operator {
     return JSON.parse(/^[[{](?:.*^)?[\]}]/ms.exec(output)?.[0] ?? output);
   }
 
-  async until<T>(line: string, holds: (shown: T) => boolean, on = "n1"): Promise<T> {
-    const patience = AbortSignal.timeout(60_000);
+  async until<T>(line: string, predicate: (shown: T) => boolean, on = "n1"): Promise<T> {
+    const timeout = AbortSignal.timeout(60_000);
     for (let pauseMs = 40; ; pauseMs = Math.min(500, pauseMs * 1.5)) {
       const shown = await this.json<T>(line, on);
-      if (holds(shown)) return shown;
-      if (patience.aborted) throw new Error(`never ${holds}:\n${await this.must(line, on)}`);
+      if (predicate(shown)) return shown;
+      if (timeout.aborted) throw new Error(`never ${predicate}:\n${await this.must(line, on)}`);
       await sleep(pauseMs);
     }
   }
 
-  async wipe(machine: string): Promise<void> {
-    await this.stage.stop(machine);
-    await rm(join(this.stage.directory, machine), { recursive: true, force: true, maxRetries: 5 });
+  async wipe(node: string): Promise<void> {
+    await this.testbed.stop(node);
+    await rm(join(this.testbed.directory, node), { recursive: true, force: true, maxRetries: 5 });
   }
 
-  async join(...machines: readonly string[]): Promise<void> {
-    for (const machine of machines) {
+  async join(...nodes: readonly string[]): Promise<void> {
+    for (const node of nodes) {
       const { joinCommand } = await this.json<{ joinCommand: string }>("skein token create");
-      await this.must(joinCommand, machine);
-      await this.untilNode(machine, (status) => status === "ready");
+      await this.must(joinCommand, node);
+      await this.untilNode(node, (status) => status === "ready");
     }
   }
 
-  async untilNode(machine: string, holds: (status: string) => boolean): Promise<void> {
+  async untilNode(node: string, predicate: (status: string) => boolean): Promise<void> {
     await this.until<readonly { name: string; status: string }[]>("skein node ls", (nodes) =>
-      nodes.some(({ name, status }) => name === machine && holds(status)),
+      nodes.some(({ name, status }) => name === node && predicate(status)),
     );
   }
 }

@@ -19,7 +19,7 @@ export async function settle(operator: Operator): Promise<void> {
 
 export async function withToken(operator: Operator, line: string): Promise<string> {
   const { token, id } = await operator.json<{ token: string; id: string }>("skein token create");
-  const file = `${operator.stage.directory}/join-token`;
+  const file = `${operator.testbed.directory}/join-token`;
   await operator.must(`echo ${token} >${file}`);
   return line
     .replace("skein1_…", token)
@@ -35,7 +35,7 @@ export async function dropContexts(operator: Operator): Promise<void> {
   await operator.try("skein ctx rm prod");
 }
 
-export function piping(file: string): Step {
+export function pipeFrom(file: string): Step {
   return async (_, line) => `${line} <${file}`;
 }
 
@@ -44,8 +44,8 @@ export async function dropFresh(operator: Operator): Promise<void> {
 }
 
 /** Sets the clock a day ahead, so that the services were running at any time of day. */
-export async function aDayLater({ stage }: Operator, line: string): Promise<string> {
-  const clock = `${stage.directory}/a-day-later.cjs`;
+export async function aDayLater({ testbed }: Operator, line: string): Promise<string> {
+  const clock = `${testbed.directory}/a-day-later.cjs`;
   await writeFile(clock, "const { now } = Date; Date.now = () => now() + 86_400_000;");
   return `NODE_OPTIONS='--require ${clock}' ${line}`;
 }
@@ -59,7 +59,7 @@ export function node(verb: string): Step {
 }
 
 export async function loseNode(operator: Operator, line: string): Promise<void> {
-  await operator.stage.stop(nodeIn(line));
+  await operator.testbed.stop(nodeIn(line));
   await operator.untilNode(nodeIn(line), (status) => !["ready", "suspect"].includes(status));
 }
 
@@ -94,7 +94,7 @@ export async function loseQuorum(operator: Operator): Promise<void> {
   await operator.must("skein voters 3");
   for (const on of ["n1", "n2", "n3"])
     await untilQuorum(operator, ({ voters }) => voters === 3, on);
-  await Promise.all(["n2", "n3"].map((machine) => operator.stage.stop(machine)));
+  await Promise.all(["n2", "n3"].map((name) => operator.testbed.stop(name)));
   await untilQuorum(operator, ({ hasQuorum, votersAlive }) => !hasQuorum && votersAlive === 1);
 }
 
@@ -104,9 +104,9 @@ export async function queueChange(operator: Operator, line: string): Promise<str
 }
 
 /** The other two commit a different change while `n1` is down, so its queued one conflicts. */
-export async function overtakeChange(operator: Operator): Promise<void> {
-  await operator.stage.stop("n1");
-  for (const machine of ["n2", "n3"]) await operator.must("skein daemon", machine);
+export async function commitConflictingChange(operator: Operator): Promise<void> {
+  await operator.testbed.stop("n1");
+  for (const name of ["n2", "n3"]) await operator.must("skein daemon", name);
   await untilQuorum(operator, ({ hasQuorum }) => hasQuorum, "n2");
   await operator.must("skein scale -d shop/web=2", "n2");
   await operator.must("skein daemon");

@@ -3,23 +3,23 @@ import { PassThrough, Writable } from "node:stream";
 import tty from "node:tty";
 import type { Command } from "commander";
 import { runProgram } from "../../src/cli/program.ts";
-import type { Outcome, Typing } from "./stage.ts";
+import type { Outcome, RunOptions } from "./stage.ts";
 
-const patienceMs = 90_000;
+const timeoutMs = 90_000;
 
 tty.isatty = (descriptor) => descriptor !== 1 && process.stdin.isTTY;
 syncBuiltinESMExports();
 
 /** Runs the CLI in this process with replaced stdio and environment, so only one at a time. */
-export async function runHere(
+export async function runInProcess(
   program: Command,
   argv: readonly string[],
-  { folder, answer, isEndless, env }: Typing & { readonly env: NodeJS.ProcessEnv },
+  { folder, reply, isEndless, env }: RunOptions & { readonly env: NodeJS.ProcessEnv },
 ): Promise<Outcome> {
   let output = "";
   let isPressed = false;
-  const stdin = Object.assign(new PassThrough(), { isTTY: answer !== undefined });
-  if (answer === undefined) stdin.end();
+  const stdin = Object.assign(new PassThrough(), { isTTY: reply !== undefined });
+  if (reply === undefined) stdin.end();
   const screen = (shown: (text: string) => void) =>
     new Writable({
       write: (bytes, _, done) => {
@@ -32,7 +32,7 @@ export async function runHere(
     if (isEndless && !isPressed) isPressed = process.emit("SIGINT");
   });
   const stderr = screen((text) => {
-    if (answer !== undefined && /[:?\]] $/.test(text)) stdin.write(`${answer}\n`);
+    if (reply !== undefined && /[:?\]] $/.test(text)) stdin.write(`${reply}\n`);
   });
   using undo = new DisposableStack();
   for (const [name, value] of Object.entries({ stdin, stdout, stderr, env })) {
@@ -40,8 +40,8 @@ export async function runHere(
     Object.defineProperty(process, name, { value, configurable: true });
     undo.defer(() => Object.defineProperty(process, name, own));
   }
-  const late = AbortSignal.timeout(patienceMs);
-  undo.use(setTimeout(() => process.emit("SIGINT"), patienceMs));
+  const late = AbortSignal.timeout(timeoutMs);
+  undo.use(setTimeout(() => process.emit("SIGINT"), timeoutMs));
   process.chdir(folder);
   process.exitCode = undefined;
   const status = await runProgram(program, argv);

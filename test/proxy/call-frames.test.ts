@@ -12,7 +12,7 @@ import {
   writeFrame,
 } from "../../src/proxy/call-frames.ts";
 
-function bytesOf(frame: Frame): Buffer {
+function encode(frame: Frame): Buffer {
   const bytes = Buffer.alloc(headerBytes + frame.payload.length);
   writeFrame(bytes, 0, frame);
   return bytes;
@@ -21,7 +21,7 @@ function bytesOf(frame: Frame): Buffer {
 t.test("writeFrame encodes kind, length, stream id and payload", async (t) => {
   const payload = encodeCredit(0xf1_02_03_04);
   t.equal(
-    bytesOf({ kind: frameKinds.credit, stream: 258, payload }).toString("hex"),
+    encode({ kind: frameKinds.credit, stream: 258, payload }).toString("hex"),
     "0600000400000102f1020304",
   );
   t.equal(decodeCredit(payload), 0xf1_02_03_04);
@@ -33,17 +33,17 @@ t.test("the reader reassembles frames from arbitrary, reused chunks", async (t) 
     const upTo = (bits: number) => randomBelow(random, 2 ** randomBelow(random, bits + 1));
     const sent = Array.from({ length: 30 }, () => {
       const payload = Buffer.alloc(upTo(16), `${upTo(30)} of ${seed}`);
-      return bytesOf({ kind: frameKinds.data, stream: upTo(30), payload });
+      return encode({ kind: frameKinds.data, stream: upTo(30), payload });
     });
     const got: Buffer[] = [];
-    const reader = new MeshFrameReader((frame) => got.push(bytesOf(frame)) > 0);
-    let isInOrder = true;
+    const reader = new MeshFrameReader((frame) => got.push(encode(frame)) > 0);
+    let isValid = true;
     for (let rest = Buffer.concat(sent); rest.length > 0; ) {
       const chunk = rest.subarray(0, upTo(12));
-      isInOrder &&= reader.read(chunk);
+      isValid &&= reader.read(chunk);
       rest = rest.subarray(chunk.fill(0).length);
     }
-    t.ok(isInOrder && Buffer.concat(got).equals(Buffer.concat(sent)), `seed ${seed}`);
+    t.ok(isValid && Buffer.concat(got).equals(Buffer.concat(sent)), `seed ${seed}`);
   }
 });
 
@@ -61,14 +61,14 @@ t.test("the reader validates a header before its payload arrives", async (t) => 
 });
 
 t.test("parseServiceConnection drops unknown fields and rejects invalid input", async (t) => {
-  const call = {
+  const connection = {
     protocol: "udp",
     to: "198.18.1.1",
     port: 53,
     task: "a",
     caller: { kind: "machine" },
   };
-  t.strictSame(parseServiceConnection(JSON.stringify({ ...call, later: 1 })), call);
+  t.strictSame(parseServiceConnection(JSON.stringify({ ...connection, later: 1 })), connection);
   t.equal(parseServiceConnection("{"), undefined);
   for (const change of [
     { port: 0 },
@@ -77,7 +77,7 @@ t.test("parseServiceConnection drops unknown fields and rejects invalid input", 
     { caller: { kind: "task" } },
   ]) {
     t.equal(
-      parseServiceConnection(JSON.stringify({ ...call, ...change })),
+      parseServiceConnection(JSON.stringify({ ...connection, ...change })),
       undefined,
       JSON.stringify(change),
     );
@@ -91,7 +91,7 @@ t.test("the reader returns the current content of a reused chunk", async (t) => 
   const rounds = [["0123456789"], ["a", "b"], ["9876543210"]];
   for (const texts of rounds) {
     const frames = texts.map((text) =>
-      bytesOf({ kind: frameKinds.data, stream: 1, payload: Buffer.from(text) }),
+      encode({ kind: frameKinds.data, stream: 1, payload: Buffer.from(text) }),
     );
     chunk.set(Buffer.concat(frames));
     reader.read(chunk);

@@ -50,7 +50,7 @@ t.test("the request schema preserves every field", async (t) => {
 t.test("the response schema preserves every field", async (t) => {
   const problems = [{ port: 80, message: "taken" }];
   const counts = { tableVersion: 1, connections: 2, requests: 3, retries: 4, refusals: 5 };
-  for (const answer of [
+  for (const response of [
     { kind: "hello", protocol: 1, pid: 7, tableVersion: 0 },
     { kind: "configure", problems },
     { kind: "table", version: 1, problems },
@@ -60,7 +60,7 @@ t.test("the response schema preserves every field", async (t) => {
     { kind: "stop" },
     { kind: "refused", message: "no" },
   ]) {
-    t.strictSame(controlResponseSchema.parse(answer), answer, answer.kind);
+    t.strictSame(controlResponseSchema.parse(response), response, response.kind);
   }
 });
 
@@ -69,20 +69,20 @@ t.test("the request schema enforces the limits of ports, ids and strings", async
     kind: "configure",
     configuration: { ...configuration, ...other },
   });
-  const isTaken = (request: object) => controlRequestSchema.safeParse(request).success;
-  for (const [name, most, requestOf] of [
+  const isAccepted = (request: object) => controlRequestSchema.safeParse(request).success;
+  for (const [name, max, createRequest] of [
     ["port", 65_535, (n: number) => configure({ httpPort: n })],
     ["node", 128, (n: number) => configure({ nodeId: "n".repeat(n) })],
     ["task", 64, (n: number) => ({ kind: "inUse", taskIds: ["t".repeat(n)] })],
   ] as const) {
     t.strictSame(
-      [0, 1, most, most + 1].map((n) => isTaken(requestOf(n))),
+      [0, 1, max, max + 1].map((n) => isAccepted(createRequest(n))),
       [false, true, true, false],
       name,
     );
   }
-  t.ok(isTaken(configure({ apiSocketPath: "p".repeat(1_024) })));
-  t.notOk(isTaken(configure({ apiSocketPath: "p".repeat(1_025) })));
+  t.ok(isAccepted(configure({ apiSocketPath: "p".repeat(1_024) })));
+  t.notOk(isAccepted(configure({ apiSocketPath: "p".repeat(1_025) })));
 });
 
 t.test("a control frame is a length and a plain msgpack map, as in other releases", async (t) => {

@@ -80,14 +80,14 @@ t.test(
     t.strictSame(outcome("/admin/../../x"), ["/", "/x"]);
     t.strictSame(outcome("/b%c3%bccher"), ["/b%C3%BCcher", "/b%C3%BCcher"]);
     for (const same of ["/a%2Fb;c//d%", "/Administrator"]) t.strictSame(outcome(same), ["/", same]);
-    for (const unclear of [
+    for (const ambiguous of [
       "/ADMIN",
       "/admin;x/y",
       "/admin%2Fx",
       "/admin/open/..;/x",
       "/%2561dmin",
     ]) {
-      t.equal(outcome(unclear)[0], "refused", unclear);
+      t.equal(outcome(ambiguous)[0], "refused", ambiguous);
     }
     t.equal(
       router.match("y.b.example", "//a/..%2f")?.normalized,

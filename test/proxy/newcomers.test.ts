@@ -2,19 +2,19 @@ import t from "tap";
 import { HandshakeLimiter, toSourceKey } from "../../src/proxy/newcomers.ts";
 
 t.test("the limiter enforces both the per-source and the total limit", async (t) => {
-  const newcomers = new HandshakeLimiter({ max: 5, maxPerSource: 2 });
-  const leave = newcomers.acquire("10.0.0.1");
-  t.ok(newcomers.acquire("10.0.0.1"));
-  t.equal(newcomers.acquire("10.0.0.1"), undefined, "the per-source limit applies");
-  t.ok(newcomers.acquire("10.0.0.2"));
-  leave?.();
-  leave?.();
-  t.equal(newcomers.count, 2, "release is idempotent");
-  t.ok(newcomers.acquire("10.0.0.1"));
-  t.equal(newcomers.acquire("10.0.0.1"), undefined);
-  t.ok(newcomers.acquire("10.0.0.2"));
-  t.ok(newcomers.acquire("10.0.0.3"));
-  t.equal(newcomers.acquire("10.0.0.4"), undefined, "the total limit applies");
+  const limiter = new HandshakeLimiter({ max: 5, maxPerSource: 2 });
+  const release = limiter.acquire("10.0.0.1");
+  t.ok(limiter.acquire("10.0.0.1"));
+  t.equal(limiter.acquire("10.0.0.1"), undefined, "the per-source limit applies");
+  t.ok(limiter.acquire("10.0.0.2"));
+  release?.();
+  release?.();
+  t.equal(limiter.count, 2, "release is idempotent");
+  t.ok(limiter.acquire("10.0.0.1"));
+  t.equal(limiter.acquire("10.0.0.1"), undefined);
+  t.ok(limiter.acquire("10.0.0.2"));
+  t.ok(limiter.acquire("10.0.0.3"));
+  t.equal(limiter.acquire("10.0.0.4"), undefined, "the total limit applies");
 });
 
 t.test("toSourceKey returns the IPv4 address or the IPv6 /64 prefix", async (t) => {
@@ -39,10 +39,10 @@ t.test("toSourceKey returns the IPv4 address or the IPv6 /64 prefix", async (t) 
 });
 
 t.test("the limiter drops a source after its last release", async (t) => {
-  const newcomers = new HandshakeLimiter({ max: 5, maxPerSource: 2 });
-  const [first, second] = [newcomers.acquire("10.0.0.1"), newcomers.acquire("10.0.0.1")];
+  const limiter = new HandshakeLimiter({ max: 5, maxPerSource: 2 });
+  const [first, second] = [limiter.acquire("10.0.0.1"), limiter.acquire("10.0.0.1")];
   first?.();
-  t.equal(newcomers.sources, 1);
+  t.equal(limiter.sources, 1);
   second?.();
-  t.equal(newcomers.sources, 0);
+  t.equal(limiter.sources, 0);
 });

@@ -11,28 +11,28 @@ function service(lines: string, name = "web") {
   return put({ name, ports, ingress, template });
 }
 
-function planOf(state: ClusterState, self = "n1") {
+function plan(state: ClusterState, self = "n1") {
   const observations = { members: new Map(), reports: new Map() };
   return planRoutes({ state, observations, self: nodeId(self), httpsPort: 443 });
 }
 
-const leftNames = (state: ClusterState) =>
-  planOf(state).hostRoutes.flatMap(({ host, hasNoTls }) => (hasNoTls ? host : []));
+const hostsWithoutTls = (state: ClusterState) =>
+  plan(state).hostRoutes.flatMap(({ host, hasNoTls }) => (hasNoTls ? host : []));
 const rules =
   'x-ingress: ["a.test:80", {host: b.test, port: 80, tls: local}, {host: c.test, port: 80, tls: "off"}]';
 
 t.test(
   "a service that publishes port 443 keeps TLS for its own and for legacy hosts",
   async (t) => {
-    t.strictSame(leftNames(stateAfter(service(`ports: ["443:443"]\n${rules}`))), [
+    t.strictSame(hostsWithoutTls(stateAfter(service(`ports: ["443:443"]\n${rules}`))), [
       "a.test",
       "c.test",
     ]);
     const beside = stateAfter(service(rules), service('ports: ["443:443"]', "front"));
     const https = { hosts: new Map(), plainHosts: ["a.test", "b.test"] };
-    t.strictSame(leftNames(beside), ["c.test"]);
-    t.strictSame(leftNames({ ...beside, https }), ["a.test", "c.test"]);
-    t.strictSame(leftNames({ ...stateAfter(service(rules)), https }), ["c.test"]);
+    t.strictSame(hostsWithoutTls(beside), ["c.test"]);
+    t.strictSame(hostsWithoutTls({ ...beside, https }), ["a.test", "c.test"]);
+    t.strictSame(hostsWithoutTls({ ...stateAfter(service(rules)), https }), ["c.test"]);
   },
 );
 
@@ -44,10 +44,10 @@ t.test(
       ...stateAfter(service("ports: [{published: 443, target: 443, mode: host}]")),
       tasks: new Map([[placed.id, placed]]),
     };
-    t.equal(planOf(state).httpsPortHolder, "shop/web");
-    t.equal(planOf(state, "n2").httpsPortHolder, undefined);
+    t.equal(plan(state).httpsPortHolder, "shop/web");
+    t.equal(plan(state, "n2").httpsPortHolder, undefined);
     const holder = (port: string) =>
-      planOf(stateAfter(service(`ports: ["${port}"]`))).httpsPortHolder;
+      plan(stateAfter(service(`ports: ["${port}"]`))).httpsPortHolder;
     t.strictSame(["400-2900:400-2900", "400-2900:400-2900/udp", "443:443"].map(holder), [
       "shop/web",
       undefined,
@@ -57,7 +57,7 @@ t.test(
 );
 
 t.test("h2c on a port or ingress rule applies to every route to that container port", async (t) => {
-  const { publishedPorts, hostRoutes } = planOf(
+  const { publishedPorts, hostRoutes } = plan(
     stateAfter(
       service(
         'ports: [{published: 9000, target: 90, app_protocol: grpc}]\nx-ingress: ["a.test:90", "b.test:80", {host: c.test, port: 81, x-app-protocol: h2c}]',
@@ -69,6 +69,11 @@ t.test("h2c on a port or ingress rule applies to every route to that container p
     hostRoutes.map(({ backend }) => backend.isH2c),
     [true, undefined, true],
   );
-  const ofHost = (word: string) => web(`ports: [{target: 90, app_protocol: ${word}}]`).template;
-  t.strictSame(ofHost("grpc"), ofHost("tcp"), "the template is unchanged, so nothing restarts");
+  const templateWith = (protocol: string) =>
+    web(`ports: [{target: 90, app_protocol: ${protocol}}]`).template;
+  t.strictSame(
+    templateWith("grpc"),
+    templateWith("tcp"),
+    "the template is unchanged, so nothing restarts",
+  );
 });

@@ -54,7 +54,7 @@ function report(node: string, replicas: readonly Replica[]): NodeReport {
 }
 
 /** Returns n1's inputs in a three-node cluster with one service that has these replicas. */
-function facts(
+function routingInputs(
   replicas: readonly Replica[],
   {
     members = {},
@@ -114,14 +114,16 @@ function port(published: number, overrides: Partial<ServiceSpec["ports"][number]
   return { ...defaults, published, ...overrides };
 }
 
-function chosen(...args: Parameters<typeof facts>): readonly string[] | undefined {
-  const { publishedPorts } = planRoutes(facts(...args));
+function selectEndpointIds(
+  ...args: Parameters<typeof routingInputs>
+): readonly string[] | undefined {
+  const { publishedPorts } = planRoutes(routingInputs(...args));
   return publishedPorts[0]?.backend.endpoints.map((each) => each.taskId);
 }
 
 const cases: readonly {
   readonly name: string;
-  readonly args: Parameters<typeof facts>;
+  readonly args: Parameters<typeof routingInputs>;
   readonly expected: readonly string[];
 }[] = [
   {
@@ -255,14 +257,15 @@ const cases: readonly {
 ];
 
 t.test("planRoutes selects the endpoints of a published port", async (t) => {
-  for (const { name, args, expected } of cases) t.strictSame(chosen(...args), expected, name);
+  for (const { name, args, expected } of cases)
+    t.strictSame(selectEndpointIds(...args), expected, name);
 });
 
 t.test(
   "planRoutes reaches local replicas directly, and remote ones through the cluster port",
   async (t) => {
     const { publishedPorts, stateIndex } = planRoutes(
-      facts([
+      routingInputs([
         { id: "a", node: "n1" },
         { id: "b", node: "n2" },
       ]),
@@ -298,7 +301,7 @@ t.test("planRoutes routes only ingress TCP ports with a published number", async
       port(9002, { target: 81 }),
     ],
   });
-  const { publishedPorts } = planRoutes(facts([{ id: "a", node: "n1" }], { spec }));
+  const { publishedPorts } = planRoutes(routingInputs([{ id: "a", node: "n1" }], { spec }));
   const via = { kind: "local", address: "172.17.0.2", port: 80 };
   t.strictSame(publishedPorts, [
     { port: 9002, appProtocol: "auto", backend: { service: web, endpoints: [] } },
@@ -316,7 +319,7 @@ t.test("planRoutes turns ingress rules into host routes", async (t) => {
     { host: "a.example", path: "/x", port: 80 },
   ];
   const spec = serviceSpec({ ingress });
-  const { hostRoutes } = planRoutes(facts([{ id: "a", node: "n3" }], { spec }));
+  const { hostRoutes } = planRoutes(routingInputs([{ id: "a", node: "n3" }], { spec }));
   const via = { kind: "node", nodeId: "n3", host: "n3", port: 7946 };
   const backend = { service: web, endpoints: [{ taskId: "a", target: 80, via }] };
   t.strictSame(hostRoutes, [
@@ -327,7 +330,7 @@ t.test("planRoutes turns ingress rules into host routes", async (t) => {
 
 t.test("planRoutes offers draining replicas to peers, but not completed ones", async (t) => {
   const { local } = planRoutes(
-    facts([
+    routingInputs([
       { id: "a", node: "n1", desired: "stopped" },
       { id: "b", node: "n1", phase: "stopping" },
       { id: "c", node: "n1", phase: "completed" },
@@ -341,19 +344,19 @@ t.test("planRoutes offers draining replicas to peers, but not completed ones", a
 });
 
 t.test("planRoutes lists unresponsive nodes, but not those without observations", async (t) => {
-  const given = facts([], { members: { n2: "suspect", n3: "failed" } });
+  const given = routingInputs([], { members: { n2: "suspect", n3: "failed" } });
   t.strictSame(planRoutes(given).silentNodes, [
     { nodeId: "n2", isLost: false },
     { nodeId: "n3", isLost: true },
   ]);
-  const upgraded = facts([], { members: { n2: "ended", n3: "left" } });
+  const upgraded = routingInputs([], { members: { n2: "ended", n3: "left" } });
   t.strictSame(
     planRoutes(upgraded).silentNodes,
     [],
     "nodes whose daemon has stopped are not listed",
   );
-  const nobody = { ...given, observations: { ...given.observations, members: new Map() } };
-  t.strictSame(planRoutes(nobody).silentNodes, []);
+  const noMembers = { ...given, observations: { ...given.observations, members: new Map() } };
+  t.strictSame(planRoutes(noMembers).silentNodes, []);
 });
 
 t.test("planRoutes reuses the previous plan for nodes that have not reported", async (t) => {
@@ -362,16 +365,16 @@ t.test("planRoutes reuses the previous plan for nodes that have not reported", a
     { id: "b", node: "n2" },
     { id: "c", node: "n3" },
   ];
-  const before = facts(replicas);
-  const found = planRoutes(before);
+  const before = routingInputs(replicas);
+  const previous = planRoutes(before);
   const { members, reports } = before.observations;
-  const after = (...heard: readonly string[]) => {
-    const known = new Map([...reports].filter(([node]) => heard.includes(node)));
-    return { ...before, previous: found, observations: { members, reports: known } };
+  const after = (...reported: readonly string[]) => {
+    const known = new Map([...reports].filter(([node]) => reported.includes(node)));
+    return { ...before, previous, observations: { members, reports: known } };
   };
-  const ids = (plan: typeof found) =>
+  const ids = (plan: typeof previous) =>
     plan.publishedPorts.flatMap(({ backend }) => backend.endpoints.map((each) => each.taskId));
-  t.strictSame(planRoutes(after()), found, "without reports the plan is unchanged");
+  t.strictSame(planRoutes(after()), previous, "without reports the plan is unchanged");
   t.strictSame(ids(planRoutes(after("n1"))), ["a"], "reported replicas take precedence");
   const elsewhere = {
     ...after("n1"),
@@ -396,7 +399,7 @@ t.test("planRoutes reuses the previous plan for nodes that have not reported", a
 });
 
 t.test("planRoutes lists nodes without a daemon as recipients of removal notices", async (t) => {
-  const given = facts([], { members: { n2: "left" } });
+  const given = routingInputs([], { members: { n2: "left" } });
   t.equal(planRoutes(given).unattendedNodes, undefined, "there are none without removals");
   const state = { ...given.state, removedNodes: new Set([nodeId("n4")]) };
   const plan = planRoutes({ ...given, state });
@@ -413,7 +416,7 @@ t.test("splitAddress parses IPv4 and IPv6 addresses and rejects invalid ones", a
 });
 
 t.test("planRoutes relays to a remote dial-out-only node, but not to itself", async (t) => {
-  const before = facts([
+  const before = routingInputs([
     { id: "a", node: "n1" },
     { id: "b", node: "n2" },
   ]);
@@ -424,10 +427,10 @@ t.test("planRoutes relays to a remote dial-out-only node, but not to itself", as
   }
   const plan = planRoutes({ ...before, observations: { ...before.observations, reports } });
   const here = { kind: "local", address: "172.17.0.2", port: 80 };
-  const detour = { kind: "node", nodeId: "n2", host: "n2", port: 7946, isDetour: true };
+  const relayed = { kind: "node", nodeId: "n2", host: "n2", port: 7946, isDetour: true };
   t.strictSame(plan.publishedPorts[0]?.backend.endpoints, [
     { taskId: "a", target: 80, via: here },
-    { taskId: "b", target: 80, via: detour },
+    { taskId: "b", target: 80, via: relayed },
   ]);
   const direct = planRoutes(before).publishedPorts[0]?.backend.endpoints[1];
   t.notOk(direct?.via.kind === "node" && direct.via.isDetour);
@@ -441,7 +444,7 @@ t.test("splitAddress requires a full match and a port from 1 to 65535", async (t
 
 t.test("planRoutes gives a doubly claimed port or path to the first service by key", async (t) => {
   const ingress = ["/b", "/a", "/c"].map((path) => ({ host: "a.example", path, port: 80 }));
-  const given = facts([], { spec: serviceSpec({ ports: [port(8080)], ingress }) });
+  const given = routingInputs([], { spec: serviceSpec({ ports: [port(8080)], ingress }) });
   const services = new Map(
     [...given.state.services.values()].flatMap((service) =>
       ["web", "api", "zoo"].map((name) => [serviceKey("shop", name), service] as const),
@@ -458,7 +461,7 @@ t.test("planRoutes gives a doubly claimed port or path to the first service by k
 });
 
 t.test("planRoutes excludes a replica whose data is incomplete", async (t) => {
-  const given = facts([
+  const given = routingInputs([
     { id: "a", node: "n1" },
     { id: "b", node: "n2" },
   ]);
@@ -490,7 +493,7 @@ t.test(
   async (t) => {
     const ingress = [{ host: "a.example", path: "/", port: 81 }];
     const spec = serviceSpec({ ports: [port(8080)], ingress });
-    const given = facts([{ id: "a", node: "n2" }], { spec });
+    const given = routingInputs([{ id: "a", node: "n2" }], { spec });
     const via = { kind: "node", nodeId: nodeId("n2"), host: "n2", port: 7946 } as const;
     const routesTo = (...ids: readonly string[]) => {
       const backendOf = (target: number) => ({
@@ -514,15 +517,15 @@ t.test(
 t.test(
   "planRoutes replaces previous local endpoints once the local agent has reported",
   async (t) => {
-    const found = planRoutes(facts([{ id: "a", node: "n1" }]));
-    t.strictSame(planRoutes({ ...facts([{ id: "b", node: "n1" }]), previous: found }).local, [
+    const previous = planRoutes(routingInputs([{ id: "a", node: "n1" }]));
+    t.strictSame(planRoutes({ ...routingInputs([{ id: "b", node: "n1" }]), previous }).local, [
       { taskId: "b", target: 80, address: "172.17.0.2", port: 80 },
     ]);
   },
 );
 
 t.test("planRoutes sorts node lists by id and excludes the local node", async (t) => {
-  const given = facts([], { members: { n1: "failed", n2: "failed", n3: "failed" } });
+  const given = routingInputs([], { members: { n1: "failed", n2: "failed", n3: "failed" } });
   const removedNodes = new Set(["n9", "n8"].map(nodeId));
   const plan = planRoutes({ ...given, state: { ...clusterOf("n3", "n2", "n1"), removedNodes } });
   t.strictSame(
@@ -539,7 +542,7 @@ t.test("planRoutes sorts node lists by id and excludes the local node", async (t
 t.test(
   "planRoutes sends no removal notice to a suspect, unknown or addressless node",
   async (t) => {
-    const given = facts([], { members: { n2: "suspect", n3: "left" } });
+    const given = routingInputs([], { members: { n2: "suspect", n3: "left" } });
     const nodes = new Map(clusterOf("n1", "n2", "n4").nodes);
     nodes.set(nodeId("n3"), clusterNode("n3", { address: "" }));
     const state = { ...given.state, nodes, removedNodes: new Set([nodeId("n9")]) };
@@ -557,10 +560,10 @@ t.test("planRoutes makes a service on a shared route inherit basic auth users", 
   ] as const;
   const services = shares.flatMap(([path, users], i) => {
     const ingress = [{ host: "a.test", path, port: 80, options: { weight: 1, users } }];
-    const { state } = facts([], { spec: serviceSpec({ ingress }) });
+    const { state } = routingInputs([], { spec: serviceSpec({ ingress }) });
     return [...state.services.values()].map((each) => [serviceKey("shop", `s${i}`), each] as const);
   });
-  const given = facts([]);
+  const given = routingInputs([]);
   const { hostRoutes } = planRoutes({
     ...given,
     state: { ...given.state, services: new Map(services) },
@@ -580,7 +583,7 @@ t.test("planRoutes gives a canary its weight, or else its share of the tasks", a
       ports: [port(8080)],
       update: { ...serviceSpec().update, strategy },
     });
-    return planRoutes(facts(running, { spec })).publishedPorts[0]?.backend.balancing;
+    return planRoutes(routingInputs(running, { spec })).publishedPorts[0]?.backend.balancing;
   };
   t.strictSame(balancingWith(undefined), { canary: { taskIds: ["t0"], share: 0.25 } });
   t.equal(balancingWith(5)?.canary?.share, 0.05);

@@ -31,10 +31,10 @@ t.test("decodePreamble rejects malformed input", async (t) => {
 });
 
 t.test("both formats encode to the bytes that other releases expect", async (t) => {
-  const wanted = { taskId: taskId("a"), target: 258 };
-  t.strictSame([...encodePreamble(wanted)], [1, 1, 97, 1, 2]);
+  const preamble = { taskId: taskId("a"), target: 258 };
+  t.strictSame([...encodePreamble(preamble)], [1, 1, 97, 1, 2]);
   const service = serviceKey("b", "c");
-  t.strictSame([...encodePreamble({ ...wanted, service })], [2, 1, 97, 1, 2, 3, 98, 47, 99]);
+  t.strictSame([...encodePreamble({ ...preamble, service })], [2, 1, 97, 1, 2, 3, 98, 47, 99]);
 });
 
 t.test("the longest preamble has preambleMaxBytes and round-trips", async (t) => {

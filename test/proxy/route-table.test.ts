@@ -10,12 +10,12 @@ import {
 } from "../../src/proxy/route-table.ts";
 
 const service = serviceKey("shop", "web");
-const here: Endpoint = {
+const localEndpoint: Endpoint = {
   taskId: taskId("a"),
   target: 80,
   via: { kind: "local", address: "172.17.0.2", port: 80 },
 };
-const wanted = { taskId: taskId("old"), target: 80, service };
+const requested = { taskId: taskId("old"), target: 80, service };
 
 function on(node: string): Endpoint {
   const via = { kind: "node", nodeId: nodeId(node), host: node, port: 7946 } as const;
@@ -38,8 +38,10 @@ t.test("the empty table has no routes", async (t) => {
 });
 
 t.test("findFallbackEndpoints prefers local replicas, and otherwise returns all", async (t) => {
-  t.strictSame(findFallbackEndpoints(table([web(on("n2"), here)]), wanted), [here]);
-  t.strictSame(findFallbackEndpoints(table([], [web(on("n2"), on("n3"))]), wanted), [
+  t.strictSame(findFallbackEndpoints(table([web(on("n2"), localEndpoint)]), requested), [
+    localEndpoint,
+  ]);
+  t.strictSame(findFallbackEndpoints(table([], [web(on("n2"), on("n3"))]), requested), [
     on("n2"),
     on("n3"),
   ]);
@@ -48,24 +50,32 @@ t.test("findFallbackEndpoints prefers local replicas, and otherwise returns all"
 t.test("findFallbackEndpoints requires the same service and container port", async (t) => {
   const others = [
     web(),
-    web({ ...here, target: 81 }),
-    { ...web(here), service: serviceKey("shop", "db") },
+    web({ ...localEndpoint, target: 81 }),
+    { ...web(localEndpoint), service: serviceKey("shop", "db") },
   ];
-  t.strictSame(findFallbackEndpoints(table(others), wanted), []);
-  t.strictSame(findFallbackEndpoints(table([...others, web(on("n2"))]), wanted), [on("n2")]);
-  t.strictSame(findFallbackEndpoints(table([web(here)]), { ...wanted, service: undefined }), []);
+  t.strictSame(findFallbackEndpoints(table(others), requested), []);
+  t.strictSame(findFallbackEndpoints(table([...others, web(on("n2"))]), requested), [on("n2")]);
+  t.strictSame(
+    findFallbackEndpoints(table([web(localEndpoint)]), { ...requested, service: undefined }),
+    [],
+  );
 });
 
 t.test("findFallbackEndpoints returns none for a replica that is still routed", async (t) => {
   t.strictSame(
-    findFallbackEndpoints(table([web(on("n2"), here)]), { ...wanted, taskId: here.taskId }),
+    findFallbackEndpoints(table([web(on("n2"), localEndpoint)]), {
+      ...requested,
+      taskId: localEndpoint.taskId,
+    }),
     [],
   );
 });
 
 t.test("withoutNodes drops the nodes' endpoints and lists each node once", async (t) => {
   const [n2, n4] = [nodeId("n2"), nodeId("n4")];
-  const after = withoutNodes(table([web(here, on("n2"), on("n3"))], [web(on("n2"))]), [n2]);
-  t.strictSame(after, { ...table([web(here, on("n3"))], [web()]), removedNodes: [n2] });
+  const after = withoutNodes(table([web(localEndpoint, on("n2"), on("n3"))], [web(on("n2"))]), [
+    n2,
+  ]);
+  t.strictSame(after, { ...table([web(localEndpoint, on("n3"))], [web()]), removedNodes: [n2] });
   t.strictSame(withoutNodes(after, [n4, n2]), { ...after, removedNodes: [n2, n4] });
 });

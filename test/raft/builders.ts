@@ -4,7 +4,7 @@ import { type Configuration, type Entry, MemoryLogStorage } from "../../src/raft
 
 export const [a, b, c, d] = [nodeId("a"), nodeId("b"), nodeId("c"), nodeId("d")];
 /** Options with a signal that never aborts. */
-export const patiently: { readonly signal: AbortSignal } = {
+export const noAbort: { readonly signal: AbortSignal } = {
   get signal() {
     return new AbortController().signal;
   },
@@ -15,7 +15,7 @@ export function nodes(names: string): NodeId[] {
   return [...names].map(nodeId);
 }
 
-export function configurationOf(voters: string, learners = ""): Configuration {
+export function makeConfiguration(voters: string, learners = ""): Configuration {
   return simpleConfiguration({ voters: nodes(voters), learners: nodes(learners) });
 }
 
@@ -24,7 +24,7 @@ export function entry(index: number, term = 1, data: Uint8Array = new Uint8Array
 }
 
 export function configurationEntry(index: number, voters: string, learners = ""): Entry {
-  const data = encodeConfiguration(configurationOf(voters, learners));
+  const data = encodeConfiguration(makeConfiguration(voters, learners));
   return { index, term: 1, kind: "configuration", data };
 }
 
@@ -42,15 +42,15 @@ export function storageWith(
 /** `logged` returns the fields of the lines whose message contains a text. */
 export function recordingLogger() {
   const lines: { readonly message: string; readonly fields: Record<string, unknown> }[] = [];
-  const note: Logger["info"] = (fields, message) => void lines.push({ message, fields });
-  const logger: Logger = { debug: note, info: note, warn: note, error: note, child: () => logger };
+  const log: Logger["info"] = (fields, message) => void lines.push({ message, fields });
+  const logger: Logger = { debug: log, info: log, warn: log, error: log, child: () => logger };
   const logged = (text: string) =>
     lines.filter(({ message }) => message.includes(text)).map(({ fields }) => fields);
   return { logger, logged };
 }
 
 /** Returns a function that polls a promise for its value, its error code, or `waiting`. */
-export function outcomeOf(promise: PromiseLike<unknown>): () => Promise<unknown> {
+export function trackOutcome(promise: PromiseLike<unknown>): () => Promise<unknown> {
   let outcome: unknown = "waiting";
   void promise.then(
     (value) => {

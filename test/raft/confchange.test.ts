@@ -16,14 +16,14 @@ import {
 import type { Configuration, Entry } from "../../src/raft/index.ts";
 import { hasQuorum } from "../../src/raft/quorum.ts";
 import { paperRules } from "../../src/raft/rules.ts";
-import { showConfiguration } from "./scenarios/trace.ts";
+import { formatConfiguration } from "./scenarios/trace.ts";
 
 // The cases of etcd-io/raft's confchange tables, for changes that name the whole target.
 
 const nodes = (text: string) => [...text].map(nodeId);
 
 /** `"123+4"`: voters 1, 2, 3 and learner 4. */
-function targetOf(text: string): TargetConfiguration {
+function parseTarget(text: string): TargetConfiguration {
   const [voters = "", learners = ""] = text.split("+");
   return { voters: nodes(voters), learners: nodes(learners) };
 }
@@ -127,22 +127,22 @@ const cases: readonly {
 
 for (const { name, current, target, step, left } of cases) {
   t.test(name, async (t) => {
-    const next = nextConfiguration(simpleConfiguration(targetOf(current)), targetOf(target));
-    t.equal(showConfiguration(next), step);
+    const next = nextConfiguration(simpleConfiguration(parseTarget(current)), parseTarget(target));
+    t.equal(formatConfiguration(next), step);
     t.equal(isJoint(next), left !== undefined);
-    if (left !== undefined) t.equal(showConfiguration(leaveJoint(next)), left);
+    if (left !== undefined) t.equal(formatConfiguration(leaveJoint(next)), left);
     t.strictSame(decodeConfiguration(encodeConfiguration(next)), next);
   });
 }
 
 t.test("joint_safety, simple_safety, zero: invalid targets are rejected", async (t) => {
-  t.match(validateConfiguration(targetOf("")), /at least one voter/);
-  t.match(validateConfiguration(targetOf("+12")), /at least one voter/);
-  t.match(validateConfiguration(targetOf("12+2")), /Node 2 is listed twice/);
-  t.match(validateConfiguration(targetOf("11")), /Node 1 is listed twice/);
+  t.match(validateConfiguration(parseTarget("")), /at least one voter/);
+  t.match(validateConfiguration(parseTarget("+12")), /at least one voter/);
+  t.match(validateConfiguration(parseTarget("12+2")), /Node 2 is listed twice/);
+  t.match(validateConfiguration(parseTarget("11")), /Node 1 is listed twice/);
   const many = { voters: Array.from({ length: 1_001 }, (_, n) => nodeId(`n${n}`)), learners: [] };
   t.match(validateConfiguration(many), /at most 1000/);
-  t.equal(validateConfiguration(targetOf("1+2")), undefined);
+  t.equal(validateConfiguration(parseTarget("1+2")), undefined);
 });
 
 const ids = nodes("123456");
@@ -171,8 +171,8 @@ t.test("the quorums of consecutive configurations always intersect", async (t) =
       ? [from, next, leaveJoint(next)]
       : [from, next];
     t.equal(
-      showConfiguration(steps.at(-1) ?? from),
-      showConfiguration(simpleConfiguration(target)),
+      formatConfiguration(steps.at(-1) ?? from),
+      formatConfiguration(simpleConfiguration(target)),
     );
     for (const [position, left] of steps.entries()) {
       const right = steps[position + 1];
@@ -183,7 +183,7 @@ t.test("the quorums of consecutive configurations always intersect", async (t) =
         const isRight = hasQuorum(paperRules.quorumSets(right), (id) => !set.has(id));
         if (isLeft && isRight) {
           t.fail(
-            `${showConfiguration(left)} and ${showConfiguration(right)} have disjoint quorums`,
+            `${formatConfiguration(left)} and ${formatConfiguration(right)} have disjoint quorums`,
           );
         }
       }
@@ -198,23 +198,23 @@ t.test("the quorums of consecutive configurations always intersect", async (t) =
 
 t.test("a configuration takes effect when appended and is reverted when truncated", async (t) => {
   const entry = (index: number, text: string): Entry => {
-    const configuration = simpleConfiguration(targetOf(text));
+    const configuration = simpleConfiguration(parseTarget(text));
     return { index, term: 1, kind: "configuration", data: encodeConfiguration(configuration) };
   };
   const history = new ConfigurationHistory({
     index: 1,
-    configuration: simpleConfiguration(targetOf("1")),
+    configuration: simpleConfiguration(parseTarget("1")),
   });
   history.append([entry(3, "12"), entry(5, "123")]);
-  t.equal(showConfiguration(history.current), "{1,2,3}");
-  t.equal(showConfiguration(history.at(4)), "{1,2}");
-  t.equal(showConfiguration(history.at(2)), "{1}");
+  t.equal(formatConfiguration(history.current), "{1,2,3}");
+  t.equal(formatConfiguration(history.at(4)), "{1,2}");
+  t.equal(formatConfiguration(history.at(2)), "{1}");
   const normal: Entry = { index: 4, term: 2, kind: "normal", data: new Uint8Array() };
   history.append([normal]);
-  t.equal(showConfiguration(history.current), "{1,2}", "entry 5 was superseded");
+  t.equal(formatConfiguration(history.current), "{1,2}", "entry 5 was superseded");
   history.append([{ ...normal, index: 2 }]);
-  t.equal(showConfiguration(history.current), "{1}");
+  t.equal(formatConfiguration(history.current), "{1}");
   history.append([entry(6, "14")]);
   history.prune(6);
-  t.equal(showConfiguration(history.at(9)), "{1,4}");
+  t.equal(formatConfiguration(history.at(9)), "{1,4}");
 });

@@ -10,7 +10,7 @@ import {
   parseConfiguration,
   validateConfiguration,
 } from "../../src/raft/configuration.ts";
-import { a, configurationEntry, configurationOf, entry, nodes } from "./builders.ts";
+import { a, configurationEntry, entry, makeConfiguration, nodes } from "./builders.ts";
 
 const thousand = Array.from({ length: 1_000 }, (_, at) => nodeId(`${at}`.padEnd(128, "x")));
 const malformed = { code: "malformed_message" };
@@ -59,7 +59,7 @@ t.test("isSameSet ignores order", async (t) => {
 t.test(
   "the history returns the voters at each index until they are superseded or pruned",
   async (t) => {
-    const history = new ConfigurationHistory({ index: 1, configuration: configurationOf("a") });
+    const history = new ConfigurationHistory({ index: 1, configuration: makeConfiguration("a") });
     const voters = () =>
       [0, 1, 2, 3, 4].map((index) => history.at(index).voters.join() || "-").join("");
     history.append([configurationEntry(2, "b"), entry(3), configurationEntry(4, "c")]);

@@ -8,7 +8,7 @@ import { CoreCluster, timing } from "./core-cluster.ts";
 
 const three = { voters: ["a", "b", "c"] };
 
-function votersOf(count: number): readonly string[] {
+function makeVoters(count: number): readonly string[] {
   return ["a", "b", "c", "d", "e", "f", "g"].slice(0, count);
 }
 
@@ -43,9 +43,9 @@ t.test("LeaderElectionInOneRoundRPC, §5.2", async (t) => {
     { voters: 5, granted: "", refused: "", role: "candidate" },
   ];
   for (const { voters, granted, refused, role } of cases) {
-    const cluster = new CoreCluster({ voters: votersOf(voters) });
+    const cluster = new CoreCluster({ voters: makeVoters(voters) });
     cluster.tick("a", 2 * timing.electionTicks);
-    for (const name of votersOf(voters).slice(1)) {
+    for (const name of makeVoters(voters).slice(1)) {
       if (cluster.raft("a").role !== "pre_candidate") break;
       cluster.step("a", name, { kind: "pre_vote_response", term: 2, isGranted: true });
     }
@@ -69,8 +69,8 @@ t.test("FollowerVote, §5.2: first come, first served", async (t) => {
     for (const from of [first ?? "", second ?? ""]) {
       cluster.step("c", from, { kind: "vote_request", term: 2, lastEntry, isTransfer: false });
     }
-    const answers = cluster.take().map(({ to, message }) => [to, message]);
-    matchWhole(t, answers, [
+    const responses = cluster.take().map(({ to, message }) => [to, message]);
+    matchWhole(t, responses, [
       [first, { kind: "vote_response", isGranted: true }],
       [second, { kind: "vote_response", isGranted: first === second }],
     ]);
@@ -91,7 +91,7 @@ t.test(
   },
 );
 
-function timeoutOf(raft: Raft): number {
+function measureTimeout(raft: Raft): number {
   for (let ticks = 1; ticks <= 4 * timing.electionTicks; ticks += 1) {
     raft.tick();
     if (raft.takeReady()?.send.some(({ message }) => message.kind === "pre_vote_request")) {
@@ -115,7 +115,7 @@ function startVoter(name: string, seed: number): Raft {
 t.test("FollowerElectionTimeoutRandomized, CandidateElectionTimeoutRandomized, §5.2", async (t) => {
   const raft = startVoter("a", 1);
   const seen = new Set<number>();
-  for (let round = 0; round < 200; round += 1) seen.add(timeoutOf(raft));
+  for (let round = 0; round < 200; round += 1) seen.add(measureTimeout(raft));
   const { electionTicks } = timing;
   const expected = Array.from({ length: electionTicks }, (_, extra) => electionTicks + extra);
   t.strictSame(
@@ -132,7 +132,7 @@ t.test(
     const rounds = 300;
     const rafts = [1, 2, 3].map((seed) => startVoter("a", seed));
     for (let round = 0; round < rounds; round += 1) {
-      const first = rafts.map(timeoutOf).sort((left, right) => left - right);
+      const first = rafts.map(measureTimeout).sort((left, right) => left - right);
       if (first[0] === first[1]) collisions += 1;
     }
     t.ok(collisions < rounds * 0.3, `${collisions} of ${rounds}`);
@@ -151,7 +151,7 @@ t.test("LeaderAcknowledgeCommit, §5.3: with a majority of acknowledgements", as
     { voters: 5, from: "bcde", isCommitted: true },
   ];
   for (const { voters, from, isCommitted } of cases) {
-    const cluster = new CoreCluster({ voters: votersOf(voters) });
+    const cluster = new CoreCluster({ voters: makeVoters(voters) });
     cluster.elect("a");
     const { lastIndex, term } = cluster.raft("a");
     cluster.propose("a", "x");
@@ -172,29 +172,29 @@ const text = (index: number, term: number) => ({
 t.test("FollowerCheckMsgApp, §5.3: the previous entry must match", async (t) => {
   // The log of "b": entries 1@1, 2@1, 3@2; entry 1 is committed.
   const cases = [
-    { previous: { index: 1, term: 1 }, answer: { kind: "append_accepted", matchIndex: 1 } },
-    { previous: { index: 2, term: 1 }, answer: { kind: "append_accepted", matchIndex: 2 } },
-    { previous: { index: 3, term: 2 }, answer: { kind: "append_accepted", matchIndex: 3 } },
+    { previous: { index: 1, term: 1 }, response: { kind: "append_accepted", matchIndex: 1 } },
+    { previous: { index: 2, term: 1 }, response: { kind: "append_accepted", matchIndex: 2 } },
+    { previous: { index: 3, term: 2 }, response: { kind: "append_accepted", matchIndex: 3 } },
     // Entries below the commit index are final and need no comparison.
-    { previous: { index: 0, term: 0 }, answer: { kind: "append_accepted", matchIndex: 1 } },
+    { previous: { index: 0, term: 0 }, response: { kind: "append_accepted", matchIndex: 1 } },
     {
       previous: { index: 3, term: 1 },
-      answer: { kind: "append_rejected", rejectedIndex: 3, hint: { index: 2, term: 1 } },
+      response: { kind: "append_rejected", rejectedIndex: 3, hint: { index: 2, term: 1 } },
     },
     {
       previous: { index: 2, term: 2 },
-      answer: { kind: "append_rejected", rejectedIndex: 2, hint: { index: 2, term: 1 } },
+      response: { kind: "append_rejected", rejectedIndex: 2, hint: { index: 2, term: 1 } },
     },
     {
       previous: { index: 9, term: 4 },
-      answer: { kind: "append_rejected", rejectedIndex: 9, hint: { index: 3, term: 2 } },
+      response: { kind: "append_rejected", rejectedIndex: 9, hint: { index: 3, term: 2 } },
     },
   ];
-  for (const { previous, answer } of cases) {
+  for (const { previous, response } of cases) {
     const cluster = new CoreCluster({ ...three, logs: { b: [1, 2] } });
     const request = { kind: "append_request" as const, term: 4, entries: [], commitIndex: 0 };
     cluster.step("b", "a", { ...request, previous });
-    t.match(cluster.take(), [{ to: "a", message: answer }], JSON.stringify(previous));
+    t.match(cluster.take(), [{ to: "a", message: response }], JSON.stringify(previous));
   }
 });
 

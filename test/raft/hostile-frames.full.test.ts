@@ -115,14 +115,14 @@ function hostileFrames(bytes: number): readonly (readonly [string, Uint8Array])[
     ["nested maps", filled(0x81, [])],
     ["a list of four billion", filled(0xc0, [0xdd, 0xff, 0xff, 0xff, 0xff])],
     ["many invalid entries", wrongEntries.subarray(0, bytes)],
-    ["many unknown keys", packr.pack([{ kind: "timeout_now", ...strangeNames(50_000) }])],
+    ["many unknown keys", packr.pack([{ kind: "timeout_now", ...unknownKeys(50_000) }])],
     // Just below the value count limits.
     ["a million empty maps", packr.pack(Array.from({ length: 1_000_000 }, () => ({})))],
     ["250,000 empty maps", packr.pack(Array.from({ length: 250_000 }, () => ({})))],
   ];
 }
 
-function strangeNames(count: number): Readonly<Record<string, number>> {
+function unknownKeys(count: number): Readonly<Record<string, number>> {
   return Object.fromEntries(Array.from({ length: count }, (_, order) => [`name ${order}`, 0]));
 }
 
@@ -156,6 +156,6 @@ for (const { name, maxBytes, decode, good } of decoders) {
 }
 
 t.test("the error for an invalid frame is short", async (t) => {
-  const frame = packr.pack([{ kind: "timeout_now", term: 1, ...strangeNames(10_000) }]);
+  const frame = packr.pack([{ kind: "timeout_now", term: 1, ...unknownKeys(10_000) }]);
   t.throws(() => decodeFrame(frame), { code: "malformed_message", message: /^.{1,250}$/s });
 });

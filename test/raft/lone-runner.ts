@@ -16,12 +16,12 @@ import {
   a,
   b,
   configurationEntry,
-  outcomeOf,
-  patiently,
+  noAbort,
   recordingLogger,
   storageWith,
+  trackOutcome,
 } from "./builders.ts";
-import { bytesOf, MemoryNetwork, startNode } from "./runners.ts";
+import { MemoryRaftNetwork, startNode, toBytes } from "./runners.ts";
 
 type Options = Partial<RaftRunnerOptions> & { readonly memory?: MemoryLogStorage };
 
@@ -29,12 +29,12 @@ type Options = Partial<RaftRunnerOptions> & { readonly memory?: MemoryLogStorage
  * Starts the runner of `a` in virtual time, with an election timeout of one second. The test plays
  * all peers. Those in `autoAcking` grant every vote and accept every append.
  */
-export async function startLone(t: Test, voters: string, options: Options = {}) {
-  const [clock, network] = [new VirtualClock(), new MemoryNetwork()];
+export async function startScriptedRunner(t: Test, voters: string, options: Options = {}) {
+  const [clock, network] = [new VirtualClock(), new MemoryRaftNetwork()];
   const { logger, logged } = recordingLogger();
-  const agreeing = new Set<NodeId>();
+  const autoAcking = new Set<NodeId>();
   const sent: (PeerMessage & { readonly to: NodeId })[] = [];
-  const [askedToFeed, fatal]: [NodeId[], string[]] = [[], []];
+  const [subscribedTo, fatal]: [NodeId[], string[]] = [[], []];
   let receive: Parameters<RaftTransport["onMessages"]>[0] = () => undefined;
   const plain = network.transport(a);
   const transport: RaftTransport = {
@@ -44,11 +44,11 @@ export async function startLone(t: Test, voters: string, options: Options = {}) 
     },
     send: (to, messages) => {
       sent.push(...messages.map((message) => ({ ...message, to })));
-      if (agreeing.has(to)) queueMicrotask(() => receive(to, messages.flatMap(agreeTo)));
+      if (autoAcking.has(to)) queueMicrotask(() => receive(to, messages.flatMap(acknowledge)));
     },
-    openStream: (to, how) => {
-      askedToFeed.push(to);
-      return plain.openStream(to, how);
+    openStream: (to, abortable) => {
+      subscribedTo.push(to);
+      return plain.openStream(to, abortable);
     },
   };
   const node = await startNode(network, a, {
@@ -66,35 +66,35 @@ export async function startLone(t: Test, voters: string, options: Options = {}) 
   const peer = network.transport(b);
   return {
     ...node,
-    ...{ clock, network, peer, agreeing, askedToFeed, fatal, logged },
+    ...{ clock, network, peer, autoAcking, subscribedTo, fatal, logged },
     status: () => node.runner.status.get(),
     propose: (text: string, id = text) =>
-      outcomeOf(node.runner.propose(bytesOf(text), { ...patiently, id })),
+      trackOutcome(node.runner.propose(toBytes(text), { ...noAbort, id })),
     /** Clears the sent messages and returns those of one kind. */
     take: (kind: PeerMessage["kind"]) => sent.splice(0).filter((each) => each.kind === kind),
-    hear: async (message: PeerMessage, from = b) => {
+    receive: async (message: PeerMessage, from = b) => {
       receive(from, [message]);
       await clock.advance(0);
     },
-    ask: async (request: LeaderRequest) => {
-      const answer = await peer.request(a, encodeLeaderRpc(request), patiently);
+    request: async (request: LeaderRequest) => {
+      const response = await peer.request(a, encodeLeaderRpc(request), noAbort);
       await clock.advance(0);
-      return decodeLeaderResponse(answer);
+      return decodeLeaderResponse(response);
     },
   };
 }
 
 /** Starts `a` as leader of `b` and an unresponsive `c` in term 2, with two entries committed. */
 export async function startLeader(t: Test, options: Options = {}) {
-  const lone = await startLone(t, "abc", options);
-  lone.agreeing.add(b);
-  await lone.hear({ kind: "timeout_now", term: 1 });
-  await lone.clock.advance(100);
-  lone.take("append_request");
-  return lone;
+  const node = await startScriptedRunner(t, "abc", options);
+  node.autoAcking.add(b);
+  await node.receive({ kind: "timeout_now", term: 1 });
+  await node.clock.advance(100);
+  node.take("append_request");
+  return node;
 }
 
-function agreeTo(message: PeerMessage): PeerMessage[] {
+function acknowledge(message: PeerMessage): PeerMessage[] {
   if (!("term" in message)) return [];
   const { kind, term } = message;
   if (kind === "vote_request") return [{ kind: "vote_response", term, isGranted: true }];

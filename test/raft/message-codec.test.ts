@@ -97,10 +97,10 @@ t.test("a proposal round-trips with its id, and a malformed one is rejected", as
 const malformed = { code: "malformed_message" };
 
 t.test("a frame holds up to 4,096 messages", async (t) => {
-  const frameOf = (count: number) =>
+  const makeFrame = (count: number) =>
     encodeFrame(new Array(count).fill(encodeMessage({ kind: "timeout_now", term: 1 })));
-  t.equal(decodeFrame(frameOf(4_096)).length, 4_096);
-  t.throws(() => decodeFrame(frameOf(4_097)), malformed);
+  t.equal(decodeFrame(makeFrame(4_096)).length, 4_096);
+  t.throws(() => decodeFrame(makeFrame(4_097)), malformed);
 });
 
 t.test("a decoding error names the problem and its location", async (t) => {

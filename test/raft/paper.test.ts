@@ -36,8 +36,8 @@ t.test("§5.2: a follower without a leader asks for pre-votes, then for votes", 
   cluster.tick("a", 2 * timing.electionTicks);
   t.equal(cluster.raft("a").role, "pre_candidate");
   t.equal(cluster.raft("a").term, 1, "a pre-vote keeps the term");
-  const asked = cluster.take();
-  matchWhole(t, asked.slice(0, 2), [
+  const requests = cluster.take();
+  matchWhole(t, requests.slice(0, 2), [
     { to: "b", message: { kind: "pre_vote_request", term: 2 } },
     { to: "c", message: { kind: "pre_vote_request", term: 2 } },
   ]);
@@ -48,15 +48,19 @@ t.test("§5.2: a follower without a leader asks for pre-votes, then for votes", 
 
 t.test("§5.2: a node votes once per term, even across a crash", async (t) => {
   const cluster = new CoreCluster(three);
-  const ask = (from: string) => {
+  const requestVote = (from: string) => {
     const lastEntry = { index: 1, term: 1 };
     cluster.step("c", from, { kind: "vote_request", term: 2, lastEntry, isTransfer: false });
     return cluster.take().at(-1)?.message;
   };
-  t.match(ask("a"), { kind: "vote_response", isGranted: true });
+  t.match(requestVote("a"), { kind: "vote_response", isGranted: true });
   cluster.restart("c");
-  t.match(ask("b"), { kind: "vote_response", isGranted: false });
-  t.match(ask("a"), { kind: "vote_response", isGranted: true }, "again for the same candidate");
+  t.match(requestVote("b"), { kind: "vote_response", isGranted: false });
+  t.match(
+    requestVote("a"),
+    { kind: "vote_response", isGranted: true },
+    "again for the same candidate",
+  );
 });
 
 t.test("§5.2, figure 2: a vote is sent only after it is durable", async (t) => {
@@ -156,7 +160,7 @@ t.test(
         const shared = sharedLength(leading, following);
         if (shared === undefined) continue;
         pairs += 1;
-        const first = firstTaken(leading, following);
+        const first = findFirstAccepted(leading, following);
         const name = `${leading.join(" ")} leads ${following.join(" ")}`;
         if (first?.previous.index !== 1 + shared) t.fail(`${name}: ${first?.previous.index}`);
         if (first?.entries.length !== 1) t.fail(`${name}: ${first?.entries.length} entries`);
@@ -186,30 +190,30 @@ function risingTerms({
  * Returns the length of the common prefix, or undefined if the pair violates log matching (§5.3).
  */
 function sharedLength(left: readonly number[], right: readonly number[]): number | undefined {
-  const parting = left.findIndex((term, position) => right[position] !== term);
-  const shared = parting === -1 ? left.length : parting;
+  const divergence = left.findIndex((term, position) => right[position] !== term);
+  const shared = divergence === -1 ? left.length : divergence;
   const isSameLater = left.some((term, position) => position >= shared && right[position] === term);
   return isSameLater ? undefined : shared;
 }
 
 /** Returns the first append that a follower accepts from a new leader. */
-function firstTaken(
+function findFirstAccepted(
   leading: readonly number[],
   following: readonly number[],
 ): Extract<Message, { readonly kind: "append_request" }> | undefined {
   const logs = { a: leading, b: following, c: leading };
   const cluster = new CoreCluster({ ...three, logs, limits: { messageBytes: 1 } });
   let sent: Extract<Message, { readonly kind: "append_request" }> | undefined;
-  let taken: typeof sent;
-  for (let ticks = 0; ticks < 100 && taken === undefined; ticks += 1) {
+  let accepted: typeof sent;
+  for (let ticks = 0; ticks < 100 && accepted === undefined; ticks += 1) {
     cluster.tick("a");
     cluster.deliver(({ from, to, message }) => {
       if (to === "b" && message.kind === "append_request") sent = message;
-      if (from === "b" && message.kind === "append_accepted") taken ??= sent;
+      if (from === "b" && message.kind === "append_accepted") accepted ??= sent;
       return true;
     });
   }
-  return taken;
+  return accepted;
 }
 
 t.test("§5.3: a late append does not undo newer entries that match", async (t) => {

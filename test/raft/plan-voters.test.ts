@@ -14,7 +14,7 @@ function member(name: string, overrides: Partial<VoterCandidate> = {}): VoterCan
 }
 
 const failed = { isHealthy: false, isReady: false, isFailed: true };
-const silent = { isHealthy: false, isReady: false };
+const unresponsive = { isHealthy: false, isReady: false };
 
 const cases: readonly {
   readonly name: string;
@@ -53,7 +53,7 @@ const cases: readonly {
   },
   {
     name: "drops the learners if too few remain for the next odd number",
-    members: [member("a"), member("b"), member("c", silent)],
+    members: [member("a"), member("b"), member("c", unresponsive)],
     voters: "a",
     learners: "bc",
     expected: ["a", ""],
@@ -102,7 +102,7 @@ const cases: readonly {
   },
   {
     name: "keeps a voter that is unresponsive but not failed",
-    members: [member("a"), member("b"), member("c", silent), member("d")],
+    members: [member("a"), member("b"), member("c", unresponsive), member("d")],
     voters: "abc",
   },
   {
@@ -177,7 +177,7 @@ const cases: readonly {
   },
   {
     name: "prefers healthy voters when there are too many",
-    members: [member("a", silent), ...[..."bcde"].map((name) => member(name))],
+    members: [member("a", unresponsive), ...[..."bcde"].map((name) => member(name))],
     voters: "abcde",
     maxVoters: 3,
     expected: ["bcd", ""],
@@ -205,7 +205,7 @@ const cases: readonly {
   {
     name: "prefers a healthy voter to an unresponsive one in an empty zone",
     members: [
-      member("a", { ...silent, zone: "2", isNearlyCaughtUp: true }),
+      member("a", { ...unresponsive, zone: "2", isNearlyCaughtUp: true }),
       ...[..."bcde"].map((name) => member(name)),
     ],
     voters: "abcde",
@@ -214,7 +214,7 @@ const cases: readonly {
   },
   {
     name: "does not count half of the voters as a quorum",
-    members: [member("a"), member("b"), member("c", silent), member("d", silent)],
+    members: [member("a"), member("b"), member("c", unresponsive), member("d", unresponsive)],
     voters: "abcd",
   },
   {
@@ -247,11 +247,11 @@ t.test("planVoters", async (t) => {
         current,
         ...(maxVoters === undefined ? {} : { maxVoters }),
       });
-      const wanted =
+      const expectedPlan =
         expected === undefined
           ? undefined
           : { voters: list(expected[0]), learners: list(expected[1]) };
-      t.strictSame(plan, wanted);
+      t.strictSame(plan, expectedPlan);
     });
   }
 });

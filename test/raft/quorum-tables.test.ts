@@ -5,12 +5,12 @@ import { type QuorumSets, quorumValue, voteResult } from "../../src/raft/quorum.
 // The cases of etcd-io/raft's quorum tables: majority_commit, joint_commit, majority_vote, joint_vote.
 
 /** `"123"` or, joint, `"123|345"`. */
-function setsOf(text: string): QuorumSets {
+function parseSets(text: string): QuorumSets {
   return text.split("|").map((voters) => [...voters].map(nodeId));
 }
 
 /** A value for each node from 1 on; `_` has none. */
-function valuesOf<Value>(text: string, read: (part: string) => Value): Map<string, Value> {
+function parseValues<Value>(text: string, read: (part: string) => Value): Map<string, Value> {
   const parts = text.split(" ").map((part, position) => [String(position + 1), part] as const);
   return new Map(parts.filter(([, part]) => part !== "_").map(([id, part]) => [id, read(part)]));
 }
@@ -85,11 +85,11 @@ const commitCases: Readonly<Record<string, readonly CommitCase[]>> = {
 for (const [name, cases] of Object.entries(commitCases)) {
   t.test(`quorumValue matches etcd's ${name} table`, async (t) => {
     for (const [sets, matched, committed] of cases) {
-      const values = valuesOf(matched, Number);
-      const value = quorumValue(setsOf(sets), (node) => values.get(node) ?? 0);
+      const values = parseValues(matched, Number);
+      const value = quorumValue(parseSets(sets), (node) => values.get(node) ?? 0);
       t.equal(value, committed, `${sets}: ${matched}`);
-      const turned = setsOf(sets).toReversed();
-      const again = quorumValue(turned, (node) => values.get(node) ?? 0);
+      const swapped = parseSets(sets).toReversed();
+      const again = quorumValue(swapped, (node) => values.get(node) ?? 0);
       t.equal(again, committed, `${sets}: ${matched}, halves swapped`);
     }
   });
@@ -168,11 +168,11 @@ const voteCases: Readonly<Record<string, readonly VoteCase[]>> = {
 for (const [name, cases] of Object.entries(voteCases)) {
   t.test(`voteResult matches etcd's ${name} table`, async (t) => {
     for (const [sets, given, result] of cases) {
-      const votes = valuesOf(given, (part) => part === "y");
+      const votes = parseValues(given, (part) => part === "y");
       const byNode = new Map([...votes].map(([id, vote]) => [nodeId(id), vote]));
-      t.equal(voteResult(setsOf(sets), byNode), result, `${sets}: ${given}`);
+      t.equal(voteResult(parseSets(sets), byNode), result, `${sets}: ${given}`);
       t.equal(
-        voteResult(setsOf(sets).toReversed(), byNode),
+        voteResult(parseSets(sets).toReversed(), byNode),
         result,
         `${sets}: ${given}, halves swapped`,
       );

@@ -1,11 +1,11 @@
 import t from "tap";
 import type { Entry } from "../../src/raft/index.ts";
 import { RaftLog } from "../../src/raft/raft-log.ts";
-import { configurationOf, entry, storageWith } from "./builders.ts";
+import { entry, makeConfiguration, storageWith } from "./builders.ts";
 
 const indexesOf = (entries: readonly Entry[]) => entries.map(({ index }) => index);
 const snapshotAt = (index: number, term: number) => ({
-  meta: { index, term, configuration: configurationOf("a") },
+  meta: { index, term, configuration: makeConfiguration("a") },
   data: new Uint8Array(),
 });
 
@@ -22,7 +22,7 @@ function start() {
 
 t.test("entries spans durable and unstable entries, up to maxBytes but at least one", async (t) => {
   const { log } = start();
-  for (const [from, to, maxBytes, wanted] of [
+  for (const [from, to, maxBytes, expected] of [
     [1, 9, 999, [1, 2, 3, 4, 5]],
     [2, 4, 999, [2, 3, 4]],
     [1, 2, 999, [1, 2]],
@@ -33,7 +33,7 @@ t.test("entries spans durable and unstable entries, up to maxBytes but at least 
     [2, 5, 105, [2, 3]],
     [2, 5, 106, [2, 3, 4]],
   ] as const)
-    t.strictSame(indexesOf(log.entries({ from, to, maxBytes })), wanted);
+    t.strictSame(indexesOf(log.entries({ from, to, maxBytes })), expected);
 });
 
 t.test("operations that violate applied <= committed <= last fail an assertion", async (t) => {

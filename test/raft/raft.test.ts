@@ -1,6 +1,15 @@
 import t from "tap";
 import { type Message, Raft } from "../../src/raft/index.ts";
-import { a, b, c, configurationEntry, configurationOf, d, entry, storageWith } from "./builders.ts";
+import {
+  a,
+  b,
+  c,
+  configurationEntry,
+  d,
+  entry,
+  makeConfiguration,
+  storageWith,
+} from "./builders.ts";
 import { CoreCluster } from "./core-cluster.ts";
 
 /** Boundary tests of the core's timers, limits and guards. */
@@ -9,7 +18,7 @@ const lastEntry = { index: 1, term: 1 };
 const heartbeat = { kind: "heartbeat", term: 1, commitIndex: 0, readContext: 0 } as const;
 
 /** Creates node `b`, whose election timeout is 18 ticks. */
-function member(storage = storageWith([configurationEntry(1, "abc")])): Raft {
+function createMember(storage = storageWith([configurationEntry(1, "abc")])): Raft {
   const timing = { tickMs: 1, heartbeatTicks: 3, electionTicks: 12 };
   return new Raft({
     self: b,
@@ -20,21 +29,21 @@ function member(storage = storageWith([configurationEntry(1, "abc")])): Raft {
   });
 }
 
-function pass(raft: Raft, ticks: number): Raft {
+function advance(raft: Raft, ticks: number): Raft {
   for (let tick = 0; tick < ticks; tick += 1) raft.tick();
   return raft;
 }
 
 /** Steps one message and returns the messages that it causes. */
-function answersTo(raft: Raft, message: Message, from = a): readonly Message[] {
+function collectResponses(raft: Raft, message: Message, from = a): readonly Message[] {
   raft.takeReady();
   raft.step(from, message);
   const { send = [], sendAfterPersist = [] } = raft.takeReady() ?? {};
   return [...send, ...sendAfterPersist].map((each) => each.message);
 }
 
-function elected(): Raft {
-  const raft = member();
+function createLeader(): Raft {
+  const raft = createMember();
   raft.step(a, { kind: "timeout_now", term: 1 });
   for (const from of [a, c]) raft.step(from, { kind: "vote_response", term: 2, isGranted: true });
   return raft;
@@ -49,15 +58,16 @@ function ledByA(options: Partial<ConstructorParameters<typeof CoreCluster>[0]> =
 t.test("only a sole voter campaigns on its first tick", async (t) => {
   const due = ["b", "a", "bc"].map(
     (voters) =>
-      member(storageWith([configurationEntry(1, voters, voters === "a" ? "b" : "")])).ticksUntilDue,
+      createMember(storageWith([configurationEntry(1, voters, voters === "a" ? "b" : "")]))
+        .ticksUntilDue,
   );
   t.strictSame(due, [1, 18, 18]);
 });
 
 t.test("a follower campaigns sooner when the connection to its leader breaks", async (t) => {
-  const raft = member();
+  const raft = createMember();
   raft.step(a, heartbeat);
-  pass(raft, 2).reportDisconnect(c);
+  advance(raft, 2).reportDisconnect(c);
   t.equal(raft.ticksUntilDue, 16);
   raft.reportDisconnect(a);
   t.equal(raft.ticksUntilDue, 5);
@@ -66,11 +76,11 @@ t.test("a follower campaigns sooner when the connection to its leader breaks", a
 t.test(
   "a leader has work at each heartbeat, and at every tick when it may step down",
   async (t) => {
-    const raft = elected();
-    const due = Array.from({ length: 12 }, () => pass(raft, 1).ticksUntilDue);
+    const raft = createLeader();
+    const due = Array.from({ length: 12 }, () => advance(raft, 1).ticksUntilDue);
     t.strictSame(due, [2, 1, 3, 2, 1, 3, 2, 1, 3, 1, 1, 1]);
-    t.strictSame([raft.role, pass(raft, 1).role], ["leader", "follower"]);
-    const leaving = elected();
+    t.strictSame([raft.role, advance(raft, 1).role], ["leader", "follower"]);
+    const leaving = createLeader();
     leaving.transferLeadership(a);
     t.equal(leaving.ticksUntilDue, 1);
   },
@@ -79,7 +89,7 @@ t.test(
 t.test(
   "a voter stays active and a transfer target for one election timeout without contact",
   async (t) => {
-    const raft = pass(elected(), 12);
+    const raft = advance(createLeader(), 12);
     raft.step(c, { kind: "heartbeat_response", term: 2, readContext: 0 });
     const seen = () => [raft.progress()?.[0]?.isActive, raft.mostAdvancedVoter()];
     t.strictSame(seen(), [true, a]);
@@ -92,7 +102,7 @@ t.test(
   "leadership transfers only to another voter, preferably the one with the longest log",
   async (t) => {
     const { cluster, raft } = ledByA();
-    raft.proposeConfiguration(configurationOf("abc", "d"));
+    raft.proposeConfiguration(makeConfiguration("abc", "d"));
     cluster.drain("a");
     cluster.deliver(({ to }) => to !== b);
     t.equal(raft.mostAdvancedVoter(), c);
@@ -100,7 +110,7 @@ t.test(
       [a, d, c, c].map((to) => raft.transferLeadership(to)),
       [false, false, true, true],
     );
-    t.strictSame(raft.proposeConfiguration(configurationOf("abc")), {
+    t.strictSame(raft.proposeConfiguration(makeConfiguration("abc")), {
       kind: "dropped",
       reason: "pending",
     });
@@ -108,7 +118,7 @@ t.test(
 );
 
 t.test("leader-only methods do nothing on a follower", async (t) => {
-  const raft = member();
+  const raft = createMember();
   raft.announceCommit();
   t.strictSame(
     [raft.progress(), raft.mostAdvancedVoter(), raft.readIndex()],
@@ -144,7 +154,7 @@ t.test("a stale heartbeat response does not revoke a read confirmation", async (
 });
 
 t.test("at most 4,096 read rounds can be pending", async (t) => {
-  const raft = elected();
+  const raft = createLeader();
   t.strictSame(Array.from({ length: 4_097 }, () => raft.readIndex()).slice(-2), [4_096, undefined]);
 });
 
@@ -166,22 +176,23 @@ t.test("proposeConfiguration returns unchanged only for identical members", asyn
     ["b", "unchanged"],
     ["c", "appended"],
   ]) {
-    t.equal(raft.proposeConfiguration(configurationOf("a", learners)).kind, kind);
+    t.equal(raft.proposeConfiguration(makeConfiguration("a", learners)).kind, kind);
     t.equal(raft.isConfigurationSettled, kind === "unchanged");
     cluster.drain("a");
   }
 });
 
 t.test("a leader's lease lasts one election timeout", async (t) => {
-  for (const [ticks, answers] of [
+  for (const [ticks, responses] of [
     [11, 0],
     [12, 1],
   ] as const) {
-    const raft = member();
+    const raft = createMember();
     raft.step(c, heartbeat);
     t.equal(
-      answersTo(pass(raft, ticks), { kind: "pre_vote_request", term: 2, lastEntry }).length,
-      answers,
+      collectResponses(advance(raft, ticks), { kind: "pre_vote_request", term: 2, lastEntry })
+        .length,
+      responses,
     );
   }
 });
@@ -199,10 +210,10 @@ t.test(
       [18, a, { lastEntry: { index: 1, term: 2 } }, true],
     ] as const) {
       const request = { kind: "pre_vote_request", term: 2, lastEntry, ...change } as const;
-      const answer = { kind: "pre_vote_response", term: isGranted ? request.term : 1, isGranted };
+      const response = { kind: "pre_vote_response", term: isGranted ? request.term : 1, isGranted };
       t.strictSame(
-        answersTo(pass(member(), ticks), request, from),
-        isGranted ? [answer] : [answer, request],
+        collectResponses(advance(createMember(), ticks), request, from),
+        isGranted ? [response] : [response, request],
       );
     }
   },
@@ -214,14 +225,14 @@ t.test("granting a pre-vote delays the node's own campaign by at least one tick"
     [17, 1, 1],
     [5, 2, 13],
   ] as const) {
-    const raft = pass(member(), ticks);
+    const raft = advance(createMember(), ticks);
     raft.step(a, { kind: "pre_vote_request", term, lastEntry });
     t.equal(raft.ticksUntilDue, due);
   }
 });
 
 t.test("only each voter's first response to the current pre-vote counts", async (t) => {
-  const raft = pass(member(), 18);
+  const raft = advance(createMember(), 18);
   raft.step(a, { kind: "vote_response", term: 1, isGranted: true });
   for (const [term, isGranted] of [
     [1, true],
@@ -236,20 +247,21 @@ t.test("only each voter's first response to the current pre-vote counts", async 
 });
 
 t.test("no vote is granted for a past term or a term with a known leader", async (t) => {
-  const raft = member();
+  const raft = createMember();
   raft.step(c, heartbeat);
   for (const term of [0, 1]) {
-    t.strictSame(answersTo(raft, { kind: "vote_request", term, lastEntry, isTransfer: false }), [
-      { kind: "vote_response", term: 1, isGranted: false },
-    ]);
-    t.strictSame(answersTo(raft, { kind: "pre_vote_request", term, lastEntry }), [
+    t.strictSame(
+      collectResponses(raft, { kind: "vote_request", term, lastEntry, isTransfer: false }),
+      [{ kind: "vote_response", term: 1, isGranted: false }],
+    );
+    t.strictSame(collectResponses(raft, { kind: "pre_vote_request", term, lastEntry }), [
       { kind: "pre_vote_response", term: 1, isGranted: false },
     ]);
   }
 });
 
 t.test("a new term drops only the acknowledgements that wait for the disk", async (t) => {
-  const raft = member();
+  const raft = createMember();
   const append = { kind: "append_request", term: 1, commitIndex: 1 } as const;
   raft.step(a, { ...append, previous: lastEntry, entries: [entry(2)] });
   raft.step(a, { ...append, previous: { index: 7, term: 1 }, entries: [] });
@@ -264,15 +276,20 @@ t.test("a snapshot outranks an older vote and older configurations on the same d
   const storage = storageWith([configurationEntry(1, "abc"), entry(2, 2)]);
   storage.saveNow({ hardState: { term: 1, vote: a, commitIndex: 1 }, entries: [] });
   storage.saveSnapshotNow(
-    { index: 2, term: 2, configuration: configurationOf("bcd") },
+    { index: 2, term: 2, configuration: makeConfiguration("bcd") },
     new Uint8Array(),
   );
-  const { term, vote, commitIndex, configuration } = member(storage);
-  t.strictSame([term, vote, commitIndex, configuration], [2, undefined, 2, configurationOf("bcd")]);
+  const { term, vote, commitIndex, configuration } = createMember(storage);
+  t.strictSame(
+    [term, vote, commitIndex, configuration],
+    [2, undefined, 2, makeConfiguration("bcd")],
+  );
 });
 
 t.test("a configuration is forgotten once the next one is applied", async (t) => {
-  const raft = member(storageWith([configurationEntry(1, "abc"), configurationEntry(2, "ab")]));
+  const raft = createMember(
+    storageWith([configurationEntry(1, "abc"), configurationEntry(2, "ab")]),
+  );
   raft.takeReady();
   raft.markApplied(1);
   t.strictSame(raft.configurationAt(1).voters, [a, b, c]);
@@ -282,7 +299,7 @@ t.test("a configuration is forgotten once the next one is applied", async (t) =>
 
 t.test("a leader sends to its members in id order, regardless of when they joined", async (t) => {
   const { cluster, raft } = ledByA({ voters: ["a", "c", "d"], others: ["b"] });
-  raft.proposeConfiguration(configurationOf("acd", "b"));
+  raft.proposeConfiguration(makeConfiguration("acd", "b"));
   cluster.drain("a");
   cluster.deliver();
   cluster.tick("a");

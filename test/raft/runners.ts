@@ -18,14 +18,14 @@ type Handler = Parameters<RaftTransport["onRequest"]>[0];
 type StreamHandler = Parameters<RaftTransport["onStream"]>[0];
 
 /** An in-memory Raft transport that delivers encoded frames asynchronously. */
-export class MemoryNetwork {
+export class MemoryRaftNetwork {
   readonly #listeners = new Map<NodeId, Listener>();
   readonly #handlers = new Map<NodeId, Handler>();
   readonly #streamHandlers = new Map<NodeId, StreamHandler>();
   readonly #disconnected = new Map<NodeId, (from: NodeId) => void>();
   readonly down = new Set<NodeId>();
   /** Number of upcoming responses to drop. */
-  answersToLose = 0;
+  responsesToDrop = 0;
   /** Selects messages to drop. */
   isLost: (from: NodeId, message: PeerMessage) => boolean = () => false;
 
@@ -54,12 +54,12 @@ export class MemoryNetwork {
       request: async (to, body, { signal }) => {
         const handler = this.#handlers.get(to);
         if (handler === undefined || isCut(to)) throw new Error(`${to} is unreachable`);
-        const answer = await handler(self, body, { signal });
-        if (this.answersToLose > 0) {
-          this.answersToLose -= 1;
+        const response = await handler(self, body, { signal });
+        if (this.responsesToDrop > 0) {
+          this.responsesToDrop -= 1;
           throw new Error("the response was lost");
         }
-        return answer;
+        return response;
       },
       onRequest: (handler) => {
         this.#handlers.set(self, handler);
@@ -107,25 +107,25 @@ export class TextList implements RaftStateMachine {
 export type TestNode = {
   readonly id: NodeId;
   readonly storage: MemoryLogStorage;
-  readonly machine: TextList;
+  readonly stateMachine: TextList;
   readonly runner: RaftRunner;
 };
 
 export const fastTiming = { tickMs: 5, heartbeatTicks: 2, electionTicks: 20 };
 
 export async function startNode(
-  network: MemoryNetwork,
+  network: MemoryRaftNetwork,
   name: string,
   overrides: Partial<RaftRunnerOptions> & { readonly memory?: MemoryLogStorage } = {},
 ): Promise<TestNode> {
   const id = nodeId(name);
   const storage = overrides.memory ?? new MemoryLogStorage();
-  const machine = new TextList();
+  const stateMachine = new TextList();
   const { memory: _, ...options } = overrides;
   const runner = await startRaft({
     self: id,
     storage,
-    stateMachine: machine,
+    stateMachine,
     transport: network.transport(id),
     clock: systemClock,
     random: systemRandom,
@@ -136,7 +136,7 @@ export async function startNode(
     },
     ...options,
   });
-  return { id, storage, machine, runner };
+  return { id, storage, stateMachine, runner };
 }
 
 /** Returns a timeout signal, so that a test fails instead of hanging. */
@@ -150,7 +150,7 @@ export function whenStatus(node: TestNode, test: (status: RaftStatus) => boolean
 
 /** `a` bootstraps; the others join and become voters. */
 export async function startCluster(
-  network: MemoryNetwork,
+  network: MemoryRaftNetwork,
   names: readonly string[],
   overrides: Partial<RaftRunnerOptions> = {},
 ): Promise<TestNode[]> {
@@ -169,11 +169,11 @@ export async function startCluster(
   return nodes;
 }
 
-export function bytesOf(text: string): Uint8Array {
+export function toBytes(text: string): Uint8Array {
   return Buffer.from(text);
 }
 
-export function leaderAmong(nodes: readonly TestNode[]): TestNode {
+export function findLeader(nodes: readonly TestNode[]): TestNode {
   const leader = nodes.find(({ id, runner }) => runner.status.get().leader === id);
   if (leader === undefined) throw new Error("there is no leader");
   return leader;

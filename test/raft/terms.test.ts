@@ -6,11 +6,11 @@ import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-
 import { CoreCluster } from "./core-cluster.ts";
 
 const three = { voters: ["a", "b", "c"] };
-const furthest = 2 ** 32;
+const maxTermJump = 2 ** 32;
 const lastEntry = { index: 2 ** 30, term: 2 ** 30 };
 
 /** Returns every message kind that can raise a node's term. */
-function messagesOf(term: number): readonly Message[] {
+function messagesWithTerm(term: number): readonly Message[] {
   return [
     { kind: "pre_vote_request", term, lastEntry },
     { kind: "pre_vote_response", term, isGranted: false },
@@ -46,8 +46,8 @@ t.test("messages with an implausible term are ignored and the log keeps working"
   cluster.elect("a");
   const { term } = cluster.raft("a");
   for (const name of ["a", "b"]) {
-    for (const above of [furthest + 1, 2 ** 40, maxLogNumber - term, 2 ** 53 - 1 - term]) {
-      for (const message of messagesOf(term + above)) cluster.step(name, "c", message);
+    for (const above of [maxTermJump + 1, 2 ** 40, maxLogNumber - term, 2 ** 53 - 1 - term]) {
+      for (const message of messagesWithTerm(term + above)) cluster.step(name, "c", message);
     }
     t.equal(cluster.raft(name).term, term, name);
   }
@@ -61,7 +61,7 @@ t.test("messages with an implausible term are ignored and the log keeps working"
 t.test("a node accepts the largest plausible term jump", async (t) => {
   const cluster = new CoreCluster(three);
   cluster.elect("a");
-  const term = cluster.raft("b").term + furthest;
+  const term = cluster.raft("b").term + maxTermJump;
   cluster.step("b", "c", { kind: "heartbeat", term, commitIndex: 0, readContext: 0 });
   t.equal(cluster.raft("b").term, term);
   t.equal(cluster.raft("b").leader, "c");
@@ -84,10 +84,10 @@ t.test(
     const none = { index: 0, term: 0 };
     const batch = { leader: undefined, previous: none, entries: [], commitIndex: 0 };
     t.equal(raft.acceptCommitted({ ...batch, term: 3 }), "accepted");
-    t.equal(raft.acceptCommitted({ ...batch, term: 4 + furthest }), "refused");
+    t.equal(raft.acceptCommitted({ ...batch, term: 4 + maxTermJump }), "refused");
     const meta = { index: 5, term: 3, configuration: cluster.raft("a").configuration };
     const data = new Uint8Array();
-    t.equal(raft.acceptSnapshot({ term: 4 + furthest, meta, data }), "refused");
+    t.equal(raft.acceptSnapshot({ term: 4 + maxTermJump, meta, data }), "refused");
     t.equal(raft.term, 3);
     t.equal(raft.acceptSnapshot({ term: 4, meta, data }), "accepted");
   },
@@ -106,15 +106,15 @@ t.test("no node campaigns at the last term that the log can store", async (t) =>
 });
 
 t.test("decoding rejects terms and indexes that the log cannot store", async (t) => {
-  const sent = (message: Parameters<typeof encodeMessage>[0]) =>
+  const roundTrip = (message: Parameters<typeof encodeMessage>[0]) =>
     decodeFrame(encodeFrame([encodeMessage(message)]));
-  t.equal(sent({ kind: "timeout_now", term: maxLogNumber }).length, 1);
+  t.equal(roundTrip({ kind: "timeout_now", term: maxLogNumber }).length, 1);
   for (const message of [
     { kind: "timeout_now", term: maxLogNumber + 1 },
     { kind: "append_accepted", term: 1, matchIndex: maxLogNumber + 1 },
     { kind: "heartbeat", term: 1, commitIndex: maxLogNumber + 1, readContext: 0 },
     { kind: "read_answer", round: "r", index: maxLogNumber + 1 },
   ] as const) {
-    t.throws(() => sent(message), { code: "malformed_message" }, message.kind);
+    t.throws(() => roundTrip(message), { code: "malformed_message" }, message.kind);
   }
 });

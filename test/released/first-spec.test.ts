@@ -5,23 +5,23 @@ import t from "tap";
 import { z } from "zod";
 import { type ServiceSpec, toLegacySpec } from "../../src/model/spec/index.ts";
 import { serviceSpecSchema } from "../../src/model/spec/service-spec.ts";
-import { checkOut, release } from "./release.ts";
+import { checkOutRelease, release } from "./release.ts";
 
 type Schema = z.core.JSONSchema.JSONSchema;
 
 /** Generates one minimal value for each field and enum value of a schema. */
-function samplesOf(schema: Schema): readonly unknown[] {
+function generateSamples(schema: Schema): readonly unknown[] {
   const variants = schema.oneOf ?? schema.anyOf;
-  if (variants) return variants.flatMap(samplesOf);
-  if (schema.items) return samplesOf(schema.items as Schema).map((item) => [item]);
+  if (variants) return variants.flatMap(generateSamples);
+  if (schema.items) return generateSamples(schema.items as Schema).map((item) => [item]);
   if (!schema.properties) return schema.enum ?? [schema.const ?? schema.type];
   return Object.entries(schema.properties).flatMap(([name, field]) =>
-    samplesOf(field as Schema).map((value) => ({ [name]: value })),
+    generateSamples(field as Schema).map((value) => ({ [name]: value })),
   );
 }
 
 await using directory = await mkdtempDisposable(join(tmpdir(), "skein-first-"));
-const program = checkOut(directory.path);
+const program = checkOutRelease(directory.path);
 const skip = program === undefined && `this checkout does not have commit ${release}`;
 
 await t.test(
@@ -29,13 +29,13 @@ await t.test(
   { skip },
   async (t) => {
     const first = await import(join(String(program), "../../src/spec/service-spec.ts"));
-    const textsOf = (schema: z.ZodType) =>
-      new Set(samplesOf(z.toJSONSchema(schema)).map((each) => JSON.stringify(each)));
-    const [then, now] = [textsOf(first.serviceSpecSchema), textsOf(serviceSpecSchema)];
+    const sampleSet = (schema: z.ZodType) =>
+      new Set(generateSamples(z.toJSONSchema(schema)).map((each) => JSON.stringify(each)));
+    const [released, current] = [sampleSet(first.serviceSpecSchema), sampleSet(serviceSpecSchema)];
     const isNewer = (text: string) =>
       toLegacySpec(JSON.parse(text) as ServiceSpec).newer.length > 0;
-    t.ok(then.size > 200 && now.size > then.size);
-    t.same([...then.difference(now)], [], "no field was removed");
-    t.same([...now].filter(isNewer), [...now.difference(then)]);
+    t.ok(released.size > 200 && current.size > released.size);
+    t.same([...released.difference(current)], [], "no field was removed");
+    t.same([...current].filter(isNewer), [...current.difference(released)]);
   },
 );

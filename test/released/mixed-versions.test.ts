@@ -3,36 +3,39 @@ import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
-import { Cluster, clusterUnavailable } from "../e2e/names/cluster.ts";
-import { probing } from "../e2e/names/probe.ts";
-import { checkOut } from "./release.ts";
+import { clusterUnavailable, ProbeCluster } from "../e2e/names/cluster.ts";
+import { probeService } from "../e2e/names/probe.ts";
+import { checkOutRelease } from "./release.ts";
 
 const skip = clusterUnavailable() ?? false;
 
 t.test("services on a 0.2 node and an upgraded node reach each other", { skip }, async (t) => {
   const directory = shortDirectory(t);
-  const released = checkOut(directory, "5981e792");
+  const released = checkOutRelease(directory, "5981e792");
   if (released === undefined) {
     t.pass("skipped", { skip: "needs the git history: the clone is shallow" });
     return;
   }
   const skein = join(directory, "skein");
   symlinkSync(released, skein);
-  const cluster = await Cluster.start(t, { skein });
-  const { machines } = cluster;
-  const services = { old: probing("serve old 80", [1]), new: probing("serve new 80", [2]) };
+  const cluster = await ProbeCluster.start(t, { skein });
+  const { hosts } = cluster;
+  const services = {
+    old: probeService("serve old 80", [1]),
+    new: probeService("serve new 80", [2]),
+  };
   await cluster.up("shop", { services });
 
   rmSync(skein);
   symlinkSync(process.env["SKEIN_BUNDLED"] ?? join(root, "bin", "skein"), skein);
-  await machines.signalDaemon(2, "SIGTERM");
+  await hosts.signalDaemon(2, "SIGTERM");
   // Without a handover, no link of the old proxy is left to carry the traffic.
   await cluster.signalProxy(2, "KILL");
-  machines.startDaemon(2);
-  await cluster.untilWhole();
+  hosts.startDaemon(2);
+  await cluster.untilHealthy();
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const versionOn = async (node: number) =>
-    JSON.parse((await machines.skein(node, "status", "--json")).stdout).version;
+    JSON.parse((await hosts.skein(node, "status", "--json")).stdout).version;
   t.strictSame([await versionOn(1), await versionOn(2)], ["0.2.0", version]);
 
   for (const [from, to] of [
@@ -40,8 +43,8 @@ t.test("services on a 0.2 node and an upgraded node reach each other", { skip },
     ["new", "old"],
   ]) {
     const client = await cluster.inside(`shop/${from}`);
-    await cluster.untilAnswers(client, `${to}:80`);
-    t.has(await client.call(`${to}:80`), { by: to }, `TCP from ${from} to ${to}`);
-    t.has(await client.call(`${to}:80`, "udp"), { by: to }, `UDP from ${from} to ${to}`);
+    await cluster.untilReachable(client, `${to}:80`);
+    t.has(await client.connect(`${to}:80`), { by: to }, `TCP from ${from} to ${to}`);
+    t.has(await client.connect(`${to}:80`, "udp"), { by: to }, `UDP from ${from} to ${to}`);
   }
 });

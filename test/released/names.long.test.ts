@@ -3,10 +3,10 @@ import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
-import { Cluster, clusterUnavailable, numbers } from "../e2e/names/cluster.ts";
-import { probing } from "../e2e/names/probe.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../e2e/names/cluster.ts";
+import { probeService } from "../e2e/names/probe.ts";
 import { notLong } from "../tier.ts";
-import { checkOut, release } from "./release.ts";
+import { checkOutRelease, release } from "./release.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 
@@ -15,23 +15,23 @@ t.test(
   { skip, timeout: 600_000 },
   async (t) => {
     const directory = shortDirectory(t);
-    const released = checkOut(directory);
+    const released = checkOutRelease(directory);
     if (released === undefined) {
       t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
       return;
     }
     const skein = join(directory, "skein");
     symlinkSync(released, skein);
-    const cluster = await Cluster.start(t, { skein });
-    const { machines, watch } = cluster;
-    const old = { db: probing("serve db 5432", [2]), web: probing("serve web 80", [1]) };
+    const cluster = await ProbeCluster.start(t, { skein });
+    const { hosts, watch } = cluster;
+    const old = { db: probeService("serve db 5432", [2]), web: probeService("serve web 80", [1]) };
     await cluster.up("shop", { services: old });
     const starts = () =>
       Promise.all(
         Object.keys(old).map(async (name) => {
-          const { machine, container } = await cluster.task(`shop/${name}`);
+          const { host, container } = await cluster.task(`shop/${name}`);
           return await cluster.run(
-            machine,
+            host,
             "docker",
             "inspect",
             "-f",
@@ -45,36 +45,36 @@ t.test(
     rmSync(skein);
     symlinkSync(join(root, "bin", "skein"), skein);
     for (const number of numbers) {
-      await machines.signalDaemon(number, "SIGTERM");
-      machines.startDaemon(number);
-      await cluster.untilWhole();
+      await hosts.signalDaemon(number, "SIGTERM");
+      hosts.startDaemon(number);
+      await cluster.untilHealthy();
     }
     await watch.until("services have addresses", 30_000, async () =>
       (await cluster.skein("ls")).includes("198.18."),
     );
-    const site = { ...probing("serve site 80", [1]), "x-ingress": ["site.localhost:80"] };
+    const site = { ...probeService("serve site 80", [1]), "x-ingress": ["site.localhost:80"] };
     t.match(await cluster.up("site", { services: { site } }), /warning: .* does not serve HTTPS/);
     for (const number of numbers)
       await cluster.run(number, skein, "proxy", "--stop", "--socket", "/run/skein/proxy.sock");
     await watch.until("the proxies are new", 30_000, async () => {
       return !(await cluster.skein("status")).includes("before the upgrade");
     });
-    const services = { ...old, client: probing("serve client 7000", [1]) };
-    const said = await cluster.up("shop", { services });
+    const services = { ...old, client: probeService("serve client 7000", [1]) };
+    const output = await cluster.up("shop", { services });
 
     await t.test("old containers keep running, and new ones reach them by name", async (t) => {
       const client = await cluster.inside("shop/client");
-      t.has(await client.call("web:80"), { by: "web" });
-      t.has(await client.call("db:5432"), { by: "db" });
+      t.has(await client.connect("web:80"), { by: "web" });
+      t.has(await client.connect("db:5432"), { by: "db" });
       t.strictSame(await starts(), before);
     });
 
     await t.test(
       "old containers resolve names once restarted, and up says so until then",
       async (t) => {
-        t.match(said, /skein restart/);
+        t.match(output, /skein restart/);
         await cluster.skein("restart", "-n", "shop", "web", "db");
-        t.has(await (await cluster.inside("shop/web")).call("db:5432"), { by: "db" });
+        t.has(await (await cluster.inside("shop/web")).connect("db:5432"), { by: "db" });
         t.notMatch(await cluster.up("shop", { services }), /skein restart/);
       },
     );

@@ -8,7 +8,7 @@ export const release = "7f83205";
 /**
  * Extracts a release's sources, linked to the current `node_modules`. Returns the path of its CLI.
  */
-export function checkOut(directory: string, commit = release): string | undefined {
+export function checkOutRelease(directory: string, commit = release): string | undefined {
   const archive = spawnSync("git", ["archive", commit], { cwd: root, maxBuffer: 64 << 20 });
   if (archive.status !== 0) return undefined;
   const path = join(directory, "release");

@@ -13,7 +13,7 @@ import type {
 } from "../../src/api/contract/index.ts";
 import { SyncStateStore } from "../../src/features/file-sync/io/receipts.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
-import { checkOut, release } from "./release.ts";
+import { checkOutRelease, release } from "./release.ts";
 
 /**
  * Tests compatibility with released versions: their stored data, and their daemons in a mixed
@@ -32,17 +32,18 @@ function nodesIn(directory: string, program?: readonly string[]): readonly DemoN
   );
 }
 
-function unpacked(t: Test, name: string): string {
+function unpack(t: Test, name: string): string {
   const directory = clusterDirectory(t);
   const packed = readFileSync(new URL(`${name}.tar.br`, import.meta.url));
   spawnSync("tar", ["-x", "-C", directory], { input: brotliDecompressSync(packed) });
   return directory;
 }
 
-const createViewer = (by: DemoNode) => by.skein("token", "create", "--role=viewer", "--name=wall");
+const createViewer = (via: DemoNode) =>
+  via.skein("token", "create", "--role=viewer", "--name=wall");
 
 t.test("data of cluster version 3 loads, and gains roles and an audit log", async (t) => {
-  const directory = unpacked(t, "rules-3");
+  const directory = unpack(t, "rules-3");
   const before = JSON.parse(readFileSync(join(directory, "before.json"), "utf8"));
   const [node] = nodesIn(directory);
   if (node === undefined) throw new Error("no node");
@@ -53,9 +54,9 @@ t.test("data of cluster version 3 loads, and gains roles and an audit log", asyn
   t.match((await node.skein("audit")).stdout, /create +token.*\n +name wall/);
 });
 
-for (const rules of [4, 5])
-  t.test(`data of cluster version ${rules} loads completely`, async (t) => {
-    const directory = unpacked(t, `rules-${rules}`);
+for (const version of [4, 5])
+  t.test(`data of cluster version ${version} loads completely`, async (t) => {
+    const directory = unpack(t, `rules-${version}`);
     const before = JSON.parse(readFileSync(join(directory, "before.json"), "utf8"));
     const [node] = nodesIn(directory);
     if (node === undefined) throw new Error("no node");
@@ -88,9 +89,9 @@ async function openArchive(t: Test, directory: string): Promise<DemoNode> {
   });
   const before = JSON.parse(readFileSync(join(directory, "history.json"), "utf8"));
   const history = await first.json<readonly RevisionView[]>("history", "web", ...shop);
-  const facts = (list: readonly RevisionView[]) =>
+  const summarize = (list: readonly RevisionView[]) =>
     list.map(({ revision, createdAt, index, image }) => ({ revision, createdAt, index, image }));
-  t.strictSame(facts(history), facts(before));
+  t.strictSame(summarize(history), summarize(before));
   t.match((await first.skein("export", "shop")).stdout, /COLOUR: green/);
   t.match((await first.skein("events", ...shop, "--json")).stdout, /"reason"/);
   t.match(await first.json("node", "inspect", "n2"), { labels: { disk: "ssd" } });
@@ -99,7 +100,7 @@ async function openArchive(t: Test, directory: string): Promise<DemoNode> {
 }
 
 t.test(`the data of ${release} loads completely`, async (t) => {
-  await openArchive(t, unpacked(t, release));
+  await openArchive(t, unpack(t, release));
 });
 
 const readJson = (file: string) => JSON.parse(readFileSync(file, "utf8"));
@@ -122,7 +123,7 @@ async function checkSecretAndBlobs(t: Test, node: DemoNode, directory: string): 
 }
 
 t.test("the data of 5981e792 loads completely", async (t) => {
-  const directory = unpacked(t, "5981e792");
+  const directory = unpack(t, "5981e792");
   const syncState = await new SyncStateStore(join(directory, "n1/deliveries")).read(
     "files_site-c6a28d7b",
   );
@@ -134,7 +135,7 @@ t.test("the data of 5981e792 loads completely", async (t) => {
 });
 
 t.test("the audit log of 5981e792 is read", async (t) => {
-  const directory = unpacked(t, "5981e792");
+  const directory = unpack(t, "5981e792");
   const before = readJson(join(directory, "audit.json"));
   // Records expire after a year, so the daemon's clock is set to an hour after they were written.
   const offset = join(directory, "clock");
@@ -152,7 +153,7 @@ t.test("the audit log of 5981e792 is read", async (t) => {
 });
 
 t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
-  const directory = unpacked(t, "5981e792");
+  const directory = unpack(t, "5981e792");
   const [node] = nodesIn(clusterDirectory(t));
   if (node === undefined) throw new Error("no node");
   await formCluster(node, []);
@@ -165,7 +166,7 @@ t.test("a backup of 5981e792 is restored into a new cluster", async (t) => {
 
 t.test(`daemons of ${release} and of the current version form one cluster`, async (t) => {
   const directory = clusterDirectory(t);
-  const released = checkOut(directory);
+  const released = checkOutRelease(directory);
   if (released === undefined) {
     t.pass("skipped", { skip: `git has no ${release} here: the clone is shallow` });
     return;
@@ -177,7 +178,7 @@ t.test(`daemons of ${release} and of the current version form one cluster`, asyn
   const nodes = [one, ...others];
 
   /** Deploys an update through one node, and checks its traffic and logs on all nodes. */
-  async function update(by: DemoNode, version: number): Promise<void> {
+  async function update(via: DemoNode, version: number): Promise<void> {
     const web = {
       image: images[version % 2],
       environment: { ROUND: String(version) },
@@ -186,25 +187,25 @@ t.test(`daemons of ${release} and of the current version form one cluster`, asyn
     };
     const file = join(directory, "compose.yaml");
     writeFileSync(file, JSON.stringify({ name: "mixed", services: { web } }));
-    const up = await by.skein("up", "-f", file);
+    const up = await via.skein("up", "-f", file);
     t.equal(up.status, 0, `round ${version}: ${up.stderr}`);
-    const answer = `version ${(version % 2) + 1}`;
+    const expected = `version ${(version % 2) + 1}`;
     for (const node of nodes) {
-      t.match(await request({ host: node.address, port }), answer, `${node.name} serves it`);
+      t.match(await request({ host: node.address, port }), expected, `${node.name} serves it`);
       const { stdout } = await node.skein("logs", "web", "-n", "mixed");
-      t.equal(stdout.split(`${answer} listens`).length - 1, 3, `${node.name} has all logs`);
+      t.equal(stdout.split(`${expected} listens`).length - 1, 3, `${node.name} has all logs`);
     }
   }
 
-  async function refusesNovelties(by: DemoNode): Promise<void> {
+  async function checkGatedFeatures(via: DemoNode): Promise<void> {
     const file = join(directory, "networks.yaml");
     const services = { web: { image: images[0] }, db: { image: images[0], networks: ["back"] } };
     writeFileSync(file, JSON.stringify({ name: "apart", services, networks: { back: {} } }));
-    const { status, stderr } = await by.skein("up", "--detach", "-f", file);
+    const { status, stderr } = await via.skein("up", "--detach", "-f", file);
     t.not(status, 0, "a file with isolated networks is refused");
     t.match(stderr, /Upgrade first: n[23] \(0\.1\.0\), n[23] \(0\.1\.0\)\./);
     t.match(
-      (await createViewer(by)).stderr,
+      (await createViewer(via)).stderr,
       /Upgrade first: n[23] .*, n[23] /,
       "a viewer token is refused",
     );
@@ -217,7 +218,7 @@ t.test(`daemons of ${release} and of the current version form one cluster`, asyn
     nodes[index] = next;
     await next.start(undefined);
     await until(`${next.name} is upgraded, and all vote`, () => areAllVoters(nodes));
-    if (index === 0) await refusesNovelties(next);
+    if (index === 0) await checkGatedFeatures(next);
     // Deploy through the upgraded node, then through one that is still old.
     await update(nodes[index === 1 ? 2 : index] ?? next, index + 1);
   }

@@ -7,15 +7,15 @@ import {
   GiB,
   gone,
   lost,
-  many,
+  manyTasks,
   type Nodes,
+  PlanFixture,
   paused,
-  planOf,
-  Scene,
+  planOnce,
+  planSteps,
   type ServiceSketch,
   sized,
   starting,
-  stepsOf,
   stopFirst,
   stopping,
   suspect,
@@ -27,7 +27,7 @@ import {
 /**
  * Returns which of two tasks is stopped. It tries both orders, so that neither id nor slot decides.
  */
-function loserOf(
+function findStopped(
   service: ServiceSketch,
   [stays, goes]: readonly [TaskSketch, TaskSketch],
   {
@@ -36,7 +36,7 @@ function loserOf(
   }: { readonly slots?: readonly [number, number]; readonly nodes?: Nodes } = {},
 ) {
   const stopped = (a: TaskSketch, b: TaskSketch) =>
-    planOf(service, { a: { ...a, slot: slots[0] }, b: { ...b, slot: slots[1] } }, nodes)
+    planOnce(service, { a: { ...a, slot: slots[0] }, b: { ...b, slot: slots[1] } }, nodes)
       .command?.stop.map(({ id }) => id)
       .join();
   const both = `${stopped(stays, goes)} ${stopped(goes, stays)}`;
@@ -52,59 +52,62 @@ const pairs: Readonly<Record<string, readonly [TaskSketch, TaskSketch]>> = {
 
 for (const [what, pair] of Object.entries(pairs)) {
   t.test(`of two tasks, the scheduler stops the one that ${what}`, async (t) => {
-    t.equal(loserOf({}, pair), "the second", "in one slot");
-    t.equal(loserOf({ revision: 2 }, pair), "the second", "both outdated");
-    t.equal(loserOf({}, pair, { slots: [2, 3] }), "the second", "when scaling down");
+    t.equal(findStopped({}, pair), "the second", "in one slot");
+    t.equal(findStopped({ revision: 2 }, pair), "the second", "both outdated");
+    t.equal(findStopped({}, pair, { slots: [2, 3] }), "the second", "when scaling down");
   });
 }
 
 t.test("of two revisions the older is stopped, unless the rollout is paused", async (t) => {
   t.equal(
-    loserOf({ revision: 2, template: { image: "same" } }, [{ ...young, revision: 2 }, {}]),
+    findStopped({ revision: 2, template: { image: "same" } }, [{ ...young, revision: 2 }, {}]),
     "the second",
   );
   t.equal(
-    loserOf({ revision: 2 }, [{ ...young, revision: 2 }, {}], { slots: [2, 3] }),
+    findStopped({ revision: 2 }, [{ ...young, revision: 2 }, {}], { slots: [2, 3] }),
     "the second",
   );
-  t.equal(loserOf({ revision: 2, ...paused }, [young, { revision: 2 }]), "the second");
+  t.equal(findStopped({ revision: 2, ...paused }, [young, { revision: 2 }]), "the second");
 });
 
 t.test("of two leaving tasks, one is kept until the slot has a replacement", async (t) => {
   t.equal(
-    loserOf({ revision: 2 }, [young, { on: "n2" }], { nodes: { n2: draining } }),
+    findStopped({ revision: 2 }, [young, { on: "n2" }], { nodes: { n2: draining } }),
     "the second",
   );
-  t.equal(loserOf({}, [{}, young], { nodes: { n1: lost } }), "the second");
-  const unheard = { ...young, on: "n2" };
-  t.equal(loserOf({ revision: 2 }, [{}, unheard], { nodes: { n2: suspect } }), "the second");
-  t.equal(loserOf({ revision: 2 }, [starting, { ...young, ...starting }]), "the second");
+  t.equal(findStopped({}, [{}, young], { nodes: { n1: lost } }), "the second");
+  const unreachable = { ...young, on: "n2" };
+  t.equal(
+    findStopped({ revision: 2 }, [{}, unreachable], { nodes: { n2: suspect } }),
+    "the second",
+  );
+  t.equal(findStopped({ revision: 2 }, [starting, { ...young, ...starting }]), "the second");
   t.strictSame(
-    stepsOf({ revision: 2 }, { a: starting, b: unheard }, { n2: suspect }),
+    planSteps({ revision: 2 }, { a: starting, b: unreachable }, { n2: suspect }),
     ["start web.1 r2 on n1"],
     "an unreachable task that may be the only one serving is kept too",
   );
 });
 
 t.test("among equal tasks, the lowest id or slot is kept", async (t) => {
-  t.strictSame(stepsOf({}, { b: {}, a: {} }), ["stop b"]);
-  t.strictSame(stepsOf({ revision: 2, ...stopFirst }, { b: {}, a: {} }), ["stop b", "stop a"]);
+  t.strictSame(planSteps({}, { b: {}, a: {} }), ["stop b"]);
+  t.strictSame(planSteps({ revision: 2, ...stopFirst }, { b: {}, a: {} }), ["stop b", "stop a"]);
   t.strictSame(
-    stepsOf(
+    planSteps(
       {},
-      many(3, (slot) => ({ slot })),
+      manyTasks(3, (slot) => ({ slot })),
     ),
     ["stop t3", "stop t2"],
   );
 });
 
 t.test("scaling down prefers the node with the most siblings, then the most tasks", async (t) => {
-  const busy = (on: string) => many(3, () => ({ ...stopping, of: "db", on }));
+  const busy = (on: string) => manyTasks(3, () => ({ ...stopping, of: "db", on }));
   const c = { slot: 3, on: "n2" };
-  t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { slot: 2 }, c, ...busy("n2") }), ["stop b"]);
-  t.strictSame(stepsOf({}, { a: { slot: 2 }, c, ...busy("n1") }), ["stop a"]);
+  t.strictSame(planSteps({ replicas: 2 }, { a: {}, b: { slot: 2 }, c, ...busy("n2") }), ["stop b"]);
+  t.strictSame(planSteps({}, { a: { slot: 2 }, c, ...busy("n1") }), ["stop a"]);
   t.strictSame(
-    stepsOf(
+    planSteps(
       { revision: 2 },
       {
         a: { slot: 2 },
@@ -119,23 +122,27 @@ t.test("scaling down prefers the node with the most siblings, then the most task
 
 t.test("scaling down keeps the first replica, and the lowest of those with data", async (t) => {
   const [first, second, third] = [{ ...young }, { ...young, slot: 2 }, { slot: 3 }];
-  t.strictSame(stepsOf({}, { first, third }), ["stop third"], "however young it is");
+  t.strictSame(planSteps({}, { first, third }), ["stop third"], "however young it is");
   t.strictSame(
-    stepsOf({ revision: 2 }, { first, third: { ...third, revision: 2 } }).slice(0, 1),
+    planSteps({ revision: 2 }, { first, third: { ...third, revision: 2 } }).slice(0, 1),
     ["stop third"],
     "even before an update has reached it",
   );
-  t.strictSame(stepsOf({}, { first: starting, third }), ["stop first"], "unless it does not serve");
-  t.strictSame(stepsOf({ replicas: 2 }, { first, second, third }), ["stop second"]);
+  t.strictSame(
+    planSteps({}, { first: starting, third }),
+    ["stop first"],
+    "unless it does not serve",
+  );
+  t.strictSame(planSteps({ replicas: 2 }, { first, second, third }), ["stop second"]);
   const mounts = [{ kind: "volume" as const, source: "data", target: "/data", readOnly: false }];
-  t.strictSame(stepsOf({ replicas: 2, template: { mounts } }, { first, second, third }), [
+  t.strictSame(planSteps({ replicas: 2, template: { mounts } }, { first, second, third }), [
     "stop third",
   ]);
 });
 
 t.test("pack prefers the node with the highest dominant share, then the most tasks", async (t) => {
   const chosen = (first: NonNullable<TaskSketch["held"]>, second: typeof first, more: Tasks = {}) =>
-    stepsOf(
+    planSteps(
       { placement: { constraints: [], strategy: "pack" } },
       {
         a: { ...stopping, of: "db", held: first },
@@ -155,10 +162,10 @@ t.test("when spread preferences tie, siblings decide, then free memory, then the
     placement: { constraints: [], preferences: [{ spread: "node.labels.zone" }] },
   };
   t.strictSame(
-    stepsOf(service, { a: {}, ...many(2, () => ({ ...stopping, of: "db", on: "n2" })) }),
+    planSteps(service, { a: {}, ...manyTasks(2, () => ({ ...stopping, of: "db", on: "n2" })) }),
     ["start web.2 r1 on n2"],
   );
-  t.strictSame(stepsOf(service, {}, { n0: {}, n2: sized(4_000, 9 * GiB) }), [
+  t.strictSame(planSteps(service, {}, { n0: {}, n2: sized(4_000, 9 * GiB) }), [
     "start web.1 r1 on n2",
     "start web.2 r1 on n0",
   ]);
@@ -172,19 +179,19 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
       held: { [what]: amount },
       ...more,
     });
-    function victimsOf(tasks: Tasks, replicas = 1) {
+    function findVictims(tasks: Tasks, replicas = 1) {
       const slotted = Object.fromEntries(
         Object.entries(tasks).map(([id, each], i) => [id, { slot: i + 1, ...each }]),
       );
       const n2 = Object.values(tasks).some(({ on }) => on === "n2") ? sized(100, 100) : draining;
-      const { command, pending } = new Scene(
+      const { command, pending } = new PlanFixture(
         { ...ranked(2), replicas, template: { reservations: { [what]: 50 } } },
         slotted,
         { n1: sized(100, 100), n2 },
       )
-        .beside("low", { replicas: 5 })
-        .beside("mid", ranked(1))
-        .beside("peer", ranked(2))
+        .withService("low", { replicas: 5 })
+        .withService("mid", ranked(1))
+        .withService("peer", ranked(2))
         .plan();
       return {
         ids: command?.stop
@@ -201,38 +208,38 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
         [{ ...young, run: 1 }, {}],
         [{ createdAtMs: 4 }, young],
       ] as const) {
-        t.equal(victimsOf({ a: holding(50, a), b: holding(50, b) }).ids, "b");
-        t.equal(victimsOf({ a: holding(50, b), b: holding(50, a) }).ids, "a");
+        t.equal(findVictims({ a: holding(50, a), b: holding(50, b) }).ids, "b");
+        t.equal(findVictims({ a: holding(50, b), b: holding(50, a) }).ids, "a");
       }
-      t.strictSame(victimsOf({ b: holding(50), a: holding(50) }), {
+      t.strictSame(findVictims({ b: holding(50), a: holding(50) }), {
         ids: "a",
         pending: ["shop/web.1 waits for room on n1: shop/low.2 (priority 0) must stop first."],
       });
-      t.equal(victimsOf({ a: holding(100, { of: "peer" }) }).ids, "");
+      t.equal(findVictims({ a: holding(100, { of: "peer" }) }).ids, "");
       t.equal(
-        victimsOf({ a: holding(40, { of: "mid" }), b: holding(30), c: holding(30) }).ids,
+        findVictims({ a: holding(40, { of: "mid" }), b: holding(30), c: holding(30) }).ids,
         "b c",
       );
     });
 
     t.test("prefers the node with the fewest victims, then the lowest priority", async (t) => {
-      const three = (on: string) => many(3, () => holding(33, { on }));
-      t.equal(victimsOf({ ...three("n1"), b: holding(100, { on: "n2", of: "mid" }) }).ids, "b");
-      t.equal(victimsOf({ ...three("n2"), a: holding(100, { of: "mid" }) }).ids, "a");
+      const three = (on: string) => manyTasks(3, () => holding(33, { on }));
+      t.equal(findVictims({ ...three("n1"), b: holding(100, { on: "n2", of: "mid" }) }).ids, "b");
+      t.equal(findVictims({ ...three("n2"), a: holding(100, { of: "mid" }) }).ids, "a");
       t.equal(
-        victimsOf({ a: holding(100, { of: "mid" }), b: holding(100, { on: "n2" }) }).ids,
+        findVictims({ a: holding(100, { of: "mid" }), b: holding(100, { on: "n2" }) }).ids,
         "b",
       );
-      t.equal(victimsOf({ a: holding(100), b: holding(100, { on: "n2" }) }).ids, "a");
+      t.equal(findVictims({ a: holding(100), b: holding(100, { on: "n2" }) }).ids, "a");
     });
 
     t.test("counts stopping tasks as free capacity, but only once", async (t) => {
       const tasks = { a: holding(50), b: holding(50, stopping), c: holding(50, gone) };
-      t.strictSame(victimsOf(tasks), {
+      t.strictSame(findVictims(tasks), {
         ids: "",
         pending: ["shop/web.1 waits for room on n1: other tasks must stop first."],
       });
-      t.equal(victimsOf(tasks, 2).ids, "a");
+      t.equal(findVictims(tasks, 2).ids, "a");
     });
   });
 }

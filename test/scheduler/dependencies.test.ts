@@ -4,8 +4,8 @@ import type { DependencySpec, ServiceSpec } from "../../src/model/spec/index.ts"
 import { explainService } from "../../src/scheduler/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
-import { ways } from "./update-ways.ts";
-import { World, type WorldOptions, web } from "./world.ts";
+import { updateStrategies } from "./update-ways.ts";
+import { FakeCluster, type FakeClusterOptions, web } from "./world.ts";
 
 const db = serviceKey("shop", "db");
 const two: ServiceSpec["mode"] = { kind: "replicated", replicas: 2 };
@@ -16,13 +16,13 @@ const jobMode: ServiceSpec["mode"] = {
   retries: 0,
 };
 
-function on(condition: DependencySpec["condition"], part: Partial<DependencySpec> = {}) {
+function dependingOn(condition: DependencySpec["condition"], part: Partial<DependencySpec> = {}) {
   return { dependsOn: [{ service: "db", condition, isRequired: true, restart: false, ...part }] };
 }
 
 /** The image name selects a task's behavior. `hangs` runs but never becomes healthy. */
-function world(options: WorldOptions = {}): World {
-  return new World(["n1", "n2"], {
+function createCluster(options: FakeClusterOptions = {}): FakeCluster {
+  return new FakeCluster(["n1", "n2"], {
     behaviourOf: (image) =>
       image.startsWith("hang")
         ? "hangs"
@@ -35,26 +35,27 @@ function world(options: WorldOptions = {}): World {
   });
 }
 
-function putDb(of: World, image: string, part: Partial<ServiceSpec> = {}): void {
+function putDb(cluster: FakeCluster, image: string, part: Partial<ServiceSpec> = {}): void {
   const mode = { kind: "replicated", replicas: 1 } as const;
-  of.put({ name: "db", mode, template: template({ image }), ...part });
+  cluster.put({ name: "db", mode, template: template({ image }), ...part });
 }
 
 /** Marks db healthy, which a fake task never does by itself. */
-function heal(of: World): void {
-  for (const { id } of of.running(db)) of.setStatus(id, { health: "healthy" });
+function heal(cluster: FakeCluster): void {
+  for (const { id } of cluster.running(db)) cluster.setStatus(id, { health: "healthy" });
 }
 
-const why = (of: World) => of.lastPlan.explanations.get(web)?.map(({ message }) => message);
+const pendingMessages = (cluster: FakeCluster) =>
+  cluster.lastPlan.explanations.get(web)?.map(({ message }) => message);
 
 t.test("a service starts once its dependency is", async (t) => {
   t.test("healthy", async (t) => {
-    const shop = world();
+    const shop = createCluster();
     putDb(shop, "hang:1");
-    shop.put({ mode: two, ...on("healthy") });
+    shop.put({ mode: two, ...dependingOn("healthy") });
     shop.run(60_000);
     t.equal(shop.tasks().length, 0);
-    t.strictSame(why(shop), [
+    t.strictSame(pendingMessages(shop), [
       "shop/web.1 waits for db to be healthy (replica 1 is starting).",
       "shop/web.2 waits for db to be healthy (replica 1 is starting).",
     ]);
@@ -64,13 +65,13 @@ t.test("a service starts once its dependency is", async (t) => {
     heal(shop);
     shop.run(10_000);
     t.equal(shop.serving().length, 2, "all of its replicas");
-    t.equal(why(shop), undefined);
+    t.equal(pendingMessages(shop), undefined);
   });
 
   t.test("started, though not healthy yet", async (t) => {
-    const shop = world();
+    const shop = createCluster();
     putDb(shop, "hang:1");
-    shop.put({ mode: two, ...on("started") });
+    shop.put({ mode: two, ...dependingOn("started") });
     shop.plan();
     t.strictSame(
       [shop.tasks(db).length, shop.tasks().length],
@@ -82,22 +83,22 @@ t.test("a service starts once its dependency is", async (t) => {
   });
 
   t.test("completed", async (t) => {
-    const shop = world({ workMs: 20_000 });
+    const shop = createCluster({ workMs: 20_000 });
     putDb(shop, "work:1", { mode: jobMode });
-    shop.put({ mode: two, ...on("completed") });
+    shop.put({ mode: two, ...dependingOn("completed") });
     shop.run(10_000);
     t.equal(shop.tasks().length, 0);
-    t.match(why(shop)?.[0], /^shop\/web\.1 waits for db to complete \(run 1\)\.$/);
+    t.match(pendingMessages(shop)?.[0], /^shop\/web\.1 waits for db to complete \(run 1\)\.$/);
     shop.run(30_000);
     t.equal(shop.serving().length, 2);
   });
 
   t.test("completed again, after reverting to a revision that once succeeded", async (t) => {
-    const shop = world({ workMs: 20_000 });
+    const shop = createCluster({ workMs: 20_000 });
     putDb(shop, "work:1", { mode: jobMode });
     shop.run(30_000);
     putDb(shop, "bad:1", { mode: jobMode });
-    shop.put({ mode: two, ...on("completed") });
+    shop.put({ mode: two, ...dependingOn("completed") });
     shop.run(30_000);
     putDb(shop, "work:1", { mode: jobMode });
     shop.run(10_000);
@@ -107,32 +108,37 @@ t.test("a service starts once its dependency is", async (t) => {
   });
 
   t.test("completed, but not if the job fails", async (t) => {
-    const shop = world();
+    const shop = createCluster();
     putDb(shop, "bad:1", { mode: jobMode });
-    shop.put({ mode: two, ...on("completed") });
+    shop.put({ mode: two, ...dependingOn("completed") });
     shop.run(60_000);
     t.equal(shop.tasks().length, 0);
-    t.match(why(shop)?.[0], /waits for db to complete: its run 1 failed \(task 1 failed once/);
+    t.match(
+      pendingMessages(shop)?.[0],
+      /waits for db to complete: its run 1 failed \(task 1 failed once/,
+    );
   });
 
   t.test("present, unless it is optional", async (t) => {
-    const shop = world();
-    shop.put({ mode: two, ...on("started") });
+    const shop = createCluster();
+    shop.put({ mode: two, ...dependingOn("started") });
     shop.run(5_000);
     t.equal(shop.tasks().length, 0);
-    t.match(why(shop)?.[0], /waits for db to run, but that service does not exist/);
-    shop.put({ mode: two, ...on("started", { isRequired: false }) });
+    t.match(pendingMessages(shop)?.[0], /waits for db to run, but that service does not exist/);
+    shop.put({ mode: two, ...dependingOn("started", { isRequired: false }) });
     shop.run(10_000);
     t.equal(shop.serving().length, 2);
   });
 
   t.test("healthy, also if the service is a job", async (t) => {
-    const shop = world();
+    const shop = createCluster();
     putDb(shop, "hang:1");
-    shop.put({ mode: jobMode, template: template({ image: "work:1" }), ...on("healthy") });
+    shop.put({ mode: jobMode, template: template({ image: "work:1" }), ...dependingOn("healthy") });
     shop.run(10_000);
     t.equal(shop.tasks().length, 0);
-    t.strictSame(why(shop), ["shop/web.1 waits for db to be healthy (replica 1 is starting)."]);
+    t.strictSame(pendingMessages(shop), [
+      "shop/web.1 waits for db to be healthy (replica 1 is starting).",
+    ]);
     heal(shop);
     shop.run(20_000);
     matchWhole(t, shop.state.services.get(web)?.runs, [{ state: "succeeded" }]);
@@ -140,9 +146,9 @@ t.test("a service starts once its dependency is", async (t) => {
 });
 
 t.test("a revision that has started no longer waits for dependencies", async (t) => {
-  const shop = world();
+  const shop = createCluster();
   putDb(shop, "hang:1");
-  shop.put({ mode: two, ...on("healthy") });
+  shop.put({ mode: two, ...dependingOn("healthy") });
   shop.run(5_000);
   heal(shop);
   shop.run(10_000);
@@ -159,7 +165,7 @@ t.test("a revision that has started no longer waits for dependencies", async (t)
 t.test("an update waits for dependencies while the old revision serves", async (t) => {
   for (const order of ["start-first", "stop-first"] as const) {
     t.test(order, async (t) => {
-      const shop = world({ workMs: 30_000 });
+      const shop = createCluster({ workMs: 30_000 });
       const update = {
         parallelism: 2,
         delayMs: 0,
@@ -169,14 +175,19 @@ t.test("an update waits for dependencies while the old revision serves", async (
         maxFailureRatio: 0,
       } as const;
       putDb(shop, "work:1", { mode: jobMode });
-      shop.put({ mode: two, update, ...on("completed") });
+      shop.put({ mode: two, update, ...dependingOn("completed") });
       shop.run(60_000);
       t.equal(shop.serving().length, 2);
       putDb(shop, "work:2", { mode: jobMode });
-      shop.put({ mode: two, update, template: template({ image: "web:2" }), ...on("completed") });
+      shop.put({
+        mode: two,
+        update,
+        template: template({ image: "web:2" }),
+        ...dependingOn("completed"),
+      });
       shop.run(10_000, () => t.equal(shop.serving().length, 2));
       t.ok(shop.running().every(({ revision }) => revision === 1));
-      t.match(why(shop)?.[0], /waits for db to complete \(run 2\)/);
+      t.match(pendingMessages(shop)?.[0], /waits for db to complete \(run 2\)/);
       t.test("a task whose node is lost moves with its old revision", async (t) => {
         shop.setMember("n1", "failed");
         shop.run(12_000);
@@ -196,9 +207,9 @@ t.test("an update waits for dependencies while the old revision serves", async (
 
 t.test("while an update waits, an evicted task moves once and keeps its revision", async (t) => {
   const waiting = (spec: Partial<ServiceSpec> = {}) => {
-    const shop = world();
+    const shop = createCluster();
     const put = (more: Partial<ServiceSpec>) =>
-      shop.put({ mode: two, ...on("completed"), ...spec, ...more });
+      shop.put({ mode: two, ...dependingOn("completed"), ...spec, ...more });
     putDb(shop, "work:1", { mode: jobMode });
     put({});
     shop.run(60_000);
@@ -209,7 +220,7 @@ t.test("while an update waits, an evicted task moves once and keeps its revision
     shop.run(10_000);
     return { shop, update };
   };
-  const seenIn = (shop: World) => {
+  const seenIn = (shop: FakeCluster) => {
     const seen = new Set<string>();
     shop.run(30_000, () => {
       for (const { id } of shop.tasks()) seen.add(id);
@@ -237,7 +248,7 @@ t.test("while an update waits, an evicted task moves once and keeps its revision
 });
 
 t.test("with every strategy, a waiting service converges after a fault", async (t) => {
-  const disturbances: Record<string, (shop: World) => void> = {
+  const disturbances: Record<string, (shop: FakeCluster) => void> = {
     drain: (shop) => shop.drain("n1"),
     loss: (shop) => shop.setMember("n1", "failed"),
     failure: (shop) => {
@@ -245,11 +256,16 @@ t.test("with every strategy, a waiting service converges after a fault", async (
     },
     scale: (shop) => shop.scale(3),
   };
-  for (const [way, spec] of Object.entries(ways)) {
+  for (const [strategy, spec] of Object.entries(updateStrategies)) {
     for (const [what, disturb] of Object.entries(disturbances)) {
-      const shop = world();
+      const shop = createCluster();
       const put = (image: string) =>
-        shop.put({ mode: two, template: template({ image }), ...on("completed"), ...spec });
+        shop.put({
+          mode: two,
+          template: template({ image }),
+          ...dependingOn("completed"),
+          ...spec,
+        });
       putDb(shop, "work:1", { mode: jobMode });
       put("web:1");
       shop.run(30_000);
@@ -261,7 +277,7 @@ t.test("with every strategy, a waiting service converges after a fault", async (
       shop.run(60_000, () => {
         for (const { id } of shop.tasks()) seen.add(id);
       });
-      t.ok(seen.size <= 3, `${way}, ${what}: ${seen.size} tasks`);
+      t.ok(seen.size <= 3, `${strategy}, ${what}: ${seen.size} tasks`);
       t.ok(
         shop.running().every(({ revision }) => revision === 1),
         "all of the old revision",
@@ -277,9 +293,9 @@ t.test("with every strategy, a waiting service converges after a fault", async (
 });
 
 t.test("with `restart`, tasks are replaced after their dependency is updated", async (t) => {
-  const shop = world();
+  const shop = createCluster();
   putDb(shop, "db:1");
-  shop.put({ mode: two, ...on("started", { restart: true }) });
+  shop.put({ mode: two, ...dependingOn("started", { restart: true }) });
   shop.run(30_000);
   const before = shop.running().map(({ id }) => id);
   t.equal(before.length, 2);
@@ -305,32 +321,32 @@ t.test("with `restart`, tasks are replaced after their dependency is updated", a
 
 t.test("a dependency with no replicas is not waited for", async (t) => {
   for (const condition of ["started", "healthy", "completed"] as const) {
-    const shop = world();
+    const shop = createCluster();
     putDb(shop, "db:1", { mode: { kind: "replicated", replicas: 0 } });
-    shop.put({ mode: two, ...on(condition) });
+    shop.put({ mode: two, ...dependingOn(condition) });
     shop.run(10_000);
     t.equal(shop.serving().length, 2, condition);
   }
 });
 
 t.test("a re-enabled job runs before its dependent starts", async (t) => {
-  const shop = world();
+  const shop = createCluster();
   putDb(shop, "work:1", { mode: { kind: "replicated", replicas: 0 } });
   shop.run(10_000);
   putDb(shop, "work:1", { mode: jobMode });
-  shop.put({ mode: two, ...on("completed") });
+  shop.put({ mode: two, ...dependingOn("completed") });
   shop.run(60_000);
   t.equal(shop.state.services.get(db)?.runs?.at(-1)?.state, "succeeded");
   t.equal(shop.serving().length, 2);
 });
 
 t.test("tasks with `volumes_from` run on the node of their source, and follow it", async (t) => {
-  const shop = world();
+  const shop = createCluster();
   const volumeSources = [{ service: "db", container: "", readOnly: false }];
   shop.put({
     mode: two,
     template: template({ volumeSources }),
-    ...on("started", { restart: true }),
+    ...dependingOn("started", { restart: true }),
   });
   for (const value of ["n2", "n1"]) {
     putDb(shop, "db:1", {

@@ -3,12 +3,12 @@ import { nodeId, taskId } from "../../src/lib/index.ts";
 import { task, template } from "../builders.ts";
 import {
   gone,
-  many,
+  manyTasks,
   now,
-  planOf,
-  Scene,
+  PlanFixture,
+  planOnce,
+  planSteps,
   type ServiceSketch,
-  stepsOf,
   type Tasks,
 } from "./scene.ts";
 import { web } from "./world.ts";
@@ -17,20 +17,20 @@ const ids = (tasks: readonly { readonly id: string }[]) => tasks.map(({ id }) =>
 const n1 = nodeId("n1");
 
 t.test("a draft lists tasks by slot, then id, including its own changes", async (t) => {
-  const scene = new Scene({}, { c: gone, a: { ...gone, slot: 2 }, b: gone, d: {} });
-  const draft = scene.draft();
+  const fixture = new PlanFixture({}, { c: gone, a: { ...gone, slot: 2 }, b: gone, d: {} });
+  const draft = fixture.draft();
   const lists = () => [draft.tasksOf(web), draft.stoppedTasks(web), draft.tasksOnNode(n1)].map(ids);
   t.strictSame(lists(), ["b c d a", "b c a", "c a b d"]);
-  draft.stop(scene.task("d"), "");
+  draft.stop(fixture.task("d"), "");
   draft.create(task(), template());
   t.strictSame(lists(), ["b c d new1 a", "b c d a", "c a b d new1"]);
-  draft.forget(scene.task("c"));
+  draft.forget(fixture.task("c"));
   t.strictSame(lists(), ["b d new1 a", "b d a", "a b d new1"]);
   t.strictSame(draft.tasksOnNode(nodeId("n2")), []);
 });
 
 t.test("a filter hides other tasks only during its action", async (t) => {
-  const draft = new Scene(
+  const draft = new PlanFixture(
     {},
     { a: {}, b: gone, c: { slot: 2 }, d: { ...gone, slot: 2 }, e: {} },
   ).draft();
@@ -54,7 +54,7 @@ t.test("a filter hides other tasks only during its action", async (t) => {
 });
 
 t.test("the next wake time is the earliest requested time in the future", async (t) => {
-  const draft = new Scene().draft();
+  const draft = new PlanFixture().draft();
   draft.wakeAt(now);
   t.strictSame(draft.outcome(), { command: undefined, explanations: new Map() });
   for (const ms of [5, 1, 9]) draft.wakeAt(now + ms);
@@ -62,7 +62,7 @@ t.test("the next wake time is the earliest requested time in the future", async 
 });
 
 t.test("the command has the draft's changes and the versions of existing services", async (t) => {
-  t.strictSame(planOf({ isStopped: true }, { a: {}, z: { of: "z" }, b: { of: "b" } }).command, {
+  t.strictSame(planOnce({ isStopped: true }, { a: {}, z: { of: "z" }, b: { of: "b" } }).command, {
     kind: "update_tasks",
     basedOn: { [web]: 7 },
     create: [],
@@ -80,20 +80,20 @@ t.test("a plan ends after 500 changes of any kind", async (t) => {
   const job = {
     mode: { kind: "replicated-job", completions: 600, parallelism: 600, retries: 0 },
   } as const;
-  const done = many(10, (slot) => ({ slot, run: 1, status: { phase: "completed" } }));
-  t.equal(planOf(job, done).command?.create.length, 490);
+  const done = manyTasks(10, (slot) => ({ slot, run: 1, status: { phase: "completed" } }));
+  t.equal(planOnce(job, done).command?.create.length, 490);
   t.equal(
-    stepsOf(
+    planSteps(
       { replicas: 0 },
-      many(501, () => gone),
+      manyTasks(501, () => gone),
     ).length,
     500,
   );
-  const old = many(499, () => ({ of: "a" }));
+  const old = manyTasks(499, () => ({ of: "a" }));
   const afterOthers = (service: ServiceSketch, tasks: Tasks = {}) =>
-    new Scene(service, { ...old, ...tasks, z: { of: "z" } })
-      .beside("a", { isStopped: true })
-      .beside("z", { isStopped: true })
+    new PlanFixture(service, { ...old, ...tasks, z: { of: "z" } })
+      .withService("a", { isStopped: true })
+      .withService("z", { isStopped: true })
       .plan()
       .steps.slice(499);
   const two = { x: {}, y: { slot: 2 } };
@@ -105,10 +105,10 @@ t.test("a plan ends after 500 changes of any kind", async (t) => {
 });
 
 t.test("services are planned by priority, then by name", async (t) => {
-  const scene = new Scene()
-    .beside("z", { placement: { constraints: [], priority: 1 } })
-    .beside("a");
-  t.strictSame(scene.plan().steps, [
+  const fixture = new PlanFixture()
+    .withService("z", { placement: { constraints: [], priority: 1 } })
+    .withService("a");
+  t.strictSame(fixture.plan().steps, [
     "start z.1 r1 on n1",
     "start a.1 r1 on n2",
     "start web.1 r1 on n1",

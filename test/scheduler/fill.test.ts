@@ -3,10 +3,10 @@ import type { NodeReport } from "../../src/model/state/index.ts";
 import {
   draining,
   emptied,
-  everywhere,
   failedAgo,
   fenced,
   GiB,
+  globalMode,
   gone,
   hostPort,
   lost,
@@ -14,16 +14,16 @@ import {
   notOn,
   now,
   paused,
-  planOf,
+  planOnce,
+  planSteps,
   type ServiceSketch,
-  sick,
   sized,
   starting,
-  stepsOf,
   stopFirst,
   stopping,
   suspect,
   type TaskSketch,
+  unhealthy,
   upFor,
 } from "./scene.ts";
 
@@ -32,23 +32,27 @@ const keepOriginal = { failover: { reconnect: "keep-original" } } as const;
 
 t.test("a slot waits for its own predecessor if the two must not overlap", async (t) => {
   const waits = ["shop/web.1 waits until its predecessor on n1 has stopped."];
-  t.strictSame(stepsOf({}, { a: { ...stopping, slot: 2 }, b: stopping }), ["start web.1 r1 on n2"]);
-  t.strictSame(planOf({ template: hostPort }, { a: stopping }).pending, waits);
-  t.strictSame(planOf({}, { a: { ...emptied, ...stopping } }).pending, waits);
-  t.strictSame(stepsOf({ ...stopFirst, replicas: 2 }, { a: { ...stopping, slot: 3 } }), [
+  t.strictSame(planSteps({}, { a: { ...stopping, slot: 2 }, b: stopping }), [
     "start web.1 r1 on n2",
   ]);
-  t.strictSame(stepsOf(stopFirst, { a: { ...gone, slot: 3 } }), [
+  t.strictSame(planOnce({ template: hostPort }, { a: stopping }).pending, waits);
+  t.strictSame(planOnce({}, { a: { ...emptied, ...stopping } }).pending, waits);
+  t.strictSame(planSteps({ ...stopFirst, replicas: 2 }, { a: { ...stopping, slot: 3 } }), [
+    "start web.1 r1 on n2",
+  ]);
+  t.strictSame(planSteps(stopFirst, { a: { ...gone, slot: 3 } }), [
     "start web.1 r1 on n1",
     "forget a",
   ]);
-  t.strictSame(stepsOf({ ...stopFirst, ...everywhere }, { a: stopping }), ["start web.1 r1 on n2"]);
+  t.strictSame(planSteps({ ...stopFirst, ...globalMode }, { a: stopping }), [
+    "start web.1 r1 on n2",
+  ]);
 });
 
 t.test("an unreachable node's global task is neither created nor updated", async (t) => {
   for (const more of [{}, { a: {} }]) {
-    const { steps, pending } = planOf(
-      { ...updating, ...everywhere },
+    const { steps, pending } = planOnce(
+      { ...updating, ...globalMode },
       { ...more, b: { on: "n2" } },
       { n1: suspect },
     );
@@ -83,28 +87,28 @@ t.test("a task and its successor both record the cause of the replacement", asyn
       "Updated to revision 2; a new task on n2 replaces it.",
     ],
   ];
-  for (const [service, n1, comes, goes] of cases) {
-    const { reasons, command } = planOf(service, { a: {} }, { n1 });
-    t.strictSame([reasons, command?.create[0]?.replaces], [[comes], "a"]);
+  for (const [service, n1, createReason, stopReason] of cases) {
+    const { reasons, command } = planOnce(service, { a: {} }, { n1 });
+    t.strictSame([reasons, command?.create[0]?.replaces], [[createReason], "a"]);
     const b = { on: "n2", revision: service.revision ?? 1 };
-    t.strictSame(stepsOf(service, { a: {}, b: { ...b, ...starting } }, { n1 }), []);
-    t.strictSame(planOf(service, { a: {}, b }, { n1 }).reasons, [goes]);
+    t.strictSame(planSteps(service, { a: {}, b: { ...b, ...starting } }, { n1 }), []);
+    t.strictSame(planOnce(service, { a: {}, b }, { n1 }).reasons, [stopReason]);
   }
-  t.strictSame(planOf({}, { a: { on: "removed" } }).reasons, [
+  t.strictSame(planOnce({}, { a: { on: "removed" } }).reasons, [
     "Fills an empty slot of the service.",
   ]);
 });
 
 t.test("a fenced task stops before it moves, and only if it has somewhere to go", async (t) => {
-  t.strictSame(planOf(fenced, { a: {} }, { n1: draining }).reasons, [
+  t.strictSame(planOnce(fenced, { a: {} }, { n1: draining }).reasons, [
     "Its node is draining; it stops before another one starts.",
   ]);
   t.strictSame(
-    planOf({ ...fenced, ...notOn("n1"), replicas: 2 }, { a: {}, b: { slot: 2 } }).reasons,
+    planOnce({ ...fenced, ...notOn("n1"), replicas: 2 }, { a: {}, b: { slot: 2 } }).reasons,
     ["Its node does not meet the constraints any more; it stops before another one starts."],
   );
-  t.strictSame(stepsOf(fenced, { a: {} }, { n1: draining, n2: draining }), []);
-  t.strictSame(planOf(fenced, { a: {} }, { n1: lost, n2: draining }).reasons, [
+  t.strictSame(planSteps(fenced, { a: {} }, { n1: draining, n2: draining }), []);
+  t.strictSame(planOnce(fenced, { a: {} }, { n1: lost, n2: draining }).reasons, [
     "Its node was lost.",
   ]);
 });
@@ -116,7 +120,7 @@ t.test("with keep-original, a moved replacement still replaces the original", as
     [notOn("n2"), {}, ["stop b"]],
     [{}, draining, []],
   ] as const) {
-    const { steps, command } = planOf({ ...keepOriginal, ...service }, tasks, {
+    const { steps, command } = planOnce({ ...keepOriginal, ...service }, tasks, {
       n1: lost,
       n2,
       n3: {},
@@ -124,17 +128,17 @@ t.test("with keep-original, a moved replacement still replaces the original", as
     t.strictSame([steps, command?.create[0]?.replaces], [[...stops, "start web.1 r1 on n3"], "a"]);
   }
   t.strictSame(
-    stepsOf({}, tasks, { n1: lost, n2: draining }),
+    planSteps({}, tasks, { n1: lost, n2: draining }),
     ["stop a"],
     "by default the lost task is stopped",
   );
   t.strictSame(
-    stepsOf(keepOriginal, tasks, { n1: draining }),
+    planSteps(keepOriginal, tasks, { n1: draining }),
     ["stop a"],
     "an original that is not lost is stopped",
   );
   t.strictSame(
-    planOf(
+    planOnce(
       { ...keepOriginal, replicas: 2 },
       { a: {}, b: { slot: 2 } },
       { n1: lost },
@@ -150,11 +154,11 @@ t.test("an update stops first only if an eligible node is large enough", async (
   };
   const n1 = sized(1);
   for (const n2 of [{}, { report: null }])
-    t.strictSame(stepsOf(large, { a: {} }, { n1, n2 }), ["stop a"]);
+    t.strictSame(planSteps(large, { a: {} }, { n1, n2 }), ["stop a"]);
   for (const n2 of [sized(3_999), sized(4_000, 8 * GiB - 1)])
-    t.strictSame(stepsOf(large, { a: {} }, { n1, n2 }), []);
-  t.strictSame(stepsOf({ ...large, ...notOn("n2") }, { a: {} }, { n1 }), []);
-  t.strictSame(stepsOf({ ...large, ...everywhere }, { a: {}, b: { on: "n2" } }, { n1 }), [
+    t.strictSame(planSteps(large, { a: {} }, { n1, n2 }), []);
+  t.strictSame(planSteps({ ...large, ...notOn("n2") }, { a: {} }, { n1 }), []);
+  t.strictSame(planSteps({ ...large, ...globalMode }, { a: {}, b: { on: "n2" } }, { n1 }), [
     "stop b",
   ]);
 });
@@ -166,7 +170,7 @@ t.test("an update skips a slot that is backing off", async (t) => {
     ["start-first", "start web.2 r2 on n2"],
   ] as const) {
     t.strictSame(
-      stepsOf({ revision: 2, replicas: 2, update: { order, failureAction: "continue" } }, tasks),
+      planSteps({ revision: 2, replicas: 2, update: { order, failureAction: "continue" } }, tasks),
       [step],
     );
   }
@@ -174,7 +178,7 @@ t.test("an update skips a slot that is backing off", async (t) => {
 
 t.test("an update waits for its image until the third attempt has failed", async (t) => {
   const withReport = (report: Partial<NodeReport>) =>
-    planOf(updating, { a: {} }, { n1: { report } });
+    planOnce(updating, { a: {} }, { n1: { report } });
   const after = (failures: number) =>
     withReport({ images: [{ image: "web:2", isThere: false, failures, message: "denied" }] });
   t.strictSame(withReport({ images: [] }).pending, [
@@ -183,7 +187,7 @@ t.test("an update waits for its image until the third attempt has failed", async
   t.strictSame(after(2).pending, ["shop/web.1 is not updated: n1 cannot fetch web:2: denied"]);
   t.strictSame(after(3).steps, ["rollout paused"]);
   t.strictSame(
-    [1, 2].map((rules) => withReport({ rules, images: [] }).steps),
+    [1, 2].map((version) => withReport({ rules: version, images: [] }).steps),
     [["stop a"], []],
     "an older daemon does not prefetch",
   );
@@ -196,8 +200,8 @@ t.test("an update waits for its image until the third attempt has failed", async
   );
   for (const service of [updating, { revision: 2, template: hostPort }]) {
     t.strictSame(
-      stepsOf(
-        { ...service, ...everywhere },
+      planSteps(
+        { ...service, ...globalMode },
         { a: {}, b: { on: "n2" }, c: { on: "n3" } },
         { n1: { report: { images: [] } }, n3: {} },
       ),
@@ -212,13 +216,13 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
     `a failing task is stopped first if its ${what} is enough for the successor`,
     async (t) => {
       const steps = (a: TaskSketch, amount: number) =>
-        stepsOf(
+        planSteps(
           { revision: 2, template: { reservations: { [what]: 100 } } },
           { a: { ...a, on: "n2" } },
           { n1: draining, n2: sized(amount, amount) },
         );
-      t.strictSame(steps(sick, 100), ["stop a"]);
-      t.strictSame(steps(sick, 99), []);
+      t.strictSame(steps(unhealthy, 100), ["stop a"]);
+      t.strictSame(steps(unhealthy, 99), []);
       t.strictSame(steps(starting, 100), []);
       t.strictSame(
         steps({ status: { restarts: 2, sinceMs: now } }, 100),
@@ -230,14 +234,17 @@ for (const what of ["cpuMillis", "memoryBytes"] as const) {
 }
 
 t.test("a failing task stays if its successor is not blocked by capacity", async (t) => {
-  t.strictSame(stepsOf({ revision: 2 }, { a: sick }, { n1: suspect, n2: draining }), []);
-  t.strictSame(stepsOf({ template: hostPort }, { a: sick }, { n1: draining, n2: draining }), []);
+  t.strictSame(planSteps({ revision: 2 }, { a: unhealthy }, { n1: suspect, n2: draining }), []);
+  t.strictSame(
+    planSteps({ template: hostPort }, { a: unhealthy }, { n1: draining, n2: draining }),
+    [],
+  );
 });
 
 t.test(
   "a successor prefers its predecessor's node, above all the one with its volumes",
   async (t) => {
-    const [stopReason = ""] = planOf(
+    const [stopReason = ""] = planOnce(
       { revision: 2 },
       { a: { status: { holdsVolumes: true } } },
     ).reasons;
@@ -246,41 +253,44 @@ t.test(
       "Stopped first, to be updated to revision 2. Its volumes wait on its node.",
     );
     const others = { b: emptied, c: { ...emptied, on: "n2" }, d: gone, e: { ...emptied, slot: 2 } };
-    t.equal(stepsOf({}, { a: emptied, ...others })[0], "start web.1 r1 on n2");
+    t.equal(planSteps({}, { a: emptied, ...others })[0], "start web.1 r1 on n2");
     t.equal(
-      stepsOf({}, { a: { ...gone, stopReason, on: "n3" }, ...others }, { n3: {} })[0],
+      planSteps({}, { a: { ...gone, stopReason, on: "n3" }, ...others }, { n3: {} })[0],
       "start web.1 r1 on n3",
     );
-    t.equal(stepsOf({}, { a: { ...emptied, slot: 3 } })[0], "start web.3 r1 on n1");
+    t.equal(planSteps({}, { a: { ...emptied, slot: 3 } })[0], "start web.3 r1 on n1");
   },
 );
 
 t.test("an emptied slot stops counting once another slot takes its capacity", async (t) => {
   const service = { replicas: 2, template: { reservations: { cpuMillis: 4_000 } } };
   const b = { ...emptied, slot: 2, on: "n2" };
-  t.strictSame(stepsOf(service, { a: {}, b }, { n1: lost }), ["start web.1 r1 on n2", "forget b"]);
-  t.strictSame(stepsOf(service, { a: emptied, b }, { n1: draining }), [
+  t.strictSame(planSteps(service, { a: {}, b }, { n1: lost }), [
+    "start web.1 r1 on n2",
+    "forget b",
+  ]);
+  t.strictSame(planSteps(service, { a: emptied, b }, { n1: draining }), [
     "start web.1 r1 on n2",
     "forget a",
   ]);
-  t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...stopping } }, { n1: lost }), [
+  t.strictSame(planSteps({ replicas: 2 }, { a: {}, b: { ...b, ...stopping } }, { n1: lost }), [
     "start web.1 r1 on n2",
   ]);
-  t.strictSame(stepsOf({ replicas: 2 }, { a: {}, b: { ...b, ...failedAgo(0) } }, { n1: lost }), [
+  t.strictSame(planSteps({ replicas: 2 }, { a: {}, b: { ...b, ...failedAgo(0) } }, { n1: lost }), [
     "start web.1 r1 on n2",
   ]);
 });
 
 t.test("while a rollout is paused, new and moved tasks get the running revision", async (t) => {
   const service = { revision: 4, ...paused };
-  t.strictSame(stepsOf(service, { a: {} }, { n1: draining }), ["start web.1 r1 on n2"]);
-  t.strictSame(stepsOf({ revision: 4 }, { a: {} }, { n1: draining }), ["start web.1 r4 on n2"]);
+  t.strictSame(planSteps(service, { a: {} }, { n1: draining }), ["start web.1 r1 on n2"]);
+  t.strictSame(planSteps({ revision: 4 }, { a: {} }, { n1: draining }), ["start web.1 r4 on n2"]);
   t.strictSame(
-    stepsOf(
+    planSteps(
       { ...service, replicas: 4 },
       { a: {}, b: { slot: 2, revision: 2 }, c: { slot: 3, revision: 4 } },
     ),
     ["start web.4 r2 on n2"],
   );
-  t.strictSame(stepsOf(service), ["start web.1 r4 on n1"]);
+  t.strictSame(planSteps(service), ["start web.1 r4 on n1"]);
 });

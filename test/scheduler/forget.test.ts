@@ -4,15 +4,15 @@ import { preemptedReason } from "../../src/scheduler/reasons.ts";
 import {
   draining,
   emptied,
-  everywhere,
   failedAgo,
+  globalMode,
   gone,
   lost,
-  many,
+  manyTasks,
   notOn,
+  PlanFixture,
   paused,
-  planOf,
-  Scene,
+  planOnce,
   sized,
   starting,
   stopping,
@@ -22,10 +22,10 @@ import {
 } from "./scene.ts";
 import { web } from "./world.ts";
 
-function forgotten(...sketches: Parameters<typeof planOf>): readonly string[] {
-  const scene = new Scene(...sketches);
-  const draft = scene.draft();
-  pruneStoppedTasks(draft, web, scene.service);
+function prunedIds(...sketches: Parameters<typeof planOnce>): readonly string[] {
+  const fixture = new PlanFixture(...sketches);
+  const draft = fixture.draft();
+  pruneStoppedTasks(draft, web, fixture.service);
   return draft.outcome().command?.forget ?? [];
 }
 
@@ -33,38 +33,38 @@ const preempted = { ...gone, stopReason: preemptedReason("db.1", { higher: 1, lo
 
 t.test("the last seven failures of a slot are kept for ten minutes", async (t) => {
   t.strictSame(
-    forgotten({}, { a: failedAgo(600_000), b: failedAgo(600_001), c: stopping, d: gone }),
+    prunedIds({}, { a: failedAgo(600_000), b: failedAgo(600_001), c: stopping, d: gone }),
     ["b", "d"],
   );
-  const onTwo = many(8, (n) => ({ ...failedAgo(n), on: `n${1 + (n % 2)}` }));
-  t.strictSame(forgotten({}, onTwo), ["t8"]);
-  t.strictSame(forgotten(everywhere, onTwo), []);
+  const onTwo = manyTasks(8, (n) => ({ ...failedAgo(n), on: `n${1 + (n % 2)}` }));
+  t.strictSame(prunedIds({}, onTwo), ["t8"]);
+  t.strictSame(prunedIds(globalMode, onTwo), []);
 });
 
 t.test("a slot's failures are pruned once it has served for a minute", async (t) => {
   const a = failedAgo(90_000);
-  t.strictSame(forgotten({}, { a, b: upFor(59_999), c: { slot: 2 }, d: starting }), []);
-  t.strictSame(forgotten({}, { a, b: { ...upFor(60_000), on: "n2" }, c: starting }), ["a"]);
-  t.strictSame(forgotten(everywhere, { a, b: { ...a, on: "n2" }, c: {} }), ["a"]);
+  t.strictSame(prunedIds({}, { a, b: upFor(59_999), c: { slot: 2 }, d: starting }), []);
+  t.strictSame(prunedIds({}, { a, b: { ...upFor(60_000), on: "n2" }, c: starting }), ["a"]);
+  t.strictSame(prunedIds(globalMode, { a, b: { ...a, on: "n2" }, c: {} }), ["a"]);
 });
 
 t.test("all stopped tasks of a service without replicas are pruned", async (t) => {
   for (const service of [{ replicas: 0 }, { isStopped: true }] as const)
-    t.strictSame(forgotten(service, { a: failedAgo(0), b: preempted }), ["a", "b"]);
+    t.strictSame(prunedIds(service, { a: failedAgo(0), b: preempted }), ["a", "b"]);
 });
 
 t.test("the last stopped old task is kept until the new ones are stable", async (t) => {
   const old = { a: gone, b: { ...gone, stoppedAtIndex: 60 }, c: gone };
   const beside = (sketch: TaskSketch) => ({ ...old, d: { revision: 2, ...sketch } });
-  t.strictSame(forgotten({ revision: 2 }, old), ["a", "c"]);
-  t.strictSame(forgotten({ revision: 2, update: { monitorMs: 0 } }, beside(starting)), ["a", "c"]);
-  t.equal(planOf({ revision: 2 }, beside(starting)).wakesInMs, undefined);
-  const { steps, wakesInMs } = planOf({ revision: 2 }, beside(upFor(4_999)));
+  t.strictSame(prunedIds({ revision: 2 }, old), ["a", "c"]);
+  t.strictSame(prunedIds({ revision: 2, update: { monitorMs: 0 } }, beside(starting)), ["a", "c"]);
+  t.equal(planOnce({ revision: 2 }, beside(starting)).wakesInMs, undefined);
+  const { steps, wakesInMs } = planOnce({ revision: 2 }, beside(upFor(4_999)));
   t.strictSame([steps, wakesInMs], [["forget a", "forget c"], 1]);
-  t.strictSame(forgotten({ revision: 2 }, beside(upFor(5_000))), ["a", "b", "c"]);
-  t.strictSame(forgotten({ revision: 2, ...paused }, old), ["a", "b", "c"]);
+  t.strictSame(prunedIds({ revision: 2 }, beside(upFor(5_000))), ["a", "b", "c"]);
+  t.strictSame(prunedIds({ revision: 2, ...paused }, old), ["a", "b", "c"]);
   t.strictSame(
-    forgotten({ revision: 2, mode: { kind: "global-job", retries: 0 } }, { a: emptied }),
+    prunedIds({ revision: 2, mode: { kind: "global-job", retries: 0 } }, { a: emptied }),
     ["a"],
   );
 });
@@ -75,35 +75,35 @@ for (const [what, a] of [
 ] as const) {
   t.test(`the last task that ${what} is kept while its slot is empty`, async (t) => {
     t.strictSame(
-      forgotten(
+      prunedIds(
         { replicas: 3 },
         { a, b: a, c: gone, d: { ...a, slot: 2 }, e: { slot: 2, on: "n2" } },
       ),
       ["a", "c", "d"],
     );
-    t.strictSame(forgotten(everywhere, { a, b: { ...a, on: "n2" }, c: {} }), ["a"]);
+    t.strictSame(prunedIds(globalMode, { a, b: { ...a, on: "n2" }, c: {} }), ["a"]);
   });
 }
 
 t.test("a task stopped for an update is pruned if its slot would be empty anyway", async (t) => {
   const a = emptied;
-  t.strictSame(forgotten({}, { a, b: { slot: 2 } }), ["a"]);
-  t.strictSame(forgotten({}, { a, b: { ...a, slot: 2, on: "removed" } }, { n1: lost }), ["a", "b"]);
-  t.strictSame(forgotten({ ...everywhere, ...notOn("n1") }, { a }), ["a"]);
+  t.strictSame(prunedIds({}, { a, b: { slot: 2 } }), ["a"]);
+  t.strictSame(prunedIds({}, { a, b: { ...a, slot: 2, on: "removed" } }, { n1: lost }), ["a", "b"]);
+  t.strictSame(prunedIds({ ...globalMode, ...notOn("n1") }, { a }), ["a"]);
   for (const n1 of [suspect, draining]) {
-    t.strictSame(forgotten(everywhere, { a }, { n1 }), ["a"]);
-    t.strictSame(forgotten({}, { a }, { n1 }), [], "a replica can run elsewhere");
+    t.strictSame(prunedIds(globalMode, { a }, { n1 }), ["a"]);
+    t.strictSame(prunedIds({}, { a }, { n1 }), [], "a replica can run elsewhere");
   }
 });
 
 t.test("a preempted task of an older revision is pruned", async (t) => {
-  t.strictSame(forgotten({ revision: 2, ...paused }, { a: preempted }), ["a"]);
+  t.strictSame(prunedIds({ revision: 2, ...paused }, { a: preempted }), ["a"]);
 });
 
 t.test("an empty slot's pending reason names the task that preempted it", async (t) => {
   const nodes = { n1: sized(1), n2: sized(1) };
-  for (const mode of [{ replicas: 2 }, everywhere]) {
-    const { pending } = planOf(
+  for (const mode of [{ replicas: 2 }, globalMode]) {
+    const { pending } = planOnce(
       { ...mode, template: { reservations: { cpuMillis: 2 } } },
       { a: preempted, b: gone },
       nodes,

@@ -3,7 +3,7 @@ import { serviceKey } from "../../src/lib/index.ts";
 import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import type { Command } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
-import { World } from "./world.ts";
+import { FakeCluster } from "./world.ts";
 
 /** A stopped task holds its resources until its container is gone. */
 
@@ -26,17 +26,19 @@ const ends: Readonly<Record<string, (nowMs: number) => Command>> = {
 for (const [how, command] of Object.entries(ends)) {
   for (const [what, needs] of Object.entries(needed)) {
     t.test(`a service that was ${how} keeps its ${what} until its container is gone`, (t) => {
-      const world = new World(["n1"]);
-      world.put({ name: "old", mode, template: template(needs) });
-      world.run(5_000);
-      world.submit(command(world.now));
-      world.put({ namespace: "next", name: "new", mode, template: template(needs) });
-      while (world.plan());
+      const cluster = new FakeCluster(["n1"]);
+      cluster.put({ name: "old", mode, template: template(needs) });
+      cluster.run(5_000);
+      cluster.submit(command(cluster.now));
+      cluster.put({ namespace: "next", name: "new", mode, template: template(needs) });
+      while (cluster.plan());
       const next = serviceKey("next", "new");
-      t.equal(world.serving(old).length, 1, "the old container is still running");
-      t.equal(world.running(next).length, 0, "so the new one waits");
-      world.run(5_000, () => t.ok(world.serving(old).length + world.serving(next).length <= 1));
-      t.equal(world.serving(next).length, 1, "and then it starts");
+      t.equal(cluster.serving(old).length, 1, "the old container is still running");
+      t.equal(cluster.running(next).length, 0, "so the new one waits");
+      cluster.run(5_000, () =>
+        t.ok(cluster.serving(old).length + cluster.serving(next).length <= 1),
+      );
+      t.equal(cluster.serving(next).length, 1, "and then it starts");
       t.end();
     });
   }
@@ -45,30 +47,30 @@ for (const [how, command] of Object.entries(ends)) {
 t.test(
   "a removed service's task keeps its reservation when a smaller service reuses the name",
   (t) => {
-    const world = new World(["n1"]);
-    world.put({ name: "old", mode, template: template(needed["CPU"]) });
-    world.run(5_000);
-    world.submit({ kind: "remove_services", services: [old] });
-    world.put({ name: "old", mode, template: template({ reservations: { cpuMillis: 10 } }) });
-    world.put({ name: "new", mode, template: template(needed["CPU"]) });
-    while (world.plan());
-    t.equal(world.running(serviceKey("shop", "new")).length, 0);
-    world.run(5_000);
-    t.equal(world.running(serviceKey("shop", "new")).length, 1);
+    const cluster = new FakeCluster(["n1"]);
+    cluster.put({ name: "old", mode, template: template(needed["CPU"]) });
+    cluster.run(5_000);
+    cluster.submit({ kind: "remove_services", services: [old] });
+    cluster.put({ name: "old", mode, template: template({ reservations: { cpuMillis: 10 } }) });
+    cluster.put({ name: "new", mode, template: template(needed["CPU"]) });
+    while (cluster.plan());
+    t.equal(cluster.running(serviceKey("shop", "new")).length, 0);
+    cluster.run(5_000);
+    t.equal(cluster.running(serviceKey("shop", "new")).length, 1);
     t.end();
   },
 );
 
 t.test("a task stopped before its node first reported it still holds its resources", (t) => {
-  const world = new World(["n1"]);
-  world.put({ name: "old", mode, template: template(needed["CPU"]) });
-  while (world.plan());
-  t.equal(world.running(old).length, 1, "its node may be starting it");
-  world.submit({ kind: "remove_services", services: [old] });
-  world.put({ name: "new", mode, template: template(needed["CPU"]) });
-  while (world.plan());
-  t.equal(world.running(serviceKey("shop", "new")).length, 0);
-  world.run(5_000);
-  t.equal(world.serving(serviceKey("shop", "new")).length, 1);
+  const cluster = new FakeCluster(["n1"]);
+  cluster.put({ name: "old", mode, template: template(needed["CPU"]) });
+  while (cluster.plan());
+  t.equal(cluster.running(old).length, 1, "its node may be starting it");
+  cluster.submit({ kind: "remove_services", services: [old] });
+  cluster.put({ name: "new", mode, template: template(needed["CPU"]) });
+  while (cluster.plan());
+  t.equal(cluster.running(serviceKey("shop", "new")).length, 0);
+  cluster.run(5_000);
+  t.equal(cluster.serving(serviceKey("shop", "new")).length, 1);
   t.end();
 });

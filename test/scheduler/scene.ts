@@ -24,7 +24,7 @@ import { plan } from "../../src/scheduler/plan.ts";
 import { failedReason, updateReason } from "../../src/scheduler/reasons.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { uncoded } from "../model/reasons/uncoded.ts";
-import { reportOf } from "../model/state/reports.ts";
+import { reportEntry } from "../model/state/reports.ts";
 
 export const now = 1_000_000;
 export const GiB = 2 ** 30;
@@ -40,7 +40,7 @@ export type ServiceSketch = Partial<Omit<ServiceSpec, "template" | "update">> & 
   readonly revision?: number;
   readonly template?: Partial<TaskTemplate>;
   readonly update?: Partial<RolloutSpec>;
-  readonly agreed?: Partial<Service>;
+  readonly committed?: Partial<Service>;
 };
 
 export type TaskSketch = Partial<Task> & {
@@ -57,8 +57,8 @@ export const lost = { status: "failed" } as const;
 export const suspect = { status: "suspect" } as const;
 export const draining = { eligibility: "drain" } as const;
 
-export const everywhere = { mode: { kind: "global" } } as const;
-export const paused = { agreed: { rollout: "paused" } } as const;
+export const globalMode = { mode: { kind: "global" } } as const;
+export const paused = { committed: { rollout: "paused" } } as const;
 export const stopFirst = { update: { order: "stop-first" } } as const;
 export const fenced = { ...stopFirst, failover: { isFenced: true, afterMs: 30_000 } } as const;
 export const hostPort: Partial<TaskTemplate> = {
@@ -66,7 +66,7 @@ export const hostPort: Partial<TaskTemplate> = {
 };
 
 export const starting = { status: { phase: "starting" } } as const;
-export const sick = { status: { health: "unhealthy" } } as const;
+export const unhealthy = { status: { health: "unhealthy" } } as const;
 export const stopping = {
   desired: "stopped",
   stoppedAtIndex: 50,
@@ -92,10 +92,8 @@ export function sized(cpuMillis: number, memoryBytes = 8 * GiB): NodeSketch {
 }
 
 /** Builds the tasks `t1`, `t2` … from their numbers. */
-export function many(count: number, sketchOf: (n: number) => TaskSketch): Tasks {
-  return Object.fromEntries(
-    Array.from({ length: count }, (_, i) => [`t${i + 1}`, sketchOf(i + 1)]),
-  );
+export function manyTasks(count: number, build: (n: number) => TaskSketch): Tasks {
+  return Object.fromEntries(Array.from({ length: count }, (_, i) => [`t${i + 1}`, build(i + 1)]));
 }
 
 /**
@@ -103,15 +101,15 @@ export function many(count: number, sketchOf: (n: number) => TaskSketch): Tasks 
  * default `shop/web` has one replica, a task has long been serving in slot 1 on `n1`, and `n1` and
  * `n2` are alive and have applied the whole log.
  */
-export class Scene {
+export class PlanFixture {
   readonly now = now;
   readonly service: Service;
   readonly observations: Observations;
   state: ClusterState;
 
   constructor(web: ServiceSketch = {}, tasks: Tasks = {}, nodes: Nodes = {}) {
-    this.service = serviceOf(web);
-    const all = Object.entries(tasks).map(([id, sketch]) => taskOf(id, sketch));
+    this.service = buildService(web);
+    const all = Object.entries(tasks).map(([id, sketch]) => buildTask(id, sketch));
     const admitted = new Map<NodeId, ClusterNode>();
     const members = new Map<NodeId, Member>();
     const reports = new Map<NodeId, NodeReport>();
@@ -120,10 +118,12 @@ export class Scene {
       admitted.set(nodeId(name), clusterNode(name, { eligibility, labels }));
       members.set(nodeId(name), { status: "alive", sinceMs: 0, ...member });
       if (report === null) continue;
-      const own = all.flatMap(({ agreed, told }) => (agreed.nodeId === name ? told : []));
+      const own = all.flatMap(({ committed, reported }) =>
+        committed.nodeId === name ? reported : [],
+      );
       const images = [{ image: this.service.spec.template.image, isThere: true, failures: 0 }];
       reports.set(
-        ...reportOf(name, {
+        ...reportEntry(name, {
           appliedIndex: 100,
           routesIndex: 100,
           rules: maxClusterVersion,
@@ -140,13 +140,13 @@ export class Scene {
       rules: maxClusterVersion,
       nodes: admitted,
       services: new Map([[serviceKeyOf(this.service.spec), this.service]]),
-      tasks: new Map(all.map(({ agreed }) => [agreed.id, agreed])),
+      tasks: new Map(all.map(({ committed }) => [committed.id, committed])),
     };
   }
 
   /** Adds another service. */
-  beside(name: string, sketch: ServiceSketch = {}): this {
-    const other = serviceOf({ name, ...sketch });
+  withService(name: string, sketch: ServiceSketch = {}): this {
+    const other = buildService({ name, ...sketch });
     this.state = {
       ...this.state,
       services: new Map(this.state.services).set(serviceKeyOf(other.spec), other),
@@ -160,7 +160,7 @@ export class Scene {
     return found;
   }
 
-  facts(more: Partial<SchedulerViewInput> = {}): SchedulerView {
+  view(more: Partial<SchedulerViewInput> = {}): SchedulerView {
     return new SchedulerView({
       ...this,
       settings: defaultSchedulerSettings,
@@ -170,7 +170,7 @@ export class Scene {
   }
 
   draft(more: Partial<SchedulerViewInput> = {}): PlanDraft {
-    return new PlanDraft(this.facts(more), newIds());
+    return new PlanDraft(this.view(more), newIds());
   }
 
   /** Runs one pass. `steps` summarizes its decisions. */
@@ -211,20 +211,22 @@ export class Scene {
   }
 }
 
-export function planOf(...sketches: ConstructorParameters<typeof Scene>) {
-  return new Scene(...sketches).plan();
+export function planOnce(...sketches: ConstructorParameters<typeof PlanFixture>) {
+  return new PlanFixture(...sketches).plan();
 }
 
-export function stepsOf(...sketches: ConstructorParameters<typeof Scene>): readonly string[] {
-  return planOf(...sketches).steps;
+export function planSteps(
+  ...sketches: ConstructorParameters<typeof PlanFixture>
+): readonly string[] {
+  return planOnce(...sketches).steps;
 }
 
-function serviceOf({
+function buildService({
   replicas = 1,
   revision = 1,
   template: own,
   update,
-  agreed,
+  committed,
   ...rest
 }: ServiceSketch): Service {
   const templateOf = (n: number) => template({ image: `web:${n}`, ...own });
@@ -243,19 +245,19 @@ function serviceOf({
     createdAtMs: 0,
     updatedAtMs: 0,
     rollout: "normal",
-    ...agreed,
+    ...committed,
   };
 }
 
-function taskOf(id: string, { on = "n1", of = "web", status, ...rest }: TaskSketch) {
-  const agreed = task({
+function buildTask(id: string, { on = "n1", of = "web", status, ...rest }: TaskSketch) {
+  const committed = task({
     id: taskId(id),
     nodeId: nodeId(on),
     service: serviceKey("shop", of),
     ...rest,
   });
   const serving: TaskStatus = {
-    taskId: agreed.id,
+    taskId: committed.id,
     phase: "running",
     health: "none",
     restarts: 0,
@@ -264,7 +266,7 @@ function taskOf(id: string, { on = "n1", of = "web", status, ...rest }: TaskSket
     message: "",
     sinceMs: 0,
   };
-  return { agreed, told: status === null ? [] : [{ ...serving, ...status }] };
+  return { committed, reported: status === null ? [] : [{ ...serving, ...status }] };
 }
 
 function newIds() {

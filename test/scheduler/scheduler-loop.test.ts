@@ -13,14 +13,14 @@ import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";
 import { web } from "./world.ts";
 
-class Rig implements AsyncDisposable {
+class Harness implements AsyncDisposable {
   readonly clock = new VirtualClock();
   readonly isLeader = new Cell(true);
   readonly state: Cell<ClusterState>;
   readonly observations = new Cell<Observations>(observe(["n1", "n2"], ["n1", "n2"]));
   readonly submitted: Command[] = [];
   /** Overrides the outcome of submissions. */
-  answer: (() => Promise<Outcome>) | undefined;
+  respond: (() => Promise<Outcome>) | undefined;
   readonly #open: AsyncDisposable[] = [];
 
   constructor() {
@@ -45,7 +45,7 @@ class Rig implements AsyncDisposable {
 
   async submit(command: Command): Promise<Outcome> {
     this.submitted.push(command);
-    if (this.answer !== undefined) return await this.answer();
+    if (this.respond !== undefined) return await this.respond();
     const { state, outcome } = apply(this.state.get(), this.state.get().index + 1, command);
     this.state.set(state);
     return outcome;
@@ -81,34 +81,34 @@ function observe(alive: readonly string[], reporting: readonly string[]): Observ
 
 t.test("the scheduler loop", async (t) => {
   t.test("plans as leader, and converges", async (t) => {
-    await using rig = new Rig();
-    await rig.start();
-    await rig.clock.advance(10_000);
-    t.equal(rig.state.get().tasks.size, 3);
-    t.equal(rig.submitted.length, 1);
+    await using harness = new Harness();
+    await harness.start();
+    await harness.clock.advance(10_000);
+    t.equal(harness.state.get().tasks.size, 3);
+    t.equal(harness.submitted.length, 1);
   });
 
   t.test("is idle on a follower, and starts when the node becomes leader", async (t) => {
-    await using rig = new Rig();
-    rig.isLeader.set(false);
-    await rig.start();
-    await rig.clock.advance(10_000);
-    t.equal(rig.submitted.length, 0);
-    rig.isLeader.set(true);
-    await rig.clock.advance(30);
-    t.equal(rig.state.get().tasks.size, 3);
+    await using harness = new Harness();
+    harness.isLeader.set(false);
+    await harness.start();
+    await harness.clock.advance(10_000);
+    t.equal(harness.submitted.length, 0);
+    harness.isLeader.set(true);
+    await harness.clock.advance(30);
+    t.equal(harness.state.get().tasks.size, 3);
   });
 
   t.test("waits a bounded time for its members' reports", async (t) => {
-    await using rig = new Rig();
-    rig.observations.set(observe(["n1", "n2"], ["n1"]));
-    await rig.start();
-    await rig.clock.advance(1_900);
-    t.equal(rig.submitted.length, 0);
-    await rig.clock.advance(200);
-    t.equal(rig.submitted.length, 1);
+    await using harness = new Harness();
+    harness.observations.set(observe(["n1", "n2"], ["n1"]));
+    await harness.start();
+    await harness.clock.advance(1_900);
+    t.equal(harness.submitted.length, 0);
+    await harness.clock.advance(200);
+    t.equal(harness.submitted.length, 1);
 
-    await using other = new Rig();
+    await using other = new Harness();
     other.observations.set(observe(["n1", "n2"], ["n1"]));
     await other.start();
     other.observations.set(observe(["n1", "n2"], ["n1", "n2"]));
@@ -117,56 +117,56 @@ t.test("the scheduler loop", async (t) => {
   });
 
   t.test("reacts to a change at once, and to a burst of changes once", async (t) => {
-    await using rig = new Rig();
-    await rig.start();
-    const before = rig.submitted.length;
+    await using harness = new Harness();
+    await harness.start();
+    const before = harness.submitted.length;
     for (const replicas of [4, 5, 6]) {
       const scale: Command = { kind: "scale_service", service: web, replicas, nowMs: 1 };
-      rig.state.set(applyAll([scale], rig.state.get()));
+      harness.state.set(applyAll([scale], harness.state.get()));
     }
-    await rig.clock.advance(30);
-    t.equal(rig.submitted.length, before + 1);
-    t.equal(rig.state.get().tasks.size, 6);
+    await harness.clock.advance(30);
+    t.equal(harness.submitted.length, before + 1);
+    t.equal(harness.state.get().tasks.size, 6);
   });
 
   t.test("publishes pending reasons only while it leads", async (t) => {
-    await using rig = new Rig();
-    rig.observations.set({ ...observe([], []) });
-    const loop = await rig.start();
-    await rig.clock.advance(3_000);
+    await using harness = new Harness();
+    harness.observations.set({ ...observe([], []) });
+    const loop = await harness.start();
+    await harness.clock.advance(3_000);
     t.match(loop.explanations.get().get(web)?.[0], { cause: "unplaceable", slot: 1 });
-    rig.isLeader.set(false);
-    await rig.clock.advance(30);
+    harness.isLeader.set(false);
+    await harness.clock.advance(30);
     t.equal(loop.explanations.get().size, 0);
   });
 
   t.test("retries with backoff after a rejection or a lost quorum", async (t) => {
-    await using rig = new Rig();
-    rig.answer = async () => ({ kind: "rejected", code: "stale", message: "Changed." });
-    await rig.start();
-    t.equal(rig.submitted.length, 1);
-    rig.answer = () => Promise.reject(new Error("no quorum"));
-    await rig.clock.advance(5_000);
-    const tries = rig.submitted.length;
+    await using harness = new Harness();
+    harness.respond = async () => ({ kind: "rejected", code: "stale", message: "Changed." });
+    await harness.start();
+    t.equal(harness.submitted.length, 1);
+    harness.respond = () => Promise.reject(new Error("no quorum"));
+    await harness.clock.advance(5_000);
+    const tries = harness.submitted.length;
     t.ok(tries > 3 && tries < 10, `${tries} tries in five seconds`);
-    rig.answer = undefined;
-    await rig.clock.advance(6_000);
-    t.equal(rig.state.get().tasks.size, 3);
+    harness.respond = undefined;
+    await harness.clock.advance(6_000);
+    t.equal(harness.state.get().tasks.size, 3);
   });
 
   t.test("replaces the tasks of a node five seconds after it failed", async (t) => {
-    await using rig = new Rig();
-    await rig.start();
-    const failed = { status: "failed", sinceMs: rig.clock.now() } as const;
-    const { members, reports } = rig.observations.get();
-    rig.observations.set({ members: new Map(members).set(nodeId("n2"), failed), reports });
+    await using harness = new Harness();
+    await harness.start();
+    const failed = { status: "failed", sinceMs: harness.clock.now() } as const;
+    const { members, reports } = harness.observations.get();
+    harness.observations.set({ members: new Map(members).set(nodeId("n2"), failed), reports });
     const here = () =>
-      [...rig.state.get().tasks.values()].filter(
+      [...harness.state.get().tasks.values()].filter(
         (task) => task.desired === "running" && task.nodeId === "n1",
       ).length;
-    await rig.clock.advance(4_900);
+    await harness.clock.advance(4_900);
     t.ok(here() < 3);
-    await rig.clock.advance(200);
+    await harness.clock.advance(200);
     t.equal(here(), 3);
   });
 });

@@ -7,13 +7,13 @@ import {
   startSchedulerLoop,
 } from "../../src/scheduler/scheduler-loop.ts";
 import { WatchedClock } from "../agent/watched-clock.ts";
-import { failedAgo, fenced, lost, now, Scene, stopping } from "./scene.ts";
+import { failedAgo, fenced, lost, now, PlanFixture, stopping } from "./scene.ts";
 
 /**
  * Starts a loop that becomes leader after one second. Its commands are accepted but change nothing.
  */
-async function lead(
-  scene: Pick<Scene, "state" | "observations">,
+async function startLeader(
+  fixture: Pick<PlanFixture, "state" | "observations">,
   more: Partial<SchedulerLoopOptions> = {},
   costsMs: readonly number[] = [],
 ) {
@@ -21,8 +21,8 @@ async function lead(
   const clock = new WatchedClock(now - 1_000);
   const cells = {
     isLeader: new Cell(false),
-    state: new Cell(scene.state),
-    observations: new Cell(scene.observations),
+    state: new Cell(fixture.state),
+    observations: new Cell(fixture.observations),
   };
   const [passes, submits]: [number[], number[]] = [[], []];
   const logged: string[] = [];
@@ -48,7 +48,7 @@ async function lead(
     passes.push(clock.now() - now);
   });
   await clock.advance(500);
-  cells.state.set({ ...scene.state });
+  cells.state.set({ ...fixture.state });
   await clock.advance(500);
   cells.isLeader.set(true);
   await clock.advance(0);
@@ -70,26 +70,26 @@ async function lead(
 }
 
 t.test("changes within 20 ms of a pass are planned together, later ones at once", async (t) => {
-  await using rig = await lead(new Scene({}, { a: {} }));
+  await using harness = await startLeader(new PlanFixture({}, { a: {} }));
   for (const ms of [5, 5, 90]) {
-    await rig.clock.advance(ms);
-    rig.state.set({ ...rig.state.get() });
+    await harness.clock.advance(ms);
+    harness.state.set({ ...harness.state.get() });
   }
-  await rig.clock.advance(1_000);
-  t.strictSame([rig.passes, rig.logged], [[0, 20, 100], []]);
+  await harness.clock.advance(1_000);
+  t.strictSame([harness.passes, harness.logged], [[0, 20, 100], []]);
 });
 
 t.test(
   "a report triggers a pass only if it changes a field that the scheduler reads",
   async (t) => {
-    await using rig = await lead(new Scene({}, { a: {} }));
+    await using harness = await startLeader(new PlanFixture({}, { a: {} }));
     const usage = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 };
     for (const change of [{ usage }, { eventsHead: 7 }, {}, { routesIndex: 99 }, { tasks: [] }]) {
-      await rig.clock.advance(100);
-      rig.report(change);
+      await harness.clock.advance(100);
+      harness.report(change);
     }
-    await rig.clock.advance(100);
-    t.strictSame(rig.passes, [0, 400, 500]);
+    await harness.clock.advance(100);
+    t.strictSame(harness.passes, [0, 400, 500]);
   },
 );
 
@@ -103,30 +103,30 @@ t.test("reports are throttled by nine times the pass cost, up to one second", as
     [[50], [0, 100, 200, 650]],
     [[500], [0, 100, 200, 1_200]],
   ] as const) {
-    await using rig = await lead(new Scene({}, { a: {} }), {}, costsMs);
+    await using harness = await startLeader(new PlanFixture({}, { a: {} }), {}, costsMs);
     for (let routesIndex = 101; routesIndex <= 105; routesIndex += 1) {
-      await rig.clock.advance(100);
-      rig.report({ routesIndex });
+      await harness.clock.advance(100);
+      harness.report({ routesIndex });
     }
-    await rig.clock.advance(2_000);
-    t.strictSame(rig.passes, passes, `passes of ${costsMs} ms`);
+    await harness.clock.advance(2_000);
+    t.strictSame(harness.passes, passes, `passes of ${costsMs} ms`);
   }
 });
 
 t.test("commits and membership changes bypass the throttle", async (t) => {
-  await using rig = await lead(new Scene({}, { a: {} }), {}, [100]);
+  await using harness = await startLeader(new PlanFixture({}, { a: {} }), {}, [100]);
   for (let routesIndex = 101; routesIndex <= 103; routesIndex += 1) {
-    await rig.clock.advance(100);
-    rig.report({ routesIndex });
+    await harness.clock.advance(100);
+    harness.report({ routesIndex });
   }
-  await rig.clock.advance(100);
-  rig.state.set({ ...rig.state.get() });
-  await rig.clock.advance(100);
-  const { members, reports } = rig.observations.get();
-  const suspect = { status: "suspect", sinceMs: rig.clock.now() } as const;
-  rig.observations.set({ members: new Map(members).set(nodeId("n1"), suspect), reports });
-  await rig.clock.advance(2_000);
-  t.strictSame(rig.passes, [0, 100, 200, 400, 500]);
+  await harness.clock.advance(100);
+  harness.state.set({ ...harness.state.get() });
+  await harness.clock.advance(100);
+  const { members, reports } = harness.observations.get();
+  const suspect = { status: "suspect", sinceMs: harness.clock.now() } as const;
+  harness.observations.set({ members: new Map(members).set(nodeId("n1"), suspect), reports });
+  await harness.clock.advance(2_000);
+  t.strictSame(harness.passes, [0, 100, 200, 400, 500]);
 });
 
 t.test(
@@ -136,51 +136,53 @@ t.test(
       ["alive", 2_000],
       ["failed", 0],
     ] as const) {
-      await using rig = await lead(new Scene({}, {}, { n2: { status, report: null } }));
-      await rig.clock.advance(3_000);
-      t.strictSame([rig.submits, rig.logged], [[atMs], ["tasks updated"]]);
+      await using harness = await startLeader(
+        new PlanFixture({}, {}, { n2: { status, report: null } }),
+      );
+      await harness.clock.advance(3_000);
+      t.strictSame([harness.submits, harness.logged], [[atMs], ["tasks updated"]]);
     }
   },
 );
 
 t.test("a node that was never seen counts as missing since this node became leader", async (t) => {
-  const { state } = new Scene({}, { a: { on: "n3" } }, { n3: {} });
-  await using rig = await lead(
-    { state, observations: new Scene().observations },
+  const { state } = new PlanFixture({}, { a: { on: "n3" } }, { n3: {} });
+  await using harness = await startLeader(
+    { state, observations: new PlanFixture().observations },
     { settings: { ...defaultSchedulerSettings, replaceUnknownAfterMs: 3_000 } },
   );
-  await rig.clock.advance(4_000);
-  t.strictSame([rig.passes, rig.submits], [[2_000, 3_000], [3_000]]);
+  await harness.clock.advance(4_000);
+  t.strictSame([harness.passes, harness.submits], [[2_000, 3_000], [3_000]]);
 });
 
-for (const [what, scene, ms] of [
-  ["a lease", new Scene(fenced, { a: stopping }, { n1: lost }), 25_000],
+for (const [what, fixture, ms] of [
+  ["a lease", new PlanFixture(fenced, { a: stopping }, { n1: lost }), 25_000],
   [
     "an engine outage",
-    new Scene({}, { a: {} }, { n1: { report: { isEngineSilent: true } } }),
+    new PlanFixture({}, { a: {} }, { n1: { report: { isEngineSilent: true } } }),
     10_000,
   ],
 ] as const) {
   t.test(`a re-elected leader times ${what} from zero`, async (t) => {
-    await using rig = await lead(scene);
-    await rig.clock.advance(3_000);
-    rig.isLeader.set(false);
-    rig.isLeader.set(true);
-    await rig.clock.advance(ms);
-    t.equal(rig.submits[0], 3_000 + ms);
+    await using harness = await startLeader(fixture);
+    await harness.clock.advance(3_000);
+    harness.isLeader.set(false);
+    harness.isLeader.set(true);
+    await harness.clock.advance(ms);
+    t.equal(harness.submits[0], 3_000 + ms);
   });
 }
 
 t.test("a rejected plan is logged as a failed pass", async (t) => {
-  await using rig = await lead(new Scene(), {
+  await using harness = await startLeader(new PlanFixture(), {
     submit: async () => ({ kind: "rejected", code: "stale", message: "Changed." }),
   });
-  t.strictSame(rig.logged, ["scheduler pass failed"]);
+  t.strictSame(harness.logged, ["scheduler pass failed"]);
 });
 
 t.test("a disposed loop leaves no timer", async (t) => {
-  const rig = await lead(new Scene({}, { a: failedAgo(0) }));
-  await rig[Symbol.asyncDispose]();
-  await rig.clock.advance(0);
-  t.equal(rig.clock.sleepers, 0);
+  const harness = await startLeader(new PlanFixture({}, { a: failedAgo(0) }));
+  await harness[Symbol.asyncDispose]();
+  await harness.clock.advance(0);
+  t.equal(harness.clock.sleepers, 0);
 });

@@ -2,25 +2,28 @@ import t from "tap";
 import { taskId } from "../../src/lib/index.ts";
 import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
 import { requiresStopFirst } from "../../src/scheduler/rollout/stops-first.ts";
-import { failedAgo, gone, lost, Scene, sick, stepsOf, stopFirst } from "./scene.ts";
+import { failedAgo, gone, lost, PlanFixture, planSteps, stopFirst, unhealthy } from "./scene.ts";
 
 t.test("failed slots are refilled only up to the replica count", async (t) => {
   const failed = { a: failedAgo(30_000), b: { ...failedAgo(30_000), slot: 2 } };
-  t.strictSame(stepsOf({}, failed), ["start web.1 r1 on n2"]);
+  t.strictSame(planSteps({}, failed), ["start web.1 r1 on n2"]);
 });
 
 t.test("a scaled-down slot's task with anonymous volumes is pruned", async (t) => {
   const b = { ...gone, slot: 2, stopReason: withVolumesLeft("Scaled.") };
-  t.strictSame(stepsOf({}, { a: {}, b }), ["forget b"]);
+  t.strictSame(planSteps({}, { a: {}, b }), ["forget b"]);
 });
 
 t.test("one leaving task with anonymous volumes makes its slot stop first", async (t) => {
-  const scene = new Scene({ revision: 2 }, { a: {}, b: { status: { holdsVolumes: true } } });
+  const fixture = new PlanFixture(
+    { revision: 2 },
+    { a: {}, b: { status: { holdsVolumes: true } } },
+  );
   const withLeaving = (...ids: string[]) =>
     requiresStopFirst(
-      scene.draft(),
-      scene.service,
-      ids.map((id) => ({ task: scene.task(id), cause: "revision" })),
+      fixture.draft(),
+      fixture.service,
+      ids.map((id) => ({ task: fixture.task(id), cause: "revision" })),
     );
   t.notOk(withLeaving("a"));
   t.ok(withLeaving("a", "b"));
@@ -29,7 +32,7 @@ t.test("one leaving task with anonymous volumes makes its slot stop first", asyn
 t.test("a lost replacement is stopped, while the original may still return", async (t) => {
   const failover = { reconnect: "keep-original", afterMs: 1_000 } as const;
   const tasks = { a: {}, b: { on: "n2", createdAtMs: 5, replaces: taskId("a") } };
-  t.strictSame(stepsOf({ failover }, tasks, { n1: lost, n2: lost, n3: {} }), [
+  t.strictSame(planSteps({ failover }, tasks, { n1: lost, n2: lost, n3: {} }), [
     "stop b",
     "start web.1 r1 on n3",
   ]);
@@ -39,12 +42,12 @@ t.test("an unhealthy slot that awaits its image counts against the parallelism",
   const web = { ...stopFirst, replicas: 2, revision: 2 };
   const b = { on: "n2", slot: 2 };
   const nodes = { n1: { report: { images: [] } } };
-  t.strictSame(stepsOf(web, { a: sick, b }, nodes), []);
-  t.strictSame(stepsOf(web, { a: {}, b }, nodes), ["stop b"]);
+  t.strictSame(planSteps(web, { a: unhealthy, b }, nodes), []);
+  t.strictSame(planSteps(web, { a: {}, b }, nodes), ["stop b"]);
 });
 
 t.test("a slot on a node with an unresponsive engine does not block an update", async (t) => {
   const web = { ...stopFirst, replicas: 2, revision: 2 };
   const nodes = { n1: { report: { images: [], isEngineSilent: true } } };
-  t.strictSame(stepsOf(web, { a: sick, b: { on: "n2", slot: 2 } }, nodes), ["stop b"]);
+  t.strictSame(planSteps(web, { a: unhealthy, b: { on: "n2", slot: 2 } }, nodes), ["stop b"]);
 });

@@ -45,7 +45,7 @@ export function all<Item>(list: readonly Item[], test: (item: Item) => boolean):
   return list.length > 0 && list.every(test);
 }
 
-export type WorldOptions = {
+export type FakeClusterOptions = {
   readonly seed?: number;
   /** How a task of this image behaves; by default it starts and serves. */
   readonly behaviourOf?: (
@@ -68,7 +68,7 @@ export type WorldOptions = {
 /** When the leader's monotonic clock began. */
 const bootedMs = 900_000;
 
-type Body = {
+type FakeContainer = {
   readonly nodeId: NodeId;
   startsAtMs: number;
   endsAtMs: number | undefined;
@@ -82,7 +82,7 @@ function checkStopReason(reason: string): void {
 }
 
 /** Applies each plan, and simulates the nodes that carry it out. */
-export class World {
+export class FakeCluster {
   state: ClusterState;
   now = 1_000_000;
   lastPlan: Plan = { command: undefined, explanations: new Map() };
@@ -95,15 +95,15 @@ export class World {
   readonly #applied = new Map<NodeId, number>();
   readonly #silentEngines = new Set<NodeId>();
   readonly #awaiting = new Map<NodeId, (task: Task) => boolean>();
-  readonly #bodies = new Map<TaskId, Body>();
+  readonly #containers = new Map<TaskId, FakeContainer>();
   readonly #random: Random;
-  readonly #options: WorldOptions;
-  #wallTimes = new ClockSkewCorrector();
-  readonly #silences = new OutageTracker();
+  readonly #options: FakeClusterOptions;
+  #skewCorrector = new ClockSkewCorrector();
+  readonly #outages = new OutageTracker();
   readonly #stops = new FencedStopTracker();
   #ids = 0;
 
-  constructor(nodes: readonly string[], options: WorldOptions = {}) {
+  constructor(nodes: readonly string[], options: FakeClusterOptions = {}) {
     this.state = { ...clusterOf(...nodes), rules: maxClusterVersion };
     this.#options = options;
     this.#random = seededRandom(options.seed ?? 1);
@@ -112,7 +112,7 @@ export class World {
 
   get observations(): Observations {
     const reports = new Map<NodeId, NodeReport>();
-    for (const id of this.#members.keys()) reports.set(id, this.#reportOf(id));
+    for (const id of this.#members.keys()) reports.set(id, this.#buildReport(id));
     return { members: new Map(this.#members), reports };
   }
 
@@ -159,8 +159,8 @@ export class World {
   }
 
   /** Removes a task from its node's report. */
-  loseSight(id: TaskId): void {
-    this.#bodies.delete(id);
+  dropFromReport(id: TaskId): void {
+    this.#containers.delete(id);
   }
 
   /** Makes a node report that it has not seen these tasks serving. */
@@ -170,23 +170,23 @@ export class World {
 
   /** Fails a task terminally, with no container left. */
   fail(id: TaskId, message = "exited with code 1"): void {
-    const body = this.#bodies.get(id);
-    if (body === undefined) return;
-    const { containerId: _ended, ...status } = body.status;
-    body.status = { ...status, phase: "failed", message, sinceMs: this.now };
+    const container = this.#containers.get(id);
+    if (container === undefined) return;
+    const { containerId: _ended, ...status } = container.status;
+    container.status = { ...status, phase: "failed", message, sinceMs: this.now };
   }
 
   setStatus(id: TaskId, change: Partial<TaskStatus>): void {
-    const body = this.#bodies.get(id);
-    if (body !== undefined) body.status = { ...body.status, ...change };
+    const container = this.#containers.get(id);
+    if (container !== undefined) container.status = { ...container.status, ...change };
   }
 
   /**
    * Simulates a new leader, which has the replicated state but none of its predecessor's timers.
    */
   changeLeader(): void {
-    this.#wallTimes = new ClockSkewCorrector();
-    this.#silences.reset();
+    this.#skewCorrector = new ClockSkewCorrector();
+    this.#outages.reset();
     this.#stops.reset();
   }
 
@@ -196,9 +196,9 @@ export class World {
     const monotonicMs = this.now - bootedMs;
     const wallMs = this.now + (this.#options.leaderAheadMs?.(this.now) ?? 0);
     this.lastPlan = plan({
-      ...this.#wallTimes.correct({ state, observations }, { wallMs, monotonicMs }),
+      ...this.#skewCorrector.correct({ state, observations }, { wallMs, monotonicMs }),
       now: wallMs,
-      silentForMs: this.#silences.ages(observations, monotonicMs),
+      silentForMs: this.#outages.ages(observations, monotonicMs),
       stoppedForMs: this.#stops.ages(state, monotonicMs),
       newTaskId: () => {
         this.#ids += 1;
@@ -214,10 +214,10 @@ export class World {
   }
 
   /** Advances time and lets the nodes act, without planning. */
-  pass(ms: number): void {
+  advance(ms: number): void {
     this.now += ms;
     for (const id of this.state.nodes.keys()) {
-      if (this.#members.get(id)?.status === "alive") this.#act(id);
+      if (this.#members.get(id)?.status === "alive") this.#stepNode(id);
     }
   }
 
@@ -228,7 +228,7 @@ export class World {
         if (round > 50) throw new Error("The scheduler does not converge.");
         check();
       }
-      this.pass(stepMs);
+      this.advance(stepMs);
       check();
     }
   }
@@ -244,9 +244,9 @@ export class World {
   /** The tasks that serve on live nodes, whatever their desired state. */
   serving(key: ServiceKey = web): readonly Task[] {
     return this.tasks(key).filter((task) => {
-      const body = this.#bodies.get(task.id);
+      const container = this.#containers.get(task.id);
       const isUp = this.#members.get(task.nodeId)?.status === "alive";
-      return body !== undefined && isUp && isServing(body.status);
+      return container !== undefined && isUp && isServing(container.status);
     });
   }
 
@@ -256,45 +256,50 @@ export class World {
     return counts;
   }
 
-  #act(id: NodeId): void {
+  #stepNode(id: NodeId): void {
     const own = [...this.state.tasks.values()].filter((task) => task.nodeId === id);
     const known = new Set(own.map((task) => task.id));
     // Without its engine, a node can neither start, stop nor observe containers.
-    if (!this.#silentEngines.has(id)) for (const task of own) this.#advance(task);
-    for (const [task, body] of this.#bodies) {
-      const isHere = body.nodeId === id;
-      if (isHere && !known.has(task)) this.#bodies.delete(task);
+    if (!this.#silentEngines.has(id)) for (const task of own) this.#stepTask(task);
+    for (const [task, container] of this.#containers) {
+      const isHere = container.nodeId === id;
+      if (isHere && !known.has(task)) this.#containers.delete(task);
     }
     this.#applied.set(id, this.state.index);
   }
 
-  #advance(task: Task): void {
-    const body = this.#bodies.get(task.id);
+  #stepTask(task: Task): void {
+    const container = this.#containers.get(task.id);
     if (task.desired === "stopped") {
-      if (body === undefined || body.status.phase === "failed") return;
-      body.endsAtMs ??= this.now + 200 + randomBelow(this.#random, 1_500);
-      if (body.endsAtMs <= this.now) this.#bodies.delete(task.id);
-    } else if (body === undefined) {
+      if (container === undefined || container.status.phase === "failed") return;
+      container.endsAtMs ??= this.now + 200 + randomBelow(this.#random, 1_500);
+      if (container.endsAtMs <= this.now) this.#containers.delete(task.id);
+    } else if (container === undefined) {
       const { min, max } = this.#options.startMs ?? { min: 200, max: 2_000 };
       const startsAtMs = this.now + min + randomBelow(this.#random, Math.max(1, max - min));
       const status = this.#statusAtStart(task);
-      const body = { nodeId: task.nodeId, startsAtMs, endsAtMs: undefined, status };
-      this.#bodies.set(task.id, body);
-    } else if (body.status.phase === "running" && this.#behaviourOf(task) === "completes") {
-      const endsAtMs = body.status.sinceMs + (this.#options.workMs ?? 1_000);
+      const container = { nodeId: task.nodeId, startsAtMs, endsAtMs: undefined, status };
+      this.#containers.set(task.id, container);
+    } else if (container.status.phase === "running" && this.#behaviourOf(task) === "completes") {
+      const endsAtMs = container.status.sinceMs + (this.#options.workMs ?? 1_000);
       if (endsAtMs > this.now) return;
-      body.status = { ...body.status, phase: "completed", exitCode: 0, sinceMs: this.now };
-    } else if (body.status.phase === "running" && this.#behaviourOf(task) === "dies") {
-      if (body.status.sinceMs + (this.#options.livesMs ?? 3_000) > this.now) return;
-      const restarts = body.status.restarts + 1;
-      body.status = { ...body.status, phase: "preparing", restarts, sinceMs: this.now };
-      body.startsAtMs = this.now + 500;
-    } else if (body.status.phase === "preparing" && body.startsAtMs <= this.now) {
+      container.status = {
+        ...container.status,
+        phase: "completed",
+        exitCode: 0,
+        sinceMs: this.now,
+      };
+    } else if (container.status.phase === "running" && this.#behaviourOf(task) === "dies") {
+      if (container.status.sinceMs + (this.#options.livesMs ?? 3_000) > this.now) return;
+      const restarts = container.status.restarts + 1;
+      container.status = { ...container.status, phase: "preparing", restarts, sinceMs: this.now };
+      container.startsAtMs = this.now + 500;
+    } else if (container.status.phase === "preparing" && container.startsAtMs <= this.now) {
       if (!this.#claimStorage(task)) {
-        body.status = { ...body.status, startFailures: 1 };
+        container.status = { ...container.status, startFailures: 1 };
         return;
       }
-      body.status = { ...body.status, ...this.#statusOnceUp(task), sinceMs: this.now };
+      container.status = { ...container.status, ...this.#statusOnceUp(task), sinceMs: this.now };
     }
   }
 
@@ -346,11 +351,11 @@ export class World {
     return this.#options.behaviourOf?.(image, task) ?? "serves";
   }
 
-  #reportOf(id: NodeId): NodeReport {
+  #buildReport(id: NodeId): NodeReport {
     const aheadMs = this.#options.nodeAheadMs?.(id) ?? 0;
     const tasks = [...this.state.tasks.values()]
       .filter((task) => task.nodeId === id)
-      .flatMap((task) => this.#bodies.get(task.id)?.status ?? [])
+      .flatMap((task) => this.#containers.get(task.id)?.status ?? [])
       .map((status) => ({ ...status, sinceMs: status.sinceMs + aheadMs }));
     const capacity = this.#options.capacity ?? { cpuMillis: 4_000, memoryBytes: 8 * GiB };
     return {

@@ -8,13 +8,13 @@ import { everyCommand } from "../model/state/every-command.ts";
 import { perTier } from "../tier.ts";
 
 /** Three nodes that take frequent snapshots, and whose states are compared at every index. */
-function comparingRing(seed: number): SimCluster {
+function createComparingCluster(seed: number): SimCluster {
   const random = seededRandom(seed);
   const swarm = drawClusterSwarm(random);
   const snapshots = { ...swarm.timing.snapshots, everyEntries: 7, retainedEntries: 2 };
   const states = new Map<number, Buffer>();
   const ignore = () => undefined;
-  const ring: SimCluster = new SimCluster({
+  const cluster: SimCluster = new SimCluster({
     swarm: { ...swarm, nodes: 3, timing: { ...swarm.timing, snapshots } },
     random,
     trace: ignore,
@@ -25,46 +25,53 @@ function comparingRing(seed: number): SimCluster {
         const state = store.state.get();
         const bytes = Buffer.from(encodeState(state));
         if (!states.getOrInsert(state.index, bytes).equals(bytes))
-          ring.reportViolation(`${id} differs at index ${state.index}`);
-        if (state.index > ring.committed.index) ring.committed = state;
+          cluster.reportViolation(`${id} differs at index ${state.index}`);
+        if (state.index > cluster.committed.index) cluster.committed = state;
       }),
   });
-  return ring;
+  return cluster;
 }
 
 for (let seed = 0; seed < perTier({ gate: 1, full: 3, long: 20 }); seed += 1) {
   t.test(
     `replicated state stays identical for every command kind despite power loss (seed ${seed})`,
     async (t) => {
-      const ring = comparingRing(seed);
-      const { hosts } = ring;
+      const cluster = createComparingCluster(seed);
+      const { hosts } = cluster;
       const until = async (what: string, condition: () => boolean) =>
-        assert((await ring.until(120_000, condition)) !== undefined, what);
-      const isLevel = () =>
-        ring.leader !== undefined &&
+        assert((await cluster.until(120_000, condition)) !== undefined, what);
+      const isCaughtUp = () =>
+        cluster.leader !== undefined &&
         hosts.every(({ daemon }) => {
           const status = daemon?.raft.status.get();
-          return status?.hasQuorum && status.appliedIndex >= ring.committed.index;
+          return status?.hasQuorum && status.appliedIndex >= cluster.committed.index;
         });
-      await formCluster(ring);
-      for (const command of everyCommand(() => ring.committed)) {
-        await until("all nodes catch up", isLevel);
-        const [victim, { leader }] = [hosts[randomBelow(ring.context.random, hosts.length)], ring];
+      await formCluster(cluster);
+      for (const command of everyCommand(() => cluster.committed)) {
+        await until("all nodes catch up", isCaughtUp);
+        const [victim, { leader }] = [
+          hosts[randomBelow(cluster.context.random, hosts.length)],
+          cluster,
+        ];
         assert(victim !== undefined && leader !== undefined, "the cluster has a leader");
-        let isAnswered = false;
+        let isDone = false;
         const onOutcome = () => {
-          isAnswered = true;
+          isDone = true;
         };
-        ring.submit(leader, command, { onOutcome });
-        await until(`${command.kind} completes`, () => isAnswered);
+        cluster.submit(leader, command, { onOutcome });
+        await until(`${command.kind} completes`, () => isDone);
         victim.crash({ losesPower: true });
-        await ring.advanceTo(ring.queue.now + 500);
+        await cluster.advanceTo(cluster.queue.now + 500);
         victim.start({ isFirst: false, seeds: hosts.map(({ id }) => id) });
-        await ring.advanceTo(ring.queue.now + 5_000);
+        await cluster.advanceTo(cluster.queue.now + 5_000);
       }
-      await until("all nodes catch up", isLevel);
+      await until("all nodes catch up", isCaughtUp);
       t.strictSame(
-        [ring.committed.services.size, ring.committed.nodes.size, ring.committed.https?.hosts.size],
+        [
+          cluster.committed.services.size,
+          cluster.committed.nodes.size,
+          cluster.committed.https?.hosts.size,
+        ],
         [0, 3, 1],
       );
     },

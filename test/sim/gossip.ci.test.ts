@@ -29,10 +29,10 @@ t.test("gossip's invariants hold in simulated runs, and all runs converge", asyn
 });
 
 t.test("a gossip run is determined by its seed", async (t) => {
-  const stories: string[][] = [[], []];
-  for (const story of stories) await runGossipWorld({ seed: 9, print: (line) => story.push(line) });
-  t.ok((stories[0]?.length ?? 0) > 100);
-  t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true);
+  const traces: string[][] = [[], []];
+  for (const trace of traces) await runGossipWorld({ seed: 9, print: (line) => trace.push(line) });
+  t.ok((traces[0]?.length ?? 0) > 100);
+  t.equal(traces[0]?.join("\n") === traces[1]?.join("\n"), true);
 });
 
 t.test("the gossip simulation detects its planted bugs", { skip: notFull ?? false }, async (t) => {

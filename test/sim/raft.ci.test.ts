@@ -45,13 +45,13 @@ t.test("[A7] Raft's safety properties hold in simulated runs, and all runs recov
 t.test("a Raft run is determined by its seed, on both stores", async (t) => {
   const stores = new Set<string>();
   for (let seed = 1; stores.size < 2; seed += 1) {
-    const stories: string[][] = [[], []];
+    const traces: string[][] = [[], []];
     const results = [];
-    for (const story of stories) {
-      results.push(await runRaftWorld({ seed, print: (line) => story.push(line) }));
+    for (const trace of traces) {
+      results.push(await runRaftWorld({ seed, print: (line) => trace.push(line) }));
     }
     t.strictSame(results[0], results[1]);
-    t.equal(stories[0]?.join("\n") === stories[1]?.join("\n"), true, `the trace of seed ${seed}`);
+    t.equal(traces[0]?.join("\n") === traces[1]?.join("\n"), true, `the trace of seed ${seed}`);
     stores.add(results[0]?.store ?? "");
   }
 });

@@ -28,10 +28,10 @@ const after = "b".repeat(2_000);
 async function makeFile({ disk, finish }: ReturnType<typeof makeDisk>): Promise<number> {
   const descriptor = disk.open("/raft/log", "durable_new");
   const written = disk.write(descriptor, Buffer.from(before), 0);
-  const named = disk.syncDirectory();
+  const directorySynced = disk.syncDirectory();
   finish();
   await written;
-  await named;
+  await directorySynced;
   return descriptor;
 }
 
@@ -97,13 +97,13 @@ t.test("even a synced file may be lost until its directory is synced", async (t)
 t.test("operations pending at a crash never complete", async (t) => {
   const { disk, finish } = makeDisk(1);
   const descriptor = await makeFile({ disk, finish });
-  let isTold = false;
+  let isResolved = false;
   void disk.write(descriptor, Buffer.from(after), 0).then(() => {
-    isTold = true;
+    isResolved = true;
   });
   disk.crash({ losesPower: false });
   finish();
   await new Promise((resolve) => setImmediate(resolve));
-  t.notOk(isTold);
+  t.notOk(isResolved);
   t.throws(() => disk.readNow(descriptor, Buffer.alloc(1), 0), /EBADF/);
 });

@@ -10,22 +10,22 @@ t.test(
   "randomly broken connections fail only their own calls and cause no unhandled errors",
   async (t) => {
     const unhandled: unknown[] = [];
-    const note = (error: unknown) => unhandled.push(error);
-    process.on("unhandledRejection", note);
-    process.on("uncaughtException", note);
+    const record = (error: unknown) => unhandled.push(error);
+    process.on("unhandledRejection", record);
+    process.on("uncaughtException", record);
     t.teardown(() => {
-      process.off("unhandledRejection", note);
-      process.off("uncaughtException", note);
+      process.off("unhandledRejection", record);
+      process.off("uncaughtException", record);
     });
     const random = seededRandom(11);
     const { nodes, cut, heal } = await startNodes(t, 4);
     const until = systemClock.monotonic() + 2_500;
-    const results = { answered: 0, failed: 0 };
+    const results = { succeeded: 0, failed: 0 };
     const attempt = async (work: () => Promise<unknown>) => {
       while (systemClock.monotonic() < until) {
         try {
           await work();
-          results.answered += 1;
+          results.succeeded += 1;
         } catch (error) {
           if (!(error instanceof NetworkError)) throw error;
           results.failed += 1;
@@ -73,7 +73,7 @@ t.test(
       }
     })();
     await Promise.all([requests, streams, messages, faults]);
-    t.ok(results.answered > 20 && results.failed > 0, JSON.stringify(results));
+    t.ok(results.succeeded > 20 && results.failed > 0, JSON.stringify(results));
     await Promise.all(
       nodes.map(({ connected }) =>
         whenCell(connected, (peers) => peers.size === 3, { signal: AbortSignal.timeout(20_000) }),

@@ -3,24 +3,24 @@ import { DialQueue } from "../../src/transport/dial-slots.ts";
 
 /** Tracks the running dials by name. */
 class Dials {
-  readonly slots = new DialQueue();
-  readonly begun = new Map<string, () => void>();
+  readonly queue = new DialQueue();
+  readonly running = new Map<string, () => void>();
 
   /** Queues a dial and returns the function that prioritizes it. */
-  add(name: string, isDoubtful: boolean): () => void {
-    const { admitted, prioritize } = this.slots.enqueue(isDoubtful);
-    void admitted.then((leave) => this.begun.set(name, leave));
+  add(name: string, isRetry: boolean): () => void {
+    const { admitted, prioritize } = this.queue.enqueue(isRetry);
+    void admitted.then((release) => this.running.set(name, release));
     return prioritize;
   }
 
   async names(): Promise<string> {
     await new Promise(setImmediate);
-    return [...this.begun.keys()].join(" ");
+    return [...this.running.keys()].join(" ");
   }
 
   end(name: string): void {
-    this.begun.get(name)?.();
-    this.begun.delete(name);
+    this.running.get(name)?.();
+    this.running.delete(name);
   }
 }
 

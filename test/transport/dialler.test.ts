@@ -8,34 +8,34 @@ import { createClusterCredentials } from "../../src/transport/io/pki/credentials
 import { newIdentity } from "./real-nodes.ts";
 
 /** More than the dial concurrency limit. */
-const mutes = 6;
+const unresponsiveCount = 6;
 
 t.test("a request to a node without an address fails without queueing behind dials", async (t) => {
   const sockets = new Set<Socket>();
   const { promise: areDialled, resolve } = Promise.withResolvers<void>();
-  const mute = createServer((socket) => {
+  const server = createServer((socket) => {
     sockets.add(socket.on("error", () => undefined));
     if (sockets.size >= 4) resolve();
   });
-  await new Promise<void>((listening) => mute.listen(0, "127.0.0.1", listening));
-  const address = mute.address();
+  await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
+  const address = server.address();
   if (address === null || typeof address === "string") throw new Error("no port");
   t.teardown(() => {
     for (const socket of sockets) socket.destroy();
-    mute.close();
+    server.close();
   });
   const [identity, ...others] = await Promise.all(
-    Array.from({ length: mutes + 1 }, () => newIdentity(t)),
+    Array.from({ length: unresponsiveCount + 1 }, () => newIdentity(t)),
   );
   if (identity === undefined) throw new Error("there is no identity");
   const self = identity.nodeId;
-  const muted = new Set(others.map((each) => each.nodeId));
+  const unresponsive = new Set(others.map((each) => each.nodeId));
   const network = await startLibp2pNetwork({
     identity,
     credentials: await createClusterCredentials({ clusterId: "c1", self, nowMs: Date.now() }),
     listen: { host: "127.0.0.1", port: 0 },
-    addressOf: (node) => (muted.has(node) ? `127.0.0.1:${address.port}` : undefined),
-    members: new Cell<ReadonlySet<NodeId>>(new Set([self, ...muted])),
+    addressOf: (node) => (unresponsive.has(node) ? `127.0.0.1:${address.port}` : undefined),
+    members: new Cell<ReadonlySet<NodeId>>(new Set([self, ...unresponsive])),
     clock: systemClock,
     random: seededRandom(1),
     logger: silentLogger,

@@ -6,11 +6,11 @@ import t, { type Test } from "tap";
 import { newHost } from "./real-nodes.ts";
 
 /** Starts a relay to `port` that forwards one byte per event loop turn. */
-async function startDripping(t: Test, port: number): Promise<number> {
-  const drip = async (from: net.Socket, to: net.Socket) => {
+async function startByteRelay(t: Test, port: number): Promise<number> {
+  const forwardBytes = async (from: net.Socket, to: net.Socket) => {
     for await (const chunk of from) {
-      for (const octet of chunk as Buffer) {
-        to.write(Buffer.of(octet));
+      for (const byte of chunk as Buffer) {
+        to.write(Buffer.of(byte));
         await nextTurn();
       }
     }
@@ -19,7 +19,8 @@ async function startDripping(t: Test, port: number): Promise<number> {
   const server = net.createServer({ noDelay: true }, (client) => {
     const upstream = net.connect({ port, host: "127.0.0.1", noDelay: true });
     for (const socket of [client, upstream]) sockets.add(socket.on("error", () => undefined));
-    for (const way of [drip(client, upstream), drip(upstream, client)]) way.catch(() => undefined);
+    for (const direction of [forwardBytes(client, upstream), forwardBytes(upstream, client)])
+      direction.catch(() => undefined);
   });
   t.teardown(() => {
     server.close();
@@ -55,7 +56,7 @@ t.test("receiving a message throws no internal exception", async (t) => {
 t.test("a message that arrives byte by byte is reassembled", async (t) => {
   const [from, to] = [await newHost(t), await newHost(t)];
   const port = Number(/\/tcp\/(\d+)/.exec(String(to.getMultiaddrs()[0]))?.[1]);
-  const dripping = await startDripping(t, port);
-  await from.dial(multiaddr(`/ip4/127.0.0.1/tcp/${dripping}/p2p/${to.peerId}`));
+  const relayPort = await startByteRelay(t, port);
+  await from.dial(multiaddr(`/ip4/127.0.0.1/tcp/${relayPort}/p2p/${to.peerId}`));
   t.ok((await from.services.ping.ping(to.peerId)) >= 0);
 });

@@ -27,7 +27,7 @@ import {
   saveCredentials,
 } from "../../src/transport/io/pki/credentials.ts";
 import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
-import { openDesk } from "./real-nodes.ts";
+import { startJoinService } from "./real-nodes.ts";
 
 const { signal } = new AbortController();
 
@@ -52,7 +52,7 @@ class Cluster {
     t.teardown(() => network[Symbol.asyncDispose]());
     const address = `127.0.0.1:${network.listenPort}`;
     this.admit(identity.nodeId, address);
-    openDesk(network, {
+    startJoinService(network, {
       identity,
       holds: credentials,
       admit: async ({ nodeId, tokenId, secret, address }) => {
@@ -106,7 +106,7 @@ async function firstNode(t: Test) {
   return { cluster, network, seed };
 }
 
-async function join_(t: Test, cluster: Cluster, seeds: string[], token: string) {
+async function joinNode(t: Test, cluster: Cluster, seeds: string[], token: string) {
   const identity = await newIdentity(t);
   const { credentials } = await joinCluster({
     identity,
@@ -124,7 +124,7 @@ async function join_(t: Test, cluster: Cluster, seeds: string[], token: string) 
 
 t.test("a node that joins with a token can use requests, streams and topics", async (t) => {
   const { cluster, network: first, seed } = await firstNode(t);
-  const second = await join_(t, cluster, [seed], cluster.token());
+  const second = await joinNode(t, cluster, [seed], cluster.token());
   await whenCell(first.connected, (peers) => peers.has(second.self), { signal });
   await whenCell(second.connected, (peers) => peers.has(first.self), { signal });
 
@@ -155,13 +155,15 @@ t.test("a node that joins with a token can use requests, streams and topics", as
   await stream.close();
   t.equal((await frames.next()).done, true);
 
-  const heard = Promise.withResolvers<string>();
-  first.subscribe("news", (from, body) => heard.resolve(`${from === second.self} ${body.length}`));
+  const received = Promise.withResolvers<string>();
+  first.subscribe("news", (from, body) =>
+    received.resolve(`${from === second.self} ${body.length}`),
+  );
   second.subscribe("news", () => undefined);
   const again = setInterval(() => {
-    second.publish("news", new Uint8Array(5)).catch(heard.reject);
+    second.publish("news", new Uint8Array(5)).catch(received.reject);
   }, 100);
-  t.equal(await heard.promise, "true 5");
+  t.equal(await received.promise, "true 5");
   clearInterval(again);
   await t.rejects(second.publish("news", new Uint8Array(20_000)), { code: "too_large" });
 });
@@ -219,9 +221,9 @@ t.test("a rejected join reports the reason", async (t) => {
       { code: "unreachable", message: /127\.0\.0\.1:1/ },
     ],
   ];
-  for (const [name, seeds, token, want] of cases) {
-    const refusal = await join_(t, cluster, seeds, token).catch((error: unknown) => error);
-    t.match(refusal, want, name);
+  for (const [name, seeds, token, expected] of cases) {
+    const refusal = await joinNode(t, cluster, seeds, token).catch((error: unknown) => error);
+    t.match(refusal, expected, name);
   }
   t.equal(cluster.members.get().size, 1, "no node was admitted");
 });
@@ -229,21 +231,21 @@ t.test("a rejected join reports the reason", async (t) => {
 t.test("a peer with a foreign certificate cannot use member protocols", async (t) => {
   const { cluster, network, seed } = await firstNode(t);
   network.handle("/secret/1", async () => new Uint8Array([1]));
-  const stranger = await newIdentity(t);
+  const outsider = await newIdentity(t);
   const forged = await createClusterCredentials({
     clusterId: "c1",
-    self: stranger.nodeId,
+    self: outsider.nodeId,
     nowMs: Date.now(),
   });
   const own = new Cluster();
   own.admit(network.self, seed);
-  const outside = await own.start(t, stranger, forged);
+  const outside = await own.start(t, outsider, forged);
   await t.rejects(
     outside.request(network.self, "/secret/1", new Uint8Array(), { signal }),
     NetworkError,
   );
-  t.equal(cluster.members.get().has(stranger.nodeId), false);
-  t.equal(network.connected.get().has(stranger.nodeId), false);
+  t.equal(cluster.members.get().has(outsider.nodeId), false);
+  t.equal(network.connected.get().has(outsider.nodeId), false);
 });
 
 t.test("key and credential files are readable only by their owner", async (t) => {

@@ -39,10 +39,10 @@ export function testPeerNetwork(
   t.test("a request gets a response, and the handler learns the caller", async (t) => {
     const { a, b } = await pair(t);
     b.handle("/t/1", async (from, body) => bytes(`${from === a.self} ${text(body)}`));
-    const asked = ["one", "two", "three"].map((body) =>
+    const requested = ["one", "two", "three"].map((body) =>
       a.request(b.self, "/t/1", bytes(body), { signal: soon() }),
     );
-    t.same((await Promise.all(asked)).map(text), ["true one", "true two", "true three"]);
+    t.same((await Promise.all(requested)).map(text), ["true one", "true two", "true three"]);
     t.same(text(await a.request(b.self, "/t/1", bytes(""), { signal: soon() })), "true ");
   });
 
@@ -53,14 +53,14 @@ export function testPeerNetwork(
       if (text(body) === "big") return new Uint8Array(2 ** 20 + 1);
       throw new Error("something else");
     });
-    const ask = (body: string) => a.request(b.self, "/t/1", bytes(body), { signal: soon() });
-    await t.rejects(ask("coded"), {
+    const send = (body: string) => a.request(b.self, "/t/1", bytes(body), { signal: soon() });
+    await t.rejects(send("coded"), {
       code: "refused",
       remoteCode: "no_leader",
       message: "There is no leader.",
     });
-    await t.rejects(ask("other"), { code: "refused", remoteCode: "failed" });
-    await t.rejects(ask("big"), { code: "refused", remoteCode: "too_large" });
+    await t.rejects(send("other"), { code: "refused", remoteCode: "failed" });
+    await t.rejects(send("big"), { code: "refused", remoteCode: "too_large" });
   });
 
   t.test("a protocol without a handler is refused as not_served", async (t) => {
@@ -75,8 +75,8 @@ export function testPeerNetwork(
     b.handleStream("/t/1", (_, stream) => echo(stream));
     b.handle("/t/2", async (_, body) => body);
     const largest = new Uint8Array(2 ** 20);
-    const answer = await a.request(b.self, "/t/2", largest, { signal: soon() });
-    t.equal(answer.byteLength, largest.byteLength);
+    const response = await a.request(b.self, "/t/2", largest, { signal: soon() });
+    t.equal(response.byteLength, largest.byteLength);
     const over = { code: "too_large" };
     await t.rejects(
       a.request(b.self, "/t/2", new Uint8Array(2 ** 20 + 1), { signal: soon() }),
@@ -93,9 +93,9 @@ export function testPeerNetwork(
     // The timers of timeouts do not keep a process alive.
     const alive = setInterval(() => undefined, 1_000);
     t.teardown(() => clearInterval(alive));
-    const asked = Promise.withResolvers<void>();
+    const requested = Promise.withResolvers<void>();
     b.handle("/t/1", async () => {
-      asked.resolve();
+      requested.resolve();
       return await new Promise<never>(() => undefined);
     });
     await t.rejects(a.request(b.self, "/t/1", bytes(""), { signal: AbortSignal.timeout(50) }), {
@@ -103,7 +103,7 @@ export function testPeerNetwork(
     });
     const stop = new AbortController();
     const request = a.request(b.self, "/t/1", bytes(""), { signal: stop.signal });
-    await asked.promise;
+    await requested.promise;
     stop.abort(new Error("changed my mind"));
     await t.rejects(request, { message: "changed my mind" });
   });
@@ -119,7 +119,7 @@ export function testPeerNetwork(
         await stream.send(new Uint8Array(size).fill(size % 251), { signal: soon() });
         const { value } = await frames.next();
         t.ok(
-          value?.byteLength === size && value.every((octet: number) => octet === size % 251),
+          value?.byteLength === size && value.every((byte: number) => byte === size % 251),
           `${size}`,
         );
       }
@@ -242,7 +242,7 @@ export function testPeerNetwork(
         { signal: soon() },
       );
     await Promise.all([isLinked(a, [b]), isLinked(b, [a, c]), isLinked(c, [b])]);
-    const heard = [b, c].map((node) => {
+    const received = [b, c].map((node) => {
       const { promise, resolve } = Promise.withResolvers<[NodeId, string]>();
       node.subscribe("news", (from, body) => resolve([from, text(body)]));
       return promise;
@@ -254,7 +254,7 @@ export function testPeerNetwork(
       a.publish("news", bytes(largest)).catch((error) => t.error(error));
     }, 50);
     t.teardown(() => clearInterval(again));
-    t.same(await Promise.all(heard), [
+    t.same(await Promise.all(received), [
       [a.self, largest],
       [a.self, largest],
     ]);
@@ -270,9 +270,9 @@ export function testPeerNetwork(
     "a partitioned peer is unreachable immediately and reconnects after healing",
     async (t) => {
       const { a, b, cut, heal } = await pair(t);
-      const asked = Promise.withResolvers<void>();
+      const requested = Promise.withResolvers<void>();
       b.handle("/slow/1", async () => {
-        asked.resolve();
+        requested.resolve();
         return await new Promise<never>(() => undefined);
       });
       b.handle("/t/1", async () => bytes("yes"));
@@ -282,7 +282,7 @@ export function testPeerNetwork(
       const request = a.request(b.self, "/slow/1", bytes(""), { signal: soon() });
       const gone = { code: "unreachable" };
       const failing = Promise.all([t.rejects(request, gone), t.rejects(frame, gone)]);
-      await asked.promise;
+      await requested.promise;
       cut(a.self, b.self);
       await failing;
       for (const { connected } of [a, b]) {

@@ -36,7 +36,7 @@ export async function newHost(t: Test) {
 }
 
 /** Issues the credentials that a node would receive by joining. */
-export async function memberOf(
+export async function issueCredentials(
   cluster: Credentials & ClusterKey,
   nodeId: NodeId,
   { nowMs = Date.now() }: { readonly nowMs?: number } = {},
@@ -50,7 +50,7 @@ export async function memberOf(
 }
 
 /** Starts a join service. By default this node is the only voter. */
-export function openDesk(
+export function startJoinService(
   network: Libp2pNetwork,
   options: Pick<JoinServiceOptions, "identity" | "admit"> &
     Partial<JoinServiceOptions> & { readonly holds: Credentials & Partial<ClusterKey> },
@@ -80,7 +80,7 @@ export async function startNodes(
   ContractNetwork & {
     readonly nodes: readonly Libp2pNetwork[];
     /** Silently drops all traffic on the open connections between two nodes. New ones work. */
-    readonly swallow: (a: NodeId, b: NodeId) => void;
+    readonly blackhole: (a: NodeId, b: NodeId) => void;
   }
 > {
   const identities = await Promise.all(Array.from({ length: count }, () => newIdentity(t)));
@@ -98,7 +98,7 @@ export async function startNodes(
     const self = identity.nodeId;
     const network = await startLibp2pNetwork({
       identity,
-      credentials: await memberOf(cluster, self),
+      credentials: await issueCredentials(cluster, self),
       listen: { host: "127.0.0.1", port: 0 },
       addressOf: (node) => relays.get(`${self} ${node}`)?.address,
       members,
@@ -123,8 +123,8 @@ export async function startNodes(
     cut: (a, b) => {
       for (const relay of between(a, b)) relay?.cut();
     },
-    swallow: (a, b) => {
-      for (const relay of between(a, b)) relay?.swallow();
+    blackhole: (a, b) => {
+      for (const relay of between(a, b)) relay?.blackhole();
     },
     heal: (a, b) => {
       for (const relay of between(a, b)) relay?.heal();
@@ -135,14 +135,14 @@ export async function startNodes(
 type Relay = {
   readonly address: string;
   cut(): void;
-  swallow(): void;
+  blackhole(): void;
   heal(): void;
   close(): void;
 };
 
 async function startRelay(port: number): Promise<Relay> {
   const sockets = new Set<net.Socket>();
-  const swallowed = new Set<net.Socket>();
+  const blackholed = new Set<net.Socket>();
   let isCut = false;
   const server = net.createServer((inbound) => {
     if (isCut) {
@@ -156,7 +156,7 @@ async function startRelay(port: number): Promise<Relay> {
     ] as const) {
       sockets.add(socket);
       const end = () => {
-        if (!swallowed.has(socket)) other.destroy();
+        if (!blackholed.has(socket)) other.destroy();
       };
       socket.on("error", end);
       socket.on("close", () => {
@@ -179,9 +179,9 @@ async function startRelay(port: number): Promise<Relay> {
       isCut = true;
       drop();
     },
-    swallow() {
+    blackhole() {
       for (const socket of sockets) {
-        swallowed.add(socket);
+        blackholed.add(socket);
         socket.unpipe();
         socket.resume();
       }

@@ -21,9 +21,9 @@ t.test("unseal needs the right key, the right purpose and an unaltered message",
     t.throws(() => unseal(seed, sealed, "b"), { message: /Cannot decrypt/ });
     t.throws(() => unseal(ed25519().seed, sealed, "a"), { message: /Cannot decrypt/ });
     const altered = Buffer.from(sealed);
-    const place = round * 20;
-    altered[place] = (altered[place] ?? 0) ^ 1;
-    t.throws(() => unseal(seed, altered, "a"), { message: /Cannot decrypt/ }, `byte ${place}`);
+    const offset = round * 20;
+    altered[offset] = (altered[offset] ?? 0) ^ 1;
+    t.throws(() => unseal(seed, altered, "a"), { message: /Cannot decrypt/ }, `byte ${offset}`);
   }
 });
 

@@ -19,7 +19,7 @@ import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/l
 import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { unauthenticatedQuotaBytes } from "../../src/transport/io/stranger-allowance.ts";
-import { newIdentity, openDesk, startNodes } from "./real-nodes.ts";
+import { newIdentity, startJoinService, startNodes } from "./real-nodes.ts";
 
 const hello = "/skein/hello/1";
 
@@ -39,11 +39,11 @@ async function startAlone(t: Test): Promise<Libp2pNetwork> {
   });
   t.teardown(() => network[Symbol.asyncDispose]());
   const refuse = async () => Promise.reject(new CodedError("token_invalid", "No token."));
-  openDesk(network, { identity, holds: credentials, admit: refuse });
+  startJoinService(network, { identity, holds: credentials, admit: refuse });
   return network;
 }
 
-async function startStranger(t: Test) {
+async function startOutsider(t: Test) {
   const identity = await newIdentity(t);
   const host = await createLibp2pHost({ identity, listen: undefined, isAdmitted: () => true });
   t.teardown(() => host.stop());
@@ -76,7 +76,7 @@ function withLength(bytes: Uint8Array): Buffer {
 
 t.test("an evicted unauthenticated peer is removed from the peer store", async (t) => {
   const network = await startAlone(t);
-  const { host, identity } = await startStranger(t);
+  const { host, identity } = await startOutsider(t);
   await host.unhandle("/ipfs/id/1.0.0");
   await host.handle("/ipfs/id/1.0.0", (stream) => {
     const key = field(1, publicKeyToProtobuf(identity.privateKey.publicKey));
@@ -97,7 +97,7 @@ t.test("an evicted unauthenticated peer is removed from the peer store", async (
 
 t.test("an unauthenticated peer is offered only the admission protocols", async (t) => {
   const network = await startAlone(t);
-  const { host } = await startStranger(t);
+  const { host } = await startOutsider(t);
   const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
   for (const { type, protocols } of [
     { type: "identify", protocols: ["/ipfs/id/1.0.0"] },
@@ -105,8 +105,8 @@ t.test("an unauthenticated peer is offered only the admission protocols", async 
     { type: "gossip", protocols: ["/meshsub/1.2.0", "/meshsub/1.1.0"] },
   ]) {
     // With a single protocol, libp2p would skip the negotiation.
-    const asked = connection.newStream([...protocols, "/none/1"]);
-    await t.rejects(asked, { name: "UnsupportedProtocolError" }, type);
+    const requested = connection.newStream([...protocols, "/none/1"]);
+    await t.rejects(requested, { name: "UnsupportedProtocolError" }, type);
   }
   t.strictSame(await protocolsAt(connection), [hello, "/skein/join/2"]);
   network.certify(nodeId(host.peerId.toString()));
@@ -120,7 +120,7 @@ t.test(
   "an unauthenticated peer that exceeds its quota is disconnected, but a member is not",
   async (t) => {
     const network = await startAlone(t);
-    const { host } = await startStranger(t);
+    const { host } = await startOutsider(t);
     const connection = await host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`));
     let sent = 0;
     while (connection.status === "open") {
@@ -146,12 +146,12 @@ t.test(
 
 t.test("repeated identity queries do not use up the join rate limit", async (t) => {
   const network = await startAlone(t);
-  const { host } = await startStranger(t);
+  const { host } = await startOutsider(t);
   const { signal } = new AbortController();
   const dial = () => host.dial(toMultiaddr(`127.0.0.1:${network.listenPort}`), { force: true });
   const whoAreYou = pack({ kind: "who_are_you" });
   const join = "/skein/join/2";
-  for (let asked = 0; asked < 60; asked += 2) {
+  for (let requested = 0; requested < 60; requested += 2) {
     const connection = await dial();
     await sendUnaryRequest(connection, join, whoAreYou, signal);
     await sendUnaryRequest(connection, join, whoAreYou, signal);
@@ -159,8 +159,8 @@ t.test("repeated identity queries do not use up the join rate limit", async (t) 
   }
   const connection = await dial();
   const admit = pack({ kind: "admit", sealed: new Uint8Array(100) });
-  const isRead = { code: "refused", remoteCode: "refused" };
-  await t.rejects(sendUnaryRequest(connection, join, admit, signal), isRead);
+  const unsealError = { code: "refused", remoteCode: "refused" };
+  await t.rejects(sendUnaryRequest(connection, join, admit, signal), unsealError);
   await sendUnaryRequest(connection, join, whoAreYou, signal);
   await t.rejects(sendUnaryRequest(connection, join, whoAreYou, signal), { code: "unreachable" });
   t.not(connection.status, "open");

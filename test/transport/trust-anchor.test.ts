@@ -13,7 +13,7 @@ import {
   createClusterCredentials,
 } from "../../src/transport/io/pki/credentials.ts";
 import { toTrustAnchor } from "../../src/transport/io/pki/trust-anchor.ts";
-import { memberOf } from "./real-nodes.ts";
+import { issueCredentials } from "./real-nodes.ts";
 
 const self = nodeId("n1");
 const yearMs = 365 * 86_400_000;
@@ -34,8 +34,8 @@ async function handshake(
   const { port } = server.address() as AddressInfo;
   const client = tls.connect({ ...identity, port, checkServerIdentity: () => undefined });
   try {
-    const [word] = await once(client, "data");
-    return String(word) === "true" ? "trusted" : "refused";
+    const [reply] = await once(client, "data");
+    return String(reply) === "true" ? "trusted" : "refused";
   } catch {
     return "refused";
   } finally {
@@ -82,7 +82,7 @@ t.test(
   async (t) => {
     const cluster = await createClusterCredentials({ clusterId: "c1", self, nowMs: 0 });
     t.equal(await handshake(cluster, cluster), "refused");
-    t.equal(await handshake(await memberOf(cluster, self), cluster), "trusted");
+    t.equal(await handshake(await issueCredentials(cluster, self), cluster), "trusted");
   },
 );
 
@@ -96,7 +96,7 @@ t.test("a trust anchor is matched by name and key, regardless of its dates", asy
   ] as const) {
     const authority = await datedAuthority(from, until);
     const { caPem } = authority;
-    const member = await memberOf(
+    const member = await issueCredentials(
       { ...cluster, ...authority, clusterKeyPem: cluster.clusterKeyPem },
       self,
     );

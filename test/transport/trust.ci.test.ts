@@ -32,7 +32,7 @@ import {
 import type { Identity } from "../../src/transport/io/pki/identity.ts";
 import { seal } from "../../src/transport/io/pki/seal.ts";
 import { matchWhole } from "../match-whole.ts";
-import { memberOf, newIdentity, openDesk } from "./real-nodes.ts";
+import { issueCredentials, newIdentity, startJoinService } from "./real-nodes.ts";
 
 const never = new AbortController().signal;
 const soon = () => AbortSignal.timeout(20_000);
@@ -46,7 +46,7 @@ async function startNode(
 ) {
   const members = new Cell<ReadonlySet<NodeId>>(new Set());
   const removed = new Cell<ReadonlySet<NodeId>>(new Set());
-  const toldRemovedBy = new Cell<NodeId | undefined>(undefined);
+  const removalReportedBy = new Cell<NodeId | undefined>(undefined);
   const addresses = new Map<NodeId, string>();
   const network = await startLibp2pNetwork({
     identity,
@@ -55,18 +55,18 @@ async function startNode(
     addressOf: (node) => addresses.get(node),
     members,
     removed,
-    onRemoved: (by) => toldRemovedBy.set(by),
+    onRemoved: (by) => removalReportedBy.set(by),
     clock: systemClock,
     random: seededRandom(3),
     logger: silentLogger,
   });
   t.teardown(() => network[Symbol.asyncDispose]());
-  const know = (other: { readonly network: PeerNetwork; readonly address: string }) => {
+  const addMember = (other: { readonly network: PeerNetwork; readonly address: string }) => {
     addresses.set(other.network.self, other.address);
     members.set(new Set([...members.get(), other.network.self]));
   };
   const address = `127.0.0.1:${network.listenPort}`;
-  return { network, members, removed, toldRemovedBy, addresses, address, identity, know };
+  return { network, members, removed, removalReportedBy, addresses, address, identity, addMember };
 }
 
 async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
@@ -77,7 +77,7 @@ async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
   const admissions: NodeAdmission[] = [];
   const keyHolders = new Set<NodeId>();
   const formerMembers = new Set<NodeId>();
-  const desk = openDesk(seed.network, {
+  const joinService = startJoinService(seed.network, {
     identity,
     holds: { ...credentials, ...damage },
     voters: () => [self],
@@ -91,14 +91,14 @@ async function startSeed(t: Test, damage: { readonly caKeyPem?: string } = {}) {
       return [{ nodeId: self, address: seed.address }];
     },
   });
-  return { ...seed, credentials, admissions, keyHolders, formerMembers, desk };
+  return { ...seed, credentials, admissions, keyHolders, formerMembers, joinService };
 }
 
 /** Two nodes of one cluster that know nothing of each other yet. */
 async function startTwo(t: Test) {
   const seed = await startSeed(t);
   const identity = await newIdentity(t);
-  const credentials = await memberOf(seed.credentials, identity.nodeId);
+  const credentials = await issueCredentials(seed.credentials, identity.nodeId);
   const other = await startNode(t, { identity, credentials });
   return { seed, other: { ...other, credentials } };
 }
@@ -167,7 +167,9 @@ t.test(
     await new Promise((resolve) => server.once("listening", resolve));
     const listening = server.address();
     if (listening === null || typeof listening === "string") throw new Error("no port");
-    const asked = new Promise<tls.TLSSocket>((resolve) => server.once("secureConnection", resolve));
+    const requested = new Promise<tls.TLSSocket>((resolve) =>
+      server.once("secureConnection", resolve),
+    );
     const socket = tls.connect({
       host: "127.0.0.1",
       port: listening.port,
@@ -182,7 +184,7 @@ t.test(
     });
     t.ok(isCertificateForNode(socket.getPeerCertificate(), identity.nodeId));
     t.notOk(isCertificateForNode(socket.getPeerCertificate(), seed.identity.nodeId));
-    t.ok(isCertificateForNode((await asked).getPeerCertificate(), seed.identity.nodeId));
+    t.ok(isCertificateForNode((await requested).getPeerCertificate(), seed.identity.nodeId));
     socket.destroy();
   },
 );
@@ -236,10 +238,10 @@ t.test("a seed that presents another node's certificate does not receive the sec
     isAdmitted: () => true,
   });
   t.teardown(() => impostor.stop());
-  const asked: unknown[] = [];
+  const requested: unknown[] = [];
   await impostor.handle("/skein/join/2", (stream) =>
     serveUnaryRequest(stream, async (body) => {
-      asked.push(unpack(body));
+      requested.push(unpack(body));
       return pack({ membership: seed.credentials.membership });
     }),
   );
@@ -247,15 +249,15 @@ t.test("a seed that presents another node's certificate does not receive the sec
   const port = /tcp\/(\d+)/.exec(String(address))?.[1];
   const token = tokenFor(seed.credentials, {});
   await t.rejects(joinWith(t, { seeds: [`127.0.0.1:${port}`], token }), { code: "not_admitted" });
-  t.same(asked, [{ kind: "who_are_you" }]);
+  t.same(requested, [{ kind: "who_are_you" }]);
 });
 
 t.test("an unauthenticated peer gets no access and is disconnected after a timeout", async (t) => {
   const seed = await startSeed(t);
   seed.network.handle("/secret/1", async () => new Uint8Array([1]));
-  let isHeard = false;
+  let isReceived = false;
   seed.network.subscribe("news", () => {
-    isHeard = true;
+    isReceived = true;
   });
   const identity = await newIdentity(t);
   const host = await createLibp2pHost({
@@ -264,15 +266,15 @@ t.test("an unauthenticated peer gets no access and is disconnected after a timeo
     isAdmitted: () => true,
   });
   t.teardown(() => host.stop());
-  const overheard: string[] = [];
-  host.services.pubsub.addEventListener("message", ({ detail }) => overheard.push(detail.topic));
+  const leaked: string[] = [];
+  host.services.pubsub.addEventListener("message", ({ detail }) => leaked.push(detail.topic));
   host.services.pubsub.subscribe("news");
   const connection = await host.dial(toMultiaddr(seed.address), { signal: soon() });
   const closed = new Promise((resolve) => connection.addEventListener("close", resolve));
   const startedAt = performance.now();
-  const asked = sendUnaryRequest(connection, "/secret/1", new Uint8Array(), soon());
+  const requested = sendUnaryRequest(connection, "/secret/1", new Uint8Array(), soon());
   // The protocol appears not to exist.
-  await t.rejects(asked, { code: "refused", message: /does not serve/ });
+  await t.rejects(requested, { code: "refused", message: /does not serve/ });
   await t.rejects(sendUnaryRequest(connection, "/skein/join/2", new Uint8Array(20_000), soon()));
   await t.rejects(sendUnaryRequest(connection, "/skein/hello/1", new Uint8Array([0xc1]), soon()), {
     code: "refused",
@@ -285,8 +287,8 @@ t.test("an unauthenticated peer gets no access and is disconnected after a timeo
   clearInterval(gossiping);
   const afterMs = performance.now() - startedAt;
   t.ok(afterMs > 2_000 && afterMs < 6_000, `closed after ${Math.round(afterMs)} ms`);
-  t.equal(isHeard, false);
-  t.same(overheard, []);
+  t.equal(isReceived, false);
+  t.same(leaked, []);
   t.equal(seed.network.connected.get().size, 0);
 });
 
@@ -294,11 +296,11 @@ t.test("a certificate admits a node that the replicated state does not list yet"
   const { seed, other } = await startTwo(t);
   seed.network.handle("/t/1", async (_, body) => body);
   const startedAt = performance.now();
-  other.know(seed);
+  other.addMember(seed);
   await whenCell(seed.network.connected, (peers) => peers.size === 1, { signal: soon() });
   await whenCell(other.network.connected, (peers) => peers.size === 1, { signal: soon() });
   await other.network.request(seed.network.self, "/t/1", new Uint8Array(), { signal: soon() });
-  const heard = [seed, other].map(({ network }) => {
+  const received = [seed, other].map(({ network }) => {
     const { promise, resolve } = Promise.withResolvers<NodeId>();
     network.subscribe("news", resolve);
     return promise;
@@ -308,7 +310,7 @@ t.test("a certificate admits a node that the replicated state does not list yet"
       network.publish("news", new Uint8Array()).catch((error) => t.error(error));
     }
   }, 50);
-  t.same(await Promise.all(heard), [other.network.self, seed.network.self], "gossip both ways");
+  t.same(await Promise.all(received), [other.network.self, seed.network.self], "gossip both ways");
   clearInterval(again);
   t.ok(
     performance.now() - startedAt < 4_500,
@@ -318,8 +320,8 @@ t.test("a certificate admits a node that the replicated state does not list yet"
 
 t.test("a removed node's certificate is rejected", async (t) => {
   const { seed, other } = await startTwo(t);
-  other.know(seed);
-  seed.know(other);
+  other.addMember(seed);
+  seed.addMember(other);
   for (const { network } of [seed, other]) {
     await whenCell(network.connected, (peers) => peers.size === 1, { signal: soon() });
   }
@@ -332,8 +334,10 @@ t.test("a removed node's certificate is rejected", async (t) => {
   const afterMs = performance.now() - removedAt;
   t.ok(afterMs < 2_000, `both see the connection closed after ${Math.round(afterMs)} ms`);
   // A dial in flight at the removal is aborted. The next one gets the reason.
-  const teller = await whenCell(other.toldRemovedBy, (by) => by !== undefined, { signal: soon() });
-  t.equal(teller, seed.network.self, "it learns of its removal");
+  const reporter = await whenCell(other.removalReportedBy, (by) => by !== undefined, {
+    signal: soon(),
+  });
+  t.equal(reporter, seed.network.self, "it learns of its removal");
   await t.rejects(
     other.network.request(seed.network.self, "/t/1", new Uint8Array(), { signal: soon() }),
     { code: "not_admitted", message: /was removed from the cluster/ },
@@ -350,7 +354,7 @@ t.test("a non-member's gossip is ignored even if a member relays it", async (t) 
     nowMs: Date.now(),
   });
   const forger = await startNode(t, { identity, credentials: foreign });
-  other.know(seed);
+  other.addMember(seed);
   // The relaying member has wrongly admitted the forger.
   other.network.certify(forger.network.self);
   forger.network.certify(other.network.self);
@@ -359,11 +363,11 @@ t.test("a non-member's gossip is ignored even if a member relays it", async (t) 
   await whenCell(seed.network.connected, (peers) => peers.size === 1, { signal: soon() });
   const authors = new Set<NodeId>();
   const relayed = Promise.withResolvers<void>();
-  const heard = Promise.withResolvers<void>();
+  const received = Promise.withResolvers<void>();
   other.network.subscribe("news", () => relayed.resolve());
   seed.network.subscribe("news", (from) => {
     authors.add(from);
-    heard.resolve();
+    received.resolve();
   });
   forger.network.subscribe("news", () => undefined);
   const again = setInterval(() => {
@@ -373,7 +377,7 @@ t.test("a non-member's gossip is ignored even if a member relays it", async (t) 
   const honest = setInterval(() => {
     other.network.publish("news", new Uint8Array([2])).catch((error) => t.error(error));
   }, 100);
-  await heard.promise;
+  await received.promise;
   clearInterval(again);
   clearInterval(honest);
   t.same([...authors], [other.network.self]);
@@ -381,25 +385,25 @@ t.test("a non-member's gossip is ignored even if a member relays it", async (t) 
 
 t.test("a peer that gossipsub dropped is reconnected", async (t) => {
   const { seed, other } = await startTwo(t);
-  other.know(seed);
-  seed.know(other);
-  let isHeard = Promise.withResolvers<void>();
-  seed.network.subscribe("news", () => isHeard.resolve());
+  other.addMember(seed);
+  seed.addMember(other);
+  let isReceived = Promise.withResolvers<void>();
+  seed.network.subscribe("news", () => isReceived.resolve());
   other.network.subscribe("news", () => undefined);
   const again = setInterval(() => {
     other.network.publish("news", new Uint8Array(3)).catch((error) => t.error(error));
   }, 100);
   t.teardown(() => clearInterval(again));
-  await isHeard.promise;
+  await isReceived.promise;
   // Bypass the size limit of publish(), so that receivers drop the author.
   const { pubsub } = other.network.host.services;
   await pubsub.publish("news", new Uint8Array(400 * 2 ** 10));
   while (seed.network.host.services.pubsub.getPeers().length > 0) {
     await systemClock.sleep(20, { signal: soon() });
   }
-  isHeard = Promise.withResolvers<void>();
+  isReceived = Promise.withResolvers<void>();
   const droppedAt = performance.now();
-  await isHeard.promise;
+  await isReceived.promise;
   t.ok(performance.now() - droppedAt < 10_000);
   t.ok(seed.network.connected.get().has(other.network.self));
 });
@@ -439,25 +443,30 @@ t.test("an expired certificate admits only a node that the replicated state list
   const seed = await startSeed(t);
   const identity = await newIdentity(t);
   const long = { nowMs: Date.now() - 200 * dayMs };
-  const credentials = await memberOf(seed.credentials, identity.nodeId, long);
+  const credentials = await issueCredentials(seed.credentials, identity.nodeId, long);
   const other = await startNode(t, { identity, credentials });
   seed.network.handle("/t/1", async (_, body) => body);
-  other.know(seed);
-  const ask = async () =>
+  other.addMember(seed);
+  const send = async () =>
     await other.network.request(seed.network.self, "/t/1", new Uint8Array(), { signal: soon() });
-  await t.rejects(ask(), { code: "refused", message: /has expired/ });
-  seed.know(other);
-  await ask();
+  await t.rejects(send(), { code: "refused", message: /has expired/ });
+  seed.addMember(other);
+  await send();
 });
 
 t.test("a non-voter forwards joins without being able to read their secret", async (t) => {
   const { seed, other } = await startTwo(t);
-  other.know(seed);
-  seed.know(other);
+  other.addMember(seed);
+  seed.addMember(other);
   const admit = () => Promise.reject(new Error("it cannot admit"));
   const { identity, credentials, network } = other;
   const voters: NodeId[] = [];
-  const desk = openDesk(network, { identity, holds: credentials, admit, voters: () => voters });
+  const joinService = startJoinService(network, {
+    identity,
+    holds: credentials,
+    admit,
+    voters: () => voters,
+  });
   const token = tokenFor(seed.credentials, {});
   const seeds = [`127.0.0.1:${network.listenPort}`];
   await t.rejects(joinWith(t, { seeds, token }), {
@@ -474,9 +483,9 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
     "rejections are forwarded too",
   );
 
-  const wanted = { nodeId: joined.identity.nodeId, tokenId: "ab", secret, name: "x", address: "" };
+  const fields = { nodeId: joined.identity.nodeId, tokenId: "ab", secret, name: "x", address: "" };
   const tls = generateTlsKey();
-  const request = pack({ ...wanted, labels: {}, publicKeyPem: tls.publicKeyPem });
+  const request = pack({ ...fields, labels: {}, publicKeyPem: tls.publicKeyPem });
   const clusterKey = Buffer.from(seed.credentials.clusterPublicKey, "base64url");
   const sealed = seal(clusterKey, request, "join c1");
   t.notOk(Buffer.from(sealed).includes(secret));
@@ -489,31 +498,31 @@ t.test("a non-voter forwards joins without being able to read their secret", asy
   t.equal(seed.admissions.length, 2);
 
   const { publicKeyPem } = generateTlsKey();
-  const renewed = await desk.renew(publicKeyPem, { signal: soon() });
+  const renewed = await joinService.renew(publicKeyPem, { signal: soon() });
   t.equal(verifyMembership(renewed.membership, credentials.clusterPublicKey), network.self);
   seed.formerMembers.add(network.self);
-  await t.rejects(desk.renew(publicKeyPem, { signal: soon() }), { code: "not_admitted" });
+  await t.rejects(joinService.renew(publicKeyPem, { signal: soon() }), { code: "not_admitted" });
 });
 
 t.test("the cluster key is shared only with voters and is validated on receipt", async (t) => {
   const { seed, other } = await startTwo(t);
-  other.know(seed);
-  seed.know(other);
+  other.addMember(seed);
+  seed.addMember(other);
   const { identity, credentials, network } = other;
-  const desk = openDesk(network, {
+  const joinService = startJoinService(network, {
     identity,
     holds: credentials,
     admit: () => Promise.reject(new Error("unexpected")),
     voters: () => [seed.network.self],
   });
-  await t.rejects(desk.fetchClusterKey({ signal: soon() }), {
+  await t.rejects(joinService.fetchClusterKey({ signal: soon() }), {
     code: "not_admitted",
     message: /Only voters/,
   });
   seed.keyHolders.add(network.self);
   const { clusterKeyPem, caKeyPem } = seed.credentials;
-  t.same(await desk.fetchClusterKey({ signal: soon() }), { clusterKeyPem, caKeyPem });
-  t.same(await desk.findKeyHolders([seed.network.self, network.self], { signal: soon() }), [
+  t.same(await joinService.fetchClusterKey({ signal: soon() }), { clusterKeyPem, caKeyPem });
+  t.same(await joinService.findKeyHolders([seed.network.self, network.self], { signal: soon() }), [
     seed.network.self,
   ]);
   const foreign = await createClusterCredentials({

@@ -10,7 +10,7 @@ import { type CopyLocation, isDuplicateRunning } from "../../src/transport/io/jo
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { shortDirectory } from "../e2e/directory.ts";
-import { newIdentity, openDesk } from "./real-nodes.ts";
+import { newIdentity, startJoinService } from "./real-nodes.ts";
 
 t.test("a copied node detects the running one and reports its own location to it", async (t) => {
   const identity = await newIdentity(t);
@@ -31,21 +31,21 @@ t.test("a copied node detects the running one and reports its own location to it
     logger: silentLogger,
   });
   t.teardown(() => network[Symbol.asyncDispose]());
-  const met: CopyLocation[] = [];
-  openDesk(network, {
+  const reported: CopyLocation[] = [];
+  startJoinService(network, {
     identity,
     holds: credentials,
     admit: () => Promise.reject(new Error("unexpected join")),
-    onDuplicate: (where) => met.push(where),
+    onDuplicate: (where) => reported.push(where),
   });
   const address = `127.0.0.1:${network.listenPort}`;
   const where = { directory: "/copy on disk", host: hostname() };
   const { signal } = new AbortController();
   t.equal(await isDuplicateRunning(identity, { address, where, signal }), true);
-  t.strictSame(met, [where]);
-  const stranger = await newIdentity(t);
-  t.equal(await isDuplicateRunning(stranger, { address, where, signal }), false);
-  t.strictSame(met, [where], "a different node is not a duplicate");
+  t.strictSame(reported, [where]);
+  const other = await newIdentity(t);
+  t.equal(await isDuplicateRunning(other, { address, where, signal }), false);
+  t.strictSame(reported, [where], "a different node is not a duplicate");
   await t.rejects(assertNoDuplicateAt(address, { dataDirectory: "/copy", identity, signal }), {
     code: "forbidden",
   });
@@ -53,14 +53,14 @@ t.test("a copied node detects the running one and reports its own location to it
   const data = shortDirectory(t);
   writeFileSync(join(data, "address"), address);
   mkdirSync(join(data, "raft"));
-  met.length = 0;
+  reported.length = 0;
   {
     using _running = lockDirectory(join(data, "raft"));
     await t.rejects(assertNoDuplicate(data, { identity, signal }), { message: /change its flags/ });
-    t.strictSame(met, [], "the running daemon's own directory is not reported as a copy");
+    t.strictSame(reported, [], "the running daemon's own directory is not reported as a copy");
   }
   await t.rejects(assertNoDuplicate(data, { identity, signal }), { message: /was copied/ });
-  t.strictSame(met, [{ directory: data, host: hostname() }]);
+  t.strictSame(reported, [{ directory: data, host: hostname() }]);
 
   await network[Symbol.asyncDispose]();
   t.equal(

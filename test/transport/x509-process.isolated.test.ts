@@ -34,11 +34,11 @@ const isSigned = (pem: string) =>
 
 t.test("one child process serves concurrent requests and then exits", async (t) => {
   const names = ["n1", "n2", "n3"];
-  const asked = names.map((name) =>
+  const pending = names.map((name) =>
     runX509Job("createNodeCertificate", { ...request, nodeId: nodeId(name) }),
   );
   t.equal(signers().length, 1);
-  const pems = await Promise.all(asked);
+  const pems = await Promise.all(pending);
   t.ok(pems.every(isSigned));
   t.strictSame(
     pems.map((pem) => new X509Certificate(pem).subject),
@@ -50,13 +50,13 @@ t.test("one child process serves concurrent requests and then exits", async (t) 
 });
 
 t.test("a certificate is still created if the child process is killed", async (t) => {
-  const asked = runX509Job("createNodeCertificate", request);
+  const pending = runX509Job("createNodeCertificate", request);
   t.equal(startedSigners().length, 1);
   for (const pid of signers()) process.kill(pid, "SIGKILL");
-  t.ok(isSigned(await asked));
+  t.ok(isSigned(await pending));
 });
 
 t.test("a signing failure rejects with its cause", async (t) => {
-  const asked = runX509Job("createNodeCertificate", { ...request, caKeyPem: "none" });
-  await t.rejects(asked, { code: /^ERR_OSSL/ });
+  const pending = runX509Job("createNodeCertificate", { ...request, caKeyPem: "none" });
+  await t.rejects(pending, { code: /^ERR_OSSL/ });
 });

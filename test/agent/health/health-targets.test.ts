@@ -14,7 +14,7 @@ const container: Container = {
   hostPorts: [],
 };
 
-function hostAskedFor(ingress: IngressRule[], host?: string): unknown {
+function hostHeaderFor(ingress: IngressRule[], host?: string): unknown {
   const test = { kind: "http", port: 80, path: "/", ...(host === undefined ? {} : { host }) };
   const times = { intervalMs: 1, timeoutMs: 1, retries: 1, startPeriodMs: 0, startIntervalMs: 1 };
   const healthCheck = { test, ...times } as HealthCheckSpec;
@@ -27,14 +27,18 @@ function hostAskedFor(ingress: IngressRule[], host?: string): unknown {
 
 t.test("an HTTP check uses an ingress host as its Host header", async (t) => {
   const rule = (host: string, port = 80): IngressRule => ({ host, path: "/", port });
-  t.equal(hostAskedFor([]), "localhost", "without ingress");
+  t.equal(hostHeaderFor([]), "localhost", "without ingress");
   t.equal(
-    hostAskedFor([rule("admin.example.com", 81), rule("a.com")]),
+    hostHeaderFor([rule("admin.example.com", 81), rule("a.com")]),
     "a.com",
     "prefers the checked port",
   );
-  t.equal(hostAskedFor([rule("admin.example.com", 81)]), "admin.example.com");
-  t.equal(hostAskedFor([rule("*.example.com"), rule("example.com")]), "example.com");
-  t.equal(hostAskedFor([rule("*.example.com")]), "www.example.com", "expands a wildcard");
-  t.equal(hostAskedFor([rule("a.com")], "internal:8080"), "internal:8080", "an explicit host wins");
+  t.equal(hostHeaderFor([rule("admin.example.com", 81)]), "admin.example.com");
+  t.equal(hostHeaderFor([rule("*.example.com"), rule("example.com")]), "example.com");
+  t.equal(hostHeaderFor([rule("*.example.com")]), "www.example.com", "expands a wildcard");
+  t.equal(
+    hostHeaderFor([rule("a.com")], "internal:8080"),
+    "internal:8080",
+    "an explicit host wins",
+  );
 });

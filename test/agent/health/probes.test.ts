@@ -52,12 +52,12 @@ t.test("a probe of an unresponsive server fails when aborted", async (t) => {
     createTcpServer((socket) => socket.unref()),
   );
   const stopping = new AbortController();
-  const asking = networkProbes.http(
+  const probing = networkProbes.http(
     { address, port, path: "/", host: "localhost" },
     { signal: stopping.signal },
   );
   stopping.abort(new Error("It took too long."));
-  t.match(await asking, { kind: "failed" });
+  t.match(await probing, { kind: "failed" });
 });
 
 t.test("http sends the given Host header, and names it when the server rejects it", async (t) => {
@@ -66,9 +66,10 @@ t.test("http sends the given Host header, and names it when the server rejects i
   });
   const port = await listen(t, server);
   const { signal } = new AbortController();
-  const ask = (host: string) => networkProbes.http({ address, port, path: "/", host }, { signal });
-  t.strictSame(await ask("shop.example.com"), { kind: "passed" });
-  t.match(await ask("localhost"), {
+  const probe = (host: string) =>
+    networkProbes.http({ address, port, path: "/", host }, { signal });
+  t.strictSame(await probe("shop.example.com"), { kind: "passed" });
+  t.match(await probe("localhost"), {
     kind: "failed",
     message: /status 400\..*Host header was localhost/,
   });

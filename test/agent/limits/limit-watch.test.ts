@@ -10,12 +10,12 @@ const running = container("c", { pid: 7 });
 const ended = (isOomKilled: boolean, restarts = 0) =>
   container("c", { restarts, state: exited(137, { isOomKilled }) });
 const fatal = /was killed .*exit code 137.* 64 MiB/;
-const ofChild = /lost a process/;
+const childKilled = /lost a process/;
 
-function watching(first: Container = running, notes = new Map<string, number>()) {
+function createMonitor(first: Container = running, runCounters = new Map<string, number>()) {
   const clock = new VirtualClock();
   const kernel = { kills: 0 as number | undefined, allKills: 7, share: 0 };
-  const told: string[] = [];
+  const incidents: string[] = [];
   const limits = new LimitMonitor({
     counters: {
       oomKills: () => kernel.allKills,
@@ -26,14 +26,14 @@ function watching(first: Container = running, notes = new Map<string, number>())
       }),
     },
     templateOf: () => template({ limits: { memoryBytes: 64 * 2 ** 20, cpuMillis: 500 } }),
-    runCounters: notes,
+    runCounters,
     clock,
-    onIncident: ({ message }) => told.push(message),
+    onIncident: ({ message }) => incidents.push(message),
     onChange: () => undefined,
   });
   const fromMs = clock.monotonic();
   limits.watch([first]);
-  return { limits, clock, kernel, told, notes };
+  return { limits, clock, kernel, incidents, runCounters };
 }
 
 t.test("one OOM kill is reported once, whatever its sources and their order", async (t) => {
@@ -45,7 +45,7 @@ t.test("one OOM kill is reported once, whatever its sources and their order", as
     "gone alarm wait alarm flag",
     "alarm flag renamed wait renamed",
   ]) {
-    const { limits, clock, kernel, told } = watching();
+    const { limits, clock, kernel, incidents } = createMonitor();
     const steps: Record<string, () => unknown> = {
       alarm: () => limits.handleOomEvent(running),
       count: () => Object.assign(kernel, { kills: 1 }),
@@ -57,31 +57,33 @@ t.test("one OOM kill is reported once, whatever its sources and their order", as
     };
     for (const step of order.split(" ")) await steps[step]?.();
     await clock.advance(20_000);
-    matchWhole(t, told, [fatal], order);
+    matchWhole(t, incidents, [fatal], order);
   }
 });
 
 t.test("an external kill is not an OOM kill, even if the engine's flag is still set", async (t) => {
-  const { limits, clock, kernel, told } = watching();
+  const { limits, clock, kernel, incidents } = createMonitor();
   kernel.kills = 2;
   await clock.advance(20_000);
   t.match(limits.watch([ended(true)])[0]?.state, { isOomKilled: false });
-  matchWhole(t, told, [ofChild, ofChild]);
-  t.strictSame(watching(ended(false)).told, []);
+  matchWhole(t, incidents, [childKilled, childKilled]);
+  t.strictSame(createMonitor(ended(false)).incidents, []);
 });
 
 t.test("an OOM kill right after the start is detected from the host's counter", async (t) => {
-  const atOnce = exited(137, { isKilledEarly: true });
+  const earlyKill = exited(137, { isKilledEarly: true });
   for (const [state, more, expected] of [
-    [atOnce, 1, 1],
-    [atOnce, 0, 0],
+    [earlyKill, 1, 1],
+    [earlyKill, 0, 0],
     [exited(137), 1, 0],
   ] as const) {
-    const { limits, kernel, told } = watching(container("c", { state: { kind: "created" } }));
+    const { limits, kernel, incidents } = createMonitor(
+      container("c", { state: { kind: "created" } }),
+    );
     limits.beforeStart({ ...running, template: template({ limits: { memoryBytes: 2 ** 23 } }) });
     kernel.allKills += more;
     limits.watch([container("c", { state })]);
-    t.equal(told.length, expected);
+    t.equal(incidents.length, expected);
   }
 });
 
@@ -90,18 +92,18 @@ t.test("an OOM event counts only if the cgroup cannot be read", async (t) => {
     [running, 0],
     [container("c"), 1],
   ] as const) {
-    const { limits, clock, told } = watching(seen);
+    const { limits, clock, incidents } = createMonitor(seen);
     limits.handleOomEvent(seen);
     limits.handleOomEvent(seen);
     await clock.advance(20_000);
-    t.equal(told.length, count);
+    t.equal(incidents.length, count);
   }
 });
 
 t.test("a restarted daemon reports the kills that it missed, and none twice", async (t) => {
-  const first = watching(ended(true));
-  matchWhole(t, first.told, [fatal]);
-  t.strictSame(watching(ended(true), first.notes).told, []);
+  const first = createMonitor(ended(true));
+  matchWhole(t, first.incidents, [fatal]);
+  t.strictSame(createMonitor(ended(true), first.runCounters).incidents, []);
 });
 
 t.test("a failed check mentions throttling only if it is significant", async (t) => {
@@ -109,7 +111,7 @@ t.test("a failed check mentions throttling only if it is significant", async (t)
     [0.6, /^Late\. It was throttled 60 % .* 0.5 CPUs/],
     [0.02, /^Late\.$/],
   ] as const) {
-    const { limits, clock, kernel } = watching();
+    const { limits, clock, kernel } = createMonitor();
     kernel.share = share;
     await clock.advance(2_000);
     t.match(limits.annotateHealth("c", health("unhealthy", { message: "Late." })), { message });

@@ -1,7 +1,7 @@
 import t from "tap";
 import { taskId } from "../../../src/lib/index.ts";
 import { task } from "../../builders.ts";
-import { Rig } from "../rig.ts";
+import { AgentHarness } from "../rig.ts";
 
 t.test("a CPU limit is clamped to the range that the host supports", async (t) => {
   for (const [cpuMillis, given] of [
@@ -9,9 +9,9 @@ t.test("a CPU limit is clamped to the range that the host supports", async (t) =
     [1_500, 1_500],
     [1, 10],
   ]) {
-    await using rig = new Rig({ template: { limits: { cpuMillis } } });
-    await rig.start();
-    t.equal(rig.machine.containers[0]?.request.template.limits.cpuMillis, given);
+    await using harness = new AgentHarness({ template: { limits: { cpuMillis } } });
+    await harness.start();
+    t.equal(harness.host.containers[0]?.request.template.limits.cpuMillis, given);
   }
 });
 
@@ -21,7 +21,7 @@ t.test("no two containers are given the same named resource", async (t) => {
     { kind: "gpu", count: 4, names: ["a", "b", "c", "d"] },
     { kind: "license", count: 9 },
   ];
-  await using rig = new Rig({
+  await using harness = new AgentHarness({
     tasks: [1, 2, 3].map(replica),
     template: {
       genericResources: [
@@ -29,18 +29,18 @@ t.test("no two containers are given the same named resource", async (t) => {
         { kind: "license", count: 3 },
       ],
     },
-    machine: { info: { equipment: { drivers: [], resources } }, startDelayMs: 10 },
+    host: { info: { equipment: { drivers: [], resources } }, startDelayMs: 10 },
   });
   const given = (kind: string) =>
-    rig.machine.containers.map(
+    harness.host.containers.map(
       ({ request }) => request.template.environment[`DOCKER_RESOURCE_${kind}`],
     );
-  const { statuses } = await rig.start();
-  await rig.clock.advance(100);
+  const { statuses } = await harness.start();
+  await harness.clock.advance(100);
   t.strictSame(given("GPU"), ["a,b", "c,d"]);
   t.strictSame(given("LICENSE"), ["3", "3"]);
   t.match(statuses.get()[2]?.message, "The task needs 2 gpu");
-  rig.setTasks(replica(2), replica(3));
-  await rig.clock.advance(2_000);
+  harness.setTasks(replica(2), replica(3));
+  await harness.clock.advance(2_000);
   t.strictSame(given("GPU"), ["c,d", "a,b"]);
 });

@@ -8,18 +8,18 @@ import {
 t.test(
   "an old network whose interval shrinks is scanned as young again, unless it was removed",
   async (t) => {
-    const turns = new ScanSchedule();
+    const schedule = new ScanSchedule();
     const old = (id: number) =>
       ({ id, owner: {}, intervalMs: maxScanIntervalMs }) as unknown as WatchedNetwork;
-    const [calm, hurried, gone] = [old(1), old(2), old(3)];
-    turns.setNetworks([calm, hurried, gone]);
-    t.strictSame(turns.listYoung(), []);
-    turns.setNetworks([calm, hurried]);
-    Object.assign(hurried, { intervalMs: 20 });
-    Object.assign(gone, { intervalMs: 10 });
-    for (const each of [calm, hurried, gone]) turns.reschedule(each);
-    t.equal(turns.intervalMs, 20);
-    t.strictSame(turns.listYoung(), [hurried]);
-    t.strictSame(turns.takeOld(), [calm]);
+    const [idle, urgent, removed] = [old(1), old(2), old(3)];
+    schedule.setNetworks([idle, urgent, removed]);
+    t.strictSame(schedule.listYoung(), []);
+    schedule.setNetworks([idle, urgent]);
+    Object.assign(urgent, { intervalMs: 20 });
+    Object.assign(removed, { intervalMs: 10 });
+    for (const each of [idle, urgent, removed]) schedule.reschedule(each);
+    t.equal(schedule.intervalMs, 20);
+    t.strictSame(schedule.listYoung(), [urgent]);
+    t.strictSame(schedule.takeOld(), [idle]);
   },
 );

@@ -4,9 +4,9 @@ import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
 import { maxListeningPorts } from "../../../src/model/state/index.ts";
 import { task } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { reportOf, taskStatus } from "../../model/state/reports.ts";
-import { healthCheck, podOf } from "../containers.ts";
-import { only, Rig } from "../rig.ts";
+import { reportEntry, taskStatus } from "../../model/state/reports.ts";
+import { healthCheck, podTemplate } from "../containers.ts";
+import { AgentHarness, only } from "../rig.ts";
 
 const tcp = (port: number, address = "0.0.0.0"): ListeningSocket => ({
   protocol: "tcp",
@@ -16,14 +16,14 @@ const tcp = (port: number, address = "0.0.0.0"): ListeningSocket => ({
 const udp = (port: number): ListeningSocket => ({ ...tcp(port), protocol: "udp" });
 
 /** A fake scanner. Every task has the same sockets, and their count is the fingerprint. */
-class Kernel implements SocketScanner {
+class FakeScanner implements SocketScanner {
   open: readonly ListeningSocket[] | undefined = [];
   connections = 0;
   reads = 0;
-  signs = 0;
+  fingerprints = 0;
 
   async fingerprint() {
-    this.signs += 1;
+    this.fingerprints += 1;
     return this.open && String(this.open.length + this.connections);
   }
 
@@ -33,54 +33,56 @@ class Kernel implements SocketScanner {
   }
 }
 
-const before = task({ id: taskId("t0"), nodeId: nodeId("n2"), createdAtIndex: 1 });
+const predecessor = task({ id: taskId("t0"), nodeId: nodeId("n2"), createdAtIndex: 1 });
 const successor = task({ createdAtIndex: 2 });
 
 async function start(
   t: Test,
-  options: ConstructorParameters<typeof Rig>[0] = {},
-  kernel = new Kernel(),
+  options: ConstructorParameters<typeof AgentHarness>[0] = {},
+  kernel = new FakeScanner(),
 ) {
-  const rig = new Rig(options);
-  t.teardown(() => rig[Symbol.asyncDispose]());
-  rig.hasProcesses = true;
-  rig.probeResult = { kind: "failed", message: "refused" };
-  const tasks = [taskStatus({ taskId: before.id, network: { tcp: [5432], udp: [] } })];
+  const harness = new AgentHarness(options);
+  t.teardown(() => harness[Symbol.asyncDispose]());
+  harness.hasProcesses = true;
+  harness.probeResult = { kind: "failed", message: "refused" };
+  const tasks = [taskStatus({ taskId: predecessor.id, network: { tcp: [5432], udp: [] } })];
   const observations = new Cell({
     members: new Map(),
-    reports: new Map([reportOf("n2", { tasks })]),
+    reports: new Map([reportEntry("n2", { tasks })]),
   });
-  const { statuses } = await rig.start({ createSocketScanner: () => kernel, observations });
+  const { statuses } = await harness.start({ createSocketScanner: () => kernel, observations });
   const after = async (ms: number, open = kernel.open) => {
     kernel.open = open;
-    await rig.clock.advance(ms);
+    await harness.clock.advance(ms);
     return only(statuses.get());
   };
-  return { rig, kernel, statuses, after };
+  return { rig: harness, kernel, statuses, after };
 }
 
 t.test("a task's network is reported from start to exit, including while it stops", async (t) => {
-  const { rig, after } = await start(t, {
+  const { rig: harness, after } = await start(t, {
     template: { restart: { condition: "any", delayMs: 500, windowMs: 0 } },
   });
   t.strictSame((await after(0)).network, { address: "172.17.0.1", pid: 1, tcp: [], udp: [] });
   t.strictSame((await after(100, [tcp(90), tcp(70), tcp(90)])).network?.tcp, [70, 90]);
-  rig.crash();
+  harness.crash();
   t.equal((await after(0)).network, undefined);
   await after(5_000);
-  rig.setTasks(task({ desired: "stopped" }));
+  harness.setTasks(task({ desired: "stopped" }));
   matchWhole(t, await after(0), { phase: "stopping", network: { tcp: [70, 90] } });
 });
 
 t.test("an init container has an address and no ports", async (t) => {
-  const { rig, after } = await start(t, { template: podOf({ setup: { role: "init" } }) });
+  const { rig: harness, after } = await start(t, {
+    template: podTemplate({ setup: { role: "init" } }),
+  });
   t.strictSame((await after(500, [tcp(80)])).network, {
     address: "172.17.0.1",
     pid: 1,
     tcp: [],
     udp: [],
   });
-  rig.crash(0);
+  harness.crash(0);
   matchWhole(t, (await after(0)).network, { address: "172.17.0.2", tcp: [80] });
 });
 
@@ -97,9 +99,9 @@ t.test("omits loopback and ephemeral ports, but never declared ones", async (t) 
 });
 
 t.test("if sockets are unreadable, reports the declared ports and waits for none", async (t) => {
-  const kernel = new Kernel();
+  const kernel = new FakeScanner();
   kernel.open = undefined;
-  const { after } = await start(t, { tasks: [before, successor] }, kernel);
+  const { after } = await start(t, { tasks: [predecessor, successor] }, kernel);
   matchWhole(t, await after(0), { health: "none", network: { tcp: [80] } });
 });
 
@@ -111,16 +113,16 @@ for (const [name, options] of Object.entries(checks)) {
   t.test(
     `a task that becomes ready through ${name} is never reported without its port`,
     async (t) => {
-      const { rig, statuses, after } = await start(t, options);
+      const { rig: harness, statuses, after } = await start(t, options);
       await after(200, [tcp(80, "127.0.0.1")]);
-      const told: unknown[] = [];
+      const reported: unknown[] = [];
       statuses.subscribe(() => {
         const { health, network } = only(statuses.get());
-        if (health !== "starting") told.push(network?.tcp);
+        if (health !== "starting") reported.push(network?.tcp);
       });
-      rig.probeResult = { kind: "passed" };
+      harness.probeResult = { kind: "passed" };
       await after(1_500, [tcp(80)]);
-      t.strictSame(told, [[80]]);
+      t.strictSame(reported, [[80]]);
     },
   );
 }
@@ -132,21 +134,21 @@ for (const [port, reads] of [
   t.test(
     `a task that is ready on port 80 at once, and was seen on ${port}, is read ${reads} times`,
     async (t) => {
-      const kernel = new Kernel();
+      const kernel = new FakeScanner();
       kernel.open = [tcp(port)];
-      await using rig = new Rig(checks["its served port"]);
-      rig.hasProcesses = true;
-      const { statuses } = await rig.start({ createSocketScanner: () => kernel });
-      await rig.clock.advance(0);
+      await using harness = new AgentHarness(checks["its served port"]);
+      harness.hasProcesses = true;
+      const { statuses } = await harness.start({ createSocketScanner: () => kernel });
+      await harness.clock.advance(0);
       t.strictSame([only(statuses.get()).health, kernel.reads], ["none", reads]);
     },
   );
 }
 
 t.test("a task that passes its image's check is reported with its port", async (t) => {
-  const { rig, kernel, after } = await start(t);
+  const { rig: harness, kernel, after } = await start(t);
   kernel.open = [tcp(80)];
-  rig.machine.setImageHealth("memory-000001", { status: "healthy", message: "" });
+  harness.host.setImageHealth("memory-000001", { status: "healthy", message: "" });
   matchWhole(t, await after(0), { health: "healthy", network: { tcp: [80] } });
 });
 
@@ -159,29 +161,29 @@ t.test("detects a new port within 3 s, and a replaced port within 30 s", async (
 
 async function startMany(t: Test, length: number) {
   const tasks = Array.from({ length }, (_, i) => task({ id: taskId(`t${i}`), slot: i + 1 }));
-  const { rig, kernel, statuses } = await start(t, { tasks });
+  const { rig: harness, kernel, statuses } = await start(t, { tasks });
   kernel.open = [tcp(80)];
-  await rig.clock.advance(60_000);
+  await harness.clock.advance(60_000);
   const seenAt = (port: number) =>
     statuses.get().filter(({ network }) => network?.tcp.includes(port)).length;
-  return { clock: rig.clock, kernel, seenAt };
+  return { clock: harness.clock, kernel, seenAt };
 }
 
 t.test("many busy tasks cost few reads per round, and all are eventually read", async (t) => {
   const { clock, kernel, seenAt } = await startMany(t, 40);
-  const readsOfRound = async () => {
+  const runRound = async () => {
     kernel.reads = 0;
     kernel.connections += 1;
     await clock.advance(3_000);
     return kernel.reads;
   };
-  for (let round = 0; round < 4; round += 1) await readsOfRound();
+  for (let round = 0; round < 4; round += 1) await runRound();
   kernel.open = [tcp(80), tcp(81)];
-  for (let round = 0; round < 4; round += 1) t.ok((await readsOfRound()) < 20);
+  for (let round = 0; round < 4; round += 1) t.ok((await runRound()) < 20);
   t.equal(seenAt(81), 40);
 });
 
-for (const [count, mostRounds] of [
+for (const [count, maxRounds] of [
   [40, 10],
   [90, 5],
   [130, 8],
@@ -193,11 +195,11 @@ for (const [count, mostRounds] of [
       let rounds = 0;
       kernel.reads = 0;
       for (let second = 0; second < 120; second += 1) {
-        kernel.signs = 0;
+        kernel.fingerprints = 0;
         await clock.advance(1_000);
-        if (kernel.signs > 0) rounds += 1;
+        if (kernel.fingerprints > 0) rounds += 1;
       }
-      t.ok(rounds <= mostRounds, `${rounds} rounds in two minutes`);
+      t.ok(rounds <= maxRounds, `${rounds} rounds in two minutes`);
       t.ok(kernel.reads >= 3 && kernel.reads <= 5, `${kernel.reads} forced reads`);
       kernel.open = [tcp(80), tcp(81)];
       await clock.advance(3_000 * Math.ceil(count / 12));
@@ -220,9 +222,9 @@ t.test("short-lived sockets soon stop causing reports", async (t) => {
 });
 
 t.test("a task is starting until it listens on its predecessor's port", async (t) => {
-  const { rig, after } = await start(t, { tasks: [before, successor] });
+  const { rig: harness, after } = await start(t, { tasks: [predecessor, successor] });
   t.match(await after(20_000), { health: "starting", message: /port 5432/ });
-  const listensAtMs = rig.clock.now();
+  const listensAtMs = harness.clock.now();
   const { health, sinceMs } = await after(1_000, [tcp(5432)]);
   t.equal(health, "none");
   t.ok(sinceMs >= listensAtMs);
@@ -236,7 +238,7 @@ for (const [open, seconds] of [
   t.test(
     `with ${open.length} other open ports, waits ${seconds} s for the predecessor's port`,
     async (t) => {
-      const { after } = await start(t, { tasks: [before, successor] });
+      const { after } = await start(t, { tasks: [predecessor, successor] });
       t.equal((await after(seconds * 1_000 - 1, open)).health, "starting");
       t.equal((await after(2_500)).health, "none");
     },
@@ -244,6 +246,6 @@ for (const [open, seconds] of [
 }
 
 t.test("an additional replica has no predecessor", async (t) => {
-  const { after } = await start(t, { tasks: [before, { ...successor, slot: 2 }] });
+  const { after } = await start(t, { tasks: [predecessor, { ...successor, slot: 2 }] });
   t.equal((await after(0)).health, "none");
 });

@@ -30,8 +30,8 @@ t.test(
 );
 
 t.test("auto does not fall back to processes for an engine that", async (t) => {
-  const isNoEngine = async (t: Test, wanted: Parameters<typeof chooseRuntime>[1]) => {
-    const chosen = await chooseRuntime("auto", wanted);
+  const assertPicksDocker = async (t: Test, settings: Parameters<typeof chooseRuntime>[1]) => {
+    const chosen = await chooseRuntime("auto", settings);
     await using _runtime = chosen.runtime;
     t.equal(chosen.kind, "docker");
     t.match(chosen.reason, /installed but unavailable.*--runtime process/);
@@ -40,14 +40,14 @@ t.test("auto does not fall back to processes for an engine that", async (t) => {
   await t.test("is not running", async (t) => {
     const programPath = await mkdtemp(join(dataDir, "bin-"));
     await writeFile(join(programPath, "dockerd"), "", { mode: 0o755 });
-    await isNoEngine(t, { ...none, programPath });
+    await assertPicksDocker(t, { ...none, programPath });
   });
 
   await t.test("has left a stale socket", async (t) => {
     const socketPath = join(dataDir, "left.sock");
-    const leave = `require("net").createServer().listen(${JSON.stringify(socketPath)}, () => process.kill(process.pid, "SIGKILL"))`;
-    spawnSync(process.execPath, ["-e", leave]);
-    await isNoEngine(t, { ...none, socketPath });
+    const script = `require("net").createServer().listen(${JSON.stringify(socketPath)}, () => process.kill(process.pid, "SIGKILL"))`;
+    spawnSync(process.execPath, ["-e", script]);
+    await assertPicksDocker(t, { ...none, socketPath });
   });
 
   await t.test("responds with 403", async (t) => {
@@ -55,7 +55,7 @@ t.test("auto does not fall back to processes for an engine that", async (t) => {
     const server = createHttpServer((_, response) => response.writeHead(403).end("{}"));
     await new Promise<void>((resolve) => server.listen(socketPath, resolve));
     t.teardown(() => server.close());
-    await isNoEngine(t, { ...none, socketPath });
+    await assertPicksDocker(t, { ...none, socketPath });
   });
 
   const skip = process.getuid?.() === 0 ? false : "needs root to switch users";
@@ -66,12 +66,12 @@ t.test("auto does not fall back to processes for an engine that", async (t) => {
     t.teardown(() => server.close());
     await chmod(socketPath, 0o600);
     await chmod(dataDir, 0o755);
-    const mine = await mkdtemp(join(tmpdir(), "skein-choose-"));
-    t.teardown(() => rm(mine, { recursive: true }));
-    await chown(mine, 65_534, 65_534);
+    const userDir = await mkdtemp(join(tmpdir(), "skein-choose-"));
+    t.teardown(() => rm(userDir, { recursive: true }));
+    await chown(userDir, 65_534, 65_534);
     process.seteuid?.(65_534);
     try {
-      await isNoEngine(t, { ...none, dataDir: mine, socketPath });
+      await assertPicksDocker(t, { ...none, dataDir: userDir, socketPath });
     } finally {
       process.seteuid?.(0);
     }

@@ -12,7 +12,7 @@ import { containerRequest, taskTemplate } from "./container-runtime.contract.ts"
 const scripts = {
   both: "cat; echo oops >&2; exit 5",
   environment: 'echo "$GREETING $(pwd)"',
-  much: "head -c 4000000 /dev/zero",
+  large: "head -c 4000000 /dev/zero",
   silent: "exec sleep 1000",
 } as const;
 
@@ -29,7 +29,7 @@ export function runContractCommand(command: MemoryCommand): void {
       void print("stdout", `${environment["GREETING"]} ${workingDirectory}\n`).then(() => exit(0));
       break;
     }
-    case scripts.much: {
+    case scripts.large: {
       const printAll = async () => {
         for (let i = 0; i < 40; i += 1) await print("stdout", "0".repeat(100_000));
         exit(0);
@@ -45,12 +45,12 @@ export function runContractCommand(command: MemoryCommand): void {
   }
 }
 
-export async function outputOf(console: ContainerSession) {
+export async function collectOutput(session: ContainerSession) {
   const printed = { stdout: "", stderr: "" };
-  for await (const { stream, bytes } of console.output()) {
+  for await (const { stream, bytes } of session.output()) {
     printed[stream] += Buffer.from(bytes).toString("latin1");
   }
-  return { ...printed, outcome: await console.outcome() };
+  return { ...printed, outcome: await session.outcome() };
 }
 
 export const execRequest = (
@@ -59,16 +59,16 @@ export const execRequest = (
 ): ExecRequest => ({ argv, environment: {}, tty: false, stdin: false, ...options });
 
 /** The contract for the exec sessions of every {@link ContainerRuntime}. */
-export async function consoleContract(
+export async function execSessionContract(
   t: Test,
-  of: {
+  subject: {
     readonly runtime: ContainerRuntime;
     readonly image: string;
     /** Whether a process with this argument runs in the container. */
     readonly runs: (containerId: string, argument: string) => Promise<boolean>;
   },
 ): Promise<void> {
-  const { runtime, image } = of;
+  const { runtime, image } = subject;
   const signal = AbortSignal.timeout(60_000);
   const template = taskTemplate({ image, entrypoint: ["sh", "-c"], command: ["exec sleep 1000"] });
   const id = await runtime.run(containerRequest(template), { signal });
@@ -77,60 +77,60 @@ export async function consoleContract(
     runtime.openExec(id, execRequest(["sh", "-c", script], options), { signal });
 
   await t.test("passes stdin, stdout, stderr and the exit code", async (t) => {
-    await using console = await open(scripts.both, { stdin: true });
-    await console.write(Buffer.from("one\n"));
-    await console.write(Buffer.from("two\n"));
-    console.endInput();
-    t.match(await outputOf(console), {
+    await using session = await open(scripts.both, { stdin: true });
+    await session.write(Buffer.from("one\n"));
+    await session.write(Buffer.from("two\n"));
+    session.endInput();
+    t.match(await collectOutput(session), {
       stdout: "one\ntwo\n",
       stderr: "oops\n",
       outcome: { kind: "exited", exitCode: 5 },
     });
-    await console.write(Buffer.from("too late")); // Dropped without an error.
+    await session.write(Buffer.from("too late")); // Dropped without an error.
   });
 
   await t.test("applies the requested environment and working directory", async (t) => {
-    await using console = await open(scripts.environment, {
+    await using session = await open(scripts.environment, {
       environment: { GREETING: "hello 'there'" },
       workingDirectory: "/bin",
     });
-    t.match((await outputOf(console)).stdout, /^hello 'there' \/(usr\/)?bin\n$/);
+    t.match((await collectOutput(session)).stdout, /^hello 'there' \/(usr\/)?bin\n$/);
   });
 
   await t.test("a missing command exits with 126 or 127", async (t) => {
-    await using console = await runtime.openExec(id, execRequest(["no-such-command"]), { signal });
-    const { outcome } = await outputOf(console);
+    await using session = await runtime.openExec(id, execRequest(["no-such-command"]), { signal });
+    const { outcome } = await collectOutput(session);
     // Newer engines: 127.
     t.ok(outcome.kind === "exited" && [126, 127].includes(outcome.exitCode));
   });
 
   await t.test("a slow reader receives all output", async (t) => {
-    await using console = await open(scripts.much);
+    await using session = await open(scripts.large);
     let bytesRead = 0;
-    for await (const { bytes } of console.output()) {
+    for await (const { bytes } of session.output()) {
       bytesRead += bytes.byteLength;
       await new Promise(setImmediate);
     }
     t.equal(bytesRead, 4_000_000);
-    t.same(await console.outcome(), { kind: "exited", exitCode: 0 });
+    t.same(await session.outcome(), { kind: "exited", exitCode: 0 });
   });
 
   await t.test("disposing the session kills the command", async (t) => {
-    const mark = randomName(systemRandom, 8);
+    const marker = randomName(systemRandom, 8);
     // The marker identifies the child, which must be killed too.
-    const script = `sh -c 'echo up; sleep 1000; : ${mark}'; :`;
-    const console = await runtime.openExec(id, execRequest(["sh", "-c", script]), { signal });
-    for await (const _output of console.output()) break;
-    t.equal(await of.runs(id, mark), true);
-    await console[Symbol.asyncDispose]();
-    t.equal(await of.runs(id, mark), false);
+    const script = `sh -c 'echo up; sleep 1000; : ${marker}'; :`;
+    const session = await runtime.openExec(id, execRequest(["sh", "-c", script]), { signal });
+    for await (const _output of session.output()) break;
+    t.equal(await subject.runs(id, marker), true);
+    await session[Symbol.asyncDispose]();
+    t.equal(await subject.runs(id, marker), false);
   });
 
   await t.test("an abort rejects the reader", async (t) => {
     const abandon = new AbortController();
     const request = execRequest(["sh", "-c", scripts.silent]);
-    await using console = await runtime.openExec(id, request, { signal: abandon.signal });
-    const reading = outputOf(console);
+    await using session = await runtime.openExec(id, request, { signal: abandon.signal });
+    const reading = collectOutput(session);
     abandon.abort(new Error("cancelled by the test"));
     await t.rejects(reading, { message: "cancelled by the test" });
   });
@@ -151,9 +151,9 @@ export async function consoleContract(
   await t.test("removing the container ends its sessions", async (t) => {
     const other = await runtime.run(containerRequest(template), { signal });
     const request = execRequest(["sh", "-c", scripts.silent]);
-    await using console = await runtime.openExec(other, request, { signal });
+    await using session = await runtime.openExec(other, request, { signal });
     await runtime.remove(other, { signal });
-    const outcome = await outputOf(console).catch(() => undefined);
+    const outcome = await collectOutput(session).catch(() => undefined);
     t.ok(outcome === undefined || outcome.outcome.kind === "exited");
     t.notOk(signal.aborted, "before the test's timeout");
   });

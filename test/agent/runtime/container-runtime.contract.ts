@@ -128,23 +128,23 @@ export function containerRequest(template: TaskTemplate): ContainerRequest {
 }
 
 /** Lists after every event until the container matches. Rejects when the signal aborts. */
-export async function whenContainer(
+export async function waitForContainer(
   runtime: ContainerRuntime,
   id: string,
-  fits: (container: Container | undefined) => boolean,
+  matches: (container: Container | undefined) => boolean,
   signal: AbortSignal,
 ): Promise<Container | undefined> {
   for (;;) {
     const event = Promise.withResolvers<void>();
-    const undo = runtime.subscribe(() => event.resolve()); // Subscribe before listing, so that no change is missed.
+    const unsubscribe = runtime.subscribe(() => event.resolve()); // Subscribe before listing, so that no change is missed.
     const abort = () => event.reject(new Error("timed out waiting for the container's state"));
     signal.addEventListener("abort", abort, { once: true });
     try {
       const container = (await runtime.list({ signal })).find((each) => each.id === id);
-      if (fits(container)) return container;
+      if (matches(container)) return container;
       await event.promise;
     } finally {
-      undo();
+      unsubscribe();
       signal.removeEventListener("abort", abort);
     }
   }
@@ -166,7 +166,7 @@ export async function containerRuntimeContract(
   const harness = await makeHarness();
   let runtime = harness.runtime;
   const signal = AbortSignal.timeout(90_000);
-  const soon = () => AbortSignal.any([signal, AbortSignal.timeout(15_000)]);
+  const shortTimeout = () => AbortSignal.any([signal, AbortSignal.timeout(15_000)]);
   t.teardown(async () => {
     const teardownSignal = AbortSignal.timeout(20_000);
     for (const { id } of await runtime.list({ signal: teardownSignal })) {
@@ -186,10 +186,10 @@ export async function containerRuntimeContract(
     );
   /** Waits for the program's first line, after which its traps are set. */
   const whenReady = async (id: string) => {
-    for await (const _line of runtime.logs(id, { follow: true, signal: soon() })) return;
+    for await (const _line of runtime.logs(id, { follow: true, signal: shortTimeout() })) return;
   };
   const exitCodeOf = async (id: string) => {
-    const container = await whenContainer(runtime, id, isExited, soon());
+    const container = await waitForContainer(runtime, id, isExited, shortTimeout());
     return container?.state.kind === "exited" ? container.state.exitCode : undefined;
   };
 
@@ -206,7 +206,12 @@ export async function containerRuntimeContract(
     const startedAfterMs = Date.now() - 2_000;
     await runtime.ensureImage(request.template.image, { signal });
     const id = await runtime.run(request, { signal });
-    const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
+    const container = await waitForContainer(
+      runtime,
+      id,
+      (each) => each !== undefined,
+      shortTimeout(),
+    );
     t.equal(container?.taskId, request.taskId);
     t.match(container?.labels, { ...request.labels, team: "birds" });
     t.equal(container?.state.kind, "running");
@@ -258,7 +263,11 @@ export async function containerRuntimeContract(
   });
 
   /** Builds the request that restarts a container with this restart count. */
-  const again = (request: ContainerRequest, id: string, restarts: number): ContainerRequest => {
+  const restartRequest = (
+    request: ContainerRequest,
+    id: string,
+    restarts: number,
+  ): ContainerRequest => {
     const labels = { ...request.labels, [containerLabels.restarts]: String(restarts) };
     return { ...request, labels, name: formatEngineName(labels), reuseId: id };
   };
@@ -271,10 +280,10 @@ export async function containerRuntimeContract(
     );
     t.equal(await exitCodeOf(id), 7);
     for (const restarts of [1, 2]) {
-      t.equal(await runtime.run(again(request, id, restarts), { signal }), id);
+      t.equal(await runtime.run(restartRequest(request, id, restarts), { signal }), id);
       t.equal(await exitCodeOf(id), 7);
     }
-    const lines = await collect(runtime.logs(id, { follow: false, signal: soon() }));
+    const lines = await collect(runtime.logs(id, { follow: false, signal: shortTimeout() }));
     t.strictSame(
       lines.map(({ text }) => text),
       ["run 1", "run 2", "run 3"],
@@ -294,12 +303,12 @@ export async function containerRuntimeContract(
       const request = shell("graceful");
       const id = await runtime.run(request, { signal });
       const before = (await runtime.list({ signal })).find((container) => container.id === id);
-      t.equal(await runtime.run(again(request, id, 1), { signal }), id);
+      t.equal(await runtime.run(restartRequest(request, id, 1), { signal }), id);
       const after = (await runtime.list({ signal })).find((container) => container.id === id);
       t.equal(after?.labels[containerLabels.restarts], "1");
       t.strictSame(after?.state, before?.state);
       await runtime.remove(id, { signal });
-      const next = await runtime.run(again(request, id, 1), { signal });
+      const next = await runtime.run(restartRequest(request, id, 1), { signal });
       t.not(next, id);
       await runtime.remove(next, { signal });
     },
@@ -319,8 +328,11 @@ export async function containerRuntimeContract(
     t.strictSame(await states(), []);
     const id = await runtime.run(request, { mayStart: async () => undefined, signal });
     t.equal(await exitCodeOf(id), 7);
-    await t.rejects(runtime.run(again(request, id, 1), { mayStart, signal }), /start denied/);
-    const lines = await collect(runtime.logs(id, { follow: false, signal: soon() }));
+    await t.rejects(
+      runtime.run(restartRequest(request, id, 1), { mayStart, signal }),
+      /start denied/,
+    );
+    const lines = await collect(runtime.logs(id, { follow: false, signal: shortTimeout() }));
     t.strictSame(
       lines.map(({ text }) => text),
       ["run 1"],
@@ -335,11 +347,15 @@ export async function containerRuntimeContract(
     const id = await runtime.run(request, { signal });
     t.equal(await exitCodeOf(id), 7);
     const other = await runtime.run(shell("graceful", { hostPorts }), { signal });
-    await t.rejects(runtime.run(again(request, id, 1), { signal }), { code: "port_in_use" });
+    await t.rejects(runtime.run(restartRequest(request, id, 1), { signal }), {
+      code: "port_in_use",
+    });
     await runtime.remove(other, { signal });
-    t.equal(await runtime.run(again(request, id, 2), { signal }), id);
+    t.equal(await runtime.run(restartRequest(request, id, 2), { signal }), id);
     t.equal(await exitCodeOf(id), 7);
-    const lines = await collect(runtime.logs(id, { follow: false, tail: 1, signal: soon() }));
+    const lines = await collect(
+      runtime.logs(id, { follow: false, tail: 1, signal: shortTimeout() }),
+    );
     t.equal(lines[0]?.text, "run 2");
   });
 
@@ -394,7 +410,12 @@ export async function containerRuntimeContract(
       { target: 81, protocol: "tcp", mode: "host", appProtocol: "auto" },
     ] as const;
     const id = await runtime.run(shell("graceful", { hostPorts: [...hostPorts] }), { signal });
-    const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
+    const container = await waitForContainer(
+      runtime,
+      id,
+      (each) => each !== undefined,
+      shortTimeout(),
+    );
     t.match(container?.hostPorts[0], { target: 80, hostPort: published, protocol: "tcp" });
     t.ok((container?.hostPorts[1]?.hostPort ?? 0) > 0, "a free port was assigned");
     const before = (await runtime.list({ signal })).length;
@@ -416,17 +437,22 @@ export async function containerRuntimeContract(
         ),
         { signal },
       );
-      const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
+      const container = await waitForContainer(
+        runtime,
+        id,
+        (each) => each !== undefined,
+        shortTimeout(),
+      );
       t.same(
         container?.endpoints.map(({ target }) => target),
         [8080, 9090],
       );
       const endpoint = container?.endpoints[0];
       if (harness.server !== undefined && endpoint !== undefined) {
-        t.equal(await connects(endpoint, soon()), true);
+        t.equal(await connects(endpoint, shortTimeout()), true);
       }
       await runtime.stop(id, { graceMs: 0, signal });
-      const stopped = await whenContainer(runtime, id, isExited, soon());
+      const stopped = await waitForContainer(runtime, id, isExited, shortTimeout());
       t.same(stopped?.endpoints, []);
     },
   );
@@ -434,8 +460,13 @@ export async function containerRuntimeContract(
   await t.test("a container that shares another's network has no ports of its own", async (t) => {
     const owner = await runtime.run(shell("graceful", { exposedPorts: [8080] }), { signal });
     const request = { ...shell("graceful", { exposedPorts: [9090] }), networkOf: owner };
-    const guest = await runtime.run(request, { signal });
-    const found = await whenContainer(runtime, guest, (each) => each !== undefined, soon());
+    const sidecar = await runtime.run(request, { signal });
+    const found = await waitForContainer(
+      runtime,
+      sidecar,
+      (each) => each !== undefined,
+      shortTimeout(),
+    );
     matchWhole(t, found, { state: { kind: "running" }, endpoints: [], hostPorts: [] });
     const targets = (await runtime.list({ signal })).find(({ id }) => id === owner)?.endpoints;
     matchWhole(t, targets, [{ target: 8080 }]);
@@ -444,13 +475,18 @@ export async function containerRuntimeContract(
     const late = { ...shell("graceful"), networkOf: owner };
     await t.rejects(runtime.run(late, { signal }), { code: /^(invalid_request|engine_failed)$/ });
     t.equal((await runtime.list({ signal })).length, before, "no container is left");
-    await runtime.remove(guest, { signal });
+    await runtime.remove(sidecar, { signal });
   });
 
   await t.test("notifies subscribers of a crash", async (t) => {
     const id = await runtime.run(shell("graceful"), { signal });
     await whenReady(id);
-    const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
+    const container = await waitForContainer(
+      runtime,
+      id,
+      (each) => each !== undefined,
+      shortTimeout(),
+    );
     if (container === undefined) throw new Error("it is not listed");
     await harness.killFromOutside(container);
     t.equal(await exitCodeOf(id), 137);
@@ -459,10 +495,18 @@ export async function containerRuntimeContract(
   await t.test("notifies subscribers of an external removal", async (t) => {
     const id = await runtime.run(shell("graceful"), { signal });
     await whenReady(id);
-    const container = await whenContainer(runtime, id, (each) => each !== undefined, soon());
+    const container = await waitForContainer(
+      runtime,
+      id,
+      (each) => each !== undefined,
+      shortTimeout(),
+    );
     if (container === undefined) throw new Error("it is not listed");
     await harness.removeFromOutside(container);
-    t.equal(await whenContainer(runtime, id, (each) => each === undefined, soon()), undefined);
+    t.equal(
+      await waitForContainer(runtime, id, (each) => each === undefined, shortTimeout()),
+      undefined,
+    );
   });
 
   await t.test("does not notify after unsubscribing", async (t) => {
@@ -478,11 +522,11 @@ export async function containerRuntimeContract(
   await t.test("logs returns every line with its stream and time", async (t) => {
     const id = await runtime.run(shell("failing"), { signal });
     await exitCodeOf(id);
-    const lines = await collect(runtime.logs(id, { follow: false, signal: soon() }));
-    const of = (stream: LogLine["stream"]) =>
+    const lines = await collect(runtime.logs(id, { follow: false, signal: shortTimeout() }));
+    const linesOn = (stream: LogLine["stream"]) =>
       lines.filter((line) => line.stream === stream).map(({ text }) => text);
-    t.same(of("stdout"), ["one", "two", "three"]);
-    t.same(of("stderr"), ["oops"]);
+    t.same(linesOn("stdout"), ["one", "two", "three"]);
+    t.same(linesOn("stderr"), ["oops"]);
     t.ok(lines.every(({ timeMs }) => Math.abs(Date.now() - timeMs) < 60_000));
   });
 
@@ -496,7 +540,10 @@ export async function containerRuntimeContract(
   await t.test("followed logs continue until the container exits", async (t) => {
     const id = await runtime.run(shell("graceful"), { signal });
     const texts: string[] = [];
-    for await (const { stream, text } of runtime.logs(id, { follow: true, signal: soon() })) {
+    for await (const { stream, text } of runtime.logs(id, {
+      follow: true,
+      signal: shortTimeout(),
+    })) {
       if (stream === "stderr") continue; // Shells report signalled children there.
       texts.push(text);
       if (text === "ready") await runtime.stop(id, { graceMs: 5_000, signal });
@@ -511,7 +558,7 @@ export async function containerRuntimeContract(
       t.equal(text, "ready");
       abandon.abort();
     }
-    for await (const _line of runtime.logs(id, { follow: true, signal: soon() })) {
+    for await (const _line of runtime.logs(id, { follow: true, signal: shortTimeout() })) {
       await runtime.remove(id, { signal });
     }
     t.pass("both ended");
@@ -556,7 +603,7 @@ export async function containerRuntimeContract(
     t.strictSame(summary(await runtime.list({ signal })), before);
     await runtime.stop(survivor, { graceMs: 5_000, signal });
     t.equal(await exitCodeOf(survivor), 3, "an adopted container's exit code is reported");
-    const lines = await collect(runtime.logs(survivor, { follow: false, signal: soon() }));
+    const lines = await collect(runtime.logs(survivor, { follow: false, signal: shortTimeout() }));
     const printed = lines.filter(({ stream }) => stream === "stdout").map(({ text }) => text);
     t.same(printed, ["ready", "bye"]);
   });

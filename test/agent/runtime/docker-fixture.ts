@@ -110,7 +110,7 @@ export async function proxySocket(path: string) {
       isCut = true;
       for (const socket of sockets) socket.destroy();
     },
-    mend() {
+    restore() {
       isCut = false;
     },
     freeze() {

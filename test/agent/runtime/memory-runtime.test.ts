@@ -1,7 +1,7 @@
 import t from "tap";
 import { type MemoryCommand, MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { consoleContract, runContractCommand } from "./console.contract.ts";
+import { execSessionContract, runContractCommand } from "./console.contract.ts";
 import {
   containerRequest,
   containerRuntimeContract,
@@ -12,7 +12,7 @@ import {
 
 t.test("the memory runtime satisfies the contract", async (t) => {
   await containerRuntimeContract(t, async () => {
-    const machine = new MemoryHost({
+    const host = new MemoryHost({
       clock: systemClock,
       program: runContractProgram,
       exec: (_request, argv) =>
@@ -20,19 +20,19 @@ t.test("the memory runtime satisfies the contract", async (t) => {
           ? { exitCode: 5, output: "fine\n" }
           : { exitCode: 127, output: "" },
     });
-    machine.missingImages.add("nowhere");
-    let runtime = new MemoryRuntime({ host: machine, ...contractOwner });
+    host.missingImages.add("nowhere");
+    let runtime = new MemoryRuntime({ host, ...contractOwner });
     return {
       runtime,
       image: "shell",
       missingImage: "nowhere",
       async reopen() {
         await runtime[Symbol.asyncDispose]();
-        runtime = new MemoryRuntime({ host: machine, ...contractOwner });
+        runtime = new MemoryRuntime({ host, ...contractOwner });
         return runtime;
       },
-      killFromOutside: async ({ id }) => machine.crash(id, 137),
-      removeFromOutside: async ({ id }) => machine.remove(id),
+      killFromOutside: async ({ id }) => host.crash(id, 137),
+      removeFromOutside: async ({ id }) => host.remove(id),
       [Symbol.asyncDispose]: async () => await runtime[Symbol.asyncDispose](),
     };
   });
@@ -40,17 +40,17 @@ t.test("the memory runtime satisfies the contract", async (t) => {
 
 t.test("the memory runtime satisfies the exec session contract", async (t) => {
   const commands = new Map<string, MemoryCommand>();
-  const machine = new MemoryHost({
+  const host = new MemoryHost({
     clock: systemClock,
     command: (command) => {
       commands.set(command.request.argv.join(" "), command);
       runContractCommand(command);
     },
   });
-  const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
+  const runtime = new MemoryRuntime({ host, ...contractOwner });
   const runs = async (_: string, mark: string) =>
     [...commands].some(([line, { closed }]) => line.includes(mark) && !closed.aborted);
-  await consoleContract(t, { runtime, image: "shell", runs });
+  await execSessionContract(t, { runtime, image: "shell", runs });
 });
 
 t.test("MemoryHost", async (t) => {
@@ -60,8 +60,8 @@ t.test("MemoryHost", async (t) => {
   t.test("shows a container as created during its start delay", async (t) => {
     const delay = Promise.withResolvers<void>();
     const clock = { ...systemClock, sleep: async () => await delay.promise };
-    const machine = new MemoryHost({ clock, startDelayMs: 1_000 });
-    const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
+    const host = new MemoryHost({ clock, startDelayMs: 1_000 });
+    const runtime = new MemoryRuntime({ host, ...contractOwner });
     const starting = runtime.run(request, { signal });
     t.equal((await runtime.list({ signal }))[0]?.state.kind, "created");
     delay.resolve();
@@ -70,27 +70,27 @@ t.test("MemoryHost", async (t) => {
   });
 
   t.test("fails with engine_unreachable during an outage, and keeps its containers", async (t) => {
-    const machine = new MemoryHost({ clock: systemClock });
-    const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
+    const host = new MemoryHost({ clock: systemClock });
+    const runtime = new MemoryRuntime({ host, ...contractOwner });
     const id = await runtime.run(request, { signal });
-    machine.isReachable = false;
+    host.isReachable = false;
     await t.rejects(runtime.list({ signal }), { code: "engine_unreachable" });
-    machine.isReachable = true;
+    host.isReachable = true;
     t.equal((await runtime.list({ signal }))[0]?.id, id);
   });
 
   t.test("stops all containers on reboot", async (t) => {
-    const machine = new MemoryHost({ clock: systemClock });
-    const runtime = new MemoryRuntime({ host: machine, ...contractOwner });
+    const host = new MemoryHost({ clock: systemClock });
+    const runtime = new MemoryRuntime({ host, ...contractOwner });
     await runtime.run(request, { signal });
-    machine.reboot();
+    host.reboot();
     t.match((await runtime.list({ signal }))[0]?.state, { kind: "exited", exitCode: 255 });
   });
 
   t.test("hides the containers of other nodes", async (t) => {
-    const machine = new MemoryHost({ clock: systemClock });
-    const ours = new MemoryRuntime({ host: machine, ...contractOwner });
-    const others = new MemoryRuntime({ host: machine, ...contractOwner, clusterId: "another" });
+    const host = new MemoryHost({ clock: systemClock });
+    const ours = new MemoryRuntime({ host, ...contractOwner });
+    const others = new MemoryRuntime({ host, ...contractOwner, clusterId: "another" });
     const id = await ours.run(request, { signal });
     t.same(await others.list({ signal }), []);
     await others.remove(id, { signal });

@@ -7,7 +7,7 @@ import type { TaskTemplate } from "../../../src/model/spec/index.ts";
 import { containerRequest, taskTemplate } from "./container-runtime.contract.ts";
 
 /** This resolver is never queried. */
-export const names = {
+export const discovery = {
   resolver: "198.18.0.1",
   clientDomain: "t1.task.cluster.local",
   address: "198.18.1.7",
@@ -17,7 +17,7 @@ export const names = {
  * Returns a function that starts a container with service discovery, and reads its network as an
  * agent would.
  */
-export function networkRig(t: Test, runtime: ContainerRuntime) {
+export function createNetworkHarness(t: Test, runtime: ContainerRuntime) {
   const signal = AbortSignal.timeout(80_000);
   const watch = new NetworkMonitor({
     createSocketScanner: () => new ProcSocketScanner(),
@@ -27,13 +27,13 @@ export function networkRig(t: Test, runtime: ContainerRuntime) {
   });
   t.teardown(async () => {
     await watch[Symbol.asyncDispose]();
-    const late = { signal: AbortSignal.timeout(30_000) };
-    await Promise.all((await runtime.list(late)).map(({ id }) => runtime.remove(id, late)));
+    const teardown = { signal: AbortSignal.timeout(30_000) };
+    await Promise.all((await runtime.list(teardown)).map(({ id }) => runtime.remove(id, teardown)));
     await runtime[Symbol.asyncDispose]();
   });
   /** Resolves when the program has printed a line. */
-  return async (template: Partial<TaskTemplate>, more: Partial<ContainerRequest> = {}) => {
-    const request = { ...containerRequest(taskTemplate(template)), discovery: names, ...more };
+  return async (template: Partial<TaskTemplate>, overrides: Partial<ContainerRequest> = {}) => {
+    const request = { ...containerRequest(taskTemplate(template)), discovery, ...overrides };
     const id = await runtime.run(request, { signal });
     let printed = "";
     for await (const { text } of runtime.logs(id, { follow: true, signal })) {

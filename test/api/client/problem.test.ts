@@ -7,9 +7,9 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { formatClosingResponse } from "../../../src/proxy/io/http1/answers.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
-async function askedOf(t: Test, answer: string) {
+async function callWithResponse(t: Test, response: string) {
   const path = join(shortDirectory(t), "api.sock");
-  const server = createServer((socket) => socket.once("data", () => socket.end(answer)));
+  const server = createServer((socket) => socket.once("data", () => socket.end(response)));
   await once(server.listen(path), "listening");
   t.teardown(() => server.close());
   const { signal } = new AbortController();
@@ -18,14 +18,14 @@ async function askedOf(t: Test, answer: string) {
 
 t.test("the client reports the proxy's 503 as an unreachable daemon", async (t) => {
   const message = "This node's daemon is not running.";
-  await t.rejects(askedOf(t, formatClosingResponse(503, message)), {
+  await t.rejects(callWithResponse(t, formatClosingResponse(503, message)), {
     code: "unreachable",
     message,
   });
-  await t.rejects(askedOf(t, formatClosingResponse(503, "\x1b[2J")), {
+  await t.rejects(callWithResponse(t, formatClosingResponse(503, "\x1b[2J")), {
     message: /unavailable \(status 503\)\.$/,
   });
-  await t.rejects(askedOf(t, formatClosingResponse(500, message)), {
+  await t.rejects(callWithResponse(t, formatClosingResponse(500, message)), {
     code: "internal",
     message: /500/,
   });

@@ -6,7 +6,7 @@ import t from "tap";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
 import { verifyTokenProof } from "../../../src/api/client/io/token-proof.ts";
 import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
-import { credentialsOf, self, startEdge } from "../edge.ts";
+import { createCredentials, self, startTlsListener } from "../edge.ts";
 
 const { signal } = new AbortController();
 
@@ -16,25 +16,25 @@ t.test(
     const directory = mkdtempSync(join(tmpdir(), "skein-tls-"));
     t.teardown(() => rmSync(directory, { recursive: true }));
     const socketPath = join(directory, "api.sock");
-    const heard: (string | undefined)[] = [];
+    const received: (string | undefined)[] = [];
     const api = createServer(({ headers }, response) => {
-      heard.push(headers.authorization);
+      received.push(headers.authorization);
       response.end("{}");
     });
     await new Promise<void>((resolve) => api.listen(socketPath, resolve));
     t.teardown(() => api.close());
-    const own = await credentialsOf("c1");
-    const other = await credentialsOf("c1");
-    const edge = await startEdge(t, own, socketPath);
+    const own = await createCredentials("c1");
+    const other = await createCredentials("c1");
+    const listener = await startTlsListener(t, own, socketPath);
     const request = { method: "GET", path: "/", body: undefined, signal, onSent: () => undefined };
-    const ask = async (to: typeof edge, secret = "x".repeat(32)) =>
+    const send = async (to: typeof listener, secret = "x".repeat(32)) =>
       (await tlsTransport({ ...to, tokenId: "a1", secret }).send(request)).status;
-    t.equal(await ask(edge), 200);
-    t.strictSame(heard, [`Bearer a1.${"x".repeat(32)}`], "a legacy secret is sent as is");
+    t.equal(await send(listener), 200);
+    t.strictSame(received, [`Bearer a1.${"x".repeat(32)}`], "a legacy secret is sent as is");
 
     const { secret, stored } = generateTokenSecret({ isKey: true });
-    t.equal(await ask(edge, secret), 200);
-    const proof = heard.pop()?.slice("Bearer a1.".length) ?? "";
+    t.equal(await send(listener, secret), 200);
+    const proof = received.pop()?.slice("Bearer a1.".length) ?? "";
     t.ok(
       verifyTokenProof(stored.publicKey ?? "", { tokenId: "a1", nodeId: self }, proof),
       "a key is sent only as a proof",
@@ -42,8 +42,12 @@ t.test(
 
     // Presents the pinned CA, but its certificate is not signed by it.
     const { tlsKeyPem, tlsCertificatePem } = other;
-    const thief = await startEdge(t, { ...own, tlsKeyPem, tlsCertificatePem }, socketPath);
-    const stranger = await startEdge(t, other, socketPath);
+    const impostor = await startTlsListener(
+      t,
+      { ...own, tlsKeyPem, tlsCertificatePem },
+      socketPath,
+    );
+    const foreign = await startTlsListener(t, other, socketPath);
     const before = process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
     t.teardown(() => {
       if (before === undefined) delete process.env["NODE_TLS_REJECT_UNAUTHORIZED"];
@@ -51,10 +55,10 @@ t.test(
     });
     for (const value of ["1", "0"]) {
       process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = value;
-      await t.rejects(ask(thief), { code: "unreachable" });
-      const { caFingerprint } = edge;
-      await t.rejects(ask({ ...stranger, caFingerprint }), { code: "not_trusted" });
+      await t.rejects(send(impostor), { code: "unreachable" });
+      const { caFingerprint } = listener;
+      await t.rejects(send({ ...foreign, caFingerprint }), { code: "not_trusted" });
     }
-    t.equal(heard.length, 1, "no other server receives the token");
+    t.equal(received.length, 1, "no other server receives the token");
   },
 );

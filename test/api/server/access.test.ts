@@ -11,15 +11,15 @@ import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import type { TokenRefusal } from "../../../src/model/state/index.ts";
-import { credentialsOf, startEdge } from "../edge.ts";
+import { createCredentials, startTlsListener } from "../edge.ts";
 import { fakeHandlers } from "../handlers.ts";
 
 const { signal } = new AbortController();
 
 /** Blocks until the signal aborts. */
-async function ended(life: AbortSignal): Promise<never> {
+async function rejectOnAbort(lifetime: AbortSignal): Promise<never> {
   const { promise, reject } = Promise.withResolvers<never>();
-  life.addEventListener("abort", () => reject(new Error("broke somewhere")));
+  lifetime.addEventListener("abort", () => reject(new Error("broke somewhere")));
   return await promise;
 }
 
@@ -38,23 +38,23 @@ async function start(t: Test) {
   const ending = new AbortController();
   const begun = Promise.withResolvers<void>();
   const handlers = fakeHandlers({
-    status: ({ signal: life }: { readonly signal: AbortSignal }) => {
+    status: ({ signal: lifetime }: { readonly signal: AbortSignal }) => {
       begun.resolve();
-      return ended(life);
+      return rejectOnAbort(lifetime);
     },
-    async *watchEvents({ signal: life }: { readonly signal: AbortSignal }) {
+    async *watchEvents({ signal: lifetime }: { readonly signal: AbortSignal }) {
       yield { events: [], unreachable: [], isCut: false };
-      await ended(life);
+      await rejectOnAbort(lifetime);
     },
   });
   const server = await startApiServer({
     ...{ handlers, socketPath, access, shutdownSignal: ending.signal, logger: silentLogger },
     exec: {
       clock,
-      open: async (_, client, { signal: life }) => {
+      open: async (_, client, { signal: lifetime }) => {
         await client.send({ kind: "ready" }, { signal });
-        await ended(life).catch(() => undefined);
-        const { code, message } = life.reason;
+        await rejectOnAbort(lifetime).catch(() => undefined);
+        const { code, message } = lifetime.reason;
         await client.send({ kind: "error", code, message }, { signal });
         await client.close();
       },
@@ -64,8 +64,8 @@ async function start(t: Test) {
     await server[Symbol.asyncDispose]();
     rmSync(directory, { recursive: true });
   });
-  const edge = await startEdge(t, await credentialsOf("c1"), socketPath);
-  const client = createApiClient(tlsTransport({ ...edge, tokenId: "a1", secret: "s" }));
+  const listener = await startTlsListener(t, await createCredentials("c1"), socketPath);
+  const client = createApiClient(tlsTransport({ ...listener, tokenId: "a1", secret: "s" }));
   return { client, watching, ending, begun: begun.promise, server };
 }
 
@@ -75,39 +75,39 @@ const selection = { object: "", reason: "", limit: 1 };
 
 /** Opens a slow request, a stream and an exec session, and returns their outcomes. */
 async function openAll({ client, begun }: Started) {
-  const question = client.call("status", { signal });
+  const request = client.call("status", { signal });
   const stream = client.stream("watchEvents", { query: selection, signal })[Symbol.asyncIterator]();
   const link = new ExecLink(await client.openExecStream({ signal }), clock);
   const target = { taskId: taskId("t1"), stdin: false };
   await link.send({ kind: "request", request: { kind: "attach", ...target } }, { signal });
   await Promise.all([begun, stream.next(), link.next()]);
-  return { question, stream: stream.next(), console: link.next(), close: () => link.close() };
+  return { request, stream: stream.next(), execFrame: link.next(), close: () => link.close() };
 }
 
 t.test(
   "revoking a token ends its requests, streams and exec sessions with the reason",
   async (t) => {
     const started = await start(t);
-    const { question, stream, console, close } = await openAll(started);
+    const { request, stream, execFrame, close } = await openAll(started);
     t.strictSame([...started.watching.values()], ["a1", "a1", "a1"]);
     for (const onEnd of started.watching.keys()) onEnd({ summary: "The token was revoked." });
     const reason = { code: "unauthorized", message: "The token was revoked." };
-    await t.rejects(question, reason);
+    await t.rejects(request, reason);
     await t.rejects(stream, reason);
-    t.strictSame(await console, { kind: "error", ...reason });
+    t.strictSame(await execFrame, { kind: "error", ...reason });
     await close();
   },
 );
 
 t.test("on shutdown, open requests receive the reason before the server closes", async (t) => {
   const started = await start(t);
-  const { question, stream, console, close } = await openAll(started);
+  const { request, stream, execFrame, close } = await openAll(started);
   const reason = { code: "unreachable", message: "This node was removed." } as const;
   started.ending.abort(new ApiError(reason.code, reason.message));
   const closed = started.server[Symbol.asyncDispose]();
-  await t.rejects(question, reason);
+  await t.rejects(request, reason);
   await t.rejects(stream, reason);
-  t.strictSame(await console, { kind: "error", ...reason });
+  t.strictSame(await execFrame, { kind: "error", ...reason });
   await close();
   await closed;
   t.equal(started.watching.size, 0, "all token watchers are removed");

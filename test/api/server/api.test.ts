@@ -55,7 +55,7 @@ const { signal } = new AbortController();
 
 let digest = `sha256:${"a".repeat(64)}`;
 /** Images whose digest was looked up. */
-const asked: string[] = [];
+const requested: string[] = [];
 
 const log: LogStatus = {
   leader: nodeId("n1"),
@@ -140,7 +140,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     isPortTaken: async () => false,
     isCreatedFrom: async (containerId: string) => containerId !== "old",
     pinImage: async (image: string) => {
-      asked.push(image);
+      requested.push(image);
       return image.startsWith("hub/") ? `${image}@${digest}` : undefined;
     },
   };
@@ -173,9 +173,9 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     }),
     ...bindHandlers(logHandlers, {
       state,
-      async *logs(isWanted, { sinceMs }) {
+      async *logs(isSelected, { sinceMs }) {
         for (const each of state.get().tasks.values()) {
-          if (!isWanted(each, state.get())) continue;
+          if (!isSelected(each, state.get())) continue;
           const time = new Date(sinceMs ?? 0).toISOString();
           const { id, service } = each;
           const { namespace } = splitServiceKey(service);
@@ -351,7 +351,7 @@ t.test("every route rejects an invalid namespace or service name", async (t) => 
   const before = state.get();
   const web = { namespace: "shop", name: "web" };
   const promotion = { isWhole: false, dryRun: false };
-  const supposed = { services: [], scale: [], kill: [], addNodes: [] };
+  const scenario = { services: [], scale: [], kill: [], addNodes: [] };
   const selection = { object: "", reason: "", limit: 1 };
   for (const namespace of ["prod/eu", "ST AG", "../x", "Staging"]) {
     const params = { namespace, name: "web" };
@@ -364,8 +364,8 @@ t.test("every route rejects an invalid namespace or service name", async (t) => 
         signal,
       }),
       apply: client.call("applyServices", { body: { services, dryRun: false }, signal }),
-      whatIf: client.call("whatIf", { body: { ...supposed, services }, signal }),
-      scaled: client.call("whatIf", { body: { ...supposed, scale }, signal }),
+      whatIf: client.call("whatIf", { body: { ...scenario, services }, signal }),
+      scaled: client.call("whatIf", { body: { ...scenario, scale }, signal }),
       remove: client.call("removeServices", { body: { services: [params] }, signal }),
       list: client.call("listServices", { query: { namespace }, signal }),
       events: client.call("listEvents", { query: { ...selection, namespace }, signal }),
@@ -419,9 +419,9 @@ t.test("the API rejects a NUL byte in fields that are passed to a container", as
     [{ environment: { A: "\0" } }, /template\.environment\.A: contains a NUL byte/],
     [{ labels: { "a\0": "b" } }, /template\.labels\["a\\+0"\]: contains a NUL byte/],
   ];
-  for (const [part, place] of cases) {
+  for (const [part, pattern] of cases) {
     const services = [serviceSpec({ template: template(part) })];
-    const refused = { code: "invalid", message: place };
+    const refused = { code: "invalid", message: pattern };
     const body = { services, dryRun: false };
     await t.rejects(client.call("applyServices", { body, signal }), refused);
     await t.rejects(client.call("whatIf", { body: { ...event, services }, signal }), refused);
@@ -439,10 +439,10 @@ t.test("publishing the cluster port or another service's port is rejected", asyn
         { target: 80, published: port, protocol: "tcp", mode: "ingress", appProtocol: "auto" },
       ],
     });
-  const tried = (port: number) =>
+  const dryRun = (port: number) =>
     client.call("applyServices", { body: { services: [published(port)], dryRun: true }, signal });
-  await t.rejects(tried(7946), { code: "port_taken", message: /the cluster port of n1/ });
-  await t.resolves(tried(80), "the HTTP port can be shared");
+  await t.rejects(dryRun(7946), { code: "port_taken", message: /the cluster port of n1/ });
+  await t.resolves(dryRun(80), "the HTTP port can be shared");
   t.equal(state.get().services.size, 0);
   const body = { services: [published(8080)], dryRun: false };
   await client.call("applyServices", { body, signal });
@@ -498,12 +498,12 @@ t.test("a renamed service gets the port, host name and quota of its orphan", asy
 });
 
 t.test("a rename is one log entry from cluster version 7, and two before", async (t) => {
-  for (const [rules, entries] of [
+  for (const [clusterVersion, entries] of [
     [7, 1],
     [6, 2],
   ] as const) {
     const { state, rename, keys } = await shopToRename(t);
-    state.set({ ...state.get(), rules });
+    state.set({ ...state.get(), rules: clusterVersion });
     const { index } = state.get();
     await rename();
     t.strictSame([state.get().index - index, keys()], [entries, ["blog/web", "shop/site"]]);
@@ -587,20 +587,20 @@ t.test("the client reports a missing parameter and an unreachable socket", async
 
 t.test("a watch streams every change until it is aborted", async (t) => {
   const { client } = await startApi(t);
-  const giveUp = new AbortController();
+  const controller = new AbortController();
   const seen: number[] = [];
-  const watch = client.stream("watchServices", { signal: giveUp.signal });
+  const watch = client.stream("watchServices", { signal: controller.signal });
   try {
     for await (const services of watch) {
       seen.push(services.length);
-      if (services.length === 1) giveUp.abort();
+      if (services.length === 1) controller.abort();
       else {
         const body = { services: [serviceSpec()], dryRun: false };
         await client.call("applyServices", { body, signal });
       }
     }
   } catch (error) {
-    if (!giveUp.signal.aborted) throw error;
+    if (!controller.signal.aborted) throw error;
   }
   t.strictSame(seen, [0, 1]);
 });
@@ -632,11 +632,13 @@ t.test("onSent is called before the response is complete", async (t) => {
 t.test("a watch that is aborted while waiting rejects with the abort reason", async (t) => {
   const closed = Promise.withResolvers<void>();
   const { client } = await startWatched(t, (response) => response.on("close", closed.resolve));
-  const giveUp = new AbortController();
-  const watch = client.stream("watchServices", { signal: giveUp.signal })[Symbol.asyncIterator]();
+  const controller = new AbortController();
+  const watch = client
+    .stream("watchServices", { signal: controller.signal })
+    [Symbol.asyncIterator]();
   matchWhole(t, await watch.next(), { value: [] });
   const next = watch.next();
-  giveUp.abort(new Error("Seen enough."));
+  controller.abort(new Error("Seen enough."));
   await t.rejects(next, { message: "Seen enough." });
   await closed.promise;
 });
@@ -644,10 +646,10 @@ t.test("a watch that is aborted while waiting rejects with the abort reason", as
 t.test("aborting a watch between two documents raises no uncaught error", async (t) => {
   const closed = Promise.withResolvers<void>();
   const { client } = await startWatched(t, (response) => response.on("close", closed.resolve));
-  const giveUp = new AbortController();
-  for await (const view of client.stream("watchServices", { signal: giveUp.signal })) {
+  const controller = new AbortController();
+  for await (const view of client.stream("watchServices", { signal: controller.signal })) {
     t.strictSame(view, []);
-    giveUp.abort();
+    controller.abort();
     break;
   }
   await closed.promise;
@@ -701,8 +703,8 @@ t.test("logs selects by namespace, service or task, and defaults to all", async 
   state.set({ ...state.get(), tasks: new Map(tasks.map((each) => [each.id, each])) });
   const printed = async (query: { readonly object?: string; readonly namespace?: string }) => {
     const names: string[] = [];
-    const wanted = { follow: "false", object: "", ...query } as const;
-    const lines = client.stream("logs", { query: wanted, signal });
+    const options = { follow: "false", object: "", ...query } as const;
+    const lines = client.stream("logs", { query: options, signal });
     for await (const line of lines) names.push(line.task);
     return names;
   };
@@ -734,13 +736,13 @@ t.test("events can be filtered by object, reason, type and time, and followed", 
     sinceMs: Date.parse("2026-01-31T13:05:00Z"),
     limit: 5,
   });
-  const parcels: EventsView[] = [];
+  const batches: EventsView[] = [];
   const all = { object: "", reason: "", limit: 1_000 };
-  for await (const each of client.stream("watchEvents", { query: all, signal })) parcels.push(each);
-  t.strictSame(parcels, [someEvents, { ...someEvents, unreachable: ["n2"] }]);
+  for await (const each of client.stream("watchEvents", { query: all, signal })) batches.push(each);
+  t.strictSame(batches, [someEvents, { ...someEvents, unreachable: ["n2"] }]);
   for (const wrong of [{ since: "yesterday" }, { limit: 20_000 }, { type: "Bad" as "Normal" }]) {
-    const asked = client.call("listEvents", { query: { ...all, ...wrong }, signal });
-    await t.rejects(asked, { code: "invalid" });
+    const requested = client.call("listEvents", { query: { ...all, ...wrong }, signal });
+    await t.rejects(requested, { code: "invalid" });
   }
 });
 
@@ -880,7 +882,7 @@ t.test("[J7] an image is pinned to its digest when it is accepted", async (t) =>
   const params = { namespace: "shop", name: "web" };
   const image = async () => (await client.call("getService", { params, signal })).image;
 
-  asked.length = 0;
+  requested.length = 0;
   await put("hub/web:1");
   const first = digest;
   t.equal(await image(), `hub/web:1@${first}`);
@@ -897,7 +899,7 @@ t.test("[J7] an image is pinned to its digest when it is accepted", async (t) =>
   await put("local/web:3");
   t.equal(await image(), "local/web:3", "an unknown digest leaves the image unpinned");
   await put("local/web:3");
-  t.strictSame(asked, ["hub/web:1", "hub/web:2", "local/web:3"], "none is pinned twice");
+  t.strictSame(requested, ["hub/web:1", "hub/web:2", "local/web:3"], "none is pinned twice");
   await put(`hub/web:1@${first}`);
   t.equal(await image(), `hub/web:1@${first}`, "a pinned image is unchanged");
 
@@ -988,7 +990,7 @@ t.test("a change with a stale expected version fails with a conflict", async (t)
   const versions = { "shop/web": version };
   const { services } = state.get();
   const replacing = { services: [serviceSpec({ name: "site" })], remove: [params], dryRun: false };
-  const late = [
+  const stale = [
     () => submit("web:3", { versions }),
     () => client.call("applyServices", { body: { ...replacing, versions }, signal }),
     () => client.call("scaleService", { params, body: { replicas: 9, version }, signal }),
@@ -998,13 +1000,13 @@ t.test("a change with a stale expected version fails with a conflict", async (t)
     () => client.call("removeService", { params, query: { queue: "true", version }, signal }),
     () => client.call("removeServices", { body: { services: [params], versions }, signal }),
   ];
-  for (const change of late) {
+  for (const change of stale) {
     await t.rejects(change, { code: "conflict", message: /since.* New: image web:1 -> web:2\./ });
   }
   t.equal(state.get().services, services, "nothing has changed");
   const both = [4, 5].map((replicas) =>
     client.call("scaleService", { params, body: { replicas, version: newer }, signal }),
   );
-  const ends = (await Promise.allSettled(both)).map(({ status }) => status);
-  t.strictSame(ends.sort(), ["fulfilled", "rejected"], "one of two concurrent changes wins");
+  const outcomes = (await Promise.allSettled(both)).map(({ status }) => status);
+  t.strictSame(outcomes.sort(), ["fulfilled", "rejected"], "one of two concurrent changes wins");
 });

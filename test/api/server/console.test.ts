@@ -37,8 +37,8 @@ async function start(t: Test, refusal?: string) {
     },
     exec: {
       clock,
-      open: async (wanted, client) => {
-        requests.push(wanted);
+      open: async (received, client) => {
+        requests.push(received);
         for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
           if (frame.kind === "input_end") break;
           if (frame.kind !== "input") continue;
@@ -95,21 +95,21 @@ t.test("invalid upgrades and frames are rejected without affecting later session
   const { socketPath, openLink } = await start(t);
   const upgrade = (path: string, protocol: string) =>
     `POST ${path} HTTP/1.1\r\nHost: skein\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n\r\n`;
-  const answerTo = async (...parts: readonly (string | Uint8Array)[]) => {
+  const exchange = async (...parts: readonly (string | Uint8Array)[]) => {
     const socket = connect(socketPath);
     for (const part of parts) socket.write(part);
     const chunks: Buffer[] = [];
     for await (const chunk of socket) chunks.push(chunk as Buffer);
     return Buffer.concat(chunks).toString("latin1");
   };
-  t.match(await answerTo(upgrade("/v1/console", "h2c")), /^HTTP\/1\.1 404 .*not_found/s);
-  t.match(await answerTo(upgrade("/v1/status", "skein-console/1")), /^HTTP\/1\.1 404 /);
+  t.match(await exchange(upgrade("/v1/console", "h2c")), /^HTTP\/1\.1 404 .*not_found/s);
+  t.match(await exchange(upgrade("/v1/status", "skein-console/1")), /^HTTP\/1\.1 404 /);
   const good = upgrade("/v1/console", "skein-console/1");
-  const huge = await answerTo(good, Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1));
+  const huge = await exchange(good, Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1));
   t.match(huge, /announced a frame of 4294967295 bytes/);
   const early = Uint8Array.of(0, 0, 0, 1, 0x05);
-  t.match(await answerTo(good, early), /invalid signal name/);
-  t.match(await answerTo(good, Uint8Array.of(0, 0, 0, 1, 0x11)), /must start with a request/);
+  t.match(await exchange(good, early), /invalid signal name/);
+  t.match(await exchange(good, Uint8Array.of(0, 0, 0, 1, 0x11)), /must start with a request/);
   const link = await openLink();
   await link.send({ kind: "request", request }, { signal });
   await link.send({ kind: "input_end" }, { signal });

@@ -22,7 +22,7 @@ const state = applyAll(
 );
 
 t.test("the redactor masks spec values wherever they occur, and keeps names", async (t) => {
-  const clean = createRedactor(state);
+  const redact = createRedactor(state);
   const cases = {
     'It does not know "blueberry".': `It does not know "${mask}".`,
     "earlier, t0p.s3cret.": `${mask}, ${mask}.`,
@@ -31,7 +31,7 @@ t.test("the redactor masks spec values wherever they occur, and keeps names", as
     'ended with exit code 1, after printing "anything"': `ended with exit code 1, after printing ${mask}`,
     "joins with skein1_WyJhIl0": `joins with ${mask}`,
   };
-  t.strictSame(clean([{ texts: Object.keys(cases) }]), [{ texts: Object.values(cases) }]);
+  t.strictSame(redact([{ texts: Object.keys(cases) }]), [{ texts: Object.values(cases) }]);
 });
 
 t.test("redactSettings masks the token, but not the path of its file", async (t) => {

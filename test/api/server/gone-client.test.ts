@@ -14,11 +14,11 @@ t.test("the server logs a handler failure, but not a client disconnect", async (
   const directory = mkdtempSync(join(tmpdir(), "skein-gone-"));
   const socketPath = join(directory, "api.sock");
   const errors: unknown[] = [];
-  const asked = Promise.withResolvers<void>();
+  const received = Promise.withResolvers<void>();
   const ended = Promise.withResolvers<void>();
   const handlers = fakeHandlers({
     status: async ({ signal }: { readonly signal: AbortSignal }) => {
-      asked.resolve();
+      received.resolve();
       await new Promise((resolve) => signal.addEventListener("abort", resolve));
       setImmediate(ended.resolve);
       throw signal.reason;
@@ -33,10 +33,10 @@ t.test("the server logs a handler failure, but not a client disconnect", async (
     rmSync(directory, { recursive: true });
   });
   const client = createApiClient(socketTransport(socketPath));
-  const leaving = new AbortController();
-  const call = client.call("status", { signal: leaving.signal });
-  await asked.promise;
-  leaving.abort(new Error("Ctrl-C"));
+  const controller = new AbortController();
+  const call = client.call("status", { signal: controller.signal });
+  await received.promise;
+  controller.abort(new Error("Ctrl-C"));
   await t.rejects(call, { message: "Ctrl-C" });
   await ended.promise;
   await t.rejects(client.call("listNodes", { signal }), { code: "internal" });

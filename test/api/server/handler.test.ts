@@ -18,7 +18,7 @@ const respond = async () => ({ index: 1 });
   { permission: { role: "deploy" }, audit: "raft-log", handle: respond },
 ] satisfies Handlers["nameCluster"][];
 
-function audited(handle: AnyHandler["handle"]) {
+function runAudited(handle: AnyHandler["handle"]) {
   const records: string[] = [];
   const audit: AnyHandler["audit"] = (_, response) =>
     response !== "dry run" && auditEntry(String(response), auditedCluster);
@@ -33,20 +33,20 @@ t.test("a successful request is audited unless its audit function returns false"
     ["prune", ["prune by local"]],
     ["dry run", []],
   ]) {
-    const { records, result } = audited(async () => response);
+    const { records, result } = runAudited(async () => response);
     t.equal(await result, response);
     t.strictSame(records, expected);
   }
 });
 
 t.test("a failed request is not audited", async (t) => {
-  const { records, result } = audited(() => Promise.reject(new Error("refused")));
+  const { records, result } = runAudited(() => Promise.reject(new Error("refused")));
   await t.rejects(Promise.resolve(result), /refused/);
   t.strictSame(records, []);
 });
 
 t.test("a stream is audited once, at its first document", async (t) => {
-  const { records, result } = audited(() => Readable.from(["copy", "done"]));
+  const { records, result } = runAudited(() => Readable.from(["copy", "done"]));
   t.strictSame(await Array.fromAsync(result as AsyncIterable<unknown>), ["copy", "done"]);
   t.strictSame(records, ["copy by local"]);
 });

@@ -45,27 +45,27 @@ t.test("requests on a keep-alive connection are authenticated independently", as
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   t.teardown(() => agent.destroy());
   const connections = new Set<unknown>();
-  const ask = async (bearer: string, { path = "/v1/tokens", body = "" } = {}) => {
+  const send = async (bearer: string, { path = "/v1/tokens", body = "" } = {}) => {
     const { promise, resolve, reject } = Promise.withResolvers<string>();
     const headers = { authorization: `Bearer ${bearer}`, "content-type": "application/json" };
     const method = body === "" ? "GET" : "POST";
-    const asked = request({ socketPath, agent, path, method, headers }, (response) => {
+    const outgoing = request({ socketPath, agent, path, method, headers }, (response) => {
       response
         .toArray()
         .then((parts) => resolve(`${response.statusCode} ${parts.join("")}`), reject);
     });
-    asked.on("socket", (socket) => connections.add(socket)).on("error", reject);
-    asked.end(body);
+    outgoing.on("socket", (socket) => connections.add(socket)).on("error", reject);
+    outgoing.end(body);
     return await promise;
   };
-  t.equal(await ask("a1.secret"), '200 ["token a1"]');
-  t.match(await ask("a1.guess"), /^401 /);
-  t.equal(await ask("b2.secret"), '200 ["token b2"]');
+  t.equal(await send("a1.secret"), '200 ["token a1"]');
+  t.match(await send("a1.guess"), /^401 /);
+  t.equal(await send("b2.secret"), '200 ["token b2"]');
   const services = { path: "/v1/services/remove", body: `{"services":"${"x".repeat(300_000)}"}` };
-  t.match(await ask("a1.guess", services), /^401 /, "refused before its body is read");
-  t.equal(await ask("a1.secret"), '200 ["token a1"]');
-  t.match(await ask("a1.secret", services), /^400 /);
-  t.equal(await ask("b2.secret"), '200 ["token b2"]');
+  t.match(await send("a1.guess", services), /^401 /, "refused before its body is read");
+  t.equal(await send("a1.secret"), '200 ["token a1"]');
+  t.match(await send("a1.secret", services), /^400 /);
+  t.equal(await send("b2.secret"), '200 ["token b2"]');
   t.equal(connections.size, 1, "all requests used one connection");
   t.equal(watched.size, 0, "no token watcher remains");
 });
@@ -81,10 +81,10 @@ t.test("a body at the size limit is accepted, and one more byte gets 413", async
     const headers = { authorization: "Bearer a1.secret", "content-type": "application/json" };
     const { promise, resolve } = Promise.withResolvers<number | undefined>();
     const path = "/v1/services/remove";
-    const asked = request({ socketPath, path, method: "POST", headers }, ({ statusCode }) =>
+    const outgoing = request({ socketPath, path, method: "POST", headers }, ({ statusCode }) =>
       resolve(statusCode),
     );
-    asked.on("error", () => undefined).end(body);
+    outgoing.on("error", () => undefined).end(body);
     t.equal(await promise, status);
   }
 });
@@ -100,16 +100,16 @@ t.test("closing an exec session frees capacity under the session limit", async (
     socket.once("data", (chunk) => resolve(String(chunk).slice(9, 12)));
     return { socket, status: await promise };
   };
-  const consoles = await Promise.all(Array.from({ length: 256 }, open));
-  t.ok(consoles.every(({ status }) => status === "101"));
+  const sessions = await Promise.all(Array.from({ length: 256 }, open));
+  t.ok(sessions.every(({ status }) => status === "101"));
   for (let round = 0; round < 2; round += 1) {
     t.equal((await open()).status, "429");
-    const { socket } = consoles[round] ?? (await open());
+    const { socket } = sessions[round] ?? (await open());
     const closed = new Promise((resolve) => socket.once("close", resolve));
     socket.end();
     await closed;
-    consoles.push(await open());
-    t.equal(consoles.at(-1)?.status, "101");
+    sessions.push(await open());
+    t.equal(sessions.at(-1)?.status, "101");
   }
-  for (const { socket } of consoles) socket.destroy();
+  for (const { socket } of sessions) socket.destroy();
 });

@@ -7,7 +7,7 @@ import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
 import { contentHandlers } from "../../../src/node/content-handlers.ts";
-import { pieceOf, threeMembers } from "../../transport/blobs/members.ts";
+import { describeBlob, threeMembers } from "../../transport/blobs/members.ts";
 
 await t.test("blobs larger than the request limit can be uploaded and downloaded", async (t) => {
   const { a, b, root, signal } = await threeMembers(t);
@@ -17,18 +17,18 @@ await t.test("blobs larger than the request limit can be uploaded and downloaded
   const client = createApiClient(socketTransport(socketPath));
   const large = Buffer.alloc(9 * 2 ** 20, "abc");
   for (const bytes of [large, Buffer.alloc(0)]) {
-    const piece = pieceOf(bytes);
+    const blob = describeBlob(bytes);
     const missing = () =>
-      client.call("missingContent", { body: { digests: [piece.digest] }, signal });
-    t.same(await missing(), [piece.digest]);
-    await client.upload(piece, [bytes], { signal });
+      client.call("missingContent", { body: { digests: [blob.digest] }, signal });
+    t.same(await missing(), [blob.digest]);
+    await client.upload(blob, [bytes], { signal });
     t.same(await missing(), []);
-    t.ok(bytes.equals(await buffer(client.download(piece, { signal }))));
+    t.ok(bytes.equals(await buffer(client.download(blob, { signal }))));
   }
-  const far = await b.content.put([Buffer.from("far")], { signal });
-  t.equal(String(await buffer(client.download(far, { signal }))), "far");
+  const remote = await b.content.put([Buffer.from("far")], { signal });
+  t.equal(String(await buffer(client.download(remote, { signal }))), "far");
 
-  const other = pieceOf(Buffer.from("other"));
+  const other = describeBlob(Buffer.from("other"));
   await t.rejects(buffer(client.download(other, { signal })), { code: "not_found" });
   await t.rejects(client.upload(other, [large], { signal }), { code: "invalid" });
   await t.rejects(

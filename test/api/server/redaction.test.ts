@@ -17,8 +17,8 @@ import { redactFailure } from "../../../src/model/reasons/redact.ts";
 import { decodeReport, type Grant } from "../../../src/model/state/index.ts";
 import type { NodeContext } from "../../../src/node/context.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { leading } from "../../features/alerts/looking.ts";
-import { World, web } from "../../scheduler/world.ts";
+import { leaderStatus } from "../../features/alerts/looking.ts";
+import { FakeCluster, web } from "../../scheduler/world.ts";
 import { declaredHandlers } from "../handlers.ts";
 
 const secret = "hunter2";
@@ -29,7 +29,7 @@ const declared = await declaredHandlers();
  * problem and a pending reason. Without `fields` its nodes report as those of 0.2 do.
  */
 function failingCluster(text: string, fields: FailureFields): ClusterFacts {
-  const world = new World(["n1", "n2", "n3"]);
+  const world = new FakeCluster(["n1", "n2", "n3"]);
   world.put();
   world.put({
     name: "job",
@@ -67,7 +67,7 @@ function failingCluster(text: string, fields: FailureFields): ClusterFacts {
     self: nodeId("n1"),
     version: "1",
     state: world.state,
-    log: leading,
+    log: leaderStatus,
     nowMs: world.now,
     observations: { members, reports: new Map(decoded.map((report) => [report.nodeId, report])) },
     pending: new Map([[web, decoded[0]?.pending?.[0]?.reasons ?? []]]),
@@ -107,7 +107,7 @@ function storedEvents(message: string) {
 }
 
 /** Returns the response of a real handler behind the guard, or a stream's first document. */
-async function ask(
+async function callAs(
   grant: Grant,
   name: RouteName,
   text: string,
@@ -130,7 +130,7 @@ async function ask(
   const context = {
     state: new Cell(cluster.state),
     observations: new Cell(cluster.observations),
-    raft: { status: new Cell(leading) },
+    raft: { status: new Cell(leaderStatus) },
     clock,
     random: seededRandom(1),
     logger: silentLogger,
@@ -187,7 +187,7 @@ const probeFields = {
   output: secret,
 } as const;
 
-for (const [what, text, fields] of [
+for (const [description, text, fields] of [
   ["a reworded failure", probeText, probeFields],
   ["an unknown message from an older node", probeText, {}],
   ["a single word from an older node", secret, {}],
@@ -197,17 +197,20 @@ for (const [what, text, fields] of [
     {},
   ],
 ] as const) {
-  t.test(`${what} is shown to a deploy token and hidden from a viewer`, async (t) => {
+  t.test(`${description} is shown to a deploy token and hidden from a viewer`, async (t) => {
     for (const name of routes) {
-      t.ok((await ask({ role: "deploy" }, name, text, fields)).includes(secret), `${name} has it`);
-      t.notMatch(await ask({ role: "viewer" }, name, text, fields), secret, `${name} hides it`);
+      t.ok(
+        (await callAs({ role: "deploy" }, name, text, fields)).includes(secret),
+        `${name} has it`,
+      );
+      t.notMatch(await callAs({ role: "viewer" }, name, text, fields), secret, `${name} hides it`);
     }
   });
 }
 
 t.test("a viewer still gets the reason and the exit code", async (t) => {
   t.match(
-    await ask({ role: "viewer" }, "listAttention", probeText, probeFields),
+    await callAs({ role: "viewer" }, "listAttention", probeText, probeFields),
     "the health check: the command ended with exit code 1",
   );
 });
@@ -235,7 +238,7 @@ t.test("a route that declares no redaction has its messages hidden", async (t) =
 
 t.test("the fields of a reason name no service of another namespace", async (t) => {
   const grant = { role: "deploy", namespaces: ["blog"] } as const;
-  t.notMatch(await ask(grant, "getNode", probeText), /shop|hunter2/);
+  t.notMatch(await callAs(grant, "getNode", probeText), /shop|hunter2/);
   const details = { service: "blog/web", owner: "shop/web", summary: "shop/web has it" };
   const error = new ApiError("port_taken", "Taken.", { reason: "address_taken", details });
   const redacted = redactError(new Scope(grant, failingCluster(probeText, {})), error);

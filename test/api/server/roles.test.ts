@@ -15,14 +15,14 @@ import { mask } from "../../../src/model/reasons/mask.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { type Command, type Grant, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, task, updateTasks } from "../../builders.ts";
-import { reportOf } from "../../model/state/reports.ts";
+import { reportEntry } from "../../model/state/reports.ts";
 import { declaredHandlers } from "../handlers.ts";
 
 /**
  * RBAC limits on what a manifest can access. `test/e2e/roles/roles.ci.test.ts` covers every route.
  */
 
-function specOf(namespace: string, service: string, top = ""): ServiceSpec {
+function parseSpec(namespace: string, service: string, top = ""): ServiceSpec {
   const text = `name: ${namespace}\nservices: {web: {image: web, ${service}}}\n${top}`;
   const parsed = parseManifest({ files: [{ name: "compose.yaml", text }], environment: {} });
   const [spec] = parsed.kind === "valid" ? parsed.manifest.services : [];
@@ -31,21 +31,21 @@ function specOf(namespace: string, service: string, top = ""): ServiceSpec {
 }
 
 const put = (...specs: ServiceSpec[]): Command => ({ kind: "put_services", specs, nowMs: 1 });
-const ofShop: Grant = { role: "deploy", namespaces: ["shop"] };
+const shopGrant: Grant = { role: "deploy", namespaces: ["shop"] };
 const params = { namespace: "shop", name: "web" };
 
 const declared = await declaredHandlers();
 
-function guardOf(
+function createGuard(
   before: readonly Command[],
-  grant = ofShop,
-  intents: readonly QueuedChangeView[] = [],
+  grant = shopGrant,
+  queuedChanges: readonly QueuedChangeView[] = [],
 ) {
   const state = applyAll(before, { ...clusterOf("n1"), rules: 4 });
-  const reports = new Map([reportOf("n1", { httpsPort: 443 })]);
+  const reports = new Map([reportEntry("n1", { httpsPort: 443 })]);
   const facts = { self: nodeId("n1"), state, observations: { ...noObservations, reports } };
   const guard = new Guard(grant, () => facts as unknown as ClusterFacts);
-  const handlers = bindHandlers(declared, { views: () => intents } as never);
+  const handlers = bindHandlers(declared, { views: () => queuedChanges } as never);
   /** Runs `respond` behind the permission of a route. */
   const call = (name: RouteName, request: object, respond: () => unknown) =>
     guard.call(
@@ -102,24 +102,24 @@ t.test("a deploy token cannot deploy anything with host access, in any namespace
     ["ports: [{target: 1, published: 443, mode: host}]", "exclusive use of port 443"],
     ["}, side: {image: side, network_mode: 'service:web', privileged: true", "`privileged`"],
   ];
-  for (const grant of [ofShop, { role: "deploy" } as const]) {
-    const { submit } = guardOf([], grant);
-    for (const [service, words, top] of cases) {
-      const said = await submit(specOf("shop", service, top));
+  for (const grant of [shopGrant, { role: "deploy" } as const]) {
+    const { submit } = createGuard([], grant);
+    for (const [service, expected, top] of cases) {
+      const text = await submit(parseSpec("shop", service, top));
       t.ok(
-        said.startsWith("forbidden: Only an admin") && said.includes(words),
-        `${service}: ${said}`,
+        text.startsWith("forbidden: Only an admin") && text.includes(expected),
+        `${service}: ${text}`,
       );
     }
   }
 });
 
 t.test("a deploy token may use only known, literal volume driver options", async (t) => {
-  const { submit } = guardOf([]);
+  const { submit } = createGuard([]);
   const label = (name: string) => `'{{index .Service.Labels "${name}"}}'`;
   const deploy = (options: string) =>
     submit(
-      specOf(
+      parseSpec(
         "shop",
         "volumes: ['data:/d'], deploy: {labels: {o: bind, dir: /etc, type: none}}",
         `volumes: {data: {driver_opts: {${options}}}}`,
@@ -145,7 +145,7 @@ t.test("a deploy token may use only known, literal volume driver options", async
 });
 
 t.test("a deploy token can deploy ordinary and hardened services", async (t) => {
-  const { submit } = guardOf([put(specOf("blog", "x-ingress: ['blog.example:80']"))]);
+  const { submit } = createGuard([put(parseSpec("blog", "x-ingress: ['blog.example:80']"))]);
   for (const service of [
     "cap_drop: [ALL], cap_add: [CAP_CHOWN, net_bind_service], security_opt: ['no-new-privileges:true']",
     "volumes: ['/etc/localtime:/etc/localtime:ro', 'data:/d', '/cache'], tmpfs: [/tmp], read_only: true",
@@ -154,13 +154,13 @@ t.test("a deploy token can deploy ordinary and hardened services", async (t) => 
     "logging: {driver: json-file, options: {max-size: 1m}}, extra_hosts: ['a:192.0.2.1']",
     "}, side: {image: side, network_mode: 'service:web', pid: 'service:web'",
   ]) {
-    t.equal(await submit(specOf("shop", service, "volumes: {data: {}}")), "", service);
+    t.equal(await submit(parseSpec("shop", service, "volumes: {data: {}}")), "", service);
   }
 });
 
 t.test("a cluster-wide name belongs to the namespace in its prefix", async (t) => {
-  const blog = specOf("blog", "x-ingress: ['blog.example:80', '*.blog.example:80']");
-  const { submit, verdict } = guardOf([put(blog, specOf("shop_eu", ""))]);
+  const blog = parseSpec("blog", "x-ingress: ['blog.example:80', '*.blog.example:80']");
+  const { submit, verdict } = createGuard([put(blog, parseSpec("shop_eu", ""))]);
   const named = (name: string) =>
     ["volumes: ['data:/d']", `volumes: {data: {name: '${name}'}}`] as const;
   const cases: readonly (readonly [RegExp, service: string, top?: string])[] = [
@@ -186,8 +186,8 @@ t.test("a cluster-wide name belongs to the namespace in its prefix", async (t) =
     [/another namespace owns the host name/, "x-ingress: ['*.example:80']"],
     [/preempt other services/, "x-priority: 5"],
   ];
-  for (const [said, service, top] of cases) {
-    t.match(await submit(specOf("shop", service, top)), said, `${service} ${top ?? ""}`);
+  for (const [text, service, top] of cases) {
+    t.match(await submit(parseSpec("shop", service, top)), text, `${service} ${top ?? ""}`);
   }
   const logins = ["shop@r.example", "blog@r.example", "r.example"].map((name) =>
     verdict("putValue", { params: { kind: "login", name } }),
@@ -200,8 +200,8 @@ t.test(
   async (t) => {
     const top = "volumes: {media: {external: true}}\nnetworks: {edge: {external: true}}";
     const using = (mode: string) =>
-      specOf("shop", `networks: [edge], volumes: ['media:/m:${mode}']`, top);
-    const { submit, verdict } = guardOf([put(using("ro"))]);
+      parseSpec("shop", `networks: [edge], volumes: ['media:/m:${mode}']`, top);
+    const { submit, verdict } = createGuard([put(using("ro"))]);
     t.equal(await submit(using("ro")), "");
     t.match(await submit(using("rw")), /may only read the volume media/);
     t.match(await verdict("removeVolume", { params: { volume: "media" } }), /^forbidden/);
@@ -213,18 +213,18 @@ t.test(
   async (t) => {
     const secret = { kind: "secret", name: "shop_key" } as const;
     const body = { kind: "sealed", key: "", box: "" } as const;
-    const plain = specOf("shop", "");
+    const plain = parseSpec("shop", "");
     const values = [{ ...secret, version: 1, target: "/key" }];
-    const powerful = {
+    const privileged = {
       ...plain,
       template: { ...plain.template, engine: { privileged: true }, values },
     };
     const before: Command[] = [
       { kind: "put_value", value: secret, version: 1, body, nowMs: 1 },
-      put(powerful),
+      put(privileged),
       updateTasks({ create: [task()] }),
     ];
-    const { guard, verdict } = guardOf(before);
+    const { guard, verdict } = createGuard(before);
     t.equal(await verdict("scaleService", { params }), "");
     t.throws(() => guard.checkExecAccess(taskId("t1")), {
       code: "forbidden",
@@ -232,17 +232,17 @@ t.test(
     });
     t.match(await verdict("putValue", { params: secret }), /may change what shop\/web reads/);
 
-    const tamed = guardOf([...before, put(plain)]);
+    const unprivileged = createGuard([...before, put(plain)]);
     t.match(
-      await tamed.verdict("rollBackService", { params, body: {} }),
+      await unprivileged.verdict("rollBackService", { params, body: {} }),
       /may roll shop\/web back/,
     );
     t.throws(
-      () => tamed.guard.checkExecAccess(taskId("t1")),
+      () => unprivileged.guard.checkExecAccess(taskId("t1")),
       { code: "forbidden" },
       "its old task",
     );
-    const gone = guardOf([
+    const gone = createGuard([
       ...before,
       { kind: "remove_services", services: [serviceKey("shop", "web")] },
     ]);
@@ -252,7 +252,7 @@ t.test(
       "its task after removal",
     );
 
-    const both = guardOf(before, { role: "deploy", namespaces: ["shop", "prod"] });
+    const both = createGuard(before, { role: "deploy", namespaces: ["shop", "prod"] });
     const promotion = { params, body: { to: "prod", isWhole: false } };
     t.match(await both.verdict("promoteService", promotion), /may submit prod\/web/);
     t.match(await verdict("promoteService", promotion), /not for "prod"/);
@@ -263,10 +263,10 @@ t.test(
   "a deploy token cannot remove its quota or retry another caller's queued change",
   async (t) => {
     const quota: Command = { kind: "set_quota", namespace: "shop", quota: { tasks: 9 } };
-    const intents = ["local", "token t1"].map(
+    const queuedChanges = ["local", "token t1"].map(
       (author, at) => ({ number: at + 1, author }) as QueuedChangeView,
     );
-    const { verdict } = guardOf([quota], ofShop, intents);
+    const { verdict } = createGuard([quota], shopGrant, queuedChanges);
     t.match(await verdict("removeNamespace", { params }), /also removes its quota/);
     t.match(await verdict("applyIntent", { params: { number: 1 } }), /another user submitted it/);
     t.equal(await verdict("applyIntent", { params: { number: 2 } }), "");
@@ -274,13 +274,13 @@ t.test(
 );
 
 t.test("an endpoint that declares no access requires an admin", async (t) => {
-  t.throws(() => guardOf([], { role: "deploy" }).guard.checkAccess(undefined), {
+  t.throws(() => createGuard([], { role: "deploy" }).guard.checkAccess(undefined), {
     code: "forbidden",
   });
 });
 
 t.test("a port conflict does not name the owner in another namespace", async (t) => {
-  const { call } = guardOf([put(specOf("blog", ""))]);
+  const { call } = createGuard([put(parseSpec("blog", ""))]);
   const message = "Service shop/web cannot have port 80: service blog/web has it. See blog/web:1";
   const request = { author: "token t1", params };
   await t.rejects(
@@ -294,12 +294,12 @@ t.test("a port conflict does not name the owner in another namespace", async (t)
 t.test(
   "a command quoted in an engine error is hidden from a viewer, even if truncated",
   async (t) => {
-    const { call } = guardOf([], { role: "viewer" });
-    const said = [
+    const { call } = createGuard([], { role: "viewer" });
+    const text = [
       'It failed: exec: "/bin/a --key=1": stat /bin/a --key=1: no such file or directory: unknown',
       'It failed: exec: "/bin/a --key=1',
     ];
-    const tasks = said.map((message) => ({ message, failure: parseLegacyFailure(message) }));
+    const tasks = text.map((message) => ({ message, failure: parseLegacyFailure(message) }));
     const hidden = { message: mask, failure: { reason: "unknown", message: mask, details: {} } };
     t.strictSame(await call("listTasks", { author: "token t1", query: {} }, () => tasks), [
       hidden,

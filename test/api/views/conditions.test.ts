@@ -4,8 +4,8 @@ import { type Evidence, rolloutVerdict } from "../../../src/api/views/rollout/ve
 import { serviceViews } from "../../../src/api/views/views-of-state.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { serviceView, taskView } from "../../cli/views.ts";
-import { Looking } from "../../features/alerts/looking.ts";
-import { World, type WorldOptions } from "../../scheduler/world.ts";
+import { AlertHarness } from "../../features/alerts/looking.ts";
+import { FakeCluster, type FakeClusterOptions } from "../../scheduler/world.ts";
 
 t.test("rolloutVerdict weighs a service's view against the evidence", async (t) => {
   const ready = { running: 2, updated: 2 };
@@ -35,15 +35,15 @@ t.test("rolloutVerdict weighs a service's view against the evidence", async (t) 
   }
 });
 
-function simulate(options: WorldOptions = {}) {
-  const world = new World(["n1", "n2", "n3"], options);
-  const node = new Looking(world);
+function simulate(options: FakeClusterOptions = {}) {
+  const world = new FakeCluster(["n1", "n2", "n3"], options);
+  const node = new AlertHarness(world);
   /** Runs the cluster, and returns the reason of one condition each time that any of its fields changes. */
   function transitions(type: string, ms: number) {
     const seen: unknown[] = [];
     let last = "";
     world.run(ms, () => {
-      const { self, state, observations, log, nowMs } = node.circumstances;
+      const { self, state, observations, log, nowMs } = node.inputs;
       const pending = world.lastPlan.explanations;
       const [view] = serviceViews({ self, state, observations, log, nowMs, pending, version: "" });
       const condition = view?.conditions?.find((each) => each.type === type);

@@ -6,13 +6,13 @@ import { template } from "../../builders.ts";
 const port = { target: 80, protocol: "tcp", mode: "host", appProtocol: "auto" } as const;
 
 t.test("each port that the engine has chosen is shown at its own address", async (t) => {
-  const asked = template({ hostPorts: [port, { ...port, address: "127.0.0.1" }] });
+  const requested = template({ hostPorts: [port, { ...port, address: "127.0.0.1" }] });
   const shown = (address?: string) => {
     const hostPorts = [
       { ...port, hostPort: 32769, address },
       { ...port, hostPort: 32770, address: "127.0.0.1" },
     ];
-    return formatHostPorts(asked, { hostPorts } as unknown as TaskStatus, undefined);
+    return formatHostPorts(requested, { hostPorts } as unknown as TaskStatus, undefined);
   };
   const expected = ["32769->80/tcp", "127.0.0.1:32770->80/tcp"];
   t.strictSame(shown(), expected);

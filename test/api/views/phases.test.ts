@@ -14,12 +14,12 @@ import { matchWhole } from "../../match-whole.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 
 const n1 = nodeId("n1");
-const companion = {
+const sidecar = {
   ...template({ exposedPorts: [] }),
   name: "sidecar",
   role: "companion" as const,
 };
-const spec = serviceSpec({ template: template({ pod: { main: "web", others: [companion] } }) });
+const spec = serviceSpec({ template: template({ pod: { main: "web", others: [sidecar] } }) });
 
 function facts(status: Partial<TaskStatus> | undefined, member: Member["status"]): ClusterFacts {
   const state = {
@@ -77,20 +77,20 @@ function servicesWith(
   { state }: ClusterFacts,
 ): ClusterFacts["state"]["services"] {
   const mode = { kind: "replicated", replicas } as const;
-  const wanted = serviceSpec({ ...spec, mode });
-  return applyAll([{ kind: "put_services", specs: [wanted], nowMs: 0 }], state).services;
+  const scaled = serviceSpec({ ...spec, mode });
+  return applyAll([{ kind: "put_services", specs: [scaled], nowMs: 0 }], state).services;
 }
 
 /** Returns the output of `skein ps`. */
-async function printed(of: ClusterFacts): Promise<string> {
+async function printTasks(snapshot: ClusterFacts): Promise<string> {
   let text = "";
   const session = {
     output: "text",
     client: {
       call: async (route: string) => {
         if (route === "imageTransfers") return [];
-        if (route === "listTasks") return taskViews(of, {});
-        return route === "listServices" ? serviceViews(of) : { quorum: { hasQuorum: true } };
+        if (route === "listTasks") return taskViews(snapshot, {});
+        return route === "listServices" ? serviceViews(snapshot) : { quorum: { hasQuorum: true } };
       },
     },
     now: () => 0,
@@ -140,36 +140,39 @@ const cases: readonly {
 ];
 
 for (const { phase, status, member = "alive", forMs = 0, ready = "" } of cases) {
-  const what = `${status?.phase ?? "unreported"} on a node that is ${member} for ${forMs} ms`;
-  t.test(`[D2] a pod that is ${what} is shown as ${phase}`, async (t) => {
-    const of = { ...facts(status, member), nowMs: forMs };
-    t.equal(taskViews(of, {})[0]?.phase, phase);
-    t.match(await printed(of), new RegExp(`web\\.1 +\\w+ ${ready}.*${phase}`));
+  const description = `${status?.phase ?? "unreported"} on a node that is ${member} for ${forMs} ms`;
+  t.test(`[D2] a pod that is ${description} is shown as ${phase}`, async (t) => {
+    const snapshot = { ...facts(status, member), nowMs: forMs };
+    t.equal(taskViews(snapshot, {})[0]?.phase, phase);
+    t.match(await printTasks(snapshot), new RegExp(`web\\.1 +\\w+ ${ready}.*${phase}`));
     const running = phase === "Running" ? 1 : 0;
-    t.equal(serviceViews(of)[0]?.running, running, "the count in skein ls");
-    t.equal(statusView(of).tasks.running, running, "the count in skein status");
+    t.equal(serviceViews(snapshot)[0]?.running, running, "the count in skein ls");
+    t.equal(statusView(snapshot).tasks.running, running, "the count in skein status");
   });
 }
 
 t.test("[D2] a task on a node with an unresponsive engine is Unknown", async (t) => {
-  const of = facts({}, "alive");
+  const snapshot = facts({}, "alive");
   const reports = new Map(
-    [...of.observations.reports].map(([id, report]) => [id, { ...report, isEngineSilent: true }]),
+    [...snapshot.observations.reports].map(([id, report]) => [
+      id,
+      { ...report, isEngineSilent: true },
+    ]),
   );
   t.equal(
-    taskViews({ ...of, observations: { ...of.observations, reports } }, {})[0]?.phase,
+    taskViews({ ...snapshot, observations: { ...snapshot.observations, reports } }, {})[0]?.phase,
     "Unknown",
   );
 });
 
 t.test("[C4] [D2] unschedulable replicas are shown as Pending, with the reason", async (t) => {
-  const of = facts({}, "alive");
+  const snapshot = facts({}, "alive");
   const mode = { kind: "replicated", replicas: 3 } as const;
-  const wanted = serviceSpec({ ...spec, mode });
-  const put = { kind: "put_services", specs: [wanted], nowMs: 0 } as const;
-  const text = await printed({
-    ...of,
-    state: applyAll([put], of.state),
+  const scaled = serviceSpec({ ...spec, mode });
+  const put = { kind: "put_services", specs: [scaled], nowMs: 0 } as const;
+  const text = await printTasks({
+    ...snapshot,
+    state: applyAll([put], snapshot.state),
     pending: new Map([[serviceKey("shop", "web"), [uncoded("no node has 2 CPUs free")]]]),
   });
   t.match(
@@ -179,23 +182,23 @@ t.test("[C4] [D2] unschedulable replicas are shown as Pending, with the reason",
 });
 
 t.test("[D2] a stopped task without a container is not shown as pending", async (t) => {
-  const of = facts(undefined, "alive");
+  const snapshot = facts(undefined, "alive");
   const stopped = task({ desired: "stopped" });
-  const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
-  t.equal(taskViews({ ...of, state }, {})[0]?.status, "stopping");
+  const state = { ...snapshot.state, tasks: new Map([[stopped.id, stopped]]) };
+  t.equal(taskViews({ ...snapshot, state }, {})[0]?.status, "stopping");
 });
 
 t.test(
   "a task has stopped once its node has applied the stop and no longer reports it",
   async (t) => {
-    const hasStopped = (of: ClusterFacts, appliedIndex: number) => {
+    const hasStopped = (snapshot: ClusterFacts, appliedIndex: number) => {
       const stopped = task({ desired: "stopped", stoppedAtIndex: 5 });
-      const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
+      const state = { ...snapshot.state, tasks: new Map([[stopped.id, stopped]]) };
       const reports = new Map(
-        [...of.observations.reports].map(([id, report]) => [id, { ...report, appliedIndex }]),
+        [...snapshot.observations.reports].map(([id, report]) => [id, { ...report, appliedIndex }]),
       );
-      const observations = { ...of.observations, reports };
-      return taskViews({ ...of, state, observations }, {})[0]?.hasStopped;
+      const observations = { ...snapshot.observations, reports };
+      return taskViews({ ...snapshot, state, observations }, {})[0]?.hasStopped;
     };
     t.equal(hasStopped(facts(undefined, "alive"), 5), true);
     t.equal(
@@ -209,20 +212,23 @@ t.test(
 );
 
 t.test("a task that was stopped as failed is shown as failed", async (t) => {
-  const of = facts(undefined, "alive");
+  const snapshot = facts(undefined, "alive");
   const stopped = task({ desired: "stopped", stopReason: "Failed: no such image" });
-  const state = { ...of.state, tasks: new Map([[stopped.id, stopped]]) };
-  t.match(taskViews({ ...of, state }, {})[0], { status: "failed", phase: "Failed" });
+  const state = { ...snapshot.state, tasks: new Map([[stopped.id, stopped]]) };
+  t.match(taskViews({ ...snapshot, state }, {})[0], { status: "failed", phase: "Failed" });
 });
 
 t.test("status shows a task that is waiting to restart", async (t) => {
-  const of = facts({ phase: "preparing", restarts: 1, message: "It exited." }, "alive");
-  t.equal(statusView(of).unsettled[0]?.reasons[0], "web.1 on n1 is waiting to restart: It exited.");
+  const snapshot = facts({ phase: "preparing", restarts: 1, message: "It exited." }, "alive");
+  t.equal(
+    statusView(snapshot).unsettled[0]?.reasons[0],
+    "web.1 on n1 is waiting to restart: It exited.",
+  );
 });
 
 t.test("status lists the task states of an unsettled service", async (t) => {
-  const sick = facts({ health: "unhealthy", message: "GET /health: 500" }, "alive");
-  matchWhole(t, statusView(sick).unsettled, [
+  const unhealthy = facts({ health: "unhealthy", message: "GET /health: 500" }, "alive");
+  matchWhole(t, statusView(unhealthy).unsettled, [
     { reasons: ["web.1 on n1 is unhealthy: GET /health: 500"] },
   ]);
   const gone = facts({}, "failed");
@@ -231,19 +237,19 @@ t.test("status lists the task states of an unsettled service", async (t) => {
 
 t.test("status explains why a service without restarts is down", async (t) => {
   const message = "The container exited (exit code 3).";
-  const of = facts({ phase: "failed", exitCode: 3, message }, "alive");
+  const snapshot = facts({ phase: "failed", exitCode: 3, message }, "alive");
   const ended = task({ result: { outcome: "failed", exitCode: 3, message, atMs: 0 } });
-  const state = { ...of.state, tasks: new Map([[ended.id, ended]]) };
-  const { unsettled, tasks } = statusView({ ...of, state });
+  const state = { ...snapshot.state, tasks: new Map([[ended.id, ended]]) };
+  const { unsettled, tasks } = statusView({ ...snapshot, state });
   matchWhole(t, unsettled, [{ reasons: [`web.1 on n1 is failed: ${message}`] }]);
   t.strictSame(tasks, { desired: 1, running: 0 });
 });
 
 t.test("status reports a crash loop until the container stays up", async (t) => {
   const reasonsAt = (nowMs: number, status: Partial<TaskStatus>) => {
-    const of = facts({ restarts: 2, exitCode: 3, message: "It exited.", ...status }, "alive");
-    const state = { ...of.state, services: servicesWith(1, of) };
-    return statusView({ ...of, state, nowMs }).unsettled.flatMap(({ reasons }) => reasons);
+    const snapshot = facts({ restarts: 2, exitCode: 3, message: "It exited.", ...status }, "alive");
+    const state = { ...snapshot.state, services: servicesWith(1, snapshot) };
+    return statusView({ ...snapshot, state, nowMs }).unsettled.flatMap(({ reasons }) => reasons);
   };
   t.strictSame(reasonsAt(500, {}), ["web.1 on n1: It exited."]);
   t.match(reasonsAt(500, { exitCode: 0 })[1], 'set: restart: "no"');
@@ -252,8 +258,8 @@ t.test("status reports a crash loop until the container stays up", async (t) => 
 });
 
 t.test("a service whose task completed has no missing replicas", async (t) => {
-  const of = facts({ phase: "completed", exitCode: 0 }, "alive");
-  const once = { ...of, state: { ...of.state, services: servicesWith(1, of) } };
+  const snapshot = facts({ phase: "completed", exitCode: 0 }, "alive");
+  const once = { ...snapshot, state: { ...snapshot.state, services: servicesWith(1, snapshot) } };
   matchWhole(t, serviceViews(once), [{ desired: 0, running: 0, updated: 0, completed: 1 }]);
   matchWhole(t, statusView(once), { unsettled: [], tasks: { desired: 0, running: 0 } });
 });
@@ -265,35 +271,37 @@ t.test("a completed task that was stopped is unknown while its node is down", as
     ["stopped", "alive", "completed"],
     ["stopped", "failed", "unknown"],
   ] as const) {
-    const of = facts({ phase: "completed" }, member);
+    const snapshot = facts({ phase: "completed" }, member);
     const tasks = new Map([[taskId("t1"), task({ desired, result: ended })]]);
-    matchWhole(t, taskViews({ ...of, state: { ...of.state, tasks } }, {}), [{ status }]);
+    matchWhole(t, taskViews({ ...snapshot, state: { ...snapshot.state, tasks } }, {}), [
+      { status },
+    ]);
   }
 });
 
 t.test("status explains missing replicas in addition to a rollback", async (t) => {
-  const of = facts({}, "failed");
-  const [[key, service] = []] = servicesWith(1, of);
+  const snapshot = facts({}, "failed");
+  const [[key, service] = []] = servicesWith(1, snapshot);
   if (key === undefined || service === undefined) throw new Error("There is one service.");
   const services = new Map([[key, { ...service, rollout: "rolled_back" as const }]]);
-  matchWhole(t, statusView({ ...of, state: { ...of.state, services } }).unsettled, [
+  matchWhole(t, statusView({ ...snapshot, state: { ...snapshot.state, services } }).unsettled, [
     { reasons: [/rolled back/, "web.1 on n1 is unknown"] },
   ]);
 });
 
 t.test("a task is shown as standby while another revision gets the traffic", async (t) => {
-  const of = facts({}, "alive");
+  const snapshot = facts({}, "alive");
   const strategy = { kind: "blue-green", keepMs: 300_000 } as const;
   const next = serviceSpec({
     update: { ...spec.update, strategy },
     template: { ...spec.template, image: "web:2" },
   });
-  const state = applyAll([{ kind: "put_services", specs: [next], nowMs: 0 }], of.state);
+  const state = applyAll([{ kind: "put_services", specs: [next], nowMs: 0 }], snapshot.state);
   t.match(
-    await printed({ ...of, state }),
+    await printTasks({ ...snapshot, state }),
     /web\.1 +running/,
     "the old revision gets the traffic at first",
   );
   const tasks = new Map([[taskId("t1"), task({ revision: 2 })]]);
-  t.match(await printed({ ...of, state: { ...state, tasks } }), /web\.1 +standby/);
+  t.match(await printTasks({ ...snapshot, state: { ...state, tasks } }), /web\.1 +standby/);
 });

@@ -1,6 +1,6 @@
 import t from "tap";
 import { buildPromotedSpec } from "../../../src/api/views/promotion.ts";
-import { valid } from "../../compose/parse.ts";
+import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, webAfter } from "../../model/state/states.ts";
 
@@ -18,12 +18,12 @@ t.test("promotion keeps the target's networks and external names", async (t) => 
   t.strictSame(into(), staging, "a new target copies them from the source");
 });
 
-const webOf = (services: object) =>
-  webAfter(put(valid(JSON.stringify({ name: "shop", services })).services[0]));
+const deployWeb = (services: object) =>
+  webAfter(put(parseValid(JSON.stringify({ name: "shop", services })).services[0]));
 
 t.test("promotion keeps the target's autoscaling settings", async (t) => {
   const scaled = (min: number) =>
-    webOf({ web: { image: "web", "x-autoscale": { min, max: 9, cpu: "50%" } } });
+    deployWeb({ web: { image: "web", "x-autoscale": { min, max: 9, cpu: "50%" } } });
   const into = (target?: ReturnType<typeof webAfter>) =>
     buildPromotedSpec(scaled(0), target, { namespace: "live", isWhole: true }).autoscale?.min;
   t.strictSame([into(scaled(3)), into(webAfter(put())), into()], [3, undefined, 0]);
@@ -31,8 +31,8 @@ t.test("promotion keeps the target's autoscaling settings", async (t) => {
 
 t.test("promotion keeps the target's host ports and a compatible update order", async (t) => {
   const on = (published: number) =>
-    webOf({ web: { image: "web", ports: [{ target: 80, published, mode: "host" }] } });
-  const plain = webOf({ web: { image: "web" } });
+    deployWeb({ web: { image: "web", ports: [{ target: 80, published, mode: "host" }] } });
+  const plain = deployWeb({ web: { image: "web" } });
   const whole = { namespace: "live", isWhole: true };
   matchWhole(t, buildPromotedSpec(on(8080), on(80), whole).template.hostPorts, [{ published: 80 }]);
   t.strictSame(buildPromotedSpec(on(8080), plain, whole).template.hostPorts, []);
@@ -43,10 +43,10 @@ t.test("promotion keeps the target's host ports and a compatible update order", 
 });
 
 t.test("promotion copies the images of a pod by container name", async (t) => {
-  const beside = (image: string) => ({ image, network_mode: "service:web" });
+  const sidecar = (image: string) => ({ image, network_mode: "service:web" });
   const { image, pod } = buildPromotedSpec(
-    webOf({ web: { image: "web:2" }, debug: beside("debug:2"), php: beside("php:2") }),
-    webOf({ web: { image: "web:1" }, php: beside("php:1"), stats: beside("stats:1") }),
+    deployWeb({ web: { image: "web:2" }, debug: sidecar("debug:2"), php: sidecar("php:2") }),
+    deployWeb({ web: { image: "web:1" }, php: sidecar("php:1"), stats: sidecar("stats:1") }),
     { namespace: "live", isWhole: false },
   ).template;
   t.strictSame([image, pod?.others.map((each) => each.image)], ["web:2", ["php:2", "stats:1"]]);

@@ -9,7 +9,7 @@ import { uncoded } from "../../model/reasons/uncoded.ts";
 const names = ["n1", "n2", "n3"];
 
 /** Returns n1's status view, given the nodes' reports. */
-function viewOf(
+function buildStatus(
   reports: Readonly<Record<string, Partial<NodeReport>>>,
   { n2 = "alive" }: { readonly n2?: MemberStatus } = {},
 ) {
@@ -25,7 +25,7 @@ function viewOf(
         ]),
       ),
       reports: new Map(
-        Object.entries(reports).map(([name, report]) => [nodeId(name), reportOf(name, report)]),
+        Object.entries(reports).map(([name, report]) => [nodeId(name), createReport(name, report)]),
       ),
     },
     log: {
@@ -44,7 +44,7 @@ function viewOf(
   return statusView(facts);
 }
 
-function reportOf(name: string, overrides: Partial<NodeReport>): NodeReport {
+function createReport(name: string, overrides: Partial<NodeReport>): NodeReport {
   return {
     nodeId: nodeId(name),
     skeinVersion: "1",
@@ -64,7 +64,7 @@ const web = { port: 80, message: "Port 80 is taken." };
 const shop = { port: 8072, message: "Port 8072 is taken." };
 
 t.test("status includes the warnings of all nodes", async (t) => {
-  const { warnings, closedPorts } = viewOf({
+  const { warnings, closedPorts } = buildStatus({
     n1: { warnings: [uncoded("its own")], portProblems: [shop] },
     n2: { warnings: [uncoded("the clock is wrong")], portProblems: [web] },
   });
@@ -90,8 +90,8 @@ t.test("status omits the warnings of a node that has failed or left", async (t) 
       usage: full,
     },
   };
-  t.equal(viewOf(reports).warnings.length, 5);
+  t.equal(buildStatus(reports).warnings.length, 5);
   for (const n2 of ["failed", "left"] as const) {
-    t.strictSame(viewOf(reports, { n2 }).warnings, ["its own"]);
+    t.strictSame(buildStatus(reports, { n2 }).warnings, ["its own"]);
   }
 });

@@ -11,18 +11,18 @@ import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { contentHandlers } from "../../../src/node/content-handlers.ts";
 import { fakeHandlers } from "../../api/handlers.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { pieceOf, threeMembers } from "../../transport/blobs/members.ts";
+import { describeBlob, threeMembers } from "../../transport/blobs/members.ts";
 import { quietSession } from "../views.ts";
 
 async function cluster(t: Test) {
   const members = await threeMembers(t);
   const { content } = members.a;
   const services: ServiceSpec[] = [];
-  const agreed = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
+  const header = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
   const handlers = fakeHandlers({
     listValues: async () => [],
     backupHttps: async () => ({}),
-    backup: async () => ({ ...agreed, services }),
+    backup: async () => ({ ...header, services }),
     applyServices: async ({ body }: RouteRequest<"applyServices">) => {
       if (!body.dryRun) services.push(...body.services);
       return { index: 8, changes: [] };
@@ -46,14 +46,14 @@ async function cluster(t: Test) {
   };
 }
 
-function mounting(name: string, piece: BlobRef): ServiceSpec {
-  const delivery = { path: "./conf", pieces: [piece] };
+function serviceWithBlob(name: string, blob: BlobRef): ServiceSpec {
+  const sync = { path: "./conf", pieces: [blob] };
   const mount = {
     kind: "bind",
     source: "./conf",
     target: "/conf",
     readOnly: true,
-    delivery,
+    delivery: sync,
   } as const;
   return serviceSpec({ name, template: template({ mounts: [mount] }) });
 }
@@ -62,16 +62,20 @@ await t.test(
   "restore brings synced files into a new cluster, and names services whose files are missing",
   async (t) => {
     const [old, fresh] = [await cluster(t), await cluster(t)];
-    const piece = await old.b.content.put([Buffer.from([0, 255, 10])], old);
-    const lost = pieceOf(Buffer.from("lost"));
-    const web = mounting("web", piece);
-    old.services.push(mounting("huge", { ...lost, size: 2 ** 30 }), mounting("lost", lost), web);
+    const blob = await old.b.content.put([Buffer.from([0, 255, 10])], old);
+    const lost = describeBlob(Buffer.from("lost"));
+    const web = serviceWithBlob("web", blob);
+    old.services.push(
+      serviceWithBlob("huge", { ...lost, size: 2 ** 30 }),
+      serviceWithBlob("lost", lost),
+      web,
+    );
     const file = join(old.root, "all.json");
     await backup(old.session, file);
     t.match(old.notes.join(""), /shop\/lost .* No machine.*\n.*shop\/huge .* 160 MiB/);
     await restore(fresh.session, file, { detach: true });
     t.same(fresh.services, [web]);
-    t.ok([fresh.a, fresh.b, fresh.c].filter(({ store }) => store.has(piece.digest)).length >= 2);
+    t.ok([fresh.a, fresh.b, fresh.c].filter(({ store }) => store.has(blob.digest)).length >= 2);
     t.match(fresh.notes.join(""), /huge is not restored.*\n.*lost is not restored/);
   },
 );

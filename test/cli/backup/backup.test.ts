@@ -29,21 +29,21 @@ const quotas = { team: { tasks: 20, memoryBytes: 2 ** 33 } };
 
 /** Creates a session whose real client gets the canned responses in `given`. */
 function clusterWith(directory: string, given: Readonly<Record<string, unknown>>) {
-  const answers: typeof given = { "/v1/values": [], "/v1/certificates/backup": {}, ...given };
+  const responses: typeof given = { "/v1/values": [], "/v1/certificates/backup": {}, ...given };
   const calls: Call[] = [];
   const printed: string[] = [];
   const noted: string[] = [];
   const transport: ApiTransport = {
     async send({ method, path, body }) {
       calls.push({ method, path, body: body === undefined ? undefined : JSON.parse(String(body)) });
-      const route = Object.keys(answers).find((start) =>
+      const route = Object.keys(responses).find((start) =>
         [path, `${method} ${path}`].some((each) => each.startsWith(start)),
       );
-      const answer = JSON.stringify(answers[route ?? ""]);
+      const response = JSON.stringify(responses[route ?? ""]);
       return {
         status: 200,
         lines: (async function* () {
-          yield answer;
+          yield response;
         })(),
       };
     },
@@ -67,24 +67,24 @@ function isChange({ method, body }: Call): boolean {
   return method !== "GET" && (body as { dryRun?: boolean } | undefined)?.dryRun !== true;
 }
 
-const agreed = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
+const header = { clusterId: "c", index: 7, takenAt: "2026-01-01T00:00:00Z", isConfirmed: true };
 const unchanged = { "/v1/services": { index: 8, changes: [] } };
 const team = { namespace: "team", services: 0, tasks: 0, cpuMillis: 0, memoryBytes: 0 };
 
-async function takenIn(
+async function takeBackup(
   directory: string,
   content: Readonly<Record<string, unknown>>,
   file = "all.json",
 ): Promise<string> {
-  const { session, printed } = clusterWith(directory, { "/v1/backup": { ...agreed, ...content } });
+  const { session, printed } = clusterWith(directory, { "/v1/backup": { ...header, ...content } });
   await backup(session, file);
   return printed.join("");
 }
 
 t.test("backup saves services, quotas and the voter count, and restore applies them", async (t) => {
   const directory = t.testdir();
-  const said = await takenIn(directory, { services, quotas, maxVoters: 3 });
-  t.match(said, "2 services, 1 quota, and the number of voters as of log index 7");
+  const output = await takeBackup(directory, { services, quotas, maxVoters: 3 });
+  t.match(output, "2 services, 1 quota, and the number of voters as of log index 7");
   t.equal(statSync(join(directory, "all.json")).mode & 0o777, 0o600);
 
   const { session, changed, printed } = clusterWith(directory, {
@@ -110,7 +110,7 @@ const oneOffs = [
 t.test("backup omits runs that wait for a client or are removed at their end", async (t) => {
   const directory = t.testdir();
   t.match(
-    await takenIn(directory, { services: [...oneOffs, ...services] }),
+    await takeBackup(directory, { services: [...oneOffs, ...services] }),
     /^Saved 2 services as of/,
   );
   const text = readFileSync(join(directory, "all.json"), "utf8");
@@ -128,7 +128,7 @@ t.test("restore names the jobs that will run again before it changes anything", 
     serviceSpec({ name: "stopped", mode, isStopped: true }),
     { ...serviceSpec({ name: "nightly", mode }), schedule },
   ];
-  await takenIn(directory, { services: [...services, ...jobs] });
+  await takeBackup(directory, { services: [...services, ...jobs] });
   const changes = [...services, ...jobs].map(({ namespace, name }) => {
     return { action: name === "here" ? "none" : "create", namespace, name, details: [] };
   });
@@ -146,7 +146,7 @@ t.test("restore names the jobs that will run again before it changes anything", 
 t.test("restore does not wait for a job that already exists", async (t) => {
   const directory = t.testdir();
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
-  await takenIn(directory, { services: [serviceSpec({ name: "here", mode })] });
+  await takeBackup(directory, { services: [serviceSpec({ name: "here", mode })] });
   const changes = [{ action: "none", namespace: "shop", name: "here", details: [] }];
   const { session, calls } = clusterWith(directory, { "/v1/services": { index: 8, changes } });
   await restore(session, "all.json", {});
@@ -173,7 +173,7 @@ t.test("restore accepts a backup of an earlier format", async (t) => {
 
 t.test("restore reports an empty backup", async (t) => {
   const directory = t.testdir();
-  t.match(await takenIn(directory, { services: [] }), "0 services as of log index 7");
+  t.match(await takeBackup(directory, { services: [] }), "0 services as of log index 7");
   const { session, changed, printed } = clusterWith(directory, {});
   await restore(session, "all.json", { detach: true });
   t.strictSame(printed, ["all.json contains no services.\n"]);
@@ -182,7 +182,7 @@ t.test("restore reports an empty backup", async (t) => {
 
 t.test("restore does not replace a different quota", async (t) => {
   const directory = t.testdir();
-  await takenIn(directory, { services, quotas });
+  await takeBackup(directory, { services, quotas });
   const { session, changed } = clusterWith(directory, {
     ...unchanged,
     "/v1/namespaces": [{ ...team, quota: { tasks: 5 } }],
@@ -194,7 +194,7 @@ t.test("restore does not replace a different quota", async (t) => {
   t.strictSame(changed(), []);
 });
 
-async function refusal(t: Test, directory: string, name: string): Promise<string> {
+async function expectRejection(t: Test, directory: string, name: string): Promise<string> {
   const { session, calls } = clusterWith(directory, {});
   const error = await restore(session, name, { detach: true }).catch((thrown: unknown) => thrown);
   t.strictSame(calls, [], `${name}: no request was sent`);
@@ -204,7 +204,7 @@ async function refusal(t: Test, directory: string, name: string): Promise<string
 
 t.test("restore rejects an invalid file with its name and the reason", async (t) => {
   const directory = t.testdir();
-  await takenIn(directory, { services, quotas, maxVoters: 5 });
+  await takeBackup(directory, { services, quotas, maxVoters: 5 });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
   const newer = { ...JSON.parse(whole), skeinBackup: 4, checksum: undefined };
   const hash = createHash("sha256").update(JSON.stringify(newer)).digest("hex");
@@ -229,7 +229,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
     "missing.json": /it does not exist/,
   };
   for (const [name, reason] of Object.entries(reasons)) {
-    const text = await refusal(t, directory, name);
+    const text = await expectRejection(t, directory, name);
     t.match(text, reason);
     t.match(text, new RegExp(`Cannot restore ${name}: .* Nothing was changed.$`));
   }
@@ -237,20 +237,24 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
 
 t.test("restore detects a single corrupted character", async (t) => {
   const directory = t.testdir();
-  await takenIn(directory, { services: [serviceSpec({ name: "web" })], quotas });
+  await takeBackup(directory, { services: [serviceSpec({ name: "web" })], quotas });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
   for (let position = 0; position < whole.length; position += 7) {
     const character = whole[position] ?? "";
     if (/\s/.test(character)) continue; // Whitespace is insignificant.
     const damaged = `${whole.slice(0, position)}${character === "a" ? "b" : "a"}${whole.slice(position + 1)}`;
     writeFileSync(join(directory, "damaged.json"), damaged);
-    t.match(await refusal(t, directory, "damaged.json"), /damaged|not a backup/, String(position));
+    t.match(
+      await expectRejection(t, directory, "damaged.json"),
+      /damaged|not a backup/,
+      String(position),
+    );
   }
 });
 
 t.test("backup reports a write error and leaves no file", async (t) => {
   const directory = t.testdir({ "all.json": {} });
-  await t.rejects(takenIn(directory, { services }), { message: /Cannot write .*all\.json/ });
+  await t.rejects(takeBackup(directory, { services }), { message: /Cannot write .*all\.json/ });
   t.strictSame(readdirSync(directory), ["all.json"]);
 });
 
@@ -260,7 +264,7 @@ t.test("backup writes into a pipe without replacing it", async (t) => {
   execFileSync("mkfifo", [pipe]);
   const descriptor = openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK);
   t.teardown(() => closeSync(descriptor));
-  await takenIn(directory, { services }, "pipe");
+  await takeBackup(directory, { services }, "pipe");
   t.ok(statSync(pipe).isFIFO());
   const bytes = Buffer.alloc(65_536);
   const text = bytes.toString("utf8", 0, readSync(descriptor, bytes));
@@ -272,20 +276,20 @@ t.test("backup follows a symbolic link, even a dangling one", async (t) => {
   for (const name of ["old.json", "new.json"]) {
     const link = join(directory, "links", name);
     symlinkSync(`../kept/${name}`, link);
-    await takenIn(directory, { services }, `links/${name}`);
+    await takeBackup(directory, { services }, `links/${name}`);
     t.ok(lstatSync(link).isSymbolicLink(), name);
     t.match(readFileSync(join(directory, "kept", name), "utf8"), "skeinBackup");
   }
   symlinkSync("round", join(directory, "round"));
-  await t.rejects(takenIn(directory, { services }, "round"), {
+  await t.rejects(takeBackup(directory, { services }, "round"), {
     message: /too many levels of symbolic links/,
   });
 });
 
 t.test("backup to stdout prints nothing else there", async (t) => {
   for (const name of ["-", "/dev/stdout"]) {
-    const answers = { "/v1/backup": { ...agreed, services } };
-    const { session, printed, noted } = clusterWith(t.testdir(), answers);
+    const responses = { "/v1/backup": { ...header, services } };
+    const { session, printed, noted } = clusterWith(t.testdir(), responses);
     await backup(session, name);
     matchWhole(t, JSON.parse(printed.join("")), { services: [{ name: "web" }, { name: "db" }] });
     matchWhole(t, noted, [/^Saved 2 services as of log index 7 in this backup/]);
@@ -294,7 +298,7 @@ t.test("backup to stdout prints nothing else there", async (t) => {
 
 t.test("restore reads from a pipe, and Ctrl-C interrupts the read", async (t) => {
   const directory = t.testdir();
-  await takenIn(directory, { services });
+  await takeBackup(directory, { services });
   const pipe = join(directory, "pipe");
   execFileSync("mkfifo", [pipe]);
   const reading = () => openSync(pipe, constants.O_RDWR | constants.O_NONBLOCK);
@@ -322,7 +326,7 @@ t.test("a restore brings back owners, except those that the cluster has recorded
     name,
     namespace: "blog",
   }));
-  await takenIn(directory, { services, owners: [lost, kept] });
+  await takeBackup(directory, { services, owners: [lost, kept] });
   const { session, changed } = clusterWith(directory, {
     ...unchanged,
     "GET /v1/owners": [{ ...kept, namespace: "shop", usedBy: [] }],

@@ -4,9 +4,9 @@ import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
 
 t.test("an unknown service name prevents changes to all named services", async (t) => {
-  const asked: string[] = [];
+  const calls: string[] = [];
   const call = async (route: string) => {
-    asked.push(route);
+    calls.push(route);
     return route === "listServices"
       ? [serviceView()]
       : { removed: [], volumes: [], unnamedVolumesOn: [], changes: [] };
@@ -21,16 +21,16 @@ t.test("an unknown service name prevents changes to all named services", async (
   for (const [command, work] of Object.entries(commands)) {
     await t.rejects(work, { code: "not_found", message: /"nope"/ }, command);
   }
-  t.strictSame(new Set(asked), new Set(["listServices"]));
+  t.strictSame(new Set(calls), new Set(["listServices"]));
 });
 
 t.test("all services are changed before any is awaited", async (t) => {
-  const asked: string[] = [];
+  const calls: string[] = [];
   const client = {
     call: async (route: string, { params }: { readonly params?: { readonly name: string } }) => {
       if (route === "listServices") return ["web", "api"].map((name) => serviceView({ name }));
       if (route === "storageWarnings") return [];
-      asked.push(`${route} ${params?.name}`);
+      calls.push(`${route} ${params?.name}`);
       return { index: 1, changes: [] };
     },
     stream: async function* () {
@@ -41,7 +41,7 @@ t.test("all services are changed before any is awaited", async (t) => {
   const gone = { code: "unreachable" };
   await t.rejects(scale(session, ["web=2", "api=3"], {}), gone);
   await t.rejects(controlServices(session, "restart", ["web", "api"], {}), gone);
-  t.strictSame(asked, [
+  t.strictSame(calls, [
     "scaleService web",
     "scaleService api",
     "steerService web",

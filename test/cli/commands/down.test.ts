@@ -17,7 +17,7 @@ type Named = { readonly name: string };
 const directory = t.testdir({ "compose.yaml": file });
 
 /** Runs `skein down` with these services deployed, and returns the groups that it removes. */
-async function removedBy(names: readonly string[], flags = {}): Promise<readonly string[]> {
+async function runDown(names: readonly string[], flags = {}): Promise<readonly string[]> {
   const groups: string[] = [];
   const call = async (route: string, { body }: { readonly body?: { services: Named[] } }) => {
     if (route === "listServices") return names.map((name) => serviceView({ name }));
@@ -33,14 +33,14 @@ async function removedBy(names: readonly string[], flags = {}): Promise<readonly
 }
 
 t.test("down removes dependents first, even if some services are already gone", async (t) => {
-  t.strictSame(await removedBy(["db", "web", "worker"]), ["web worker", "db"]);
-  t.strictSame(await removedBy(["db"]), ["db"]);
+  t.strictSame(await runDown(["db", "web", "worker"]), ["web worker", "db"]);
+  t.strictSame(await runDown(["db"]), ["db"]);
 });
 
 t.test("down lists the file's services if none is deployed", async (t) => {
   const message =
     "None of these services is deployed: shop/db, shop/web, shop/worker. See: skein ls";
-  await t.rejects(removedBy(["other"]), { code: "not_found", message });
+  await t.rejects(runDown(["other"]), { code: "not_found", message });
 });
 
 t.test("x-context is enforced even by commands that do not need the file", async (t) => {
@@ -58,6 +58,6 @@ t.test("x-context is enforced even by commands that do not need the file", async
 });
 
 t.test("down --if-deployed succeeds if nothing is deployed", async (t) => {
-  t.strictSame(await removedBy(["other"], { ifDeployed: true }), []);
-  t.strictSame(await removedBy([], { ifDeployed: true, namespace: "shop" }), []);
+  t.strictSame(await runDown(["other"], { ifDeployed: true }), []);
+  t.strictSame(await runDown([], { ifDeployed: true, namespace: "shop" }), []);
 });

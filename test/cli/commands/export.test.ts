@@ -5,7 +5,7 @@ import { exportManifest } from "../../../src/cli/commands/deploy/manifest.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec } from "../../builders.ts";
-import { valid } from "../../compose/parse.ts";
+import { parseValid } from "../../compose/parse.ts";
 
 /** Creates a session whose real client talks to a fake daemon with these services. */
 function session(services: readonly ServiceSpec[]) {
@@ -51,7 +51,7 @@ t.test("skein export", async (t) => {
   t.test("prints an equivalent manifest", async (t) => {
     const { session: to, printed } = session([...shop, other]);
     await exportManifest(to, "shop", {});
-    const { namespace, services } = valid(printed.join(""));
+    const { namespace, services } = parseValid(printed.join(""));
     t.equal(namespace, "shop");
     t.strictSame(services, [shop[1], shop[0]]);
   });

@@ -17,7 +17,7 @@ const entry: LogEntry = {
 };
 
 /** Runs `skein logs` and returns its query and output. */
-async function printedBy(
+async function runLogs(
   names: readonly string[],
   options: Parameters<typeof logs>[2] = {},
   {
@@ -28,17 +28,17 @@ async function printedBy(
     Pick<Session, "namespace" | "output"> & { readonly entries: readonly LogEntry[] }
   > = {},
 ) {
-  let asked: Record<string, string> = {};
+  let query: Record<string, string> = {};
   let printed = "";
   let noted = "";
   let status = 0;
   const client = createApiClient({
     send: async ({ path }) => {
       const { pathname, searchParams } = new URL(path, "http://daemon");
-      const wanted = searchParams.get("namespace");
+      const requested = searchParams.get("namespace");
       const isLogs = pathname === "/v1/logs";
-      if (isLogs) asked = Object.fromEntries(searchParams);
-      const found = services.filter((each) => wanted === null || each.namespace === wanted);
+      if (isLogs) query = Object.fromEntries(searchParams);
+      const found = services.filter((each) => requested === null || each.namespace === requested);
       const lines = (isLogs ? entries : [found]).map((each) => JSON.stringify(each));
       return { status: 200, lines: ReadableStream.from(lines) };
     },
@@ -57,7 +57,7 @@ async function printedBy(
     names,
     options,
   );
-  return { asked, printed, noted, status };
+  return { query, printed, noted, status };
 }
 
 t.test("logs prefixes lines with the task name if there are several tasks", async (t) => {
@@ -71,9 +71,9 @@ t.test("logs prefixes lines with the task name if there are several tasks", asyn
     [[], undefined, "", "shop/db.1 (n1) | ready\n"],
   ];
   for (const [names, namespace, object, printed] of cases) {
-    const seen = await printedBy(names, {}, { namespace });
-    t.match(seen, { asked: { object }, printed }, names.join(" "));
-    t.equal(seen.asked["namespace"], namespace);
+    const seen = await runLogs(names, {}, { namespace });
+    t.match(seen, { query: { object }, printed }, names.join(" "));
+    t.equal(seen.query["namespace"], namespace);
   }
 });
 
@@ -81,46 +81,46 @@ t.test("logs reports an unreachable node once, on stderr", async (t) => {
   const missing = { ...entry, node: "n3", stream: "missing", text: "timed out" } as const;
   const entries = [missing, entry, missing];
   const noted = "logs are missing from an unreachable node: n3\n";
-  const table = await printedBy(["db"], {}, { entries });
+  const table = await runLogs(["db"], {}, { entries });
   t.match(table, { printed: "db.1 (n1) | ready\n", noted });
-  const json = await printedBy(["db"], {}, { entries, output: "json" });
+  const json = await runLogs(["db"], {}, { entries, output: "json" });
   t.strictSame([JSON.parse(json.printed), json.noted], [[entry], noted]);
   t.equal(table.status, 0);
-  t.equal((await printedBy(["db"], {}, { entries: [missing] })).status, 9, "nothing was shown");
+  t.equal((await runLogs(["db"], {}, { entries: [missing] })).status, 9, "nothing was shown");
 });
 
 t.test("logs validates and passes on --tail and --since", async (t) => {
-  const { asked } = await printedBy(["db"], { since: "10m", tail: "5" });
-  t.match(asked, { since: "1970-01-01T00:50:00.000Z", tail: "5" });
-  t.notOk("tail" in (await printedBy(["db"], { tail: "all" })).asked);
+  const { query } = await runLogs(["db"], { since: "10m", tail: "5" });
+  t.match(query, { since: "1970-01-01T00:50:00.000Z", tail: "5" });
+  t.notOk("tail" in (await runLogs(["db"], { tail: "all" })).query);
   for (const wrong of [{ tail: "-1" }, { tail: "" }, { since: "soon" }]) {
-    await t.rejects(printedBy(["db"], wrong), { code: "usage" });
+    await t.rejects(runLogs(["db"], wrong), { code: "usage" });
   }
   const container = { container: "sidecar" };
-  await t.rejects(printedBy(["db", "web"], container), { code: "usage", message: /one service/ });
+  await t.rejects(runLogs(["db", "web"], container), { code: "usage", message: /one service/ });
 });
 
 t.test("logs prints one array as JSON", async (t) => {
   for (const entries of [[], [entry], [entry, entry]]) {
-    const { printed } = await printedBy(["db"], {}, { output: "json", entries });
+    const { printed } = await runLogs(["db"], {}, { output: "json", entries });
     t.strictSame(JSON.parse(printed), entries);
   }
 });
 
 t.test("logs searches on the daemon, or locally if the daemon is too old", async (t) => {
   const search = { grep: "READY", until: "10m", follow: true };
-  t.match(await printedBy(["db"], search), {
-    asked: { match: "READY", until: "1970-01-01T00:50:00.000Z", follow: "false" },
+  t.match(await runLogs(["db"], search), {
+    query: { match: "READY", until: "1970-01-01T00:50:00.000Z", follow: "false" },
     printed: "db.1 (n1) | ready\n",
     noted: /^$/,
   });
   const entries = [entry, { ...entry, text: "other" }, { ...entry, time: "1971-01-01T00:00:00Z" }];
-  t.match(await printedBy(["db"], search, { entries }), {
+  t.match(await runLogs(["db"], search, { entries }), {
     printed: /^db.1 \(n1\) \| ready\n$/,
     noted: /^this daemon is too old to search[^\n]*\n$/,
   });
-  await t.rejects(printedBy([], { grep: "x".repeat(257) }), /256 characters at most, not 257/);
-  await t.rejects(printedBy([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);
+  await t.rejects(runLogs([], { grep: "x".repeat(257) }), /256 characters at most, not 257/);
+  await t.rejects(runLogs([], { follow: true, until: "1980-01-01T00:00:00Z" }), /-f cannot end/);
 });
 
 t.test("an idle followed stream does not block the others", async (t) => {
@@ -141,10 +141,10 @@ t.test("an idle followed stream does not block the others", async (t) => {
 
 t.test("logs reports an unreadable log with the cause", async (t) => {
   const gap = { ...entry, stream: "missing", reason: "unreadable", text: "It broke off." } as const;
-  const { printed, noted } = await printedBy(["db.1"], {}, { entries: [entry, gap] });
+  const { printed, noted } = await runLogs(["db.1"], {}, { entries: [entry, gap] });
   t.strictSame(
     [printed, noted],
     ["ready\n", "cannot read the log of shop/db.1 on n1: It broke off.\n"],
   );
-  t.not((await printedBy(["db.1"], {}, { entries: [gap] })).status, 0);
+  t.not((await runLogs(["db.1"], {}, { entries: [gap] })).status, 0);
 });

@@ -253,17 +253,17 @@ t.test("an invalid file exits with 2 and a position", async (t) => {
       deep: {},
       broken: { "c.yaml": "", ".env": "=" },
     });
-    const placesFrom = async (directory: string, file: string) => {
+    const errorsFrom = async (directory: string, file: string) => {
       const { stderr } = await skein(join(project, directory), ["config", "-f", file]);
       return stderr.replaceAll(/^skein: /gm, "");
     };
-    const fromDeep = await placesFrom("deep", "../compose.yaml");
+    const fromDeep = await errorsFrom("deep", "../compose.yaml");
     t.match(fromDeep, /^\.\.\/bad\.env:1:1: /m);
     t.match(fromDeep, /^\.\.\/compose\.yaml:2:\d+: the file `\.\.\/none\.env` does not exist/m);
     t.match(fromDeep, /^\.\.\/more\/b\.env:1:1: /m);
     t.match(fromDeep, /^\.\.\/more\/a\.yaml:1:\d+: .* in \.\.\/more\/a\.yaml to extend/m);
-    t.match(await placesFrom("", join(project, "compose.yaml")), `\n${project}/more/b.env:1:1: `);
-    t.match(await placesFrom("deep", "../broken/c.yaml"), /^\.\.\/broken\/\.env:1:1: /);
+    t.match(await errorsFrom("", join(project, "compose.yaml")), `\n${project}/more/b.env:1:1: `);
+    t.match(await errorsFrom("deep", "../broken/c.yaml"), /^\.\.\/broken\/\.env:1:1: /);
   });
 
   await t.test("errors in referenced files are listed with the others", async (t) => {

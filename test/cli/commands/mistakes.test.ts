@@ -44,7 +44,7 @@ const directory = t.testdir({
   "data.tar": "ustar".padStart(262),
 });
 const status = statusWith({ hasQuorum: true });
-const readings = {
+const readResponses = {
   status,
   listServices: [serviceView({ running: 2 })],
   listTasks: [taskView()],
@@ -63,12 +63,12 @@ const readings = {
 
 /** Creates a session whose cluster throws `changed` for any route without a canned response. */
 function sessionWith(overrides: Partial<Session>, more: object = {}) {
-  const answers: Record<string, unknown> = { ...readings, ...more };
+  const responses: Record<string, unknown> = { ...readResponses, ...more };
   const changed = () => {
     throw new Error("changed");
   };
   const call = async (route: string, { body }: { body?: { dryRun?: boolean } }) =>
-    answers[body?.dryRun ? `dry ${route}` : route] ?? changed();
+    responses[body?.dryRun ? `dry ${route}` : route] ?? changed();
   const client = { call, stream: changed, upload: changed } as unknown as Session["client"];
   const notes: string[] = [];
   const workingDirectory = join(directory, "a/shop");
@@ -80,7 +80,7 @@ function sessionWith(overrides: Partial<Session>, more: object = {}) {
 
 const no = async () => "";
 
-const harms: Record<
+const destructiveCommands: Record<
   string,
   [string, (session: Session, flags: { yes?: boolean }) => Promise<void>]
 > = {
@@ -106,7 +106,7 @@ const harms: Record<
   ],
   "image prune": ["web:0 on n1 (1 KiB)", pruneImages],
 };
-for (const [name, [loss, run]] of Object.entries(harms)) {
+for (const [name, [loss, run]] of Object.entries(destructiveCommands)) {
   t.test(
     `${name} lists what it would delete and asks on a terminal, but not in a script`,
     async (t) => {
@@ -164,10 +164,10 @@ t.test("a port conflict with the same service in another namespace suggests -n",
   const environment = { XDG_STATE_HOME: join(directory, "ports") };
   const other = { folder: directory, namespace: "blog", clusterId: status.clusterId };
   new DeploymentHistory(environment).remember(other, "");
-  const told = async (holder: string, namespace?: string) => {
+  const run = async (holder: string, namespace?: string) => {
     const message = `Service shop/web cannot have the published port 80/tcp: service ${holder} has it. Publish another port, or remove that service: skein rm ${holder}`;
     const call = async (route: string) => {
-      if (route !== "whatIf") return readings[route as "status"];
+      if (route !== "whatIf") return readResponses[route as "status"];
       throw uncodedProblem("port_taken", message);
     };
     const session = sessionWith({
@@ -177,10 +177,10 @@ t.test("a port conflict with the same service in another namespace suggests -n",
     });
     return await plan(session, {}).then(() => "", messageOf);
   };
-  t.match(await told("prod/web"), /port for this one\. .* add -n prod to this command\.$/);
-  t.match(await told("prod/web", "shop"), /port for this one\.$/, "not if -n was given");
-  t.match(await told("blog/web"), /port for this one\.$/, "not for the project of another folder");
-  t.match(await told("prod/api"), /skein rm prod\/api$/);
+  t.match(await run("prod/web"), /port for this one\. .* add -n prod to this command\.$/);
+  t.match(await run("prod/web", "shop"), /port for this one\.$/, "not if -n was given");
+  t.match(await run("blog/web"), /port for this one\.$/, "not for the project of another folder");
+  t.match(await run("prod/api"), /skein rm prod\/api$/);
 });
 
 t.test("rollback asks before going further back after an automatic rollback", async (t) => {
@@ -200,9 +200,9 @@ t.test("rollback of a migration warns about the rollout that it unblocks", async
     serviceView({ name: "migrate" }),
     { ...serviceView({ running: 1, updated }), spec: { dependsOn, template: {} } },
   ];
-  const asked = sessionWith({ ask: no }, { listServices: listServices(0) });
-  await t.rejects(rollBack(asked, "shop/migrate", {}), { code: "interrupted" });
-  t.match(asked.notes.join(""), /waits for migrate.*skein rollback shop\/web\n$/);
+  const prompted = sessionWith({ ask: no }, { listServices: listServices(0) });
+  await t.rejects(rollBack(prompted, "shop/migrate", {}), { code: "interrupted" });
+  t.match(prompted.notes.join(""), /waits for migrate.*skein rollback shop\/web\n$/);
   const updated = sessionWith({ ask: no }, { listServices: listServices(1) });
   await t.rejects(rollBack(updated, "shop/migrate", {}), { message: "changed" });
 });
@@ -216,7 +216,7 @@ t.test("rollback --to finds a restored revision under its newer number", async (
   ];
   const bodies: unknown[] = [];
   const call = async (route: string, { body }: { body?: unknown }) => {
-    if (route !== "rollBackService") return { ...readings, serviceHistory }[route as "status"];
+    if (route !== "rollBackService") return { ...readResponses, serviceHistory }[route as "status"];
     bodies.push(body);
     return { changes: [] };
   };
@@ -255,24 +255,24 @@ t.test("rollback asks before restoring a first deployment that was failing", asy
 });
 
 t.test("node rm reports the volumes that stay on the node", async (t) => {
-  const told = async (name: string) => {
+  const run = async (name: string) => {
     const session = sessionWith({}, { removeNode: { name, volumes: [] } });
     await removeNodes(session, [name], {});
     return session.notes.join("");
   };
-  t.match(await told("n1"), "n1 still holds data of shop_data");
-  t.equal(await told("n2"), "");
+  t.match(await run("n1"), "n1 still holds data of shop_data");
+  t.equal(await run("n2"), "");
 });
 
 t.test("node rm warns that only one of two remaining nodes votes", async (t) => {
-  const told = async (total: number) => {
+  const run = async (total: number) => {
     const left = { ...status, nodes: { ...status.nodes, total } };
     const session = sessionWith({}, { status: left, removeNode: { name: "n3", volumes: [] } });
     await removeNodes(session, ["n3"], {});
     return session.notes.join("");
   };
-  t.match(await told(2), "only one of the two remaining nodes is a voter");
-  t.equal(await told(3), "");
+  t.match(await run(2), "only one of the two remaining nodes is a voter");
+  t.equal(await run(3), "");
 });
 
 t.test("an unchanged file gets a warning about its paused rollout", async (t) => {
@@ -301,21 +301,21 @@ t.test(
     const deployments = new DeploymentHistory(environment);
     deployments.remember({ folder: join(directory, "a/shop"), namespace: "mon", clusterId }, "");
     deployments.remember({ folder: join(directory, "b/shop"), namespace: "blog", clusterId }, "");
-    const told = (...running: readonly string[]) =>
+    const run = (...running: readonly string[]) =>
       suggestDeployedName(
         sessionWith(
           { environment, project: async () => "shop" },
           { listNamespaces: running.map((namespace) => ({ namespace, services: 1 })) },
         ),
       );
-    t.match(await told("mon", "blog"), /add -n mon$/);
-    t.equal(await told("blog"), undefined, "not if that was removed since");
-    t.equal(await told("mon", "shop"), undefined, "not if the project itself is deployed");
+    t.match(await run("mon", "blog"), /add -n mon$/);
+    t.equal(await run("blog"), undefined, "not if that was removed since");
+    t.equal(await run("mon", "shop"), undefined, "not if the project itself is deployed");
   },
 );
 
 t.test("a stuck drain suggests only a node that can take the volume and its service", async (t) => {
-  const told = (constraints: readonly object[], status = "left") => {
+  const run = (constraints: readonly object[], status = "left") => {
     const service = serviceView();
     const spec = { ...service.spec, placement: { ...service.spec.placement, constraints } };
     const volumes = [
@@ -331,14 +331,14 @@ t.test("a stuck drain suggests only a node that can take the volume and its serv
     );
     return suggestDrainRemedy(session, nodeDetail(heldByVolume));
   };
-  t.match(await told([]), /copy shop_data --to alpha2 --from n1\n$/, "not one that has a copy");
+  t.match(await run([]), /copy shop_data --to alpha2 --from n1\n$/, "not one that has a copy");
   t.match(
-    await told([], "kept"),
+    await run([], "kept"),
     /copy shop_data --to alpha2 --from n1\n$/,
     "not one with another replica's data",
   );
   const pinned = { key: "node.hostname", operator: "==", value: "n1" };
-  t.match(await told([pinned]), /shop\/web has placement constraints.* --to NODE --from n1\n$/);
+  t.match(await run([pinned]), /shop\/web has placement constraints.* --to NODE --from n1\n$/);
 });
 
 t.test("a stuck drain suggests no node if volumes cannot be listed", async (t) => {
@@ -351,16 +351,16 @@ t.test("a stuck drain suggests no node if volumes cannot be listed", async (t) =
 
 t.test("removal reports as kept only the volumes that exist", async (t) => {
   const volumes = ["shop_data", "never_made"].map((volume) => ({ volume, nodes: ["n2"] }));
-  const told = async (more: object, output: Session["output"] = "table") => {
+  const run = async (more: object, output: Session["output"] = "table") => {
     const printed: string[] = [];
     const session = sessionWith({ output, print: (text) => printed.push(text) }, more);
     await showRemoved(session, [{ index: 1, removed: [], volumes, unnamedVolumesOn: [] }]);
     return printed.join("");
   };
-  t.equal(await told({}), "kept the data of volume shop_data on n1\n");
-  t.same(JSON.parse(await told({}, "json")).volumes, [{ volume: "shop_data", nodes: ["n1"] }]);
+  t.equal(await run({}), "kept the data of volume shop_data on n1\n");
+  t.same(JSON.parse(await run({}, "json")).volumes, [{ volume: "shop_data", nodes: ["n1"] }]);
   const silent = { listVolumes: { volumes: [], unanswered: [{ node: "n2" }] } };
-  t.match(await told(silent), "never_made on n2", "unless a node is unreachable");
+  t.match(await run(silent), "never_made on n2", "unless a node is unreachable");
 });
 
 t.test("ps and up -d point out services that are not running", async (t) => {
@@ -376,12 +376,12 @@ t.test("ps and up -d point out services that are not running", async (t) => {
 });
 
 t.test("a confirmation with a word needs that word, and rejects a script", async (t) => {
-  const question = { question: "Continue?", word: "recover", refusal: "Add --yes." };
-  await t.rejects(confirm(sessionWith({}), question), { code: "usage" });
-  await t.rejects(confirm(sessionWith({ ask: async () => "y" }), question), {
+  const confirmation = { question: "Continue?", word: "recover", refusal: "Add --yes." };
+  await t.rejects(confirm(sessionWith({}), confirmation), { code: "usage" });
+  await t.rejects(confirm(sessionWith({ ask: async () => "y" }), confirmation), {
     code: "interrupted",
   });
-  await t.resolves(confirm(sessionWith({ ask: async () => "recover" }), question));
+  await t.resolves(confirm(sessionWith({ ask: async () => "recover" }), confirmation));
 });
 
 t.test("up prints its target, and asks if the folder, project or cluster differs", async (t) => {

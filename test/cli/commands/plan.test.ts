@@ -7,8 +7,8 @@ import { nothingToTakeOver, quietSession } from "../views.ts";
 /**
  * Runs `skein plan --kill h2 --exit-code` against a response, and returns its output and exit code.
  */
-async function planned(
-  answer: Partial<WhatIfView>,
+async function runPlan(
+  response: Partial<WhatIfView>,
   flags: { file?: string[]; kill?: string[] } = {},
 ) {
   const nothing = { changes: [], others: [], services: [], pending: [], isComplete: true };
@@ -17,7 +17,7 @@ async function planned(
       status: 200,
       lines: (async function* () {
         yield JSON.stringify(
-          path.endsWith("/takeover/plan") ? nothingToTakeOver : { ...nothing, ...answer },
+          path.endsWith("/takeover/plan") ? nothingToTakeOver : { ...nothing, ...response },
         );
       })(),
     }),
@@ -38,19 +38,19 @@ async function planned(
 
 t.test("plan shows a lost task as pending if its slot is unschedulable", async (t) => {
   const message = "shop/web.1 is pending: h1: 0.5 CPUs needed, 0 of 1 free.";
-  const place = {
+  const slot = {
     service: "shop/web",
     slot: 1,
     node: null,
     cause: "unplaceable",
     message,
   } as const;
-  const { text, status } = await planned({
+  const { text, status } = await runPlan({
     services: [
       { service: "shop/agent", before: 2, after: 1, moves: [{ slot: 1, from: "h2", to: null }] },
       { service: "shop/web", before: 2, after: 1, moves: [{ slot: 1, from: "h2", to: null }] },
     ],
-    pending: [{ ...place, nodes: [], wouldHelp: "" }],
+    pending: [{ ...slot, nodes: [], wouldHelp: "" }],
   });
   t.match(text, /^shop\/agent: 2 -> 1 task\n {2}1 {2}h2 -> stopped\n/);
   t.match(text, /shop\/web: 2 -> 1 task\n {2}1 {2}h2 -> pending\n/);
@@ -59,25 +59,25 @@ t.test("plan shows a lost task as pending if its slot is unschedulable", async (
 
 t.test("plan reports that nothing could be decided without a quorum", async (t) => {
   const undecided = "Only 1 of 3 voters would be left, too few to decide anything.";
-  t.ok((await planned({ undecided })).text.endsWith(`\n${undecided}\n`));
+  t.ok((await runPlan({ undecided })).text.endsWith(`\n${undecided}\n`));
 });
 
 t.test("plan lists other projects separately", async (t) => {
   const folder = t.testdir({ "s.yml": "{name: only, services: {api: {image: api}}}" });
   const moves = [{ slot: 1, from: "h2", to: "h1" }];
-  const of = (service: string) => ({ service, before: 1, after: 1, moves });
+  const movesOf = (service: string) => ({ service, before: 1, after: 1, moves });
   const file = [`${folder}/s.yml`];
   const others =
     "In other projects, including changes already in progress:\nshop/web: 1 -> 1 task\n";
-  const both = await planned({ services: [of("shop/web"), of("only/api")] }, { file });
+  const both = await runPlan({ services: [movesOf("shop/web"), movesOf("only/api")] }, { file });
   t.ok(both.text.startsWith(`only/api: 1 -> 1 task\n  1  h2 -> h1\n${others}`), both.text);
-  const { text } = await planned({ services: [of("shop/web")] }, { file });
+  const { text } = await runPlan({ services: [movesOf("shop/web")] }, { file });
   t.ok(text.startsWith(`no task would start, stop or move\n${others}`), text);
   const statusWith = async (service: string) =>
-    (await planned({ services: [of(service)] }, { file, kill: [] })).status;
+    (await runPlan({ services: [movesOf(service)] }, { file, kill: [] })).status;
   t.strictSame([await statusWith("shop/web"), await statusWith("only/api")], [0, 10]);
 });
 
 t.test("plan reports that nothing would change", async (t) => {
-  t.strictSame(await planned({}), { text: "no task would start, stop or move\n", status: 0 });
+  t.strictSame(await runPlan({}), { text: "no task would start, stop or move\n", status: 0 });
 });

@@ -4,7 +4,7 @@ import { recover } from "../../../src/cli/commands/cluster/recover.ts";
 import { quietSession } from "../views.ts";
 
 /** Recovers on the only survivor, and returns the output before and after. */
-async function printedOn({ isVoter }: { readonly isVoter: boolean }) {
+async function runRecover({ isVoter }: { readonly isVoter: boolean }) {
   const nodes = [
     { id: "a", name: "n1", isSelf: false, isVoter: true, position: null },
     { id: "b", name: "n2", isSelf: true, isVoter, position: { index: 7, term: 1 } },
@@ -23,13 +23,13 @@ async function printedOn({ isVoter }: { readonly isVoter: boolean }) {
 }
 
 t.test("recover on a non-voter warns of the lost key and does not suggest a join", async (t) => {
-  const [before, after] = await printedOn({ isVoter: false });
+  const [before, after] = await runRecover({ isVoter: false });
   t.match(before, "no node can join");
   t.notMatch(after, "join");
 });
 
 t.test("recover on a voter suggests joining more nodes", async (t) => {
-  const [before, after] = await printedOn({ isVoter: true });
+  const [before, after] = await runRecover({ isVoter: true });
   t.notMatch(before, "key");
   t.match(after, "join more nodes");
 });

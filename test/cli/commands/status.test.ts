@@ -5,15 +5,15 @@ import { metricValuesSchema } from "../../../src/api/contract/observability/metr
 import { status } from "../../../src/cli/commands/observe/status.ts";
 import { quietSession, statusWith } from "../views.ts";
 
-async function shown(overrides: object, rows: readonly object[] = []): Promise<string> {
+async function runStatus(overrides: object, rows: readonly object[] = []): Promise<string> {
   const view = { ...statusWith({ hasQuorum: true }), ...overrides };
-  const figures = { time: new Date(0).toISOString(), rows, unreachable: [] };
-  const answers: Record<string, object> = { "/v1/status": view, "/v1/figures": figures };
+  const metrics = { time: new Date(0).toISOString(), rows, unreachable: [] };
+  const responses: Record<string, object> = { "/v1/status": view, "/v1/figures": metrics };
   const client = createApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
-        yield JSON.stringify(answers[path.split("?")[0] ?? ""] ?? []);
+        yield JSON.stringify(responses[path.split("?")[0] ?? ""] ?? []);
       })(),
     }),
   });
@@ -23,7 +23,7 @@ async function shown(overrides: object, rows: readonly object[] = []): Promise<s
 }
 
 t.test("status does not warn about a short-lived node certificate", async (t) => {
-  const text = await shown({ certificateExpiresAt: new Date(2 * 86_400_000).toISOString() });
+  const text = await runStatus({ certificateExpiresAt: new Date(2 * 86_400_000).toISOString() });
   t.match(text, /^certificate +expires in 2 days$/m);
   t.notMatch(text, "warning");
 });
@@ -46,7 +46,7 @@ t.test("status prints each alert once, with the daemon's text", async (t) => {
     remedy: "Add a node.",
     actions: [{ kind: "why", label: "Why", command: "skein why shop/big", target: "shop/big" }],
   };
-  const [facts, ...rest] = (await shown({ ...older, attention: [item] })).split("\n\n");
+  const [facts, ...rest] = (await runStatus({ ...older, attention: [item] })).split("\n\n");
   t.match(facts, "shop/web 0/1", "a service without an alert is listed above");
   t.notMatch(facts, /shop\/big|Port 80/);
   t.strictSame(rest, [
@@ -57,18 +57,21 @@ t.test("status prints each alert once, with the daemon's text", async (t) => {
             Why: skein why shop/big
 `,
   ]);
-  t.match(await shown({ attention: [] }), /\n\nNo alerts\.\n$/);
+  t.match(await runStatus({ attention: [] }), /\n\nNo alerts\.\n$/);
   const { quorum } = statusWith({ hasQuorum: false });
   const tasks = { ...statusWith({ hasQuorum: true }).tasks, running: 0, desired: 10 };
   for (const open of [{ quorum }, { tasks }])
     t.match(
-      await shown({ attention: [], ...open }),
+      await runStatus({ attention: [], ...open }),
       /\n\nThe cluster has not converged yet\..*\n$/,
     );
 });
 
 t.test("status counts replicas without a task, like the dashboard", async (t) => {
-  t.match(await shown({ ...older, tasks: { running: 3, desired: 3 } }), /^tasks +3 of 5 running$/m);
+  t.match(
+    await runStatus({ ...older, tasks: { running: 3, desired: 3 } }),
+    /^tasks +3 of 5 running$/m,
+  );
 });
 
 t.test("status reports failing requests like the dashboard", async (t) => {
@@ -80,13 +83,13 @@ t.test("status reports failing requests like the dashboard", async (t) => {
     ...{ object: `service/shop/${name}`, namespace: "shop" },
     ...{ requestsPerSecond: 100, failuresPerSecond },
   }));
-  const text = await shown({ services: 2, attention: [] }, rows);
+  const text = await runStatus({ services: 2, attention: [] }, rows);
   t.strictSame(text.match(/^failing.*/gm), ["failing     shop/web: 9% of requests fail"]);
   t.match(text, /\n\nRequests are failing, .*: skein logs shop\/web\n$/);
 });
 
 t.test("status shows an older daemon's warnings, and no alert summary", async (t) => {
-  const text = await shown(older);
+  const text = await runStatus(older);
   t.match(text, /shop\/big\.1 is pending.*^warning +n2: Port 80 is taken\.$/ms);
   t.notMatch(text, "alert");
 });

@@ -15,7 +15,7 @@ async function create(
     namespace,
   }: { isTerminal: boolean; namespace?: string; output?: Session["output"] },
 ) {
-  const said = { asked: {}, stdout: "", stderr: "" };
+  const result = { request: {}, stdout: "", stderr: "" };
   const created: CreatedToken = {
     ...{ id: "a1", role: "node", status: "valid", expiresAt: "", usesLeft: null },
     ...{ token: "skein1_x", joinCommand: "SKEIN_TOKEN=skein1_x skein daemon --join a:1" },
@@ -23,7 +23,7 @@ async function create(
   const client = {
     call: async (route: string, { body }: { readonly body: object }) => {
       if (route === "status") return { version: "1.2.3+b4c2e398" };
-      said.asked = body;
+      result.request = body;
       return created;
     },
   } as unknown as Session["client"];
@@ -31,38 +31,38 @@ async function create(
     output,
     namespace,
     print: (text) => {
-      said.stdout += text;
+      result.stdout += text;
     },
     note: (text) => {
-      said.stderr += text;
+      result.stderr += text;
     },
   });
   await createToken(session, { role: "node", ttl: "24h", ...options }, isTerminal);
-  return said;
+  return result;
 }
 
 const ttlMs = 86_400_000;
 
 t.test("in a script, token create prints only a token with unlimited uses", async (t) => {
-  const said = await create({}, { isTerminal: false });
-  t.strictSame(said, { asked: { role: "node", ttlMs }, stdout: "skein1_x\n", stderr: "" });
+  const result = await create({}, { isTerminal: false });
+  t.strictSame(result, { request: { role: "node", ttlMs }, stdout: "skein1_x\n", stderr: "" });
   const json = await create({}, { isTerminal: true, output: "json" });
-  t.strictSame([json.asked, json.stderr], [{ role: "node", ttlMs }, ""]);
+  t.strictSame([json.request, json.stderr], [{ role: "node", ttlMs }, ""]);
   t.equal(JSON.parse(json.stdout).token, "skein1_x");
 });
 
 t.test("on a terminal, token create prints a single-use token and the join command", async (t) => {
-  const said = await create({}, { isTerminal: true });
-  t.strictSame(said.asked, { role: "node", ttlMs, uses: 1 });
+  const result = await create({}, { isTerminal: true });
+  t.strictSame(result.request, { role: "node", ttlMs, uses: 1 });
   t.match(
-    said.stderr,
+    result.stderr,
     /valid for 1 node.*\n {2}sudo npx -y \.\/skein-1\.2\.3\.tgz install --join a:1 --token skein1_x\n.*\n {2}SKEIN_TOKEN=/,
   );
-  t.strictSame((await create({ uses: "3" }, { isTerminal: true })).asked, {
+  t.strictSame((await create({ uses: "3" }, { isTerminal: true })).request, {
     ...{ role: "node", ttlMs, uses: 3 },
   });
   const any = await create({ uses: "any" }, { isTerminal: true });
-  t.strictSame(any.asked, { role: "node", ttlMs });
+  t.strictSame(any.request, { role: "node", ttlMs });
   t.match(any.stderr, /valid for any number of nodes/);
 });
 
@@ -74,7 +74,7 @@ t.test("-n on a join token causes a warning", async (t) => {
 t.test("--uses must be a whole number, and applies only to join tokens", async (t) => {
   const admin = create({ role: "admin", uses: "1" }, { isTerminal: false });
   await t.rejects(admin, { code: "usage", message: /--uses limits how many nodes.*short --ttl/ });
-  t.strictSame((await create({ role: "admin" }, { isTerminal: true })).asked, {
+  t.strictSame((await create({ role: "admin" }, { isTerminal: true })).request, {
     ...{ role: "admin", ttlMs },
   });
   for (const uses of ["0", "-1", "1.5", "many", ""]) {
@@ -88,10 +88,10 @@ t.test("an API token is never wider than the selected namespace", async (t) => {
   await t.rejects(typed, { code: "usage", message: /-n limits it to shop/ });
   const selected = { isTerminal: false, namespace: "shop" };
   await t.rejects(create({ role: "admin" }, selected), { code: "usage", message: /selects shop/ });
-  t.strictSame((await create({ role: "deploy" }, selected)).asked, {
+  t.strictSame((await create({ role: "deploy" }, selected)).request, {
     role: "deploy",
     ttlMs,
     namespaces: ["shop"],
   });
-  t.strictSame((await create({}, selected)).asked, { role: "node", ttlMs });
+  t.strictSame((await create({}, selected)).request, { role: "node", ttlMs });
 });

@@ -9,7 +9,7 @@ import { nothingToTakeOver, quietSession, serviceView } from "../views.ts";
 type ClosedPort = StatusView["closedPorts"][number];
 
 /** Runs `skein up` for a service that starts, and returns its output and warnings. */
-async function saidBy(
+async function runUp(
   t: Test,
   portsAndUrls: readonly string[],
   closedPorts: readonly ClosedPort[],
@@ -23,7 +23,7 @@ async function saidBy(
     ...{ desired: 1, running: 1, updated: 1, endpoints: urls },
     spec: serviceSpec({ ports: web(`ports: ${JSON.stringify(ports)}`).ports }),
   });
-  const answers: Readonly<Record<string, readonly unknown[]>> = {
+  const responses: Readonly<Record<string, readonly unknown[]>> = {
     "/v1/watch/services": [[done], [done], [done]],
     "/v1/namespaces/shop/takeover/plan": [nothingToTakeOver],
     "/v1/tasks": [[]],
@@ -34,14 +34,14 @@ async function saidBy(
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
-        for (const answer of answers[path.replace(/\?.*$/, "")] ?? [applied]) {
+        for (const response of responses[path.replace(/\?.*$/, "")] ?? [applied]) {
           nowMs += 2_000;
-          yield JSON.stringify(answer);
+          yield JSON.stringify(response);
         }
       })(),
     }),
   });
-  const said = { out: "", notes: [] as string[] };
+  const output = { out: "", notes: [] as string[] };
   const workingDirectory = t.testdir({
     "compose.yaml": "name: shop\nservices: {web: {image: a}}\n",
   });
@@ -49,12 +49,12 @@ async function saidBy(
     workingDirectory,
     now: () => nowMs,
     print: (text) => {
-      said.out += text;
+      output.out += text;
     },
-    note: (text) => said.notes.push(text),
+    note: (text) => output.notes.push(text),
   });
   await up(session, {});
-  return { out: said.out, warnings: said.notes.filter((text) => text.startsWith("warning")) };
+  return { out: output.out, warnings: output.notes.filter((text) => text.startsWith("warning")) };
 }
 
 const applied = { index: 1, changes: [], others: [] };
@@ -68,19 +68,19 @@ const taken = { node: "n2", port: 8072, isHttp: false, message: "Port 8072 is ta
 const nginx = { node: "n2", port: 80, isHttp: true, message: "Port 80 is taken." };
 
 t.test("up warns about a published port that one node cannot open", async (t) => {
-  const { out, warnings } = await saidBy(t, ["8072:80"], [taken, nginx]);
+  const { out, warnings } = await runUp(t, ["8072:80"], [taken, nginx]);
   t.match(out, /^web: port 8072 of every node except n2$/m);
   t.strictSame(warnings, ["warning: n2: Port 8072 is taken.\n"]);
 });
 
 t.test("up warns if another program has a node's ingress port", async (t) => {
-  const { out, warnings } = await saidBy(t, ["http://a.example"], [taken, nginx]);
+  const { out, warnings } = await runUp(t, ["http://a.example"], [taken, nginx]);
   t.match(out, /^web: http:\/\/a\.example, except through n2$/m);
   t.strictSame(warnings, ["warning: n2: Port 80 is taken.\n"]);
 });
 
 t.test("up ignores the closed ports of other services", async (t) => {
-  const { out, warnings } = await saidBy(t, ["80:80"], [taken]);
+  const { out, warnings } = await runUp(t, ["80:80"], [taken]);
   t.match(out, /^web: port 80 of every node$/m);
   t.strictSame(warnings, []);
 });
@@ -89,7 +89,7 @@ t.test(
   "a port range takes one line, and is affected only by its own protocol and address",
   async (t) => {
     const ports = ["8070-8079:70-79", "8070-8079:70-79/udp"];
-    const { out } = await saidBy(t, ports, [
+    const { out } = await runUp(t, ports, [
       { ...taken, protocol: "udp" },
       { ...taken, address: "::1" },
     ]);
@@ -110,6 +110,6 @@ t.test("up names a node that could not start a service that runs elsewhere", asy
       message: `${why} Attempt ${n}, in 1 s.`,
     }),
   );
-  const { warnings } = await saidBy(t, [], [], events);
+  const { warnings } = await runUp(t, [], [], events);
   t.strictSame(warnings, [`warning: n2 could not start web, which runs on other nodes: ${why}\n`]);
 });

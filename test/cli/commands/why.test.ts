@@ -19,7 +19,7 @@ const view: WhyView = {
 };
 
 /** Returns the output of `skein why` for a job that has never run. */
-async function explained(job: Pick<JobView, "schedule" | "nextDueAt">): Promise<string> {
+async function explain(job: Pick<JobView, "schedule" | "nextDueAt">): Promise<string> {
   const whole = { ...job, completions: 1, retries: 0, runs: [] };
   const call = async (route: string) => {
     if (route === "listServices") return [serviceView({ name: "nightly", job: whole })];
@@ -37,12 +37,12 @@ t.test("why explains that a scheduled job is due later or suspended", async (t) 
   const timing = { cron: "5 * * * *", timezone: "UTC", overlap: "forbid" } as const;
   const schedule = { ...timing, isSuspended: false };
   t.match(
-    await explained({ schedule, nextDueAt: "1970-01-01T00:05:00Z" }),
+    await explain({ schedule, nextDueAt: "1970-01-01T00:05:00Z" }),
     /^The next run is at \d\d:\d\d:00, in 5m\.$/m,
   );
   const suspended = { schedule: { ...timing, isSuspended: true }, nextDueAt: null };
-  t.match(await explained(suspended), /is suspended\. .*: skein cron resume shop\/nightly$/m);
-  t.notMatch(await explained({ schedule: null, nextDueAt: null }), /next run|suspended/);
+  t.match(await explain(suspended), /is suspended\. .*: skein cron resume shop\/nightly$/m);
+  t.notMatch(await explain({ schedule: null, nextDueAt: null }), /next run|suspended/);
 });
 
 t.test("why --at rejects a time in the future", async (t) => {

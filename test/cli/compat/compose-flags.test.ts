@@ -47,7 +47,7 @@ const volumes = [
 function cluster(overrides: Partial<Session> = {}, unanswered: readonly object[] = []) {
   const done: string[] = [];
   const names = ({ body }: Request) => body.services.map(({ name }) => name).join(" ");
-  const answers: Record<string, (request: Request) => unknown> = {
+  const responses: Record<string, (request: Request) => unknown> = {
     status: () => statusWith({ hasQuorum: true }),
     planTakeover: () => nothingToTakeOver,
     listVolumes: () => ({ volumes, unanswered }),
@@ -56,8 +56,8 @@ function cluster(overrides: Partial<Session> = {}, unanswered: readonly object[]
         serviceView({ name, spec: { ...serviceView({}).spec, name } }),
       ),
     applyServices: (request) => {
-      const going = request.body.remove?.map(({ name }) => ` for ${name}`) ?? [];
-      done.push(`apply ${names(request)}${going.join("")}`);
+      const removed = request.body.remove?.map(({ name }) => ` for ${name}`) ?? [];
+      done.push(`apply ${names(request)}${removed.join("")}`);
       const change = request.body.pull
         ? { action: "update", details: ["image"] }
         : { action: "none", details: [] };
@@ -78,19 +78,23 @@ function cluster(overrides: Partial<Session> = {}, unanswered: readonly object[]
     },
     removeVolume: ({ params }) => done.push(`delete ${params.volume}`),
   };
-  const call = async (route: string, request: Request) => answers[route]?.(request) ?? [];
+  const call = async (route: string, request: Request) => responses[route]?.(request) ?? [];
   const client = { call } as unknown as Session["client"];
-  return { answers, done, session: quietSession(client, { workingDirectory, ...overrides }) };
+  return {
+    answers: responses,
+    done,
+    session: quietSession(client, { workingDirectory, ...overrides }),
+  };
 }
 
-async function doneBy(command: (session: Session) => Promise<void>): Promise<string> {
+async function recordChanges(command: (session: Session) => Promise<void>): Promise<string> {
   const { session, done } = cluster({ project: async () => "shop" });
   await command(session);
   return done.join("; ");
 }
 
 const upWith = (options: Parameters<typeof up>[1], ...names: string[]) =>
-  doneBy((session) => up(session, { detach: true, ...options }, names));
+  recordChanges((session) => up(session, { detach: true, ...options }, names));
 
 t.test("up with names submits them and their dependencies, and removes nothing", async (t) => {
   t.equal(await upWith({}, "web"), "apply api db web");
@@ -122,10 +126,13 @@ t.test("down warns about orphans, except with names or --remove-orphans", async 
 
 t.test("down -v deletes only volumes created for the services and not shared", async (t) => {
   t.equal(
-    await doneBy((session) => down(session, { volumes: true }, ["db"])),
+    await recordChanges((session) => down(session, { volumes: true }, ["db"])),
     "remove db; delete shop_data",
   );
-  t.equal(await doneBy((session) => down(session, { volumes: true }, ["web"])), "remove web");
+  t.equal(
+    await recordChanges((session) => down(session, { volumes: true }, ["web"])),
+    "remove web",
+  );
 });
 
 t.test("down -v deletes nothing if declined or if a node is unreachable", async (t) => {
@@ -138,22 +145,22 @@ t.test("down -v deletes nothing if declined or if a node is unreachable", async 
 
 t.test("stop without names stops the project, and fails outside one", async (t) => {
   const stop = (session: Session) => controlServices(session, "stop", [], { detach: true });
-  t.equal(await doneBy(stop), "stop web; stop db; stop debug; stop old");
+  t.equal(await recordChanges(stop), "stop web; stop db; stop debug; stop old");
   await t.rejects(stop(cluster().session), { code: "usage" });
 });
 
 t.test("pull exits with 10 and suggests --pull always for a newer image", async (t) => {
-  const said: unknown[] = [];
+  const output: unknown[] = [];
   const { session } = cluster({
-    note: (text) => said.push(text),
-    setExitCode: (code) => said.push(code),
+    note: (text) => output.push(text),
+    setExitCode: (code) => output.push(code),
   });
   await pull(session, ["web"], { file: ["compose.yaml"] });
-  t.match(said.join(""), /: skein up --pull always -f compose.yaml web\n10$/);
+  t.match(output.join(""), /: skein up --pull always -f compose.yaml web\n10$/);
 });
 
 t.test("pull does not report an image as current if the lookup failed", async (t) => {
-  const said: string[] = [];
+  const output: string[] = [];
   const call = async (route: string, { body }: Request) =>
     route === "applyServices"
       ? { changes: [], notices: body.pull ? ["No registry says"] : [] }
@@ -161,9 +168,9 @@ t.test("pull does not report an image as current if the lookup failed", async (t
         ? nothingToTakeOver
         : [];
   const client = { call } as unknown as Session["client"];
-  const session = quietSession(client, { workingDirectory, print: (text) => said.push(text) });
+  const session = quietSession(client, { workingDirectory, print: (text) => output.push(text) });
   await pull(session, ["web"], { file: ["compose.yaml"] });
-  t.match(said.join(""), /there may be newer ones/);
+  t.match(output.join(""), /there may be newer ones/);
 });
 
 t.test("logs distinguishes Docker's -n and kubectl's -p from a namespace", async (t) => {
@@ -179,14 +186,14 @@ t.test("logs distinguishes Docker's -n and kubectl's -p from a namespace", async
 
 t.test("up offers to stop Compose's containers, and stops them after a dry run", async (t) => {
   const upWith = async (flags: object, ask?: Session["ask"], writes?: string) => {
-    const { answers, done, session } = cluster(ask && { ask });
+    const { answers: responses, done, session } = cluster(ask && { ask });
     const containers = [{ id: "1", name: "shop-db-1", node: "n1", isRunning: true, writes }];
-    answers["planTakeover"] = () => ({
+    responses["planTakeover"] = () => ({
       ...nothingToTakeOver,
       steps: { ...nothingToTakeOver.steps, containers },
     });
-    answers["takeOver"] = () => done.push("stop");
-    answers["listServices"] = () => [];
+    responses["takeOver"] = () => done.push("stop");
+    responses["listServices"] = () => [];
     await up(session, { detach: true, ...flags }, ["db"]).catch(({ code }) => done.push(code));
     return done.join("; ");
   };

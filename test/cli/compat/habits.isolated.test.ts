@@ -20,23 +20,23 @@ const folder = t.testdir({ "compose.yaml": "services: {web: {image: web}}" });
 process.env["SKEIN_HOST"] = `${folder}/nobody.sock`;
 process.env["COMPOSE_FILE"] = `${folder}/compose.yaml`;
 
-const allOf = (command: Command): readonly Command[] => [
+const flattenCommands = (command: Command): readonly Command[] => [
   command,
-  ...command.commands.flatMap(allOf),
+  ...command.commands.flatMap(flattenCommands),
 ];
 
 /** Builds the real program with actions that only report the call. */
-function programThat(tell: (command: Command) => void): Command {
+function createStubProgram(onCall: (command: Command) => void): Command {
   const program = makeProgram("0");
   addDaemonCommand(program, { version: "0", mainPath: "" });
-  for (const command of allOf(program)) {
+  for (const command of flattenCommands(program)) {
     command.configureOutput({ writeOut: () => undefined, getOutHelpWidth: () => 80 });
-    if (command.commands.length === 0) command.action(() => tell(command));
+    if (command.commands.length === 0) command.action(() => onCall(command));
   }
   return program;
 }
 
-const program = programThat(() => undefined);
+const program = createStubProgram(() => undefined);
 
 /** Returns the parser's errors for a command line. */
 function problemsWith(argv: readonly string[]): readonly string[] {
@@ -62,7 +62,7 @@ function example(side: string): readonly string[] {
 /** Returns the command that runs, with its arguments and options, or else the hint. */
 async function outcome(line: string) {
   let called: unknown;
-  const fresh = programThat((command) => {
+  const fresh = createStubProgram((command) => {
     const { projectName: _, ...options } = command.optsWithGlobals();
     called = { words: [...commandPath(command), ...command.processedArgs.flat()], options };
   });
@@ -74,17 +74,18 @@ async function outcome(line: string) {
 
 t.test("every command alias matches its own pattern, and its replacement parses", async (t) => {
   for (const { title, names, aliases } of aliasTables) {
-    const problems = aliases.flatMap((habit) => {
-      const ours = example(habit.replacement ?? "");
-      const meant = translateCommandLine(program, example(`${names[0]} ${habit.pattern}`));
-      const said = meant?.kind === "run" ? meant.argv.join(" ") : (meant?.text ?? "");
+    const problems = aliases.flatMap((alias) => {
+      const native = example(alias.replacement ?? "");
+      const translation = translateCommandLine(program, example(`${names[0]} ${alias.pattern}`));
+      const output =
+        translation?.kind === "run" ? translation.argv.join(" ") : (translation?.text ?? "");
       const isReached =
-        habit.kind === "same"
-          ? said.replace(/^--here /, "") === ours.join(" ")
-          : said.includes(habit.note) && said.includes(ours.join(" "));
+        alias.kind === "same"
+          ? output.replace(/^--here /, "") === native.join(" ")
+          : output.includes(alias.note) && output.includes(native.join(" "));
       return [
-        ...(isReached ? [] : [`${habit.pattern} gives ${said}`]),
-        ...(habit.kind === "none" ? [] : problemsWith(ours)),
+        ...(isReached ? [] : [`${alias.pattern} gives ${output}`]),
+        ...(alias.kind === "none" ? [] : problemsWith(native)),
       ];
     });
     t.strictSame(problems, [], title);
@@ -97,13 +98,16 @@ t.test("every flag alias works in each spelling and on each of its commands", as
       const path = name.split(" ");
       const operands = resolveCommand(program, path).registeredArguments.map(() => "x");
       const lineWith = (flags: readonly string[]) => [...path, ...flags, ...operands];
-      return aliases.flatMap(({ pattern, replacement: ours = "" }) => {
+      return aliases.flatMap(({ pattern, replacement: native = "" }) => {
         const { names, value } = parseFlagPattern(pattern);
         const lines = names.map((flag) =>
           lineWith([value ? `${flag}=${value.split("|")[0]}` : flag]),
         );
         const unknown = lines.filter((line) => translateCommandLine(program, line) === undefined);
-        return [...unknown.map((line) => line.join(" ")), ...problemsWith(lineWith(example(ours)))];
+        return [
+          ...unknown.map((line) => line.join(" ")),
+          ...problemsWith(lineWith(example(native))),
+        ];
       });
     }),
   );
@@ -160,10 +164,10 @@ t.test("an exact alias runs the same command as the native syntax", async (t) =>
     "undo web": "rollback --unless-undone web",
     "job validate s.yml": "config -q -f s.yml",
   };
-  for (const [typed, ours] of Object.entries(cases)) {
+  for (const [typed, native] of Object.entries(cases)) {
     t.strictSame(
-      [await outcome(typed), typeof (await outcome(ours))],
-      [await outcome(ours), "object"],
+      [await outcome(typed), typeof (await outcome(native))],
+      [await outcome(native), "object"],
       typed,
     );
   }
@@ -202,8 +206,8 @@ t.test("an approximate alias is suggested with the user's arguments, and not run
     "rollout abort web": "rollback --unless-undone web",
     "login -u me -p hush registry.test": "registry login -u me --password-stdin registry.test",
   };
-  for (const [typed, ours] of Object.entries(cases)) {
-    t.equal(String(await outcome(typed)).split("Closest equivalent: skein ")[1], ours, typed);
+  for (const [typed, native] of Object.entries(cases)) {
+    t.equal(String(await outcome(typed)).split("Closest equivalent: skein ")[1], native, typed);
   }
 });
 
@@ -238,7 +242,7 @@ t.test("-f works after the command as well as before it", async (t) => {
 });
 
 t.test("with Compose's project flags, run and logs -n have Compose's meaning", async (t) => {
-  for (const [typed, ours] of Object.entries({
+  for (const [typed, native] of Object.entries({
     "-f s.yml -p blue run --rm web sh": "-f s.yml -p blue once --rm web sh",
     "run -f s.yml web sh": "-f s.yml once web sh",
     "-p blue logs -n 5 web": "-p blue logs --tail 5 web",
@@ -246,8 +250,8 @@ t.test("with Compose's project flags, run and logs -n have Compose's meaning", a
     "compose -p blue logs -n 5": "compose -p blue logs --tail 5",
     "docker logs -n 5 web": "logs --tail 5 web",
   })) {
-    const expected = await outcome(ours);
-    t.type(expected, "object", ours);
+    const expected = await outcome(native);
+    t.type(expected, "object", native);
     t.strictSame(await outcome(typed), expected, typed);
   }
   matchWhole(t, await outcome("-p run run web"), { words: ["run", "web"] });
@@ -260,7 +264,7 @@ t.test("with Compose's project flags, run and logs -n have Compose's meaning", a
 t.test("`job run` takes a Compose file if no job has that name", async (t) => {
   const calls = async (name: string, isJob: boolean) => {
     const called: string[] = [];
-    const fresh = programThat((command) => {
+    const fresh = createStubProgram((command) => {
       called.push(commandPath(command).join(" "));
       if (command.name() === "run" && !isJob) throw new CliError("not_found", "No such job.");
     });
@@ -310,9 +314,10 @@ t.test("a suggestion for another project's service names that project", async (t
 
 t.test("a suggestion is quoted so that a shell reads the original words", async (t) => {
   const words = ["it's", "$HOME; NAME", ">", ""];
-  const meant = translateCommandLine(program, ["compose", "run", "-P", "web", ...words]);
-  const offer = meant?.kind === "hint" ? meant.text.split("equivalent: skein ")[1] : "";
-  const read = execFileSync("sh", ["-c", `printf '%s\\n' ${offer}`], {
+  const translation = translateCommandLine(program, ["compose", "run", "-P", "web", ...words]);
+  const suggestion =
+    translation?.kind === "hint" ? translation.text.split("equivalent: skein ")[1] : "";
+  const read = execFileSync("sh", ["-c", `printf '%s\\n' ${suggestion}`], {
     encoding: "utf8",
     cwd: t.testdir(),
   });
@@ -338,8 +343,8 @@ t.test("a flag that limits a command's effect is never dropped", async (t) => {
     "compose --dry-run stop web",
     "compose --dry-run down -v",
   ]) {
-    const said = await outcome(line);
-    t.ok(typeof said === "string" && !said.includes("Closest equivalent"), line);
+    const output = await outcome(line);
+    t.ok(typeof output === "string" && !output.includes("Closest equivalent"), line);
   }
 });
 
@@ -355,7 +360,9 @@ t.test("a typo gets a spelling hint, and a partial alias lists its forms", async
 t.test(
   "help fits 80 columns, starts with the common commands, and groups every command",
   async (t) => {
-    const lines = allOf(program).flatMap((command) => command.helpInformation().split("\n"));
+    const lines = flattenCommands(program).flatMap((command) =>
+      command.helpInformation().split("\n"),
+    );
     t.strictSame(
       lines.filter((line) => line.length > 80),
       [],

@@ -21,17 +21,17 @@ function sessionIn(directory: string, send: ApiTransport["send"]): Session {
   };
 }
 
-function specOf(options: RunOptions, directory = "/", note: Session["note"] = () => undefined) {
-  const nobody = () => Promise.reject(new Error("unexpected request"));
-  const session = { ...sessionIn(directory, nobody), note };
-  const what = { image: "redis:7", command: ["echo", "$HOME"], name: "one", namespace: "shop" };
-  return buildOneOffSpec(session, what, options);
+function buildSpec(options: RunOptions, directory = "/", note: Session["note"] = () => undefined) {
+  const rejectRequest = () => Promise.reject(new Error("unexpected request"));
+  const session = { ...sessionIn(directory, rejectRequest), note };
+  const target = { image: "redis:7", command: ["echo", "$HOME"], name: "one", namespace: "shop" };
+  return buildOneOffSpec(session, target, options);
 }
 
 t.test("[D8] a one-off is a single-attempt job that starts attached", async (t) => {
   matchWhole(
     t,
-    await specOf({ rm: true, interactive: true, tty: true, env: ["A=$1", "HERE", "NONE"] }),
+    await buildSpec({ rm: true, interactive: true, tty: true, env: ["A=$1", "HERE", "NONE"] }),
     {
       ...{ namespace: "shop", name: "one", removedAtEnd: true },
       mode: { kind: "replicated-job", completions: 1, retries: 0 },
@@ -43,7 +43,7 @@ t.test("[D8] a one-off is a single-attempt job that starts attached", async (t) 
       },
     },
   );
-  const detached = await specOf({ detach: true });
+  const detached = await buildSpec({ detach: true });
   t.equal(detached.template.startsAttached, undefined);
   t.equal(detached.removedAtEnd, undefined);
 });
@@ -51,7 +51,7 @@ t.test("[D8] a one-off is a single-attempt job that starts attached", async (t) 
 t.test("run warns about unset variables and access to the host", async (t) => {
   const notes: string[] = [];
   const volume = ["/var/run/docker.sock:/var/run/docker.sock"];
-  await specOf({ env: ["HERE", "NONE"], volume }, "/", (text) => void notes.push(text));
+  await buildSpec({ env: ["HERE", "NONE"], volume }, "/", (text) => void notes.push(text));
   t.equal(notes.length, 3);
   t.match(notes[2], /^notice: .*docker\.sock/);
   t.equal(notes[0], "The variable NONE is not set here, so the command does not get it.\n");
@@ -65,7 +65,7 @@ t.test("run's flags map to manifest keys", async (t) => {
     ...{ cpus: "0.5", memory: "64m", constraint: ["node.hostname==n1"], workdir: "/w", user: "1" },
     entrypoint: "/run",
   };
-  matchWhole(t, await specOf(options, directory), {
+  matchWhole(t, await buildSpec(options, directory), {
     placement: { constraints: [{ key: "node.hostname", operator: "==", value: "n1" }] },
     ports: [{ target: 80, published: 8080 }],
     template: {
@@ -78,10 +78,10 @@ t.test("run's flags map to manifest keys", async (t) => {
 });
 
 t.test("--network attaches to an external network, without aliases", async (t) => {
-  const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version: "0.2.0" });
-  const session = sessionIn("/", async () => ({ status: 200, lines: Readable.from([answer]) }));
-  const what = { image: "redis:7", command: [], name: "one", namespace: "shop" };
-  const on = (network: string) => buildOneOffSpec(session, what, { network: [network] });
+  const response = JSON.stringify({ ...statusWith({ hasQuorum: true }), version: "0.2.0" });
+  const session = sessionIn("/", async () => ({ status: 200, lines: Readable.from([response]) }));
+  const target = { image: "redis:7", command: [], name: "one", namespace: "shop" };
+  const on = (network: string) => buildOneOffSpec(session, target, { network: [network] });
   t.strictSame((await on("shop_back")).network, {
     attachments: [{ key: "shop_back", name: "shop_back", isExternal: true }],
   });
@@ -89,7 +89,7 @@ t.test("--network attaches to an external network, without aliases", async (t) =
 });
 
 t.test("--restart selects the mode, and invalid flags are rejected", async (t) => {
-  const modeOf = (restart: string) => specOf({ detach: true, restart });
+  const modeOf = (restart: string) => buildSpec({ detach: true, restart });
   t.match(await modeOf("always"), {
     mode: { kind: "replicated", replicas: 1 },
     template: { restart: { condition: "any" } },
@@ -107,7 +107,7 @@ t.test("--restart selects the mode, and invalid flags are rejected", async (t) =
     [{ envFile: ["none.env"] }, /none\.env/],
   ];
   for (const [options, message] of refused) {
-    await t.rejects(specOf(options), { code: "usage", message });
+    await t.rejects(buildSpec(options), { code: "usage", message });
   }
 });
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { warnOfPrefixedVolumes } from "../../../src/cli/deploy/prefixed-volumes.ts";
-import { valid } from "../../compose/parse.ts";
+import { parseValid } from "../../compose/parse.ts";
 import { quietSession } from "../views.ts";
 
 /** Returns the warning for `-v shop_db:/n` in a namespace. */
@@ -10,7 +10,7 @@ async function warningIn(
   { existing = ["shop_db"], external = false } = {},
 ) {
   const mounts = ["shop_db:/n"];
-  const { services } = valid(
+  const { services } = parseValid(
     `{name: ${name}, services: {a: {image: x, volumes: ["${mounts}"]}}, volumes: {shop_db: {external: ${external}}}}`,
   );
   const volumes = existing.map((name) => ({ name, labels: { "skein.namespace": "shop" } }));

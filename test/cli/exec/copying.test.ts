@@ -26,10 +26,10 @@ import { parsePortPair } from "../../../src/cli/exec/port-forward/port-pairs.ts"
 import { codeOf } from "../../../src/lib/index.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
-const plainly = { keepsOwners: false, onSkipped: () => undefined };
+const defaults = { keepsOwners: false, onSkipped: () => undefined };
 
 t.test("the destination of a copy follows the rules of docker cp", async (t) => {
-  const landing = (
+  const destination = (
     from: string,
     kind: CopyEndpoint["kind"],
     to: string,
@@ -47,18 +47,18 @@ t.test("the destination of a copy follows the rules of docker cp", async (t) => 
       return codeOf(error);
     }
   };
-  t.equal(landing("a", "file", "b", undefined), "/d b");
-  t.equal(landing("a", "file", "b/", undefined), "not_found");
-  t.equal(landing("a", "file", "b", "file"), "/d b");
-  t.equal(landing("a", "file", "b/", "file"), "conflict");
-  t.equal(landing("a", "file", "b", "folder"), "/d/b a");
-  t.equal(landing("a", "file", "b", "other"), "usage");
-  t.equal(landing("a", "folder", "b/", undefined), "/d b");
-  t.equal(landing("a/.", "folder", "b", undefined), "/d b");
-  t.equal(landing("a", "folder", "b", "file"), "conflict");
-  t.equal(landing("a/", "folder", "b", "folder"), "/d/b a");
-  t.equal(landing("a/.", "folder", "b", "folder"), "/d/b .");
-  t.equal(landing("/", "folder", "b", "folder"), "/d/b .");
+  t.equal(destination("a", "file", "b", undefined), "/d b");
+  t.equal(destination("a", "file", "b/", undefined), "not_found");
+  t.equal(destination("a", "file", "b", "file"), "/d b");
+  t.equal(destination("a", "file", "b/", "file"), "conflict");
+  t.equal(destination("a", "file", "b", "folder"), "/d/b a");
+  t.equal(destination("a", "file", "b", "other"), "usage");
+  t.equal(destination("a", "folder", "b/", undefined), "/d b");
+  t.equal(destination("a/.", "folder", "b", undefined), "/d b");
+  t.equal(destination("a", "folder", "b", "file"), "conflict");
+  t.equal(destination("a/", "folder", "b", "folder"), "/d/b a");
+  t.equal(destination("a/.", "folder", "b", "folder"), "/d/b .");
+  t.equal(destination("/", "folder", "b", "folder"), "/d/b .");
 });
 
 t.test("packing and unpacking preserves bytes, modes, times and links", async (t) => {
@@ -74,8 +74,8 @@ t.test("packing and unpacking preserves bytes, modes, times and links", async (t
   linkSync(join(from, "run"), join(from, "same"));
   symlinkSync("../nowhere", join(from, "link"));
   chmodSync(join(from, "closed"), 0o555);
-  const archive = packPath(from, { name: "a", ...plainly });
-  await unpack(archive, { folder: to, name: "b", root: "a", ...plainly });
+  const archive = packPath(from, { name: "a", ...defaults });
+  await unpack(archive, { folder: to, name: "b", root: "a", ...defaults });
   const stat = (name: string) => lstatSync(join(to, "b", name));
   t.strictSame(readdirSync(join(to, "b")), ["closed", "empty", "link", "run", "same"]);
   t.ok(readFileSync(join(to, "b", "closed", long)).equals(large));
@@ -89,17 +89,17 @@ t.test("packing stops when the reader does, and rejects a name that is not UTF-8
   const from = shortDirectory(t);
   writeFileSync(join(from, "large"), Buffer.alloc(5_000_000));
   let chunks = 0;
-  for await (const _ of packPath(from, { name: ".", ...plainly })) {
+  for await (const _ of packPath(from, { name: ".", ...defaults })) {
     chunks += 1;
     if (chunks === 3) break;
   }
   writeFileSync(Buffer.from(`${from}/caf\xe9`, "latin1"), "");
-  await t.rejects(buffer(packPath(from, { name: ".", ...plainly })), /"caf.*is not UTF-8/);
+  await t.rejects(buffer(packPath(from, { name: ".", ...defaults })), /"caf.*is not UTF-8/);
 });
 
 type Entry = Partial<Header> & { readonly name: string };
 
-function archiveOf(entries: readonly Entry[]): AsyncIterable<Uint8Array> {
+function createArchive(entries: readonly Entry[]): AsyncIterable<Uint8Array> {
   const archive = pack();
   for (const entry of entries) {
     if (entry.type === undefined) archive.entry({ ...entry }, "theirs");
@@ -110,12 +110,12 @@ function archiveOf(entries: readonly Entry[]): AsyncIterable<Uint8Array> {
 }
 
 /** Creates a destination, and files next to it that must not change. */
-function scene(t: Test) {
+function setUp(t: Test) {
   const top = shortDirectory(t);
   const [folder, outside] = [join(top, "to"), join(top, "outside")];
   for (const path of [folder, outside]) mkdirSync(path);
   for (const path of [folder, outside]) writeFileSync(join(path, "kept"), "ours");
-  const look = () =>
+  const snapshot = () =>
     [top, outside, join(outside, "kept"), join(folder, "kept")].map((path) => {
       const stats = lstatSync(path);
       return [
@@ -124,7 +124,7 @@ function scene(t: Test) {
         stats.isFile() ? readFileSync(path, "utf8") : readdirSync(path),
       ];
     });
-  return { folder, outside, look };
+  return { folder, outside, look: snapshot };
 }
 
 t.test("no archive changes anything outside its destination", async (t) => {
@@ -149,24 +149,24 @@ t.test("no archive changes anything outside its destination", async (t) => {
     "a file over a link": [[toKept, { name: "a/out", mode: 0o707 }], undefined],
   };
   for (const [what, [entries, refusal]] of Object.entries(cases)) {
-    const { folder, look } = scene(t);
-    const before = look();
-    const unpacking = unpack(archiveOf(entries), { folder, name: "a", root: "a", ...plainly });
+    const { folder, look: snapshot } = setUp(t);
+    const before = snapshot();
+    const unpacking = unpack(createArchive(entries), { folder, name: "a", root: "a", ...defaults });
     if (refusal === undefined) await unpacking;
     else await t.rejects(unpacking, refusal, what);
-    t.strictSame(look(), before, what);
+    t.strictSame(snapshot(), before, what);
   }
 });
 
 t.test("an interrupted copy keeps the file that it would replace", async (t) => {
-  const { folder } = scene(t);
-  const whole = await buffer(archiveOf([{ name: "kept" }]));
+  const { folder } = setUp(t);
+  const whole = await buffer(createArchive([{ name: "kept" }]));
   async function* broken() {
     yield whole.subarray(0, 515);
     await new Promise((resolve) => setImmediate(resolve));
     throw new Error("the line is cut");
   }
-  await t.rejects(unpack(broken(), { folder, name: "kept", root: "kept", ...plainly }), /is cut/);
+  await t.rejects(unpack(broken(), { folder, name: "kept", root: "kept", ...defaults }), /is cut/);
   t.strictSame(readdirSync(folder), ["kept"]);
   t.equal(readFileSync(join(folder, "kept"), "utf8"), "ours");
 });

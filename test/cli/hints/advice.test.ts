@@ -34,7 +34,7 @@ import {
 
 /** Fakes a cluster with these responses. `transcript` records output and request bodies. */
 function sessionWith(more: Record<string, unknown>, overrides: Partial<Session> = {}) {
-  const answers: Record<string, unknown> = {
+  const responses: Record<string, unknown> = {
     status: statusWith({ hasQuorum: true }),
     listServices: [serviceView()],
     listTasks: [taskView()],
@@ -43,35 +43,32 @@ function sessionWith(more: Record<string, unknown>, overrides: Partial<Session> 
     planTakeover: nothingToTakeOver,
     ...more,
   };
-  const told: string[] = [];
+  const transcript: string[] = [];
   const call = async (route: string, { body }: { readonly body?: unknown }) => {
-    if (body !== undefined) told.push(JSON.stringify(body));
-    if (answers[route] instanceof Error) throw answers[route];
-    if (route === "listTasks" && told.includes('{"action":"stop"}') && more["isForgotten"])
+    if (body !== undefined) transcript.push(JSON.stringify(body));
+    if (responses[route] instanceof Error) throw responses[route];
+    if (route === "listTasks" && transcript.includes('{"action":"stop"}') && more["isForgotten"])
       return [];
-    return answers[route] ?? { changes: [], removed: [], volumes: [], unnamedVolumesOn: [] };
+    return responses[route] ?? { changes: [], removed: [], volumes: [], unnamedVolumesOn: [] };
   };
-  const tell = (text: string) => told.push(text);
+  const record = (text: string) => transcript.push(text);
   const client = { call } as unknown as Session["client"];
-  return { ...quietSession(client, { note: tell, print: tell, ...overrides }), told };
+  return { ...quietSession(client, { note: record, print: record, ...overrides }), transcript };
 }
 
 t.test("start replaces exited tasks, and leaves running ones alone", async (t) => {
   const restart = { ...template().restart, condition: "none" as const };
   const once = serviceView({ spec: serviceSpec({ template: template({ restart }) }) });
-  const started = async (...statuses: readonly ("completed" | "failed" | "running")[]) => {
+  const start = async (...statuses: readonly ("completed" | "failed" | "running")[]) => {
     const listTasks = statuses.map((status) => taskView({ status }));
     const session = sessionWith({ listServices: [once], listTasks, isForgotten: true });
     await controlServices(session, "start", ["web"], { detach: true });
-    return session.told.join("");
+    return session.transcript.join("");
   };
-  t.match(await started("completed"), /"stop".*"start"/);
-  t.match(await started("failed"), /"stop".*"start"/);
-  t.notMatch(await started("running"), '"stop"');
-  t.match(
-    await started("completed", "running"),
-    /web.1 exited.*skein restart shop\/web\n.*"start"/,
-  );
+  t.match(await start("completed"), /"stop".*"start"/);
+  t.match(await start("failed"), /"stop".*"start"/);
+  t.notMatch(await start("running"), '"stop"');
+  t.match(await start("completed", "running"), /web.1 exited.*skein restart shop\/web\n.*"start"/);
 });
 
 t.test("stop, rm and scale warn about an unreachable node", async (t) => {
@@ -83,10 +80,10 @@ t.test("stop, rm and scale warn about an unreachable node", async (t) => {
     (session: Session) => scale(session, ["web=0"], { detach: true }),
   ];
   for (const command of commands) {
-    const run = async (answers: Record<string, unknown>) => {
-      const session = sessionWith({ listTasks: [], ...answers });
+    const run = async (responses: Record<string, unknown>) => {
+      const session = sessionWith({ listTasks: [], ...responses });
       await command(session);
-      return session.told.join("");
+      return session.transcript.join("");
     };
     t.match(
       await run({ listNodes, listTasks: [lost] }),
@@ -98,10 +95,10 @@ t.test("stop, rm and scale warn about an unreachable node", async (t) => {
 });
 
 t.test("stop reports completion only if it is confirmed", async (t) => {
-  const run = async (flags: { detach?: boolean }, answers = {}) => {
-    const session = sessionWith({ listTasks: [], ...answers });
+  const run = async (flags: { detach?: boolean }, responses = {}) => {
+    const session = sessionWith({ listTasks: [], ...responses });
     await controlServices(session, "stop", ["web"], flags);
-    return session.told.at(-1);
+    return session.transcript.at(-1);
   };
   t.equal(await run({}), "stopped shop/web\n");
   t.equal(await run({ detach: true }), "stopping shop/web\n");
@@ -180,8 +177,8 @@ t.test("a drain blocked by a volume suggests the copy command", async (t) => {
     return nowMs;
   };
   const drainBeside = (...volumes: readonly object[]) => {
-    const answers = { setEligibility: node, getNode: node, listNodes, listVolumes: { volumes } };
-    return drainNode(sessionWith(answers, { now }), "n1", {});
+    const responses = { setEligibility: node, getNode: node, listNodes, listVolumes: { volumes } };
+    return drainNode(sessionWith(responses, { now }), "n1", {});
   };
   const copy = { name: "shop_data", node: "m3", services: [] };
   await t.rejects(drainBeside(), /\n {2}shop\/web\.1 stays until its replacement is ready/);
@@ -212,23 +209,23 @@ t.test("draining a failed node reports that it stays drained", async (t) => {
 t.test("a sidecar's name selects its pod, but cannot stop it", async (t) => {
   const pod = { main: "app", others: [{ ...template(), name: "exporter", role: "companion" }] };
   const spec = serviceSpec({ template: Object.assign(template(), { pod }) });
-  const answers = { listServices: [serviceView({ spec })] };
+  const responses = { listServices: [serviceView({ spec })] };
   const found = async (text: string) => {
-    const { service, task, sidecar } = await resolveTaskSelector(sessionWith(answers), text);
+    const { service, task, sidecar } = await resolveTaskSelector(sessionWith(responses), text);
     return [service.name, task, sidecar];
   };
   t.strictSame(await found("exporter"), ["web", undefined, "exporter"]);
   t.strictSame(await found("shop/exporter.2"), ["web", "web.2", "exporter"]);
   t.strictSame(await found("app"), ["web", undefined, undefined]);
-  const steered = async (action: "restart" | "stop", ...names: readonly string[]) => {
-    const session = sessionWith(answers);
+  const control = async (action: "restart" | "stop", ...names: readonly string[]) => {
+    const session = sessionWith(responses);
     await controlServices(session, action, names, { detach: true });
-    return session.told.join("");
+    return session.transcript.join("");
   };
-  t.match(await steered("restart", "exporter"), /in the pod of shop\/web.*restarting shop\/web/s);
-  await t.rejects(steered("stop", "exporter"), { code: "usage", message: /skein stop shop\/web$/ });
-  t.equal(await steered("stop", "exporter", "web"), '{"action":"stop"}stopping shop/web\n');
-  await t.rejects(scale(sessionWith(answers), ["exporter=0"], {}), /skein scale shop\/web=0$/);
+  t.match(await control("restart", "exporter"), /in the pod of shop\/web.*restarting shop\/web/s);
+  await t.rejects(control("stop", "exporter"), { code: "usage", message: /skein stop shop\/web$/ });
+  t.equal(await control("stop", "exporter", "web"), '{"action":"stop"}stopping shop/web\n');
+  await t.rejects(scale(sessionWith(responses), ["exporter=0"], {}), /skein scale shop\/web=0$/);
 });
 
 t.test("findTask prefers a task on a reachable node", async (t) => {
@@ -236,7 +233,7 @@ t.test("findTask prefers a task on a reachable node", async (t) => {
     taskView({ status: "running", nodeId: "n2", node: "n2" }),
     taskView({ status: "running", name: "web.2" }),
   ];
-  const taken = async (status: "ready" | "suspect", hasQuorum: boolean) => {
+  const select = async (status: "ready" | "suspect", hasQuorum: boolean) => {
     const listNodes = [
       nodeDetail({ isSelf: true }),
       nodeDetail({ id: "n2", status, isSelf: false }),
@@ -244,9 +241,9 @@ t.test("findTask prefers a task on a reachable node", async (t) => {
     const session = sessionWith({ listTasks, listNodes, status: statusWith({ hasQuorum }) });
     return (await findTask(session, "web")).name;
   };
-  t.equal(await taken("ready", true), "web.1");
-  t.equal(await taken("suspect", true), "web.2");
-  t.equal(await taken("ready", false), "web.2");
+  t.equal(await select("ready", true), "web.1");
+  t.equal(await select("suspect", true), "web.2");
+  t.equal(await select("ready", false), "web.2");
 });
 
 t.test("ps distinguishes the tasks of two job runs", async (t) => {
@@ -260,7 +257,7 @@ t.test("an undo to the current revision succeeds, as in kubectl", async (t) => {
     sessionWith({ serviceHistory: [], rollBackService: uncodedProblem("conflict", message) });
   const session = refusing("Revision 2 is what shop/web runs already.");
   await rollBack(session, "web", { unlessUndone: true, to: "2" });
-  t.match(session.told.join(""), "runs already. Nothing is changed.");
+  t.match(session.transcript.join(""), "runs already. Nothing is changed.");
   await t.rejects(rollBack(session, "web", { to: "2" }), { code: "conflict" });
   const raced = refusing("shop/web was changed meanwhile.");
   await t.rejects(rollBack(raced, "web", { unlessUndone: true, to: "2" }), { code: "conflict" });
@@ -276,7 +273,10 @@ t.test("a one-off warns if its dependencies cannot be compared with the folder",
   const manifest = readManifest(session, {}, files);
   const needed = manifest.services;
   await checkOutdated(session, manifest, { needed, deployed: [serviceView()], files });
-  t.match(session.told.join(""), "could not be compared with this folder: Not with this token.");
+  t.match(
+    session.transcript.join(""),
+    "could not be compared with this folder: Not with this token.",
+  );
 });
 
 t.test("recreating a job suggests job run", async (t) => {
@@ -286,24 +286,24 @@ t.test("recreating a job suggests job run", async (t) => {
   const session = sessionWith({});
   const change = { namespace: "shop", name: "web", action: "none" as const, details: [] };
   await restartUnchanged(session, [change], { before, isDryRun: false });
-  t.match(session.told.join(""), /^notice: web is a job.*skein job run shop\/web\n$/);
+  t.match(session.transcript.join(""), /^notice: web is a job.*skein job run shop\/web\n$/);
 });
 
 t.test("restart notes that a service has no replicas", async (t) => {
   const spec = serviceSpec({ mode: { kind: "replicated", replicas: 0 } });
   const session = sessionWith({ listServices: [serviceView({ spec })] });
   await controlServices(session, "restart", ["web"], { detach: true });
-  t.match(session.told.join(""), "has no replicas");
+  t.match(session.transcript.join(""), "has no replicas");
 });
 
 t.test("why says that a service is stopped, or has no replicas", async (t) => {
   const view = { service: "shop/web", rollout: "", leader: "n1", revision: 1, index: 1 };
   const lists = { tasks: [], pending: [], nodes: [], events: [], unreachable: [] };
   const run = async (spec: ServiceSpec) => {
-    const answers = { listServices: [serviceView({ spec })], why: { ...view, ...lists } };
-    const session = sessionWith(answers);
+    const responses = { listServices: [serviceView({ spec })], why: { ...view, ...lists } };
+    const session = sessionWith(responses);
     await why(session, "web");
-    return session.told.join("");
+    return session.transcript.join("");
   };
   t.match(await run(serviceSpec({ isStopped: true })), "stopped. To run it: skein start shop/web");
   t.match(await run(serviceSpec({ mode: { kind: "replicated", replicas: 0 } })), "shop/web=1");
@@ -328,7 +328,7 @@ t.test("scale without = suggests the corrected arguments", async (t) => {
 t.test("ls marks an update that is paused", async (t) => {
   const session = sessionWith({ listServices: [serviceView({ rollout: "paused" })] });
   await listServices(session);
-  t.match(session.told.join(""), "0/2 (update paused)");
+  t.match(session.transcript.join(""), "0/2 (update paused)");
 });
 
 t.test("run asks before treating a service name as an image", async (t) => {
@@ -354,7 +354,7 @@ t.test("outside a project, run points out a service named like the image", async
     const listServices = [serviceView({ image })];
     const session = sessionWith({ listServices }, { project: async () => undefined });
     await noteServiceAsImage(session, "web");
-    return session.told.join("");
+    return session.transcript.join("");
   };
   t.match(await run("nginx:1"), "not as the service shop/web");
   t.notMatch(await run("web:1"), "notice");
@@ -386,5 +386,5 @@ t.test("logout distinguishes a namespace's login from none at all", async (t) =>
   await t.rejects(logOut(session, "registry.test"), {
     message: /has no login that all namespaces share/,
   });
-  t.match(session.told.join(""), /-n shop/);
+  t.match(session.transcript.join(""), /-n shop/);
 });

@@ -9,10 +9,14 @@ import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 
 /** Every command that a message suggests must work as printed. */
 
-type Message = { readonly text: string; readonly parts: readonly string[]; readonly place: string };
+type Message = {
+  readonly text: string;
+  readonly parts: readonly string[];
+  readonly location: string;
+};
 
 /** Extracts a file's strings. `\ue000` marks each interpolation, whose code is in `parts`. */
-function messagesOf(path: string): readonly Message[] {
+function extractMessages(path: string): readonly Message[] {
   const source = ts.createSourceFile(
     path,
     readFileSync(path, "utf8"),
@@ -22,7 +26,7 @@ function messagesOf(path: string): readonly Message[] {
   const found: Message[] = [];
   const add = (node: ts.Node, text: string, parts: readonly string[] = []) => {
     const { line } = source.getLineAndCharacterOfPosition(node.getStart(source));
-    found.push({ text, parts, place: `${path}:${line + 1}` });
+    found.push({ text, parts, location: `${path}:${line + 1}` });
   };
   const visit = (node: ts.Node): void => {
     if (ts.isStringLiteral(node) || ts.isNoSubstitutionTemplateLiteral(node)) add(node, node.text);
@@ -37,10 +41,10 @@ function messagesOf(path: string): readonly Message[] {
   return found;
 }
 
-type Given = { readonly words: readonly string[]; readonly place: string };
+type Suggested = { readonly words: readonly string[]; readonly location: string };
 
 /** Finds commands at the start of a text or after a colon, comma or bracket. */
-function commandsIn({ text, parts, place }: Message): readonly Given[] {
+function commandsIn({ text, parts, location }: Message): readonly Suggested[] {
   return [...text.matchAll(/(?<=[:;,] |\(|^)skein ([a-z][^:;,()\n`"]*)/g)].map((match) => {
     const start = match.index + "skein ".length;
     let filledIn = (text.slice(0, start).match(/\ue000/g) ?? []).length;
@@ -49,15 +53,15 @@ function commandsIn({ text, parts, place }: Message): readonly Given[] {
       if (!word.includes("\ue000")) return word;
       return word.replace(/\ue000/g, () => `{${parts[filledIn++]}}`);
     });
-    return { words, place };
+    return { words, location };
   });
 }
 
 const files = globSync("src/**/*.{ts,mjs}", { cwd: new URL("../../..", import.meta.url).pathname });
-const given = files
+const suggested = files
   // Skip certificate subjects, key labels and the text of the manifest reference.
   .filter((path) => !/^src\/(?:transport\/io|compose|model\/spec)\//.test(path))
-  .flatMap((path) => messagesOf(path).flatMap(commandsIn))
+  .flatMap((path) => extractMessages(path).flatMap(commandsIn))
   // Skip the name of the generated manifest, and versioned key derivation labels.
   .filter(({ words }) => words.join(" ") !== "run" && !/^\d+$/.test(words.at(-1) ?? ""));
 
@@ -94,35 +98,35 @@ const aboutServices =
   /^(?:logs|ps|why|history|scale|rm|restart|start|stop|rollback|events|exec|(?:rollout|job|cron) \w+) /;
 
 t.test("every command in a message parses", async (t) => {
-  t.ok(given.length > 60, `${given.length} commands were found`);
-  for (const { words, place } of given) {
-    t.equal(await problemWith(words), undefined, `${place}: skein ${words.join(" ")}`);
+  t.ok(suggested.length > 60, `${suggested.length} commands were found`);
+  for (const { words, location } of suggested) {
+    t.equal(await problemWith(words), undefined, `${location}: skein ${words.join(" ")}`);
   }
 });
 
 t.test("commands in messages qualify a service with its namespace", async (t) => {
-  const some = given.filter(({ words }) => aboutServices.test(`${words.join(" ")} `));
+  const some = suggested.filter(({ words }) => aboutServices.test(`${words.join(" ")} `));
   t.ok(some.length > 20);
-  for (const { words, place } of some) {
+  for (const { words, location } of some) {
     const line = words.join(" ");
-    t.notMatch(line, /(?<!\/)\{(?:[\w.]+\.)?name\}/, `${place}: skein ${line}`);
+    t.notMatch(line, /(?<!\/)\{(?:[\w.]+\.)?name\}/, `${location}: skein ${line}`);
   }
 });
 
 t.test("suggested commands repeat the user's --host", async (t) => {
-  const here = (text: string, asked = { host: "n2:7946" }) => qualifyCommands(text, asked);
+  const qualify = (text: string, flags = { host: "n2:7946" }) => qualifyCommands(text, flags);
   t.equal(
-    here("There is none. See: skein ls, skein ps a/b"),
+    qualify("There is none. See: skein ls, skein ps a/b"),
     "There is none. See: skein --host n2:7946 ls, skein --host n2:7946 ps a/b",
   );
-  t.equal(here("web waits (skein why a/web)"), "web waits (skein --host n2:7946 why a/web)");
+  t.equal(qualify("web waits (skein why a/web)"), "web waits (skein --host n2:7946 why a/web)");
   t.equal(
-    here("Run this on another one: `skein node rm n2`"),
+    qualify("Run this on another one: `skein node rm n2`"),
     "Run this on another one: `skein node rm n2`",
   );
-  t.match(here("Publish another port, or remove that: skein rm a/b"), "skein --host n2:7946 rm");
-  t.match(here("To move it there: skein volume copy v --to n3"), "skein --host n2:7946 volume");
-  t.equal(here("Join with: skein daemon --join a"), "Join with: skein daemon --join a");
+  t.match(qualify("Publish another port, or remove that: skein rm a/b"), "skein --host n2:7946 rm");
+  t.match(qualify("To move it there: skein volume copy v --to n3"), "skein --host n2:7946 volume");
+  t.equal(qualify("Join with: skein daemon --join a"), "Join with: skein daemon --join a");
   t.equal(qualifyCommands("See: skein ls", {}), "See: skein ls");
   t.equal(
     qualifyCommands("See: skein ls", { host: "/a b/s", tokenFile: "t" }),
@@ -134,14 +138,14 @@ t.test("suggested commands repeat the user's --host", async (t) => {
 t.test("suggested commands repeat the user's file and project flags", async (t) => {
   const after = (line: string, text: string) => {
     const program = makeProgram("0");
-    let said = "";
+    let output = "";
     for (const command of program.commands) {
       command.action(() => {
-        said = qualifyCommands(text, resolveOptions(command));
+        output = qualifyCommands(text, resolveOptions(command));
       });
     }
     program.parse(line.split(" "), { from: "user" });
-    return said;
+    return output;
   };
   t.equal(after("lint -f c.yml", "or see `skein convert`"), "or see `skein -f c.yml convert`");
   t.equal(

@@ -33,7 +33,7 @@ import { readSettings } from "../../../src/node/settings.ts";
 
 /** Tests that need no systemd. test/e2e/install/service.long.test.ts covers the rest. */
 
-const shipped = readFileSync(new URL("../../../deploy/skein.service", import.meta.url), "utf8");
+const template = readFileSync(new URL("../../../deploy/skein.service", import.meta.url), "utf8");
 const program = new Command();
 addDaemonCommand(program, { version: "0", mainPath: "" });
 const options = program.commands[0]?.options ?? [];
@@ -66,7 +66,7 @@ t.test("settings round-trip through the environment file, or are rejected", asyn
 
 function setupOf(t: Test, unit: string, dropIns: Record<string, string> = {}) {
   const at = t.testdir({ unit, dropIns, more: "# SKEIN_NAMES=off\nSKEIN_TIMING=wan\n" });
-  return readSetup(shipped, options, {
+  return readSetup(template, options, {
     unit: `${at}/unit`,
     dropIns: `${at}/dropIns`,
     settings: `${at}/none`,
@@ -74,7 +74,7 @@ function setupOf(t: Test, unit: string, dropIns: Record<string, string> = {}) {
 }
 
 const unitWith = (rest: string) =>
-  shipped.replace(/^EnvironmentFile.*\n/m, "").replace(/skein daemon$/m, (start) => start + rest);
+  template.replace(/^EnvironmentFile.*\n/m, "").replace(/skein daemon$/m, (start) => start + rest);
 
 t.test("taking over a hand-written unit keeps its settings and other directives", async (t) => {
   const { variables, dropIns } = setupOf(
@@ -103,7 +103,7 @@ t.test("taking over a hand-written unit keeps its settings and other directives"
   t.equal(setupOf(t, unitWith(link)).dropIns.size, 0, "except the link of earlier packages");
   const later = { "a.conf": "[Service]\nEnvironment=A=b" };
   t.equal(
-    setupOf(t, renderUnit(shipped, "/data", "/copy/bin/skein"), later).dropIns.size,
+    setupOf(t, renderUnit(template, "/data", "/copy/bin/skein"), later).dropIns.size,
     0,
     "a generated unit is not taken over",
   );
@@ -124,9 +124,9 @@ t.test("the program is copied once, and a failure restores the previous state", 
   const first = realpathSync(at.command);
   t.equal(statSync(first).mode & 0o122, 0o100);
   t.strictSame(await steps(), []);
-  const ledFrom = (from?: string) => isDelegatedUpgrade({ SKEIN_INSTALLED: from }, at);
+  const isDelegatedFrom = (from?: string) => isDelegatedUpgrade({ SKEIN_INSTALLED: from }, at);
   t.strictSame(
-    await Promise.all([dirname(dirname(first)), root, undefined].map(ledFrom)),
+    await Promise.all([dirname(dirname(first)), root, undefined].map(isDelegatedFrom)),
     [true, false, false],
     "an upgraded version is not a new package",
   );
@@ -151,7 +151,7 @@ t.test("the program is copied once, and a failure restores the previous state", 
 });
 
 /** Replaces a system program with a shell script for the duration of the test. */
-function standIn(t: Test, name: string, lines: string): void {
+function stubProgram(t: Test, name: string, lines: string): void {
   const directory = t.testdir();
   writeFileSync(join(directory, name), `#!/bin/sh\n${lines}`, { mode: 0o755 });
   const { PATH: before } = process.env;
@@ -160,7 +160,7 @@ function standIn(t: Test, name: string, lines: string): void {
 }
 
 t.test("an existing group gets no access, and is not removed", async (t) => {
-  standIn(t, "getent", '[ $1 = group ] && echo skein:x:7: || echo "knitter:x:7:7::/:"');
+  stubProgram(t, "getent", '[ $1 = group ] && echo skein:x:7: || echo "knitter:x:7:7::/:"');
   t.equal(await chooseDefaultGroup(), undefined);
   t.strictSame(await planGroupRemoval({}), []);
   t.strictSame(
@@ -174,7 +174,7 @@ t.test(
   "findUnit uses the path that systemd reports",
   { skip: existsSync(installPaths.unit) && "this host has the service" },
   async (t) => {
-    standIn(t, "systemctl", `echo ${import.meta.filename}`);
+    stubProgram(t, "systemctl", `echo ${import.meta.filename}`);
     t.equal(await findUnit(), import.meta.filename);
   },
 );

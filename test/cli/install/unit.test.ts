@@ -11,7 +11,7 @@ function setting(section: string, key: string): string | undefined {
   return new RegExp(`^${key}=(.*)$`, "m").exec(text)?.[1];
 }
 
-function isStartedAgain(code: string): boolean {
+function isRestarted(code: string): boolean {
   const last = setting("Service", "RestartPreventExitStatus")?.split(" ") ?? [];
   return !last.includes(String(exitCodeOf(new CodedError(code, "It ends."))));
 }
@@ -20,14 +20,14 @@ t.test("systemd keeps restarting a daemon after a transient failure", async (t) 
   t.equal(setting("Unit", "StartLimitIntervalSec"), "0");
   t.equal(setting("Service", "Restart"), "always");
   for (const code of ["storage_failed", "port_taken", "unreachable", "engine_unreachable"]) {
-    t.ok(isStartedAgain(code), code);
+    t.ok(isRestarted(code), code);
   }
 });
 
 t.test(
   "systemd does not restart a duplicate node, which would take over at the original's restart",
   async (t) => {
-    t.notOk(isStartedAgain("forbidden"));
+    t.notOk(isRestarted("forbidden"));
   },
 );
 

@@ -31,11 +31,11 @@ t.test("CPUs, sizes and ages are formatted compactly", async (t) => {
 });
 
 t.test("recover is not suggested while a quorum of voters is alive", async (t) => {
-  const told = (votersAlive: number) =>
+  const describe = (votersAlive: number) =>
     describeMissingLeader({ hasQuorum: false, voters: 3, maxVoters: 3, votersAlive });
-  t.match(told(1), /^1 of 3 voters, no quorum; .* skein recover$/);
-  t.match(told(2), /^2 of 3 voters, but no leader;/);
-  t.notMatch(told(3), /recover/);
+  t.match(describe(1), /^1 of 3 voters, no quorum; .* skein recover$/);
+  t.match(describe(2), /^2 of 3 voters, but no leader;/);
+  t.notMatch(describe(3), /recover/);
 });
 
 t.test("durations", async (t) => {

@@ -12,7 +12,7 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
-import { reportOf } from "../../model/state/reports.ts";
+import { reportEntry } from "../../model/state/reports.ts";
 import { quietSession } from "../views.ts";
 
 t.test("any node reports the pulls of all nodes with their sizes", async (t) => {
@@ -23,11 +23,11 @@ t.test("any node reports the pulls of all nodes with their sizes", async (t) => 
     ...applyAll([put], clusterOf(...names)),
     tasks: new Map(tasks.map((each) => [each.id, each])),
   });
-  const reports = new Map(names.map((name) => reportOf(name, { runtime: "docker" })));
+  const reports = new Map(names.map((name) => reportEntry(name, { runtime: "docker" })));
   const observations = new Cell({ ...noObservations, reports });
   const hub = createMemoryNetwork();
   const { signal } = new AbortController();
-  const machines = names.map((node, index) => {
+  const nodes = names.map((node, index) => {
     const peers = new ImagePeers({
       clock: systemClock,
       network: hub.join(nodeId(node)),
@@ -35,27 +35,27 @@ t.test("any node reports the pulls of all nodes with their sizes", async (t) => 
       observations,
     });
     const parts = { state, peers, signal } as unknown as ImageDeps;
-    const bringer = new ImageFetcher(parts);
+    const fetcher = new ImageFetcher(parts);
     const progress = { bytes: (index + 1) * 2 ** 20, totalBytes: 8 * 2 ** 20 };
-    bringer.transfers = () => [{ image: "web:1", node, from: null, step: "pulling", ...progress }];
-    serveImages(parts, bringer);
+    fetcher.transfers = () => [{ image: "web:1", node, from: null, step: "pulling", ...progress }];
+    serveImages(parts, fetcher);
     return bindHandlers(imageHandlers, parts);
   });
 
-  const toldBy = async ({ imageTransfers }: (typeof machines)[number]) => {
+  const watchThrough = async ({ imageTransfers }: (typeof nodes)[number]) => {
     const call = (_route: string, request: never) => imageTransfers.handle(request);
     const lines: string[] = [];
-    const looked = Promise.withResolvers<void>();
+    const polled = Promise.withResolvers<void>();
     const note = (line: string) => {
       lines.push(line.trim());
-      looked.resolve();
+      polled.resolve();
     };
     const session = quietSession({ call } as unknown as Session["client"], { note });
     using _watch = watchTransfers(session, { namespace: "shop" });
-    await looked.promise;
+    await polled.promise;
     return lines;
   };
-  for (const lines of await Promise.all(machines.map(toldBy))) {
+  for (const lines of await Promise.all(nodes.map(watchThrough))) {
     t.strictSame(lines, [
       "0.0s  web:1 from its registry to n1: 1 MiB of 8 MiB",
       "0.0s  web:1 from its registry to n2: 2 MiB of 8 MiB",

@@ -13,7 +13,7 @@ import { serviceView, taskView } from "../views.ts";
 
 const main = new URL("../../../src/main.mjs", import.meta.url).pathname;
 /** Clears the screen, sets the title and forges a table row. */
-const steering = "\u001b[2J\u001b]0;gone\u0007\r\nweb.2  running\u009b31m";
+const controlCodes = "\u001b[2J\u001b]0;gone\u0007\r\nweb.2  running\u009b31m";
 
 /** Runs the real command against a fake daemon that returns this container output. */
 async function run(t: Test, argv: readonly string[], { isTerminal = false } = {}) {
@@ -22,8 +22,8 @@ async function run(t: Test, argv: readonly string[], { isTerminal = false } = {}
   const socketPath = join(directory, "skein.sock");
   const quorum = { hasQuorum: true, voters: 1, maxVoters: 3, votersAlive: 1 };
   const server = createServer(({ url = "" }, response) => {
-    const answers = {
-      "/v1/tasks": [taskView({ message: steering })],
+    const responses = {
+      "/v1/tasks": [taskView({ message: controlCodes })],
       "/v1/services": [serviceView()],
       "/v1/logs": {
         time: "",
@@ -31,13 +31,13 @@ async function run(t: Test, argv: readonly string[], { isTerminal = false } = {}
         task: "web.1",
         node: "n1",
         stream: "stdout",
-        text: steering,
+        text: controlCodes,
       },
       "/v1/status": { quorum },
     };
-    const found = Object.entries(answers).find(([path]) => url.startsWith(path));
+    const found = Object.entries(responses).find(([path]) => url.startsWith(path));
     if (found === undefined) response.statusCode = 404;
-    response.end(JSON.stringify(found?.[1] ?? { code: "not_found", detail: steering }));
+    response.end(JSON.stringify(found?.[1] ?? { code: "not_found", detail: controlCodes }));
   });
   server.listen(socketPath);
   await once(server, "listening");
@@ -68,12 +68,12 @@ t.test("control codes from a container are escaped", async (t) => {
 t.test("JSON output escapes control codes without changing the value", async (t) => {
   const { stdout } = await skein(t, "ps", "--json");
   t.notMatch(stdout, /(?!\n)\p{Cc}/u);
-  t.equal(JSON.parse(stdout)[0].message, steering);
+  t.equal(JSON.parse(stdout)[0].message, controlCodes);
 });
 
 t.test("logs are passed to a pipe unchanged", async (t) => {
   const { stdout } = await skein(t, "logs", "web");
-  t.equal(stdout, `web.1 (n1) | ${steering}\n`);
+  t.equal(stdout, `web.1 (n1) | ${controlCodes}\n`);
 });
 
 t.test("text without control codes is unchanged", async (t) => {
@@ -97,12 +97,12 @@ t.test("exec and run warn about piped input without -i", async (t) => {
     await once(child, "close");
     return stderr;
   };
-  const told = /^Piped input does not reach the command\. To pass it on, add -i\.$/m;
-  t.match(await stderrWith("dump", "exec", "db", "import"), told);
-  t.match(await stderrWith("dump", "run", "db", "import"), told);
-  t.notMatch(await stderrWith("dump", "exec", "-i", "db", "import"), told);
-  t.notMatch(await stderrWith("empty", "exec", "db", "import"), told);
-  t.notMatch(await stderrWith("/dev/null", "exec", "db", "import"), told);
+  const warning = /^Piped input does not reach the command\. To pass it on, add -i\.$/m;
+  t.match(await stderrWith("dump", "exec", "db", "import"), warning);
+  t.match(await stderrWith("dump", "run", "db", "import"), warning);
+  t.notMatch(await stderrWith("dump", "exec", "-i", "db", "import"), warning);
+  t.notMatch(await stderrWith("empty", "exec", "db", "import"), warning);
+  t.notMatch(await stderrWith("/dev/null", "exec", "db", "import"), warning);
 });
 
 const needsScript = { skip: !existsSync("/usr/bin/script") && "needs script(1) for a terminal" };
@@ -123,7 +123,7 @@ t.test(
 
 t.test("the daemon's log at a terminal shows control codes as text", async (t) => {
   const line = formatLogLine(
-    JSON.stringify({ time: 0, level: 40, msg: "failed", error: steering }),
+    JSON.stringify({ time: 0, level: 40, msg: "failed", error: controlCodes }),
   );
   t.notMatch(line, /(?!\n)\p{Cc}/u);
 });

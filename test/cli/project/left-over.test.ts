@@ -15,17 +15,19 @@ services:
 /**
  * Returns the warnings of `skein up` and `skein plan` when the daemon reports these other services.
  */
-async function notesOf(t: Test, others: readonly string[], text = file) {
+async function collectWarnings(t: Test, others: readonly string[], text = file) {
   const client = createApiClient({
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
-        const answer =
+        const response =
           path === "/v1/status"
             ? statusWith({ hasQuorum: true })
             : { ...nothingToTakeOver, index: 1, changes: [], others };
         yield JSON.stringify(
-          path === "/v1/plan" ? { ...answer, services: [], pending: [], isComplete: true } : answer,
+          path === "/v1/plan"
+            ? { ...response, services: [], pending: [], isComplete: true }
+            : response,
         );
       })(),
     }),
@@ -37,18 +39,18 @@ async function notesOf(t: Test, others: readonly string[], text = file) {
     note: (line) => line.includes(" in cluster ") || notes.push(line),
   });
   await up(session, { detach: true });
-  const ofUp = notes.splice(0);
+  const upWarnings = notes.splice(0);
   await up(session, { dryRun: true });
-  t.strictSame(notes.splice(0), ofUp, "a dry run warns the same");
+  t.strictSame(notes.splice(0), upWarnings, "a dry run warns the same");
   await plan(session, {});
-  t.strictSame(notes.splice(0), ofUp, "plan warns the same");
+  t.strictSame(notes.splice(0), upWarnings, "plan warns the same");
   await plan(session, { kill: ["n1"] });
   t.strictSame(notes, [], "there are no orphans without a file");
-  return ofUp;
+  return upWarnings;
 }
 
 t.test("orphaned services are listed with the command that removes them", async (t) => {
-  t.strictSame(await notesOf(t, ["shop/old", "shop/nightly"]), [
+  t.strictSame(await collectWarnings(t, ["shop/old", "shop/nightly"]), [
     'warning: not in the file, and still in namespace "shop": old, nightly. If they are no longer needed: skein rm shop/old shop/nightly\n',
   ]);
 });
@@ -62,18 +64,18 @@ t.test("services deployed from another folder are not suggested for removal", as
 });
 
 t.test("services of another profile are not orphans", async (t) => {
-  t.strictSame(await notesOf(t, ["shop/debug"]), []);
+  t.strictSame(await collectWarnings(t, ["shop/debug"]), []);
 });
 
 t.test("conflicting profiles cause neither an error nor a warning", async (t) => {
   const text = `${file}  a: {image: a, ports: ["80:80"], profiles: [a]}
   b: {image: b, ports: ["80:80"], profiles: [b]}
 `;
-  t.strictSame(await notesOf(t, ["shop/a"], text), []);
+  t.strictSame(await collectWarnings(t, ["shop/a"], text), []);
 });
 
 t.test("a long list of orphans is truncated", async (t) => {
-  const [note] = await notesOf(
+  const [note] = await collectWarnings(
     t,
     Array.from({ length: 30 }, (_, index) => `shop/old${index}`),
   );

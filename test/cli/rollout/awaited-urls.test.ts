@@ -16,13 +16,13 @@ t.test("up waits for a certificate, and reports only the first few failures", as
   const failing = Array.from({ length: 7 }, (_, i) =>
     route(`${i}.test`, { state: "failing", problem }),
   );
-  const answers = [
+  const responses = [
     [route("a.test", { state: "pending" })],
     [route("a.test", { state: "valid" }, "https"), ...failing],
   ];
   const notes: string[] = [];
   const session = {
-    client: { call: async () => answers.shift() },
+    client: { call: async () => responses.shift() },
     note: (text: string) => notes.push(text),
   } as unknown as Session;
   const view = {

@@ -57,13 +57,13 @@ function failure(object: string, message: string): EventsView["events"][number] 
 
 /** Creates a session whose daemon returns these documents in order, by path. */
 function sessionWith(
-  answers: Readonly<Record<string, readonly unknown[]>>,
+  responses: Readonly<Record<string, readonly unknown[]>>,
   streamDelayMs = 0,
 ): Session {
   let nowMs = 0;
   /** The number of status requests. The last status repeats. */
-  let asked = 0;
-  const { "/v1/status": statuses = [statusWith({ hasQuorum: true })], ...others } = answers;
+  let statusRequests = 0;
+  const { "/v1/status": statuses = [statusWith({ hasQuorum: true })], ...others } = responses;
   const left = new Map(Object.entries(others).map(([path, documents]) => [path, [...documents]]));
   const client = createApiClient({
     send: async ({ path }) => {
@@ -73,8 +73,8 @@ function sessionWith(
         status: 200,
         lines: (async function* () {
           if (plain === "/v1/status") {
-            yield JSON.stringify(statuses[Math.min(asked, statuses.length - 1)]);
-            asked += 1;
+            yield JSON.stringify(statuses[Math.min(statusRequests, statuses.length - 1)]);
+            statusRequests += 1;
             return;
           }
           if (isStream && streamDelayMs > 0) await sleep(streamDelayMs);
@@ -97,37 +97,40 @@ const update = { namespace: "shop", isUpdate: true };
 
 t.test("resubmitting the revision that was rolled back to succeeds", async (t) => {
   const back = service({ rollout: "rolled_back", desired: 1, running: 1, updated: 1 });
-  const answers = { [views]: [[back], [back], [back]], "/v1/events": [failures] };
+  const responses = { [views]: [[back], [back], [back]], "/v1/events": [failures] };
   const change = { namespace: "shop", name: "web", details: [], revision: 2 };
   const unchanged = { ...update, changes: [{ ...change, action: "none" as const }] };
-  matchWhole(t, await followRollout(sessionWith(answers), web, unchanged), [{ running: 1 }]);
+  matchWhole(t, await followRollout(sessionWith(responses), web, unchanged), [{ running: 1 }]);
 });
 
 t.test("an earlier rollback does not fail an unrelated change", async (t) => {
   const back = service({ rollout: "rolled_back", revision: 3, desired: 2, running: 1, updated: 1 });
   const grown = { ...back, running: 2, updated: 2 };
-  const answers = { [views]: [[back], [grown], [grown], [grown]], "/v1/events": [failures] };
+  const responses = { [views]: [[back], [grown], [grown], [grown]], "/v1/events": [failures] };
   const changesOf = (revision: number): readonly Change[] => [
     { namespace: "shop", name: "web", action: "update", details: ["replicas 1 -> 2"], revision },
   ];
   const scaled = { ...update, changes: changesOf(3) };
-  matchWhole(t, await followRollout(sessionWith(answers), web, scaled), [{ running: 2 }]);
+  matchWhole(t, await followRollout(sessionWith(responses), web, scaled), [{ running: 2 }]);
   const undone = { ...update, changes: changesOf(2) };
-  await t.rejects(followRollout(sessionWith(answers), web, undone), { code: "failed" });
+  await t.rejects(followRollout(sessionWith(responses), web, undone), { code: "failed" });
 });
 
 t.test("rollout status waits for an update that another command began", async (t) => {
   const begun = service({ running: 1, updated: 0 });
-  const told = async (end: ServiceView) => {
+  const run = async (end: ServiceView) => {
     const notes: string[] = [];
-    const answers = { "/v1/services": [[begun], [begun]], [views]: [[begun], [end], [end], [end]] };
-    const session = sessionWith({ ...answers, "/v1/events": [failures] });
+    const responses = {
+      "/v1/services": [[begun], [begun]],
+      [views]: [[begun], [end], [end], [end]],
+    };
+    const session = sessionWith({ ...responses, "/v1/events": [failures] });
     await awaitRollout({ ...session, note: (text) => void notes.push(text) }, ["web"]);
     return notes.at(-1);
   };
   const done = service({ running: 1, updated: 1 });
-  t.match(await told(done), /web: 1\/1 running\n$/);
-  await t.rejects(told({ ...done, rollout: "rolled_back", revision: 3 }), {
+  t.match(await run(done), /web: 1\/1 running\n$/);
+  await t.rejects(run({ ...done, rollout: "rolled_back", revision: 3 }), {
     code: "failed",
     message: /was rolled back.*\n {2}The image web:2 is not on this machine\.$/,
   });
@@ -174,27 +177,27 @@ t.test("rollout status of a scheduled job reports the outcome of its run", async
 
 t.test("scale reports a rollback that happens meanwhile", async (t) => {
   const back = service({ rollout: "rolled_back", running: 1, updated: 1 });
-  const told = async (first: ServiceView) => {
+  const run = async (first: ServiceView) => {
     const notes: string[] = [];
     const session = sessionWith({ [views]: [[first], [back], [back], [back]] });
     const note = (text: string) => void notes.push(text);
     await followRollout({ ...session, note }, web, { namespace: "shop", isUpdate: false });
     return notes.filter((text) => text.includes("rolled back")).length;
   };
-  t.strictSame([await told(service()), await told(back)], [1, 0]);
+  t.strictSame([await run(service()), await run(back)], [1, 0]);
 });
 
 t.test("start succeeds regardless of the last rollout", async (t) => {
   const back = service({ rollout: "rolled_back", revision: 3 });
   const started = { ...back, running: 1, updated: 1 };
-  const answers = {
+  const responses = {
     "/v1/services": [[back]],
     "/v1/services/shop/web/actions": [{ index: 9, changes: [] }],
     [views]: [[back], [started], [started], [started]],
     "/v1/events": [failures],
   };
-  await controlServices(sessionWith(answers), "start", ["web"], {});
-  const restarted = controlServices(sessionWith(answers), "restart", ["web"], {});
+  await controlServices(sessionWith(responses), "start", ["web"], {});
+  const restarted = controlServices(sessionWith(responses), "restart", ["web"], {});
   await t.rejects(restarted, { code: "failed" }, "a restart is an update");
 });
 
@@ -231,12 +234,12 @@ t.test("replicas that were scaled away are not reported as pending", async (t) =
 t.test("a paused canary does not hide unschedulable replicas", async (t) => {
   const waits = { rollout: "paused", pauseCause: "canary", desired: 9, updated: 1 } as const;
   const full = service({ ...waits, running: 1, pending: ["web.2 finds no node."] });
-  const crowded = sessionWith({
+  const fullCluster = sessionWith({
     [views]: [[full], [full], [full], [full]],
     [why]: [whyWaiting("unplaceable", "web.2 finds no node.")],
   });
   const scaled = { namespace: "shop", isUpdate: false };
-  await t.rejects(followRollout(crowded, web, scaled), { code: "not_placeable" });
+  await t.rejects(followRollout(fullCluster, web, scaled), { code: "not_placeable" });
 
   const proven = service({ ...waits, running: 9 });
   const session = sessionWith({ [views]: [[proven], [proven], [proven]] });
@@ -347,11 +350,11 @@ t.test("waiting fails if the service never appears", async (t) => {
 t.test("a superseded update is a conflict", async (t) => {
   const done = service({ revision: 3, running: 1, updated: 1 });
   const seen = sessionWith({ [views]: [[service()], [done], [done]] });
-  const overtaken = {
+  const superseded = {
     code: "conflict",
     message: /now at revision 3, and this command was waiting for revision 2/,
   };
-  await t.rejects(followRollout(seen, web, update), overtaken);
+  await t.rejects(followRollout(seen, web, update), superseded);
 
   const change: Change = {
     namespace: "shop",
@@ -362,7 +365,7 @@ t.test("a superseded update is a conflict", async (t) => {
   };
   const late = sessionWith({ [views]: [[done], [done]] });
   const changes = [change];
-  await t.rejects(followRollout(late, web, { ...update, changes }), overtaken, "before any view");
+  await t.rejects(followRollout(late, web, { ...update, changes }), superseded, "before any view");
 
   const scaled = sessionWith({ [views]: [[service()], [done], [done], [done]] });
   const options = { namespace: "shop", isUpdate: false };
@@ -447,8 +450,8 @@ t.test("one service's failure does not hide the outcome of the others", async (t
 const why = "/v1/services/shop/web/why";
 
 function whyWaiting(cause: PendingView["cause"], message: string): WhyView {
-  const place = { service: "shop/web", slot: 1, node: null };
-  const pending = [{ ...place, cause, message, nodes: [], wouldHelp: "" }];
+  const slot = { service: "shop/web", slot: 1, node: null };
+  const pending = [{ ...slot, cause, message, nodes: [], wouldHelp: "" }];
   const service = {
     service: "shop/web",
     revision: 2,
@@ -509,8 +512,8 @@ t.test("a restart backoff is reported as a failure, not as a lack of capacity", 
   });
 
   const full = whyWaiting("unplaceable", "shop/web.1 is pending: n1: no room.");
-  const crowded = sessionWith({ ...failing, [why]: [full] });
-  await t.rejects(followRollout(crowded, web, update), {
+  const fullCluster = sessionWith({ ...failing, [why]: [full] });
+  await t.rejects(followRollout(fullCluster, web, update), {
     code: "not_placeable",
     message: /not all of web.*when there is room\.\n {2}shop\/web\.1 is pending: n1: no room\.$/,
   });
@@ -552,12 +555,12 @@ t.test("waiting fails without a quorum, and does not blame old failures", async 
   const lost = statusWith({ hasQuorum: false });
   for (const running of [0, 1]) {
     const now = service({ running, updated: running });
-    const answers = {
+    const responses = {
       [views]: Array.from({ length: 10 }, () => [now]),
       "/v1/tasks": Array.from({ length: 10 }, () => [old]),
       "/v1/status": [lost],
     };
-    const followed = followRollout(sessionWith(answers), web, update);
+    const followed = followRollout(sessionWith(responses), web, update);
     const message = /^The cluster has no quorum: 1 of 3 voters, no quorum/;
     await t.rejects(followed, { code: "no_quorum", message }, `${running} of 1 run`);
   }
@@ -566,8 +569,8 @@ t.test("waiting fails without a quorum, and does not blame old failures", async 
 t.test("an election is not treated as a lost quorum", async (t) => {
   const done = service({ running: 1, updated: 1 });
   const [lost, found] = [false, true].map((hasQuorum) => statusWith({ hasQuorum, votersAlive: 2 }));
-  const answers = { [views]: Array(6).fill([done]), "/v1/status": [lost, found] };
-  matchWhole(t, await followRollout(sessionWith(answers), web, update), [{ running: 1 }]);
+  const responses = { [views]: Array(6).fill([done]), "/v1/status": [lost, found] };
+  matchWhole(t, await followRollout(sessionWith(responses), web, update), [{ running: 1 }]);
 });
 
 t.test("a late first view is not treated as a removal", async (t) => {

@@ -100,7 +100,10 @@ t.test("an unchanged service is watched only if it has not yet proved stable", a
 });
 
 t.test("starting a service with an anonymous volume prints a warning", async (t) => {
-  const said = /web: has an anonymous volume/;
-  t.match((await follow(always(up), () => ({ ...running, hasUnnamedVolumes: true }))).notes, said);
-  t.notMatch((await follow(always(up), () => running)).notes, said);
+  const warning = /web: has an anonymous volume/;
+  t.match(
+    (await follow(always(up), () => ({ ...running, hasUnnamedVolumes: true }))).notes,
+    warning,
+  );
+  t.notMatch((await follow(always(up), () => running)).notes, warning);
 });

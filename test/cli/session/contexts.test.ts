@@ -14,17 +14,17 @@ import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { encodeToken } from "../../../src/transport/token.ts";
 
-const tokenOf = (role: "node" | "admin") =>
+const createToken = (role: "node" | "admin") =>
   encodeToken({
     ...{ clusterId: "c1", role, tokenId: "a1", secret: "s".repeat(43), expiresAtMs: 7_200_000 },
     ...{ clusterPublicKey: "k".repeat(43), caFingerprint: "0".repeat(64) },
   });
 
 /** Creates a user with the contexts `prod`, which is current, and `lab`. */
-function user(t: Test) {
+function createUser(t: Test) {
   const HOME = t.testdir();
   const printed: string[] = [];
-  const environment = { HOME, SKEIN_TOKEN: `${tokenOf("admin")}\r\n` };
+  const environment = { HOME, SKEIN_TOKEN: `${createToken("admin")}\r\n` };
   const session = {
     environment,
     output: "table",
@@ -39,7 +39,7 @@ function user(t: Test) {
 }
 
 t.test("[M6] flags override variables, which override the current context", async (t) => {
-  const { environment } = user(t);
+  const { environment } = createUser(t);
   const cases: readonly (readonly [
     flags: object,
     variables: object,
@@ -76,13 +76,16 @@ t.test("[M6] flags override variables, which override the current context", asyn
 t.test(
   "contexts are listed without tokens, and a rejected change leaves the file intact",
   async (t) => {
-    const { session, environment, printed, file } = user(t);
+    const { session, environment, printed, file } = createUser(t);
     listContexts(session);
     t.match(printed.at(-1), /^prod +\* +10\.0\.0\.1, 10\.0\.0\.2, \[::1\]:7000 +shop +2h/m);
     listContexts({ ...session, output: "json" });
     t.notMatch(printed.join(""), /skein1_/);
     const before = readFileSync(file, "utf8");
-    const joining = { ...session, environment: { ...environment, SKEIN_TOKEN: tokenOf("node") } };
+    const joining = {
+      ...session,
+      environment: { ...environment, SKEIN_TOKEN: createToken("node") },
+    };
     t.throws(() => addContext(session, "prod", ["n1"], {}), /--replace/);
     t.throws(() => addContext(session, "local", ["n1"], {}), /Invalid context name/);
     t.throws(() => addContext(session, "new", ["n1:port"], {}), /Invalid address/);
@@ -102,7 +105,7 @@ t.test(
 t.test(
   "a world-readable, damaged or newer contexts file is rejected without quoting it",
   async (t) => {
-    const { environment, file } = user(t);
+    const { environment, file } = createUser(t);
     const good = readFileSync(file, "utf8");
     writeFileSync(file, `\uFEFF${good.replaceAll("\n", "\r\n")}`);
     t.equal(selectContext({}, environment)?.name, "prod", "a BOM and CRLF are accepted");
@@ -127,10 +130,10 @@ t.test(
 t.test(
   "[M6] x-context matches the cluster's name, or the context's if the cluster has none",
   async (t) => {
-    const isRefused = (wanted: string, clusterName: string | undefined, context?: string) => {
+    const isRefused = (expected: string, clusterName: string | undefined, context?: string) => {
       const status = { clusterId: "c1", clusterName, node: { name: "n1" }, nodes: { total: 1 } };
       const session = { context, client: { call: async () => status } } as unknown as Session;
-      return checkTargetCluster(session, wanted).then(
+      return checkTargetCluster(session, expected).then(
         () => false,
         ({ code }) => code === "conflict",
       );

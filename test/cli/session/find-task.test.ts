@@ -18,10 +18,10 @@ function sessionWith(names: readonly string[]): Session {
   const client = createApiClient({
     send: async ({ path }) => {
       const service = new URL(path, "http://skein").searchParams.get("service") ?? "";
-      const answer = path.startsWith("/v1/services")
+      const response = path.startsWith("/v1/services")
         ? names.map((name) => serviceView({ name }))
         : [taskOf(service, 1), taskOf(service, 2)];
-      return { status: 200, lines: Readable.from([JSON.stringify(answer)]) };
+      return { status: 200, lines: Readable.from([JSON.stringify(response)]) };
     },
   });
   return quietSession(client);

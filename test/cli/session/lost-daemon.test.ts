@@ -50,7 +50,7 @@ async function sessionWith(
   return { session: quietSession(createApiClient(socketTransport(socketPath))), socketPath };
 }
 
-async function failureOf(work: Promise<unknown>): Promise<unknown> {
+async function catchError(work: Promise<unknown>): Promise<unknown> {
   return await work.then(
     () => undefined,
     (error: unknown) => error,
@@ -65,11 +65,11 @@ t.test("a stream from a killed daemon fails with the daemon's address", async (t
     logs: logs(session, ["web"], { follow: true }),
   };
   for (const [command, work] of Object.entries(followed)) {
-    const failure = await failureOf(work);
+    const failure = await catchError(work);
     t.match(failure, { message: `Lost the connection to the daemon at ${socketPath}` }, command);
     t.equal(exitCodeOf(failure), 9, command);
   }
-  t.match(await failureOf(followed.up), { message: /was accepted and continues.*another node/ });
+  t.match(await catchError(followed.up), { message: /was accepted and continues.*another node/ });
 });
 
 t.test("a stream from a stopping daemon fails instead of ending normally", async (t) => {
@@ -77,36 +77,36 @@ t.test("a stream from a stopping daemon fails instead of ending normally", async
   const rollout = followRollout(session, new Set(["web"]), { namespace: "shop", isUpdate: true });
   const stopping = { code: "unreachable", message: /is shutting down.*another node/ };
   await t.rejects(rollout, stopping);
-  const asked = { code: "unreachable", message: /is shutting down/ };
-  await t.rejects(events(session, [], { follow: true }), asked);
-  await t.rejects(logs(session, [], { follow: true }), asked);
+  const expected = { code: "unreachable", message: /is shutting down/ };
+  await t.rejects(events(session, [], { follow: true }), expected);
+  await t.rejects(logs(session, [], { follow: true }), expected);
 });
 
 t.test("Ctrl-C ends a followed stream silently with 130", async (t) => {
   const { socketPath } = await sessionWith(t, "continues");
   for (const command of ["logs", "events"]) {
     const child = spawn(process.execPath, [main, command, "-f", "--host", socketPath]);
-    let said = "";
+    let stderr = "";
     child.stderr.on("data", (text) => {
-      said += text;
+      stderr += text;
     });
     await once(child.stdout, "data");
     child.kill("SIGINT");
     t.strictSame(await once(child, "close"), [130, null], command);
-    t.equal(said, "", command);
+    t.equal(stderr, "", command);
   }
 });
 
 t.test("Ctrl-C ends the wait for a change, and reports that the change continues", async (t) => {
   const { socketPath } = await sessionWith(t, "continues");
   const child = spawn(process.execPath, [main, "restart", "shop/web", "--host", socketPath]);
-  let said = "";
+  let stderr = "";
   child.stderr.on("data", (text) => {
-    said += text;
+    stderr += text;
   });
   // The first output shows that the change was accepted.
   await once(child.stdout, "data");
   child.kill("SIGINT");
   t.strictSame(await once(child, "close"), [130, null]);
-  t.match(said, /^skein: Detached\. The accepted change continues\. See: skein .*ls$/m);
+  t.match(stderr, /^skein: Detached\. The accepted change continues\. See: skein .*ls$/m);
 });

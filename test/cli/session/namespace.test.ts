@@ -7,7 +7,7 @@ import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession } from "../views.ts";
 
 /** Returns the error of a command that reaches no daemon. */
-async function failureOf(...args: readonly string[]): Promise<unknown> {
+async function catchError(...args: readonly string[]): Promise<unknown> {
   const program = makeProgram("0.0.0");
   return await program.parseAsync([...args, "--host", "/nowhere.sock"], { from: "user" }).then(
     () => undefined,
@@ -20,13 +20,13 @@ t.test("every command rejects an invalid namespace and quotes it", async (t) => 
   for (const command of commands) {
     for (const namespace of ["Staging", "a/b", "_a", "", "a".repeat(64)]) {
       t.match(
-        await failureOf(...command, "-n", namespace),
+        await catchError(...command, "-n", namespace),
         { code: "usage", message: `Invalid namespace name "${namespace}"` },
         `${command.join(" ")} -n ${namespace}`,
       );
     }
   }
-  t.match(await failureOf("ls", "-n", "staging_2-b"), { code: "unreachable" });
+  t.match(await catchError("ls", "-n", "staging_2-b"), { code: "unreachable" });
 });
 
 t.test("namespaces from the environment are validated too", async (t) => {
@@ -43,9 +43,9 @@ t.test("namespaces from the environment are validated too", async (t) => {
     else process.env["SKEIN_NAMESPACE"] = before;
   });
   process.env["SKEIN_NAMESPACE"] = "Staging";
-  t.match(await failureOf("ls"), { code: "usage", message: 'namespace name "Staging"' });
+  t.match(await catchError("ls"), { code: "usage", message: 'namespace name "Staging"' });
   process.env["SKEIN_NAMESPACE"] = "";
-  t.match(await failureOf("ls"), { code: "unreachable" });
+  t.match(await catchError("ls"), { code: "unreachable" });
 });
 
 t.test("ns ls -n lists one namespace, which must exist", async (t) => {
@@ -68,7 +68,7 @@ t.test("a command that acts on all namespaces refuses -n", async (t) => {
     ["image", "prune"],
     ["prometheus", "out"],
   ]) {
-    t.match(await failureOf(...command, "-n", "shop"), {
+    t.match(await catchError(...command, "-n", "shop"), {
       code: "usage",
       message: "cannot be limited to shop",
     });

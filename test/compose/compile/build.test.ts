@@ -2,7 +2,7 @@ import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { toDockerBuildCommand } from "../../../src/features/images/io/deploy/build-call.ts";
 import { refreshAfterMs } from "../../../src/model/spec/index.ts";
-import { problemsOf, valid, web, webFile } from "../parse.ts";
+import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
 const project = `
 name: shop
@@ -20,7 +20,7 @@ services:
   base: {build: "https://git.example.com/base.git#main"}
 secrets: {token: {environment: TOKEN}}
 `;
-const manifest = valid(project, { environment: { SET: "yes" } });
+const manifest = parseValid(project, { environment: { SET: "yes" } });
 
 t.test(
   "builds get image names, follow their bases, and round-trip through rendering",
@@ -29,7 +29,7 @@ t.test(
       manifest.builds?.map(({ image }) => image),
       ["shop-base", "shop-web"],
     );
-    t.strictSame(valid(renderManifestText(manifest)), manifest);
+    t.strictSame(parseValid(renderManifestText(manifest)), manifest);
   },
 );
 
@@ -63,7 +63,7 @@ t.test(
       "sub/a.yaml": "services: {a: {build: ./a}, b: {build: {}}, c: {build: 'git@example.com:c'}}",
       "sub/b.yaml": "services: {a: {build: {target: test}}}",
     };
-    const { builds } = valid("include: [{path: [sub/a.yaml, sub/b.yaml]}]", {
+    const { builds } = parseValid("include: [{path: [sub/a.yaml, sub/b.yaml]}]", {
       readFile: (path) => files[path],
     });
     t.strictSame(
@@ -86,7 +86,7 @@ t.test("an invalid build is rejected", async (t) => {
     ["build: {tags: [--push]}", "is not a valid image tag"],
     ["platform: linux/arm64\nbuild: {platforms: [linux/amd64]}", "one of `build.platforms`"],
   ] as const) {
-    t.match(problemsOf(webFile(lines)).join(), problem);
+    t.match(findProblems(webFile(lines)).join(), problem);
   }
 });
 

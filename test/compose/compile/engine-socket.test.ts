@@ -1,9 +1,9 @@
 import t from "tap";
 import { matchWhole } from "../../match-whole.ts";
-import { valid } from "../parse.ts";
+import { parseValid } from "../parse.ts";
 
-function noticesOf(mount: string, image = "tool") {
-  const { notices } = valid(`
+function collectNotices(mount: string, image = "tool") {
+  const { notices } = parseValid(`
 services: {tool: {image: ${image}, volumes: [${mount}]}}
 volumes: {run: {driver_opts: {type: none, o: bind, device: /run}}}`);
   return notices.filter((each) => each.includes("sees only"));
@@ -22,11 +22,13 @@ t.test("every form of engine socket mount gets a notice about its limits", async
     "run:/host",
   ];
   for (const mount of mounts) {
-    matchWhole(t, noticesOf(mount), [/docker\.sock.*own node.*`container_name`.*`skein exec`/]);
+    matchWhole(t, collectNotices(mount), [
+      /docker\.sock.*own node.*`container_name`.*`skein exec`/,
+    ]);
   }
-  t.strictSame(noticesOf("/run/dbus:/a, /var/log:/b, ./run:/c, .:/d"), []);
+  t.strictSame(collectNotices("/run/dbus:/a, /var/log:/b, ./run:/c, .:/d"), []);
 });
 
 t.test("the notice names what replaces a well-known tool", async (t) => {
-  matchWhole(t, noticesOf("/run/docker.sock:/s", "containrrr/watchtower"), [/--pull always/]);
+  matchWhole(t, collectNotices("/run/docker.sock:/s", "containrrr/watchtower"), [/--pull always/]);
 });

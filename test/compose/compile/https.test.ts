@@ -1,7 +1,7 @@
 import t from "tap";
 import { renderManifest } from "../../../src/compose/render/render-manifest.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { problemsOf, valid, web, webFile } from "../parse.ts";
+import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
 const withRule = (keys: string) =>
   `name: shop\n${webFile(`x-ingress: [{ host: a.test, port: 80, ${keys} }]`)}secrets:
@@ -12,7 +12,7 @@ const withRule = (keys: string) =>
 t.test(
   "a custom certificate refers to secrets without mounting them, and round-trips",
   async (t) => {
-    const manifest = valid(withRule("certificate: chain, key: key, https_redirect: false"));
+    const manifest = parseValid(withRule("certificate: chain, key: key, https_redirect: false"));
     const [service] = manifest.services;
     t.strictSame(service?.ingress[0]?.https, {
       certificate: "shop_chain",
@@ -20,7 +20,7 @@ t.test(
       redirects: false,
     });
     t.equal(service?.template.values, undefined);
-    t.strictSame(valid(JSON.stringify(renderManifest(manifest))).services, manifest.services);
+    t.strictSame(parseValid(JSON.stringify(renderManifest(manifest))).services, manifest.services);
   },
 );
 
@@ -28,7 +28,7 @@ t.test(
   "the default TLS mode is not stored, and uncloud's /https enables the redirect",
   async (t) => {
     const plain = { host: "a.test", path: "/", port: 80 };
-    t.strictSame(valid(withRule("tls: auto")).services[0]?.ingress, [plain]);
+    t.strictSame(parseValid(withRule("tls: auto")).services[0]?.ingress, [plain]);
     t.strictSame(web('x-ports: ["a.test:80/https"]').ingress, [
       { ...plain, https: { redirects: true } },
     ]);
@@ -36,12 +36,12 @@ t.test(
 );
 
 t.test("keys that contradict each other are refused", async (t) => {
-  matchWhole(t, problemsOf(withRule("certificate: chian")), [/did you mean `chain`/]);
-  matchWhole(t, problemsOf(withRule("key: key")), [/no `certificate`/]);
-  matchWhole(t, problemsOf(withRule("certificate: chain, tls: local")), [
+  matchWhole(t, findProblems(withRule("certificate: chian")), [/did you mean `chain`/]);
+  matchWhole(t, findProblems(withRule("key: key")), [/no `certificate`/]);
+  matchWhole(t, findProblems(withRule("certificate: chain, tls: local")), [
     /cannot be combined with/,
   ]);
-  matchWhole(t, problemsOf(withRule("https_redirect: true, tls: off")), [
+  matchWhole(t, findProblems(withRule("https_redirect: true, tls: off")), [
     /cannot be combined with/,
   ]);
 });

@@ -8,7 +8,7 @@ function parse(service: string) {
   return parseManifest({ files: [{ name: "c.yaml", text }], environment: {} });
 }
 
-function specOf(service: string): ServiceSpec {
+function compile(service: string): ServiceSpec {
   const parsed = parse(service);
   if (parsed.kind === "invalid") throw new Error(parsed.problems.map(formatProblem).join("\n"));
   const [spec] = parsed.manifest.services;
@@ -60,14 +60,14 @@ const valid: readonly {
 
 t.test("a job is compiled from Compose keys, with retries from its restart policy", async (t) => {
   for (const { service, mode, schedule } of valid) {
-    const spec = specOf(service.startsWith("{") ? `<<: ${service}` : service);
+    const spec = compile(service.startsWith("{") ? `<<: ${service}` : service);
     t.strictSame(spec.mode, mode, service);
     t.strictSame(spec.schedule, schedule, service);
     t.equal(spec.template.restart.condition, "none", "it is not restarted in place");
   }
 });
 
-const wrong: readonly (readonly [string, RegExp])[] = [
+const invalid: readonly (readonly [string, RegExp])[] = [
   ["x-schedule: 0 3 * *", /c\.yaml:4:17: .*`x-schedule` must be a schedule.*five fields/s],
   ["x-schedule: {cron: '@daily', timezone: Mars}", /time zone such as `Europe\/Berlin`/],
   ["x-schedule: {timezone: UTC}", /`x-schedule\.cron` must be a schedule such as/],
@@ -88,7 +88,7 @@ const wrong: readonly (readonly [string, RegExp])[] = [
 ];
 
 t.test("invalid job settings are rejected with their position", async (t) => {
-  for (const [service, message] of wrong) {
+  for (const [service, message] of invalid) {
     const parsed = parse(service);
     const text = parsed.kind === "invalid" ? parsed.problems.map(formatProblem).join("\n") : "";
     t.match(text, message, service);

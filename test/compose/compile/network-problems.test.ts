@@ -1,19 +1,23 @@
 import t, { type Test } from "tap";
-import { problemsOf, valid, webFile } from "../parse.ts";
+import { findProblems, parseValid, webFile } from "../parse.ts";
 
 /** Lines of `web`, the text after `db`, and the one expected message. */
 type Case = readonly [lines: string, rest: string, expected: RegExp];
 
 const lenient = { allowIgnored: true };
 const file = (lines: string, rest: string) => `${webFile(lines)}  db: {image: db}\n${rest}`;
-const usual = (keys: string) => `networks: {default: {${keys}}}`;
-const option = (text: string) => usual(`driver_opts: {com.docker.network.bridge.${text}}`);
+const defaultNetwork = (keys: string) => `networks: {default: {${keys}}}`;
+const option = (text: string) => defaultNetwork(`driver_opts: {com.docker.network.bridge.${text}}`);
 const fixed = "networks: {default: {ipv4_address: 10.5.0.2}}";
-const subnet = usual("ipam: {driver: default, config: [{subnet: 10.5.0.0/16}]}");
+const subnet = defaultNetwork("ipam: {driver: default, config: [{subnet: 10.5.0.0/16}]}");
 
-function check(t: Test, cases: readonly Case[], say: (text: string) => readonly string[]): void {
+function check(
+  t: Test,
+  cases: readonly Case[],
+  diagnose: (text: string) => readonly string[],
+): void {
   for (const [lines, rest, expected] of cases) {
-    const [first, ...others] = say(file(lines, rest));
+    const [first, ...others] = diagnose(file(lines, rest));
     t.match(first, expected);
     t.strictSame(others, []);
   }
@@ -22,7 +26,7 @@ function check(t: Test, cases: readonly Case[], say: (text: string) => readonly 
 t.test("Invalid or unsafe network settings are rejected even with allowIgnored", async (t) => {
   const cases: readonly Case[] = [
     ["networks: [frnt]", "networks: {front: }", /4:16: .* not declared; did you mean `front`/],
-    ["", usual("driver: macvlan"), /`driver: macvlan` gives .* LAN.*`network_mode: host`/],
+    ["", defaultNetwork("driver: macvlan"), /`driver: macvlan` gives .* LAN.*`network_mode: host`/],
     ["", option("enable_icc: false"), /`enable_icc` restricts .* `x-network.allow`/],
     ["", option("enable_ip_masquerade: 'false'"), /write `internal: true`/],
     ["", option("host_binding_ipv4: 127.0.0.1"), /`host_binding_ipv4` restricts/],
@@ -70,7 +74,7 @@ t.test("Invalid or unsafe network settings are rejected even with allowIgnored",
       /port 53\/udp is already used/,
     ],
   ];
-  check(t, cases, (text) => problemsOf(text, lenient));
+  check(t, cases, (text) => findProblems(text, lenient));
 });
 
 t.test(
@@ -89,8 +93,8 @@ t.test(
       ],
       ["environment: {TRUSTED: 10.5.0.0/24}", subnet, /relies on `10.5.0.0`, but `ipam`/],
     ];
-    check(t, cases, problemsOf);
-    check(t, cases, (text) => valid(text, lenient).notices);
+    check(t, cases, findProblems);
+    check(t, cases, (text) => parseValid(text, lenient).notices);
   },
 );
 
@@ -98,7 +102,7 @@ t.test("Network settings that behave differently than in Compose get a notice", 
   const cases: readonly Case[] = [
     [`${fixed}\ndns: [10.5.0.22, 110.5.0.2]`, "", /`ipv4_address` has no effect/],
     ["command: default", subnet, /`ipam` has no effect/],
-    ["", usual("driver: weave, attachable: true"), /`driver` has no effect/],
+    ["", defaultNetwork("driver: weave, attachable: true"), /`driver` has no effect/],
     ["", option("enable_icc: true"), /`driver_opts` has no effect/],
     ["deploy: {endpoint_mode: dnsrr}", "", /is read as `vip`.*`tasks.NAME`/],
     ["network_mode: host\nports: ['80:80']", "", /5:13: no port is published/],
@@ -106,10 +110,10 @@ t.test("Network settings that behave differently than in Compose get a notice", 
     ["network_mode: bridge", "", /is read as the network `default`/],
     ["network_mode: service:db\nnetworks: [default]", "", /the container uses the network of `db`/],
     ["ports: ['80:80']\nx-network: {allow: []}", "", /open to everyone, despite `x-network.allow`/],
-    ["ports: ['80:80']", usual("internal: true"), /open to everyone, despite `internal`/],
+    ["ports: ['80:80']", defaultNetwork("internal: true"), /open to everyone, despite `internal`/],
     ["networks: [a]\nx-network: {allow: [db]}", "networks: {a: }", /shares no network/],
     ["links: [dv]", "", /no service `dv` in this file to link to; did you mean `db`/],
     ["", "  Web: {image: a}", /6:3: `web` and `Web` have the same DNS name.*; rename one/],
   ];
-  check(t, cases, (text) => valid(text).notices);
+  check(t, cases, (text) => parseValid(text).notices);
 });

@@ -2,18 +2,18 @@ import { deepStrictEqual } from "node:assert";
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { containersOf, formatSpecDiff } from "../../../src/model/spec/index.ts";
-import { valid, web, webFile } from "../parse.ts";
+import { parseValid, web, webFile } from "../parse.ts";
 
 /** Compiles a file, checks that it round-trips, and returns its services by name. */
-function compiled(text: string) {
-  const manifest = valid(text, { projectName: "shop" });
-  deepStrictEqual(valid(renderManifestText(manifest)).services, manifest.services);
+function compile(text: string) {
+  const manifest = parseValid(text, { projectName: "shop" });
+  deepStrictEqual(parseValid(renderManifestText(manifest)).services, manifest.services);
   return new Map(manifest.services.map((spec) => [spec.name, spec]));
 }
 
 /** `web` with the lines, beside a `db`. */
 function webWith(lines: string, top = "") {
-  return compiled(`${webFile(lines)}  db: {image: db}\n${top}`).get("web");
+  return compile(`${webFile(lines)}  db: {image: db}\n${top}`).get("web");
 }
 
 t.test("Explicit network defaults do not change the spec", async (t) => {
@@ -72,7 +72,7 @@ t.test("Aliases, links and allowed callers are compiled into the spec", async (t
 });
 
 t.test("A link adds a dependency unless that would form a cycle", async (t) => {
-  const services = compiled(`
+  const services = compile(`
 services:
   a: {image: a, links: [b, a]}
   b: {image: a, links: [c], depends_on: {c: {condition: service_healthy}}}
@@ -105,7 +105,7 @@ t.test("A service on the host network publishes no ports and updates stop-first"
 });
 
 t.test("A pod has the networks and names of all its containers", async (t) => {
-  const services = compiled(`
+  const services = compile(`
 services:
   a: {image: a, x-pod: site, networks: [front], container_name: one}
   b: {image: a, x-pod: site, networks: {back: , front: {aliases: [www]}}, container_name: two}
@@ -119,7 +119,7 @@ networks: {front: , back: }`);
 });
 
 t.test("An init container inherits network_mode: none from its pod", async (t) => {
-  const pod = compiled(`
+  const pod = compile(`
 services:
   first: {image: a, x-pod: p, network_mode: none}
   main: {image: a, x-pod: p, network_mode: none, depends_on: {first: {condition: service_completed_successfully}}}
@@ -153,7 +153,7 @@ x-external: [mail=a.example]`,
 networks: {back: {internal: true}}
 x-external: {mail: b.example}`,
   ].map((text, index) => ({ name: `${index}.yaml`, text }));
-  const { services } = valid("", { files, readFile: () => "x-external: {old: 10.0.0.5}" });
+  const { services } = parseValid("", { files, readFile: () => "x-external: {old: 10.0.0.5}" });
   t.strictSame(services.at(-1)?.network, {
     attachments: [
       { key: "back", isInternal: true },
@@ -166,10 +166,10 @@ x-external: {mail: b.example}`,
 
 t.test("Different networks with the same key are exported separately", async (t) => {
   const services = [
-    ...compiled("services: {a: {image: a}}\nnetworks: {default: {name: common}}").values(),
-    ...compiled("services: {b: {image: a}}").values(),
+    ...compile("services: {a: {image: a}}\nnetworks: {default: {name: common}}").values(),
+    ...compile("services: {b: {image: a}}").values(),
   ];
-  const again = valid(renderManifestText({ namespace: "shop", services })).services;
+  const again = parseValid(renderManifestText({ namespace: "shop", services })).services;
   t.strictSame(
     again.map(({ network }) => network?.attachments?.map(({ name }) => name)),
     [["common"], ["shop_default"]],

@@ -1,12 +1,16 @@
 import t, { type Test } from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { problemsOf, valid } from "../parse.ts";
+import { findProblems, parseValid } from "../parse.ts";
 
 /** Returns the services of a file, before and after a round trip through export. */
 function read(services: string) {
-  const { services: before, namespace, extensions } = valid(`name: shop\nservices:\n${services}`);
-  const again = valid(renderManifestText({ namespace, services: before, extensions }));
+  const {
+    services: before,
+    namespace,
+    extensions,
+  } = parseValid(`name: shop\nservices:\n${services}`);
+  const again = parseValid(renderManifestText({ namespace, services: before, extensions }));
   return { services: before, again: again.services };
 }
 
@@ -19,8 +23,8 @@ function check(t: Test, { services, problem }: Case): void {
   t.test(problem, async (t) => {
     const marked = `services:\n ${services}`;
     const before = marked.slice(0, marked.indexOf("^")).split("\n");
-    const place = `${before.length}:${(before.at(-1) ?? "").length + 1}`;
-    t.strictSame(problemsOf(marked.replace("^", "")), [`c.yaml:${place}: ${problem}`]);
+    const position = `${before.length}:${(before.at(-1) ?? "").length + 1}`;
+    t.strictSame(findProblems(marked.replace("^", "")), [`c.yaml:${position}: ${problem}`]);
   });
 }
 
@@ -135,7 +139,7 @@ t.test("Services with the same `x-pod` form a pod", async (t) => {
   });
 
   t.test("a volume of any container makes the pod stop before its successor starts", async (t) => {
-    const { services } = valid(`
+    const { services } = parseValid(`
 services:
   web: {image: "web:1"}
   db: {image: "db:1", network_mode: "service:web", volumes: ["data:/data"]}
@@ -177,7 +181,7 @@ t.test("`depends_on` defines the start order", async (t) => {
       "services: {web: {image: w, depends_on: [a]}, a: {image: a, healthcheck: {test: x}}, b: {image: b}}",
       "services: {web: {depends_on: {a: {condition: service_healthy}, b: {}}}}",
     ];
-    const { services } = valid("", {
+    const { services } = parseValid("", {
       files: files.map((text, i) => ({ name: `${i}.yaml`, text })),
     });
     matchWhole(t, services.find(({ name }) => name === "web")?.dependsOn, [
@@ -189,7 +193,7 @@ t.test("`depends_on` defines the start order", async (t) => {
   t.test("allows service_healthy without a healthcheck, with a notice", async (t) => {
     const text =
       "services:\n  a: {image: w, depends_on: {b: {condition: service_healthy}}}\n  b: {image: w}";
-    const { services, notices } = valid(text);
+    const { services, notices } = parseValid(text);
     matchWhole(t, services[0]?.dependsOn, [{ service: "b", condition: "healthy" }]);
     t.strictSame(notices, [
       "c.yaml:2:30: `b` has no `healthcheck`: unless its image has one, it counts as healthy once it runs",

@@ -1,7 +1,7 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { formatPortSpec } from "../../../src/model/spec/index.ts";
-import { problemsOf, valid, web, webFile } from "../parse.ts";
+import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
 t.test("ports are parsed as in Compose, and round-trip through rendering", async (t) => {
   const cases: Readonly<Record<string, string>> = {
@@ -21,7 +21,7 @@ t.test("ports are parsed as in Compose, and round-trip through rendering", async
     const spec = web(`ports: [${written}]`);
     t.equal([...spec.ports, ...spec.template.hostPorts].map(formatPortSpec).join(" "), expected);
     t.strictSame(
-      valid(renderManifestText({ namespace: spec.namespace, services: [spec] })).services,
+      parseValid(renderManifestText({ namespace: spec.namespace, services: [spec] })).services,
       [spec],
     );
   }
@@ -31,11 +31,11 @@ t.test("ranges are expanded up to a thousand ports, and kept as ranges beyond th
   const exposed = (ports: string) => web(`ports: [${ports}]`).template.exposedPorts.length;
   t.equal(exposed('"1-600:1-600", "401-1000:401-1000"'), 1_000);
   t.equal(exposed('"1-601:1-601", "1001-1400:1001-1400"'), 400);
-  t.match(problemsOf(webFile('ports: ["1-1001"]')).join(), "more than 1000 ports");
+  t.match(findProblems(webFile('ports: ["1-1001"]')).join(), "more than 1000 ports");
 });
 
 t.test("a port conflicts with a wildcard binding and with a range that contains it", async (t) => {
-  const problem = (ports: string) => problemsOf(webFile(`ports: [${ports}]`)).join();
+  const problem = (ports: string) => findProblems(webFile(`ports: [${ports}]`)).join();
   t.match(problem('"80:1", "127.0.0.1:80:2"'), "port 127.0.0.1:80/tcp is already used");
   t.match(problem('"3000:1", "1000-3000:1000-3000"'), "port 1000-3000/tcp is already used");
   t.equal(problem('"3001:1", "3000:1/udp", "1000-3000:1000-3000"'), "");
@@ -44,15 +44,15 @@ t.test("a port conflicts with a wildcard binding and with a range that contains 
 t.test(
   "a server that may trust private addresses gets a notice about client addresses",
   async (t) => {
-    const told = (port: string) => valid(webFile(`ports: [${port}]`)).notices.join();
-    t.match(told('"2525:25"'), /mail server .* serves everyone.*mode: host/);
-    t.match(told("{target: 8080, published: 80, mode: host}"), /X-Forwarded-For/);
+    const notices = (port: string) => parseValid(webFile(`ports: [${port}]`)).notices.join();
+    t.match(notices('"2525:25"'), /mail server .* serves everyone.*mode: host/);
+    t.match(notices("{target: 8080, published: 80, mode: host}"), /X-Forwarded-For/);
     for (const port of [
       '"127.0.0.1:25:25"',
       "{target: 25, published: 25, mode: host}",
       '"80:80"',
     ]) {
-      t.equal(told(port), "", port);
+      t.equal(notices(port), "", port);
     }
   },
 );

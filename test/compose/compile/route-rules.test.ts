@@ -4,7 +4,7 @@ import { formatSpecDiff, sameTemplate } from "../../../src/model/spec/index.ts";
 import { routeOptionsSpec } from "../../../src/model/spec/network/ingress-spec.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { put, stateAfter } from "../../model/state/states.ts";
-import { problemsOf, valid, web, webFile } from "../parse.ts";
+import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
 const route = (keys: string) => `x-ingress: [{host: a.test, port: 81, ${keys}}]`;
 
@@ -12,7 +12,7 @@ t.test("non-ASCII hosts and paths are stored as browsers send them", async (t) =
   t.strictSame(web('x-ingress: ["*.Bücher.example/süß:80"]').ingress, [
     { host: "*.xn--bcher-kva.example", path: "/s%C3%BC%C3%9F", port: 80 },
   ]);
-  matchWhole(t, problemsOf(webFile('x-ingress: ["ü@a.test:80"]')), [/is not a valid host name/]);
+  matchWhole(t, findProblems(webFile('x-ingress: ["ü@a.test:80"]')), [/is not a valid host name/]);
 });
 
 t.test("invalid middleware options are rejected", async (t) => {
@@ -33,8 +33,9 @@ t.test("invalid middleware options are rejected", async (t) => {
     ["hsts: 1y", /max_age/],
     ["trusted_proxies: [nginx]", /`nginx` .* is not an address/],
   ];
-  for (const [keys, told] of cases) matchWhole(t, problemsOf(webFile(route(keys))), [told], keys);
-  matchWhole(t, problemsOf(webFile("ports: [{target: 25, mode: host, x-proxy-protocol: v1}]")), [
+  for (const [keys, expected] of cases)
+    matchWhole(t, findProblems(webFile(route(keys))), [expected], keys);
+  matchWhole(t, findProblems(webFile("ports: [{target: 25, mode: host, x-proxy-protocol: v1}]")), [
     /mode `ingress`/,
   ]);
   t.notOk(routeOptionsSpec.safeParse({ rewrite: "/\r\n" }).success, "the API rejects them too");
@@ -52,12 +53,12 @@ t.test("rules that behave differently in other proxies get a notice", async (t) 
     ["redirect: /app"],
     [`response_headers: {NEL: '{"max_age":1}'}`],
   ];
-  for (const [keys, ...told] of cases)
-    matchWhole(t, valid(webFile(route(keys))).notices, told, keys);
+  for (const [keys, ...expected] of cases)
+    matchWhole(t, parseValid(webFile(route(keys))).notices, expected, keys);
 });
 
 t.test("the hint for a port in `host` points to the `port` key", async (t) => {
-  matchWhole(t, problemsOf(webFile('x-ingress: [{host: "a.test:81"}]')), [/`port` and `path`/]);
+  matchWhole(t, findProblems(webFile('x-ingress: [{host: "a.test:81"}]')), [/`port` and `path`/]);
 });
 
 t.test("a redirect adds no port to the container", async (t) => {
@@ -70,7 +71,7 @@ t.test("an override file replaces only the route with the same host and path", a
     "x-ingress: [{host: a.test, port: 81}, {host: b.test, path: /x, port: 81}]",
     "x-ingress: [{host: a.test, port: 81, maintenance: true}, {host: c.test, path: /x, port: 81}]",
   ];
-  const [service] = valid("", {
+  const [service] = parseValid("", {
     files: texts.map((text, i) => ({ name: `${i}.yaml`, text: webFile(text) })),
   }).services;
   t.strictSame(

@@ -7,7 +7,7 @@ import {
 } from "../../../src/model/spec/index.ts";
 import { declaredStorage } from "../../../src/model/state/index.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { problemsOf, valid, web, webFile } from "../parse.ts";
+import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
 const where = {
   slot: 2,
@@ -65,7 +65,7 @@ t.test("templates are expanded only in the environment, host name and mounts", a
   const slot = "{{.Task.Slot}}";
   const lines = `hostname: 'h${slot}'\nenvironment: ['A=${slot}']\ncommand: ['${slot}']
 labels: {a: '${slot}'}\nvolumes: ['/srv/${slot}:/a/${slot}', 'data:/b']`;
-  const manifest = valid(`${webFile(lines)}volumes: {data: {name: 'd-${slot}'}}`);
+  const manifest = parseValid(`${webFile(lines)}volumes: {data: {name: 'd-${slot}'}}`);
   matchWhole(
     t,
     manifest.services.map(({ template }) => expandTaskTemplate(template, () => facts))[0],
@@ -78,7 +78,7 @@ labels: {a: '${slot}'}\nvolumes: ['/srv/${slot}:/a/${slot}', 'data:/b']`;
     },
   );
   t.strictSame(manifest.notices, []);
-  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+  t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
   t.equal(buildTemplateContext(web("deploy: {mode: global}"), where).Task.Slot, nodeId);
 });
 
@@ -92,13 +92,13 @@ t.test("templates of other programs are left unchanged", async (t) => {
   const lines = `environment: ${JSON.stringify(environment)}`;
   t.strictSame(expandTaskTemplate(web(lines).template, () => facts).environment, environment);
   t.match(
-    valid(webFile(lines)).notices.join("\n"),
+    parseValid(webFile(lines)).notices.join("\n"),
     /^.*`MIXED` is passed to the container unchanged.*no field `Status`.*$/,
   );
 });
 
 t.test("an invalid template in a host name or mount is rejected", async (t) => {
-  const refusal = (lines: string) => problemsOf(webFile(lines)).join("\n");
+  const refusal = (lines: string) => findProblems(webFile(lines)).join("\n");
   t.match(
     refusal("hostname: '{{.Node.HostName}}'"),
     /4:15: cannot expand the template in `hostname`: .* `HostName`/,
@@ -113,13 +113,13 @@ t.test("an invalid template in a host name or mount is rejected", async (t) => {
 t.test(
   "a volume named by slot or node has a location, but one named by task has none",
   async (t) => {
-    const homes = (name: string) =>
-      valid(`${webFile("volumes: ['v:/a']")}volumes: {v: {name: '${name}'}}`).services.flatMap(
+    const locations = (name: string) =>
+      parseValid(`${webFile("volumes: ['v:/a']")}volumes: {v: {name: '${name}'}}`).services.flatMap(
         (spec) =>
           declaredStorage(spec, spec.template, 2).map((each) => `${each.name}#${each.slot}`),
       );
-    t.strictSame(homes("{{.Service.Name}}-{{.Task.Slot}}"), ["default_web-2#2"]);
-    t.strictSame(homes("v-{{ .Node.Hostname }}"), ["v-{{.Node.Hostname}}#2"]);
-    t.strictSame(homes("{{.Task.Name}}"), []);
+    t.strictSame(locations("{{.Service.Name}}-{{.Task.Slot}}"), ["default_web-2#2"]);
+    t.strictSame(locations("v-{{ .Node.Hostname }}"), ["v-{{.Node.Hostname}}#2"]);
+    t.strictSame(locations("{{.Task.Name}}"), []);
   },
 );

@@ -1,7 +1,7 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { mapValueMounts, valueMountsOf } from "../../../src/model/spec/index.ts";
-import { problemsOf, valid, webFile } from "../parse.ts";
+import { findProblems, parseValid, webFile } from "../parse.ts";
 
 const declared = `name: shop
 secrets:
@@ -13,26 +13,26 @@ configs:
   blank: {content: ""}
 `;
 const file = (lines: string) => webFile(lines) + declared;
-const usesOf = (lines: string) => valid(file(lines)).services[0]?.template.values;
+const compileReferences = (lines: string) => parseValid(file(lines)).services[0]?.template.values;
 
 t.test("Configs and secrets are mounted at Compose's paths", async (t) => {
   const lines = `secrets: [db, db, {source: tls, target: a/key, uid: "7", gid: 8}, {source: db, target: /etc//db}]
 configs: [motd, {source: blank, target: etc/blank}]`;
-  t.strictSame(usesOf(lines), [
+  t.strictSame(compileReferences(lines), [
     { kind: "config", name: "shop_blank", target: "/etc/blank" },
     { kind: "secret", name: "shop_db", target: "/etc/db" },
     { kind: "config", name: "shop_motd", target: "/motd" },
     { kind: "secret", name: "wildcard", target: "/run/secrets/a/key", uid: 7, gid: 8 },
     { kind: "secret", name: "shop_db", target: "/run/secrets/db" },
   ]);
-  t.equal(usesOf("secrets: []\nconfigs:"), undefined);
+  t.equal(compileReferences("secrets: []\nconfigs:"), undefined);
 });
 
 t.test("A mode is read in each of its spellings", async (t) => {
   for (const mode of ["0640", "0o640", '"0640"', '"640"', "416", "640"]) {
-    t.equal(usesOf(`secrets: [{source: db, mode: ${mode}}]`)?.[0]?.mode, 0o640, mode);
+    t.equal(compileReferences(`secrets: [{source: db, mode: ${mode}}]`)?.[0]?.mode, 0o640, mode);
   }
-  t.match(valid(file("secrets: [{source: db, mode: 400}]")).notices.join(), "write `0400`");
+  t.match(parseValid(file("secrets: [{source: db, mode: 400}]")).notices.join(), "write `0400`");
 });
 
 t.test("An invalid config or secret reference is rejected with a hint", async (t) => {
@@ -45,7 +45,7 @@ t.test("An invalid config or secret reference is rejected with a hint", async (t
     ["configs: [motd]\ntmpfs: /motd", "`/motd` is already in use"],
     ["secrets: [odd]", "cannot be named `a/b`"],
   ] as const) {
-    t.match(problemsOf(file(lines)).join(), words);
+    t.match(findProblems(file(lines)).join(), words);
   }
 });
 
@@ -55,7 +55,7 @@ t.test("A later file replaces the reference with the same target", async (t) => 
     { name: "b.yaml", text: webFile("secrets: [{source: tls, target: /run/secrets/db}]") },
   ];
   t.strictSame(
-    valid("", { files }).services[0]?.template.values?.map(({ name }) => name),
+    parseValid("", { files }).services[0]?.template.values?.map(({ name }) => name),
     ["wildcard"],
   );
 });
@@ -64,8 +64,8 @@ t.test("Configs and secrets round-trip, in a pod and without their sources", asy
   const main = webFile("secrets: [db, {source: tls, mode: 0, uid: 0}]");
   const side =
     "  side: {image: a, network_mode: 'service:web', configs: [blank, {source: motd, mode: 0644}]}\n";
-  const manifest = valid(main + side + declared);
-  const again = valid(renderManifestText(manifest));
+  const manifest = parseValid(main + side + declared);
+  const again = parseValid(renderManifestText(manifest));
   t.strictSame(again.services, manifest.services);
   t.strictSame(again.configs, manifest.configs.toReversed());
   t.strictSame(again.secrets, manifest.secrets.slice(0, 2));
@@ -77,7 +77,7 @@ t.test("Configs and secrets round-trip, in a pod and without their sources", asy
     [3, 3, 3, 3],
   );
   t.strictSame(
-    valid(renderManifestText({ namespace: "shop", services })).services,
+    parseValid(renderManifestText({ namespace: "shop", services })).services,
     manifest.services,
   );
 });

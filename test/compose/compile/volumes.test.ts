@@ -8,19 +8,19 @@ import {
   withoutStorageHints,
 } from "../../../src/model/spec/index.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { problemsOf, valid, webFile } from "../parse.ts";
+import { findProblems, parseValid, webFile } from "../parse.ts";
 
 const file = (volume: string, mounts = "'data:/data'") =>
   `${webFile(`volumes: [${mounts}]`)}volumes: {data: ${volume}}\n`;
 
-function serviceOf(...parts: Parameters<typeof file>) {
-  const [service] = valid(file(...parts)).services;
+function compile(...parts: Parameters<typeof file>) {
+  const [service] = parseValid(file(...parts)).services;
   if (service === undefined) throw new Error("The service is missing.");
   return service;
 }
 
 t.test("all volume and mount options round-trip through export", async (t) => {
-  const manifest = valid(`
+  const manifest = parseValid(`
 services:
   web:
     image: web:1
@@ -45,23 +45,25 @@ volumes:
     subpath: "b",
     volumeLabels: { a: "b", c: "d" },
   });
-  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+  t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
 });
 
 t.test(
   "`external` and exports restart nothing, and only exports wait for an upgrade",
   async (t) => {
-    const exported = serviceOf("{external: true, x-export: '@daily'}");
-    t.strictSame(exported.template, serviceOf("{name: data, driver: local}").template);
+    const exported = compile("{external: true, x-export: '@daily'}");
+    t.strictSame(exported.template, compile("{name: data, driver: local}").template);
     t.ok(findNewerSetting([withoutStorageHints(exported)]));
-    t.notOk(findNewerSetting([withoutStorageHints(serviceOf("{external: true}"))]));
+    t.notOk(findNewerSetting([withoutStorageHints(compile("{external: true}"))]));
   },
 );
 
 t.test("a volume that binds a directory is treated as a bind mount", async (t) => {
   const bound = (device: string) => `{driver_opts: {type: none, o: bind, device: ${device}}}`;
-  t.strictSame(serviceOf(bound("./files")), serviceOf("{}", "'./files:/data'"));
-  matchWhole(t, valid(file(bound("/etc"))).notices, [/has privileged access to its host: `\/etc`/]);
+  t.strictSame(compile(bound("./files")), compile("{}", "'./files:/data'"));
+  matchWhole(t, parseValid(file(bound("/etc"))).notices, [
+    /has privileged access to its host: `\/etc`/,
+  ]);
 });
 
 t.test("invalid volume and mount options are rejected", async (t) => {
@@ -77,13 +79,13 @@ t.test("invalid volume and mount options are rejected", async (t) => {
     [file("{}", "'data:/a:readonly'"), "unknown mount option `readonly`"],
     [webFile("tmpfs: /a:owner=1"), "has no option `owner=1`"],
   ] as const) {
-    matchWhole(t, problemsOf(text), [problem]);
+    matchWhole(t, findProblems(text), [problem]);
   }
 });
 
 t.test("mount mistakes that Compose ignores get a notice", async (t) => {
-  t.strictSame(serviceOf("{}", "/a:/a:roz"), serviceOf("{}", "/a:/a:ro"));
-  const { notices, services } = valid(file("{}", "'/a:/a:rwz', '/b:/a/'"));
+  t.strictSame(compile("{}", "/a:/a:roz"), compile("{}", "/a:/a:ro"));
+  const { notices, services } = parseValid(file("{}", "'/a:/a:rwz', '/b:/a/'"));
   matchWhole(t, notices, ["unknown mount option `rwz`", "replaces the mount at `/a`"]);
   t.strictSame(
     services[0]?.template.mounts.map(({ source }) => source),
@@ -100,8 +102,8 @@ t.test("a password in driver options is hidden in views and plans", async (t) =>
     { "sftp-pass": "sesame" },
     { url: "https://u:sesame@files.test/" },
   ]) {
-    const service = serviceOf(JSON.stringify({ driver: "far", driver_opts: options }));
-    const plan = formatSpecDiff(serviceOf("{driver: far}"), service, { hasValues: true });
+    const service = compile(JSON.stringify({ driver: "far", driver_opts: options }));
+    const plan = formatSpecDiff(compile("{driver: far}"), service, { hasValues: true });
     t.equal(plan.length, 1);
     t.notMatch(
       JSON.stringify([redactDriverOptions(options), withSecretsHidden(service), plan]),
@@ -114,7 +116,7 @@ t.test("the SELinux notice applies only to host paths", async (t) => {
   const long = (source: string) =>
     `{type: bind, source: ${source}, target: /a, bind: {selinux: z}}`;
   const notices = (mount: string) =>
-    valid(file("{}", mount), { environment: { PWD: "/here" } }).notices;
+    parseValid(file("{}", mount), { environment: { PWD: "/here" } }).notices;
   for (const mount of ["./a:/a:z", long("./a")]) t.strictSame(notices(mount), []);
   for (const mount of ["/a:/a:z", long("/a")]) matchWhole(t, notices(mount), [/`chcon`$/]);
   matchWhole(t, notices("$PWD/a:/a:z"), [/unless it is synced$/]);
@@ -128,15 +130,15 @@ t.test("a writable host directory makes updates stop-first unless overridden", a
     ["volumes: [/srv/db:/data]\ndeploy: {update_config: {order: start-first}}", "start-first"],
     ["volumes: [/srv/db:/data]\nx-update: {strategy: blue-green}", "start-first"],
   ] as const) {
-    const manifest = valid(webFile(lines));
+    const manifest = parseValid(webFile(lines));
     t.equal(manifest.services[0]?.update.order, order, lines);
-    t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+    t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
   }
 });
 
 t.test("a decimal tmpfs mode is either recognised or gets a notice", async (t) => {
   const read = (mode: string) =>
-    valid(webFile(`volumes: [{type: tmpfs, target: /t, tmpfs: {mode: ${mode}}}]`));
+    parseValid(webFile(`volumes: [{type: tmpfs, target: /t, tmpfs: {mode: ${mode}}}]`));
   t.equal(read("493").services[0]?.template.mounts[0]?.mode, 0o755);
   matchWhole(t, read("1023").notices, [/`mode: 1023` is read as octal.*write `01777`/]);
   for (const mode of ["1777", "755", "0511", "500"]) t.strictSame(read(mode).notices, []);
@@ -144,9 +146,9 @@ t.test("a decimal tmpfs mode is either recognised or gets a notice", async (t) =
 
 t.test("`x-shared` marks a bind mount of an absolute path, and is exported", async (t) => {
   const shared = (mount: string) => file("{}", `{${mount}, target: /a, x-shared: true}`);
-  const manifest = valid(shared("type: bind, source: /mnt/nfs"));
+  const manifest = parseValid(shared("type: bind, source: /mnt/nfs"));
   t.equal(manifest.services[0]?.template.mounts[0]?.isShared, true);
-  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
-  matchWhole(t, problemsOf(shared("type: bind, source: ./a")), [/`.\/a` is relative/]);
-  matchWhole(t, problemsOf(shared("type: volume, source: data")), [/top-level `volumes`/]);
+  t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
+  matchWhole(t, findProblems(shared("type: bind, source: ./a")), [/`.\/a` is relative/]);
+  matchWhole(t, findProblems(shared("type: volume, source: data")), [/top-level `volumes`/]);
 });

@@ -1,8 +1,8 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the syntax under test looks like that of templates.
 import t from "tap";
-import { problemsOf, valid, web, webFile } from "../parse.ts";
+import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
-function environmentOf(text: string, environment: Readonly<Record<string, string>> = {}) {
+function readEnvironment(text: string, environment: Readonly<Record<string, string>> = {}) {
   const service = web("env_file: web.env", { environment, readFile: () => text });
   return service.template.environment;
 }
@@ -22,7 +22,7 @@ HOST
 GONE
 H=$A-$HOST
 `;
-    t.strictSame(environmentOf(text, { HOST: "h" }), {
+    t.strictSame(readEnvironment(text, { HOST: "h" }), {
       A: "1",
       B: "two words",
       C: "single $A # kept",
@@ -46,7 +46,7 @@ SHELL_FIRST=$SET
 SET=file
 AFTER=$SET
 `;
-    t.strictSame(environmentOf(text, { SET: "shell" }), {
+    t.strictSame(readEnvironment(text, { SET: "shell" }), {
       COLOUR: "#ff0000",
       NONE: "",
       PATTERN: "\\d+\\.\\w",
@@ -61,7 +61,7 @@ AFTER=$SET
 
   t.test("accepts a colon as the separator, except in raw format", async (t) => {
     const text = "A: 1\nB : 'two words' # comment\nC:\nD:a=b\nE=a:b\nexport F: \"$A\"";
-    t.strictSame(environmentOf(text), {
+    t.strictSame(readEnvironment(text), {
       A: "1",
       B: "two words",
       C: "",
@@ -108,31 +108,31 @@ AFTER=$SET
 
   t.test("a missing file is a problem, unless it is not required", async (t) => {
     const readFile = () => undefined;
-    t.strictSame(problemsOf(webFile("env_file: [a.env]"), { readFile }), [
+    t.strictSame(findProblems(webFile("env_file: [a.env]"), { readFile }), [
       "c.yaml:4:16: the file `a.env` does not exist; add the file, or write `{path: …, required: false}`",
     ]);
     t.strictSame(
-      problemsOf(webFile("env_file: [{path: a.env, required: false}]"), { readFile }),
+      findProblems(webFile("env_file: [{path: a.env, required: false}]"), { readFile }),
       [],
     );
   });
 
   t.test("a NUL byte is rejected at its position", async (t) => {
     const readFile = () => 'A=1\nB="x\n  \0"';
-    t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
+    t.strictSame(findProblems(webFile("env_file: a.env"), { readFile }), [
       "a.env:3:3: the file contains a NUL byte, which cannot be passed to a process; save it as UTF-8 text",
     ]);
   });
 
   t.test("is rejected without file access", async (t) => {
-    t.strictSame(problemsOf(webFile("env_file: a.env")), [
+    t.strictSame(findProblems(webFile("env_file: a.env")), [
       "c.yaml:4:15: `a.env` cannot be read here; only the CLI can read files",
     ]);
   });
 
   t.test("rejects text after a closing quote", async (t) => {
     const readFile = () => `A="x" B=2\nB='y'z\nC="\n"`;
-    t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
+    t.strictSame(findProblems(webFile("env_file: a.env"), { readFile }), [
       "a.env:1:1: unexpected text after the closing quote; move it inside the quotes, or to its own line",
       "a.env:2:1: unexpected text after the closing quote; move it inside the quotes, or to its own line",
     ]);
@@ -140,7 +140,7 @@ AFTER=$SET
 
   t.test("reports the line of each error", async (t) => {
     const readFile = () => 'A=1\nnot a line\nB=${\nC="open\n';
-    t.strictSame(problemsOf(webFile("env_file: a.env"), { readFile }), [
+    t.strictSame(findProblems(webFile("env_file: a.env"), { readFile }), [
       "a.env:2:1: this is not a `KEY=value` line; put quotes around a multi-line value",
       "a.env:3:1: `${` is not followed by the name of a variable",
       "a.env:4:1: the quote is not closed",
@@ -151,7 +151,7 @@ AFTER=$SET
 t.test("environment", async (t) => {
   t.test("inherits a key without a value from the environment, if it is set", async (t) => {
     const lines = "environment: {A: , B: , C: ''}";
-    const { services, notices } = valid(webFile(lines), { environment: { A: "1" } });
+    const { services, notices } = parseValid(webFile(lines), { environment: { A: "1" } });
     t.strictSame(services[0]?.template.environment, { A: "1", C: "" });
     t.strictSame(notices, [
       "c.yaml:4:24: the variable `B` is not set in your environment, so the container does not get it",
@@ -175,7 +175,7 @@ t.test("environment", async (t) => {
 
   t.test("replaces variables, and warns of those that are missing", async (t) => {
     const lines = 'environment:\n  A: "${X:-x} $GONE"\n  B: |\n    one\n    $GONE';
-    const { services, notices } = valid(webFile(lines));
+    const { services, notices } = parseValid(webFile(lines));
     t.strictSame(services[0]?.template.environment, { A: "x ", B: "one\n\n" });
     t.strictSame(notices, [
       "c.yaml:5:19: the variable `GONE` is not set and defaults to an empty string",
@@ -185,6 +185,6 @@ t.test("environment", async (t) => {
 });
 
 t.test("a carriage return ends a line in a file without line feeds", async (t) => {
-  t.strictSame(environmentOf("# old\rA=1\rB=2\r"), { A: "1", B: "2" });
-  t.strictSame(environmentOf("A='1\r2'\n"), { A: "1\r2" });
+  t.strictSame(readEnvironment("# old\rA=1\rB=2\r"), { A: "1", B: "2" });
+  t.strictSame(readEnvironment("A='1\r2'\n"), { A: "1\r2" });
 });

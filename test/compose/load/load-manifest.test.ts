@@ -1,20 +1,20 @@
 import t from "tap";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { problemsOf, valid } from "../parse.ts";
+import { findProblems, parseValid } from "../parse.ts";
 
 type Files = Readonly<Record<string, string>>;
 
-const reading = (files: Files) => ({
+const withFiles = (files: Files) => ({
   readFile: (path: string) => files[path.replace(/^\.\//, "")],
 });
 
-function servicesOf(
+function loadServices(
   text: string,
   files: Files = {},
   options = {},
 ): ReadonlyMap<string, ServiceSpec> {
-  const { services } = valid(text, { ...reading(files), ...options });
+  const { services } = parseValid(text, { ...withFiles(files), ...options });
   return new Map(services.map((service) => [service.name, service]));
 }
 
@@ -25,12 +25,12 @@ const several = (...texts: readonly string[]) => ({
 t.test("A later file", async (t) => {
   const base =
     "services: {web: {image: 'w:1', environment: {A: '1', B: '1'}, ports: ['80:80'], command: [a], deploy: {replicas: 2, labels: {a: b}}}, old: {image: 'o:1'}}";
-  const merged = (over: string) => servicesOf("", {}, several(base, over));
+  const merged = (over: string) => loadServices("", {}, several(base, over));
 
   t.test("merges extension keys by their structure", async (t) => {
     const first = "services: {web: {image: w, x-l: [1]}}\nx-c: {a: 1, b: 1, d: {e: 1}}";
     const second = "services: {web: {x-l: [2]}}\nx-c: {b: 2, d: {f: 1}}";
-    const { services, extensions } = valid("", several(first, second));
+    const { services, extensions } = parseValid("", several(first, second));
     t.strictSame(extensions, { "x-c": { a: 1, b: 2, d: { e: 1, f: 1 } } });
     t.strictSame(services[0]?.extensions, { "x-l": [1, 2] });
   });
@@ -63,7 +63,7 @@ t.test("A later file", async (t) => {
       `services: {web: {image: 'w:1', command: ${command}, restart: ${restart}, deploy: ${deploy}}}`;
     for (const command of ["[echo, hi]", "echo hi"]) {
       const before = text(command, "on-failure", "{replicas: 3}");
-      const web = servicesOf("", {}, several(before, text("", "", ""))).get("web");
+      const web = loadServices("", {}, several(before, text("", "", ""))).get("web");
       t.equal(web?.template.command, undefined);
       t.match(web, { template: { restart: { condition: "on-failure" } }, mode: { replicas: 3 } });
     }
@@ -73,7 +73,7 @@ t.test("A later file", async (t) => {
     const text = (dependsOn: string) =>
       `services: {db: {image: 'd:1', healthcheck: {test: x}}, web: {image: 'w:1', depends_on: ${dependsOn}}}`;
     const conditionOf = (...texts: readonly string[]) =>
-      JSON.stringify(servicesOf("", {}, several(...texts.map(text))).get("web")?.dependsOn);
+      JSON.stringify(loadServices("", {}, several(...texts.map(text))).get("web")?.dependsOn);
     const healthy = "{db: {condition: service_healthy}}";
     t.equal(conditionOf(healthy, "[db]"), conditionOf("[db]"));
     t.equal(conditionOf("[db]", healthy), conditionOf(healthy));
@@ -83,7 +83,7 @@ t.test("A later file", async (t) => {
     const text = (dependsOn: string) =>
       `services: {db: {image: 'd:1', healthcheck: {test: x}}, web: {image: 'w:1', depends_on: ${dependsOn}}}`;
     const before = text("{db: {condition: service_healthy, required: false, restart: true}}");
-    const web = servicesOf("", {}, several(before, text("[db]"))).get("web");
+    const web = loadServices("", {}, several(before, text("[db]"))).get("web");
     matchWhole(t, web?.dependsOn, [{ condition: "started", isRequired: true, restart: true }]);
   });
 
@@ -96,7 +96,7 @@ t.test("A later file", async (t) => {
       "dns: [1.1.1.1, 9.9.9.9], dns_search: a, env_file: [a.env], extra_hosts: {a: '::1'}, ports: ['80:80']",
     );
     const files = { "a.env": "A=a", "b.env": "A=b" };
-    const web = servicesOf("", files, several(before, over)).get("web");
+    const web = loadServices("", files, several(before, over)).get("web");
     matchWhole(t, web?.template.engine, {
       dnsServers: ["1.1.1.1", "8.8.8.8", "9.9.9.9"],
       dnsSearch: ["a", "b"],
@@ -110,7 +110,7 @@ t.test("A later file", async (t) => {
   });
 
   t.test("drops a !reset value that has nothing to reset", async (t) => {
-    const web = servicesOf(
+    const web = loadServices(
       "services: {web: {image: 'w:1', labels: !reset {a: b}, dns: [!reset 9.9.9.9, 8.8.8.8]}}",
     );
     t.strictSame(web.get("web")?.template.labels, {});
@@ -120,7 +120,7 @@ t.test("A later file", async (t) => {
   t.test("does not merge with a value that the earlier file reset", async (t) => {
     const text = (ports: string) => `services: {web: {image: 'w:1', ports: ${ports}}}`;
     const files = several(text("!reset ['80:80']"), text("['81:81']"));
-    const published = servicesOf("", {}, files)
+    const published = loadServices("", {}, files)
       .get("web")
       ?.ports.map((port) => port.published);
     t.strictSame(published, [81]);
@@ -130,7 +130,7 @@ t.test("A later file", async (t) => {
     const text = (source: string) =>
       `services: {web: {image: 'w:1', volumes: ['${source}:/x'], devices: ['${source}:/dev/x'], ports: [{target: 80, published: '80', name: ${source.slice(1)}}]}}`;
     const { template, ports } =
-      servicesOf("", {}, several(text("/a"), text("/b"))).get("web") ?? {};
+      loadServices("", {}, several(text("/a"), text("/b"))).get("web") ?? {};
     matchWhole(t, template?.mounts, [{ source: "/b" }]);
     matchWhole(t, template?.engine?.devices, [{ source: "/b" }]);
     t.equal(template?.mounts.length, 1);
@@ -141,7 +141,7 @@ t.test("A later file", async (t) => {
   t.test("merges logging options only for the same driver", async (t) => {
     const loggingOf = (before: string, after: string) => {
       const text = (logging: string) => `services: {web: {image: 'w:1', logging: ${logging}}}`;
-      const web = servicesOf("", {}, several(text(before), text(after))).get("web");
+      const web = loadServices("", {}, several(text(before), text(after))).get("web");
       return web?.template.engine?.logging;
     };
     const file = "{driver: json-file, options: {max-file: '3', max-size: 1m}}";
@@ -161,7 +161,7 @@ t.test("A later file", async (t) => {
   t.test("replaces the addresses of a host, however they are written", async (t) => {
     const text = (hosts: string) => `services: {web: {image: 'w:1', extra_hosts: ${hosts}}}`;
     const files = several(text("['a:10.0.0.1', 'a=10.0.0.2', 'b:10.0.0.3']"), text("{a: '::1'}"));
-    t.strictSame(servicesOf("", {}, files).get("web")?.template.engine?.extraHosts, [
+    t.strictSame(loadServices("", {}, files).get("web")?.template.engine?.extraHosts, [
       { host: "a", address: "::1" },
       { host: "b", address: "10.0.0.3" },
     ]);
@@ -177,7 +177,7 @@ t.test("extends", async (t) => {
   };
 
   t.test("merges a service over its base, transitively", async (t) => {
-    const services = servicesOf(
+    const services = loadServices(
       "services: {a: {image: 'a:1', environment: {X: '1', Y: '1'}, ports: ['80']}, b: {extends: {service: a}, environment: {Y: '2'}, ports: ['81:80']}, c: {extends: b, image: 'c:1', ports: !override ['82:80']}}",
     );
     t.strictSame(services.get("c")?.template.environment, { X: "1", Y: "2" });
@@ -191,7 +191,7 @@ t.test("extends", async (t) => {
   t.test("finds a base in another file, with paths relative to that file", async (t) => {
     const text =
       "services: {web: {extends: {file: ./sub/base.yaml, service: leaf}, labels: {own: x}}}";
-    const web = servicesOf(text, files).get("web")?.template;
+    const web = loadServices(text, files).get("web")?.template;
     matchWhole(t, web, { image: "r:1", command: ["leaf"], environment: { A: "sub" } });
     t.strictSame(web?.labels, { from: "sub", own: "x" });
   });
@@ -227,9 +227,9 @@ t.test("extends", async (t) => {
   ];
   for (const [services, problem] of wrong) {
     t.test(`refuses ${services}`, async (t) => {
-      const problems = problemsOf(
+      const problems = findProblems(
         `services: ${services}`,
-        reading({ ...files, "broken.yaml": "a: [" }),
+        withFiles({ ...files, "broken.yaml": "a: [" }),
       );
       t.ok(
         problems.some((line) => problem.test(line)),
@@ -241,7 +241,7 @@ t.test("extends", async (t) => {
   t.test("requires inherited volumes to be declared in the extending file", async (t) => {
     const there = "services: {a: {image: a, volumes: ['data:/x']}}\nvolumes: {data: {}}";
     const text = "services: {b: {extends: {file: d.yaml, service: a}}}";
-    t.strictSame(problemsOf(text, reading({ "d.yaml": there })), [
+    t.strictSame(findProblems(text, withFiles({ "d.yaml": there })), [
       "d.yaml:1:36: the volume `data` is not declared in c.yaml; add `data:` under the top-level `volumes:`",
     ]);
   });
@@ -249,7 +249,9 @@ t.test("extends", async (t) => {
   t.test("rejects a cycle across two files", async (t) => {
     const there = "services: {a: {extends: {file: c.yaml, service: b}}}";
     const here = "services: {b: {image: b, extends: {file: d.yaml, service: a}}}";
-    matchWhole(t, problemsOf(here, reading({ "d.yaml": there, "c.yaml": here })), [/in a cycle/]);
+    matchWhole(t, findProblems(here, withFiles({ "d.yaml": there, "c.yaml": here })), [
+      /in a cycle/,
+    ]);
   });
 
   t.test("limits the total number of inherited values", async (t) => {
@@ -259,7 +261,7 @@ t.test("extends", async (t) => {
       (_, n) => `s${n}: {extends: base, environment: {A: b}}`,
     );
     const text = `services: {base: {image: a, environment: {${values}}}, ${many.join(", ")}}`;
-    matchWhole(t, problemsOf(text), [/more than \d+ values/]);
+    matchWhole(t, findProblems(text), [/more than \d+ values/]);
   });
 });
 
@@ -278,7 +280,7 @@ t.test("include", async (t) => {
   const web = "services: {web: {image: 'w:1'}}";
 
   t.test("adds services and volumes, with their own .env and directory", async (t) => {
-    const services = servicesOf(`name: shop\ninclude: [./infra/compose.yaml]\n${web}`, files);
+    const services = loadServices(`name: shop\ninclude: [./infra/compose.yaml]\n${web}`, files);
     const db = services.get("db");
     t.match(db, { namespace: "shop", template: { image: "db:7", environment: { A: "infra" } } });
     matchWhole(t, db?.template.mounts, [{ source: "shop_data" }]);
@@ -286,45 +288,45 @@ t.test("include", async (t) => {
 
   t.test("merges several files, and accepts an env_file", async (t) => {
     const long = "include: [{path: [infra/compose.yaml, infra/prod.yaml], env_file: special.env}]";
-    const services = servicesOf(`${long}\n${web}`, files, { environment: { SET: "yes" } });
+    const services = loadServices(`${long}\n${web}`, files, { environment: { SET: "yes" } });
     t.match(services.get("db")?.template, { image: "db:8", labels: { prod: "yes" } });
   });
 
   t.test("reads several env files, of which later ones may use earlier ones", async (t) => {
     const long = "include: [{path: infra/compose.yaml, env_file: [special.env, more.env]}]";
     const more = { ...files, "more.env": "OLD=$TAG\nTAG=9\nTAG=$OLD.$TAG" };
-    t.equal(servicesOf(long, more).get("db")?.template.image, "db:8.9");
+    t.equal(loadServices(long, more).get("db")?.template.image, "db:8.9");
   });
 
   t.test("can be nested, the only key, or repeated", async (t) => {
-    t.strictSame([...servicesOf("include: [nested.yaml]", files).keys()], ["db", "mid"]);
+    t.strictSame([...loadServices("include: [nested.yaml]", files).keys()], ["db", "mid"]);
     const twice = `include: [infra/compose.yaml, nested.yaml]\n${web}`;
-    t.strictSame([...servicesOf(twice, files).keys()], ["db", "mid", "web"]);
+    t.strictSame([...loadServices(twice, files).keys()], ["db", "mid", "web"]);
   });
 
   t.test("can be overridden by a later file, but not by the including one", async (t) => {
     const over = "services: {db: {image: 'mine:1'}}";
-    const both = servicesOf("", files, several(`include: [infra/compose.yaml]\n${web}`, over));
+    const both = loadServices("", files, several(`include: [infra/compose.yaml]\n${web}`, over));
     t.equal(both.get("db")?.template.image, "mine:1");
-    matchWhole(t, problemsOf(`include: [infra/compose.yaml]\n${over}`, reading(files)), [
+    matchWhole(t, findProblems(`include: [infra/compose.yaml]\n${over}`, withFiles(files)), [
       /^c\.yaml:2:12: `services\.db` conflicts with its definition in the included infra\/compose\.yaml:2/,
     ]);
   });
 
   t.test("rejects cycles, missing files and entries without a path", async (t) => {
-    matchWhole(t, problemsOf(`include: [circle.yaml]\n${web}`, reading(files)), [
+    matchWhole(t, findProblems(`include: [circle.yaml]\n${web}`, withFiles(files)), [
       /^circle2\.yaml:1:11: files include each other in a cycle: `circle\.yaml` includes `circle2\.yaml` includes `circle\.yaml`$/,
     ]);
-    matchWhole(t, problemsOf(`include: [none.yaml]\n${web}`, reading(files)), [
+    matchWhole(t, findProblems(`include: [none.yaml]\n${web}`, withFiles(files)), [
       /^c\.yaml:1:11: the file `none\.yaml` does not exist$/,
     ]);
-    matchWhole(t, problemsOf(`include: ""\n${web}`, reading({ ...files, "": "" })), [
+    matchWhole(t, findProblems(`include: ""\n${web}`, withFiles({ ...files, "": "" })), [
       /^c\.yaml:1:10: the file name is empty$/,
     ]);
-    matchWhole(t, problemsOf(`include: [{project_directory: a}]\n${web}`, reading(files)), [
+    matchWhole(t, findProblems(`include: [{project_directory: a}]\n${web}`, withFiles(files)), [
       /has no `path`/,
     ]);
-    matchWhole(t, problemsOf(`include: [a.yaml]\n${web}`), [/cannot be read here/]);
+    matchWhole(t, findProblems(`include: [a.yaml]\n${web}`), [/cannot be read here/]);
   });
 
   t.test("limits the number of files", async (t) => {
@@ -332,7 +334,7 @@ t.test("include", async (t) => {
       Array.from({ length: 150 }, (_, n) => [`f${n}.yaml`, `services: {s${n}: {image: a}}`]),
     );
     const text = `include: [${Object.keys(many).join(", ")}]`;
-    matchWhole(t, problemsOf(text, reading(many)), [
+    matchWhole(t, findProblems(text, withFiles(many)), [
       /the manifest consists of more than 100 files/,
     ]);
   });
@@ -342,7 +344,7 @@ t.test("Profiles", async (t) => {
   const text =
     "services: {web: {image: 'w:1'}, debug: {image: 'd:1', profiles: [debug], use_api_socket: true}, both: {image: 'b:1', profiles: [x, y]}}";
   const names = (profiles: readonly string[]) => [
-    ...servicesOf(text, {}, { profiles, allowIgnored: true }).keys(),
+    ...loadServices(text, {}, { profiles, allowIgnored: true }).keys(),
   ];
 
   t.test("omit a service unless one of its profiles is active", async (t) => {
@@ -353,20 +355,22 @@ t.test("Profiles", async (t) => {
   });
 
   t.test("an inactive service must be well-formed, but may use unsupported keys", async (t) => {
-    t.strictSame(problemsOf(text), []);
-    matchWhole(t, problemsOf(text, { profiles: ["debug"] }), [
+    t.strictSame(findProblems(text), []);
+    matchWhole(t, findProblems(text, { profiles: ["debug"] }), [
       /`use_api_socket` is not supported yet/,
     ]);
-    matchWhole(t, problemsOf("services: {w: {image: a}, d: {image: a, profiles: [d], imag: b}}"), [
-      /unknown key `imag`/,
-    ]);
-    matchWhole(t, problemsOf("services: {w: {image: a}, d: {image: a, profiles: ['a b']}}"), [
+    matchWhole(
+      t,
+      findProblems("services: {w: {image: a}, d: {image: a, profiles: [d], imag: b}}"),
+      [/unknown key `imag`/],
+    );
+    matchWhole(t, findProblems("services: {w: {image: a}, d: {image: a, profiles: ['a b']}}"), [
       /`a b` is not a valid profile name/,
     ]);
   });
 
   t.test("a manifest with no active service is rejected", async (t) => {
-    matchWhole(t, problemsOf("services: {d: {image: a, profiles: [d]}}"), [
+    matchWhole(t, findProblems("services: {d: {image: a, profiles: [d]}}"), [
       /every service belongs to an inactive profile/,
     ]);
   });
@@ -376,12 +380,12 @@ t.test("label_file and raw env files are read", async (t) => {
   const files = { "l.labels": "a=file\nb='two'", "r.env": "A='$X'\nB=\"q\" # no comment\nC= c" };
   const text =
     "services: {web: {image: 'w:1', label_file: l.labels, labels: {a: own}, env_file: [{path: r.env, format: raw}]}}";
-  const web = servicesOf(text, files).get("web")?.template;
+  const web = loadServices(text, files).get("web")?.template;
   t.strictSame(web?.labels, { a: "own", b: "two" });
   t.strictSame(web?.environment, { A: "'$X'", B: '"q" # no comment', C: " c" });
   matchWhole(
     t,
-    problemsOf("services: {web: {image: a, label_file: l}}", reading({ l: "skein.x=1" })),
+    findProblems("services: {web: {image: a, label_file: l}}", withFiles({ l: "skein.x=1" })),
     [/is reserved/],
   );
 });
@@ -389,7 +393,7 @@ t.test("label_file and raw env files are read", async (t) => {
 t.test("Configs and secrets have one source each", async (t) => {
   const files =
     "configs: {c: {content: hi}, d: {file: ./d, name: own}}\nsecrets: {s: {environment: S}, e: {external: {name: old}}}";
-  const { configs, secrets } = valid(`name: shop\nservices: {web: {image: 'w:1'}}\n${files}`);
+  const { configs, secrets } = parseValid(`name: shop\nservices: {web: {image: 'w:1'}}\n${files}`);
   t.strictSame(configs, [
     { key: "c", name: "shop_c", source: { kind: "content", text: "hi" } },
     { key: "d", name: "own", source: { kind: "file", path: "./d" } },
@@ -398,7 +402,7 @@ t.test("Configs and secrets have one source each", async (t) => {
     { key: "s", name: "shop_s", source: { kind: "environment", variable: "S" } },
     { key: "e", name: "old", source: { kind: "external" } },
   ]);
-  const empty = problemsOf("services: {a: {image: a}}\nconfigs: {c: {}}");
+  const empty = findProblems("services: {a: {image: a}}\nconfigs: {c: {}}");
   t.equal(empty.length, 1);
   t.match(empty[0], /must have one of/);
 });
@@ -409,7 +413,7 @@ t.test("A secret in an included project reads that project's variables", async (
     "sub/.env": "S=sesame",
   };
   for (const environment of [{}, { S: "outer" }] as Files[]) {
-    const manifest = valid("include: [sub/c.yaml]", { ...reading(files), environment });
+    const manifest = parseValid("include: [sub/c.yaml]", { ...withFiles(files), environment });
     const source = manifest.secrets[0]?.source;
     t.equal(source?.kind === "environment" && source.read?.(), environment["S"] ?? "sesame");
     t.notMatch(JSON.stringify(manifest), /sesame|outer/);

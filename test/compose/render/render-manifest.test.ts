@@ -3,12 +3,12 @@ import { parse, stringify } from "yaml";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { keyTable } from "../../../src/compose/schema/key-table.ts";
-import { valid } from "../parse.ts";
+import { parseValid } from "../parse.ts";
 
-function rendered(text: string) {
-  const { namespace, services, extensions } = valid(text);
+function roundTrip(text: string) {
+  const { namespace, services, extensions } = parseValid(text);
   const file = renderManifestText({ namespace, services, extensions });
-  return { before: services, after: valid(file), namespace, file };
+  return { before: services, after: parseValid(file), namespace, file };
 }
 
 t.test("A rendered manifest parses to the same specs", async (t) => {
@@ -24,7 +24,7 @@ t.test("A rendered manifest parses to the same specs", async (t) => {
         ...(key === "x-job" && { deploy: { mode: "replicated-job", replicas: 5 } }),
         ...Object.fromEntries([[key, parse(rule.example)]]),
       };
-      const { before, after } = rendered(
+      const { before, after } = roundTrip(
         stringify({
           name: "shop",
           services: { web, api: { image: "api:1" } },
@@ -140,7 +140,7 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
       const indented = lines.split("\n").map((line) => `    ${line}`);
       const volumes = "volumes: {data: {}, other: {name: shared-by-all}}\nx-top: {a: 1}";
       const head = ["name: shop", "services:", "  web:", "    image: web:1"];
-      const { before, after, file } = rendered([...head, ...indented, volumes].join("\n"));
+      const { before, after, file } = roundTrip([...head, ...indented, volumes].join("\n"));
       t.strictSame(after.services, before);
       t.strictSame(after.extensions, { "x-top": { a: 1 } });
       t.strictSame(parse(file, { version: "1.1" }), parse(file), "in both versions of YAML");
@@ -148,33 +148,33 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
   }
 
   t.test("with global services", async (t) => {
-    const { before, after } = rendered("services: {a: {image: a, deploy: {mode: global}}}");
+    const { before, after } = roundTrip("services: {a: {image: a, deploy: {mode: global}}}");
     t.strictSame(after.services, before);
   });
 });
 
 t.test("YAML 1.1 line breaks are escaped", async (t) => {
-  const { file } = rendered(String.raw`services: {web: {image: a, command: ["a\u2028b\nc\x85"]}}`);
+  const { file } = roundTrip(String.raw`services: {web: {image: a, command: ["a\u2028b\nc\x85"]}}`);
   t.match(file, String.raw`"a\u2028b\nc\u0085"`);
 });
 
 t.test("Extension keys are rendered in their original sections", async (t) => {
   const text =
     "services: {web: {image: 'web:1', healthcheck: {test: [CMD, a], x-a: 1}, deploy: {x-b: {c: 2}, resources: {limits: {x-d: 3}}}}}";
-  const { services } = parse(rendered(text).file);
+  const { services } = parse(roundTrip(text).file);
   t.strictSame(services.web.healthcheck, { test: ["CMD", "a"], "x-a": 1 });
   t.strictSame(services.web.deploy, { "x-b": { c: 2 }, resources: { limits: { "x-d": 3 } } });
 });
 
 t.test("A rendered manifest leaves defaults out", async (t) => {
-  const { file } = rendered("name: shop\nservices: {web: {image: 'web:1'}}");
+  const { file } = roundTrip("name: shop\nservices: {web: {image: 'web:1'}}");
   t.equal(file, "x-namespace: shop\nservices:\n  web:\n    image: web:1\n");
 });
 
 t.test("Volumes keep their names, whatever these are", async (t) => {
   const text =
     "name: shop\nservices: {a: {image: a, volumes: [x:/x, y:/y, z:/z]}}\nvolumes: {x: {}, y: {name: x}, z: {name: 'odd/$$name'}}";
-  const { before, after } = rendered(text);
+  const { before, after } = roundTrip(text);
   t.strictSame(after.services, before);
   t.strictSame(
     before[0]?.template.mounts.map(({ source }) => source),
@@ -195,7 +195,7 @@ t.test("Rendering does not depend on the order of keys", async (t) => {
 
 t.test("each container of a pod keeps its own `container_name`", async (t) => {
   const pod = (vpn: string, app: string) =>
-    valid(`services:
+    parseValid(`services:
   vpn: {image: a, container_name: ${vpn}}
   agent: {image: a, network_mode: "service:vpn"}
   app: {image: a, network_mode: "service:vpn", container_name: ${app}}`);

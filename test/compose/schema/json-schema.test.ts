@@ -121,13 +121,13 @@ t.test("The JSON Schema and the parser agree on the corpus", async (t) => {
     // Skip files that are not valid on their own, and profiles and pods, which the schema cannot
     // check.
     if (/-circle|duplicate-key|spec-include|spec-ipc-of|spec-profiles/.test(name)) continue;
-    const said = problems(text);
-    const isRefused = said.some((line) => structural.test(line) && !withinText.test(line));
+    const messages = problems(text);
+    const isRefused = messages.some((line) => structural.test(line) && !withinText.test(line));
     if (isRefused) refused += 1;
     t.equal(
       accepts(root, parse(text, { merge: true })),
       !isRefused,
-      `${name}: ${said.join(" | ")}`,
+      `${name}: ${messages.join(" | ")}`,
     );
   }
   t.ok(refused > 10);
@@ -136,15 +136,15 @@ t.test("The JSON Schema and the parser agree on the corpus", async (t) => {
 t.test(
   "The JSON Schema accepts every example of the table, and refuses what is not supported",
   async (t) => {
-    for (const [section, rules] of Object.entries(keyTable)) {
+    for (const [section, keys] of Object.entries(keyTable)) {
       const definition = isSchema(root["definitions"]) ? root["definitions"][section] : undefined;
       const properties = isSchema(definition) ? definition["properties"] : undefined;
       if (!isSchema(properties)) throw new Error(`There is no definition ${section}.`);
-      for (const [key, rule] of Object.entries(rules)) {
+      for (const [key, rule] of Object.entries(keys)) {
         const own = properties[key];
         if (!isSchema(own)) throw new Error(`${section}.${key} is not in the schema.`);
-        const isHolder = rule.type.kind === "named" || rule.type.kind === "references";
-        const value = rule.status === "supported" ? parse(rule.example) : isHolder ? {} : "x";
+        const isContainer = rule.type.kind === "named" || rule.type.kind === "references";
+        const value = rule.status === "supported" ? parse(rule.example) : isContainer ? {} : "x";
         const isRefused = rule.status === "not-yet" || rule.status === "never-ignored";
         t.equal(accepts(own, value), !isRefused, `${section}.${key}`);
       }

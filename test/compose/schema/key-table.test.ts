@@ -166,7 +166,7 @@ const envFiles: Readonly<Record<string, string>> = {
   "elsewhere/a.env": "A=5",
 };
 
-function parsed(section: SectionName, values: Values, allowIgnored = false): ParsedManifest {
+function parseSection(section: SectionName, values: Values, allowIgnored = false): ParsedManifest {
   // JSON is YAML, so no other writer is needed.
   const text = JSON.stringify(manifests[section](values));
   return parseManifest({
@@ -184,7 +184,7 @@ function problemsOf(manifest: ParsedManifest): readonly string[] {
 }
 
 /** Returns a well-formed value, since some unsupported keys are still validated. */
-function anyValueOf(section: SectionName, key: string): unknown {
+function sampleValue(section: SectionName, key: string): unknown {
   if (section === "network" && key === "driver_opts") return { mtu: 1400 };
   if (section !== "top") return "x";
   return key === "version" ? "3" : { one: { external: true } };
@@ -193,40 +193,47 @@ function anyValueOf(section: SectionName, key: string): unknown {
 const canonical = (manifest: ParsedManifest) => JSON.stringify(manifest);
 
 t.test("The key table", async (t) => {
-  const rules = Object.keys(manifests).flatMap((name) => {
+  const keys = Object.keys(manifests).flatMap((name) => {
     const section = Object.keys(keyTable).find((known): known is SectionName => known === name);
     if (section === undefined) throw new Error(`The table has no section ${name}.`);
-    return Object.entries(keyTable[section]).map(([key, rule]) => ({ section, key, rule }));
+    return Object.entries(keyTable[section]).map(([key, schema]) => ({
+      section,
+      key,
+      rule: schema,
+    }));
   });
   t.equal(Object.keys(keyTable).length, Object.keys(manifests).length);
 
-  for (const { section, key, rule } of rules) {
-    if (rule.status === "supported") {
+  for (const { section, key, rule: schema } of keys) {
+    if (schema.status === "supported") {
       t.test(`${section}.${key} affects the result`, async (t) => {
-        const withKey = parsed(section, { [key]: parse(rule.example) });
+        const withKey = parseSection(section, { [key]: parse(schema.example) });
         t.strictSame(problemsOf(withKey), []);
         const isDefault = onlyDefaults.includes(`${section}.${key}`);
-        t.equal(canonical(withKey) === canonical(parsed(section, {})), isDefault);
+        t.equal(canonical(withKey) === canonical(parseSection(section, {})), isDefault);
       });
     } else {
-      t.test(`${section}.${key} is reported as ${rule.status}`, async (t) => {
-        const values = { [key]: anyValueOf(section, key) };
-        const [strict, lenient] = [parsed(section, values), parsed(section, values, true)];
-        const end = rule.status === "no-effect" ? "has no effect" : "and is ignored";
-        if (rule.status !== "no-effect") {
+      t.test(`${section}.${key} is reported as ${schema.status}`, async (t) => {
+        const values = { [key]: sampleValue(section, key) };
+        const [strict, lenient] = [
+          parseSection(section, values),
+          parseSection(section, values, true),
+        ];
+        const end = schema.status === "no-effect" ? "has no effect" : "and is ignored";
+        if (schema.status !== "no-effect") {
           t.match(
             problemsOf(strict).join("\n"),
             new RegExp(`^[^\n]*${key}\\b.* not supported yet`),
           );
         }
-        if (rule.status === "never-ignored") {
+        if (schema.status === "never-ignored") {
           t.match(
             problemsOf(lenient).join("\n"),
             new RegExp(`^[^\n]*${key}\\b.* is never ignored`),
           );
           return;
         }
-        const accepted = rule.status === "no-effect" ? strict : lenient;
+        const accepted = schema.status === "no-effect" ? strict : lenient;
         t.strictSame(problemsOf(accepted), []);
         const notices = accepted.notices.map(({ message }) => message);
         t.equal(notices.length, 1, notices.join("\n"));

@@ -1,17 +1,17 @@
 import t from "tap";
 import { convertManifest } from "../../../src/compose/traefik/convert.ts";
-import { valid, webFile, web as webOf } from "../parse.ts";
+import { parseValid, webFile, web as webOf } from "../parse.ts";
 
 const hash = "$apr1$WwleYl8i$acWLCmQnDAzJjbx.1OV2j/";
 const environment = { DOMAIN: "example.com", USERS: `ann:${hash},bob:${hash}` };
 const convert = (text: string) =>
-  convertManifest(text, valid(text, { environment }).services, environment);
+  convertManifest(text, parseValid(text, { environment }).services, environment);
 
 /** Converts a service on port 80. Each label gets the prefix `traefik.http.`. */
 function withLabels(labels: readonly string[], more = "") {
   const list = JSON.stringify(labels.map((each) => `traefik.http.${each}`));
   const { text, left } = convert(webFile(`expose: [80]\nlabels: ${list}\n${more}`));
-  const rules = valid(text, { environment }).services.flatMap(({ ingress }) => ingress);
+  const rules = parseValid(text, { environment }).services.flatMap(({ ingress }) => ingress);
   return {
     text,
     rules,
@@ -116,7 +116,7 @@ t.test("labels of other kinds are listed", async (t) => {
   );
 });
 
-const rulesOf = (entries: string) =>
+const compileRules = (entries: string) =>
   webOf(`expose: [80]\nx-ingress: [${entries}]`, { environment }).ingress;
 
 t.test("middlewares become equivalent x-ingress options", async (t) => {
@@ -147,7 +147,7 @@ t.test("middlewares become equivalent x-ingress options", async (t) => {
   for (const [labels, keys] of cases) {
     t.strictSame(
       withLabels([`${open} && PathPrefix(\`/x\`)`, ...labels]).rules,
-      rulesOf(`{host: a.test, path: /x, ${keys}}`),
+      compileRules(`{host: a.test, path: /x, ${keys}}`),
       keys,
     );
   }
@@ -177,9 +177,9 @@ t.test("redirects to HTTPS and to another host are converted", async (t) => {
     "routers.b.rule=Host(`a.test`)",
     "routers.b.tls=true",
   ];
-  t.strictSame(withLabels(pair).rules, rulesOf("{host: a.test, https_redirect: false}"));
+  t.strictSame(withLabels(pair).rules, compileRules("{host: a.test, https_redirect: false}"));
   const { rules, left } = withLabels([...pair, ...using("redirectscheme.scheme=https")]);
-  t.strictSame([rules, left], [rulesOf("{host: a.test, https_redirect: true}"), ""]);
+  t.strictSame([rules, left], [compileRules("{host: a.test, https_redirect: true}"), ""]);
   const bare = using(
     "redirectregex.regex=^https?://www\\.(.+)",
     `redirectregex.replacement=https://$\${1}`,
@@ -187,6 +187,6 @@ t.test("redirects to HTTPS and to another host are converted", async (t) => {
   );
   t.strictSame(
     withLabels([`${open} || Host(\`www.a.test\`)`, ...bare]).rules,
-    rulesOf('a.test, {host: www.a.test, redirect: {to: "https://a.test/", permanent: true}}'),
+    compileRules('a.test, {host: www.a.test, redirect: {to: "https://a.test/", permanent: true}}'),
   );
 });

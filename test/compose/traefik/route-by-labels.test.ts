@@ -4,7 +4,7 @@ import { renderManifestText } from "../../../src/compose/render/render-manifest.
 import { convertManifest } from "../../../src/compose/traefik/convert.ts";
 import type { Manifest } from "../../../src/model/spec/index.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { problemsOf, valid } from "../parse.ts";
+import { findProblems, parseValid } from "../parse.ts";
 
 type Setup = {
   /** Without `traefik.http.`, besides those of the router `a` for `a.test`. */
@@ -43,32 +43,32 @@ function project({ labels = [], web, flags = [], proxy, files = {} }: Setup) {
   return { text: stringify({ services }), access };
 }
 
-function deployed(setup: Setup) {
+function deploy(setup: Setup) {
   const { text, access } = project(setup);
-  return valid(optIn + text, access);
+  return parseValid(optIn + text, access);
 }
 
-function converted(setup: Setup) {
+function convert(setup: Setup) {
   const { text, access } = project(setup);
-  return valid(convertManifest(text, valid(text).services, {}, access).text);
+  return parseValid(convertManifest(text, parseValid(text).services, {}, access).text);
 }
 
 const rulesOf = ({ services }: Manifest) => services.flatMap(({ ingress }) => ingress);
 
 t.test("x-ingress-from routes as `convert` does, and disables Traefik", async (t) => {
   const setup = { labels: ["routers.a.entrypoints=tls", "routers.a.middlewares=login", login] };
-  const manifest = deployed(setup);
+  const manifest = deploy(setup);
   const [proxy, web] = manifest.services;
   matchWhole(t, rulesOf(manifest), [{ host: "a.test", port: 81, https: { redirects: true } }]);
-  t.strictSame(web, converted(setup).services[1]);
+  t.strictSame(web, convert(setup).services[1]);
   t.strictSame([proxy?.mode, proxy?.ports], [{ kind: "replicated", replicas: 0 }, []]);
   matchWhole(t, manifest.notices, [/`proxy` is not started/, /without Traefik's certificate/]);
-  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+  t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
 });
 
 t.test("a middleware of an entry point protects its routes", async (t) => {
   const flags = ["web", "tls"].map((name) => `--entrypoints.${name}.http.middlewares=login@docker`);
-  t.equal(rulesOf(deployed({ flags, labels: [login] }))[0]?.options?.users?.[0]?.name, "ann");
+  t.equal(rulesOf(deploy({ flags, labels: [login] }))[0]?.options?.users?.[0]?.name, "ann");
 });
 
 t.test("protection that cannot be honoured leaves no route, also in `convert`", async (t) => {
@@ -140,14 +140,14 @@ t.test("protection that cannot be honoured leaves no route, also in `convert`", 
     ],
   ];
   for (const [setup, why] of cases) {
-    const manifest = deployed(setup);
-    t.strictSame([rulesOf(manifest), rulesOf(converted(setup))], [[], []], JSON.stringify(setup));
+    const manifest = deploy(setup);
+    t.strictSame([rulesOf(manifest), rulesOf(convert(setup))], [[], []], JSON.stringify(setup));
     t.match(manifest.notices.join("\n"), why);
   }
 });
 
 t.test("configuration that restricts nothing keeps the route", async (t) => {
-  const setups: readonly Setup[] = [
+  const initContainers: readonly Setup[] = [
     { proxy: { command: [] }, files: { "traefik.toml": '[entryPoints.a]\naddress = ":80" # all' } },
     {
       flags: ["--providers.docker.constraints=Label(`zone`, `public`)"],
@@ -169,21 +169,21 @@ t.test("configuration that restricts nothing keeps the route", async (t) => {
       },
     },
   ];
-  for (const setup of setups) matchWhole(t, rulesOf(deployed(setup)), [{ host: "a.test" }]);
+  for (const setup of initContainers) matchWhole(t, rulesOf(deploy(setup)), [{ host: "a.test" }]);
 });
 
 t.test("unreadable Traefik configuration rejects the manifest", async (t) => {
-  const setups: readonly Setup[] = [
+  const initContainers: readonly Setup[] = [
     { flags: ["--configFile=/other.yml"] },
     { flags: ["--providers.file.directory=/rules"] },
     { proxy: { volumes: ["/srv/traefik.yml:/traefik.yml"] } },
     { proxy: { command: [] } },
     { files: { "traefik.toml": '[entryPoints.web]\nhttp = { middlewares = ["sso"] }' } },
   ];
-  for (const setup of setups) {
+  for (const setup of initContainers) {
     const { text, access } = project(setup);
-    matchWhole(t, problemsOf(optIn + text, access), [/of `proxy` cannot be read here/]);
-    t.strictSame(rulesOf(converted(setup)), []);
+    matchWhole(t, findProblems(optIn + text, access), [/of `proxy` cannot be read here/]);
+    t.strictSame(rulesOf(convert(setup)), []);
   }
 });
 
@@ -195,5 +195,5 @@ t.test("an assumed port and labels that route nothing get a notice", async (t) =
     [{ labels: ["traefik.tcp.routers.a.rule=HostSNI(`*`)"] }, /tcp.* routes nothing/],
     [{ labels: ["traefik.enable=true"] }, /enable.* routes nothing/],
   ] as const;
-  for (const [web, notice] of cases) t.match(deployed({ web }).notices.join("\n"), notice);
+  for (const [web, notice] of cases) t.match(deploy({ web }).notices.join("\n"), notice);
 });

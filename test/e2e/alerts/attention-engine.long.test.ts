@@ -15,7 +15,7 @@ import {
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell } from "../one-node.ts";
-import { rests, Scene } from "./scene.ts";
+import { AlertCluster, sleepCommand } from "./scene.ts";
 
 /** Injected faults that need a container engine. See `alerts.test.ts`. */
 
@@ -30,47 +30,47 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
   const socket = join(directory, "engine.sock");
   const engine = await proxySocket(socket);
   t.teardown(() => engine.close());
-  await using scene = new Scene(directory, "127.0.205");
-  await scene.add({ runtime: "docker", variables: [`DOCKER_HOST=unix://${socket}`] });
+  await using cluster = new AlertCluster(directory, "127.0.205");
+  await cluster.add({ runtime: "docker", variables: [`DOCKER_HOST=unix://${socket}`] });
 
   await t.test("a CPU limit above the node's capacity raises no alert", async (t) => {
     const deploy = { resources: { limits: { cpus: "1000" } } };
-    await scene.up("greedy", { web: container(rests, { deploy }) });
-    await scene.serves("greedy/web");
+    await cluster.up("greedy", { web: container(sleepCommand, { deploy }) });
+    await cluster.waitUntilServing("greedy/web");
     t.strictSame(
-      scene.shown.filter(({ namespace }) => namespace === "greedy"),
+      cluster.seenAlerts.filter(({ namespace }) => namespace === "greedy"),
       [],
     );
-    await scene.clear();
+    await cluster.clear();
   });
 
   await t.test("an externally paused container raises task_paused", async (t) => {
-    await scene.up("frozen", { web: container(rests) });
-    await scene.serves("frozen/web");
-    const [task] = scene.mirror.rows("tasks");
+    await cluster.up("frozen", { web: container(sleepCommand) });
+    await cluster.waitUntilServing("frozen/web");
+    const [task] = cluster.mirror.rows("tasks");
     await docker("pause", await docker("ps", "-q", "--filter", `label=skein.task=${task?.id}`));
-    const item = await scene.tells(t, {
+    const alert = await cluster.expectAlert(t, {
       object: "service/frozen/web",
       reason: "task_paused",
       cause: /^Its task was paused externally on n1, and gets no requests\.$/,
     });
-    await scene.act(item, /Unpause on n1/);
-    await scene.isOver(t, item);
+    await cluster.runAction(alert, /Unpause on n1/);
+    await cluster.expectCleared(t, alert);
   });
 
   await t.test("exceeding the memory limit raises out_of_memory", async (t) => {
-    const line = `dd if=/dev/zero of=/dev/null bs=48M count=1 && ${rests}`;
+    const line = `dd if=/dev/zero of=/dev/null bs=48M count=1 && ${sleepCommand}`;
     const limited = (memory: string) =>
       container(line, { deploy: { resources: { limits: { memory } } }, memswap_limit: memory });
-    await scene.up("hungry", { web: limited("16M") });
-    const item = await scene.tells(t, {
+    await cluster.up("hungry", { web: limited("16M") });
+    const alert = await cluster.expectAlert(t, {
       object: "service/hungry/web",
       reason: "out_of_memory",
       cause: /^Its task keeps being killed for exceeding the memory limit of 16 MiB\.$/,
       remedy: /^Raise deploy\.resources\.limits\.memory/,
     });
-    await scene.up("hungry", { web: limited("128M") });
-    await scene.isOver(t, item);
+    await cluster.up("hungry", { web: limited("128M") });
+    await cluster.expectCleared(t, alert);
   });
 
   await t.test("a host port in use raises start_failed", async (t) => {
@@ -79,31 +79,31 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
     await once(other, "listening");
     const { port } = other.address() as AddressInfo;
     const ports = [{ target: 80, published: port, host_ip: "127.0.0.1", mode: "host" }];
-    await scene.up("taken", { web: container("exec httpd -f", { ports }) });
-    const item = await scene.tells(t, {
+    await cluster.up("taken", { web: container("exec httpd -f", { ports }) });
+    const alert = await cluster.expectAlert(t, {
       object: "service/taken/web",
       reason: "start_failed",
       cause: new RegExp(`^Its task cannot start: port ${port} is in use on n1\\.$`),
       remedy: /^Free it/,
     });
     other.close();
-    await scene.isOver(t, item);
+    await cluster.expectCleared(t, alert);
   });
 
   await t.test("a private image raises image_unavailable", { skip: whyNoRegistry() }, async (t) => {
     await using registry = await startRegistry();
     const login = `Basic ${btoa("deploy:sesame")}`;
-    const gate = createServer((asked, answer) => {
-      const { method, url: path, headers } = asked;
+    const gate = createServer((incoming, response) => {
+      const { method, url: path, headers } = incoming;
       if (headers.authorization !== login) {
-        answer.writeHead(401, { "www-authenticate": 'Basic realm="shop"' }).end();
+        response.writeHead(401, { "www-authenticate": 'Basic realm="shop"' }).end();
         return;
       }
       const onward = request({ host: "127.0.0.1", port: registry.port, method, path, headers });
       onward.on("response", (got) =>
-        got.pipe(answer.writeHead(got.statusCode ?? 502, got.headers)),
+        got.pipe(response.writeHead(got.statusCode ?? 502, got.headers)),
       );
-      asked.pipe(onward).on("error", () => answer.destroy());
+      incoming.pipe(onward).on("error", () => response.destroy());
     }).listen(0, "127.0.0.1");
     t.teardown(() => gate.close().closeAllConnections());
     await once(gate, "listening");
@@ -113,58 +113,66 @@ t.test("alerts with a container engine", { skip, timeout: 900_000 }, async (t) =
     await docker("push", pushed);
     await docker("rmi", pushed);
     t.teardown(() => docker("rmi", "-f", image).catch(() => undefined));
-    await scene.up("private", { web: { ...container(rests), image } });
-    const item = await scene.tells(t, {
+    await cluster.up("private", { web: { ...container(sleepCommand), image } });
+    const alert = await cluster.expectAlert(t, {
       object: "service/private/web",
       reason: "image_unavailable",
       cause: /^Its task cannot start: the image \S+\/web:1 cannot be pulled: .*credentials/,
       remedy: /add credentials/,
     });
-    const command = item.actions.find(({ label }) => label === "Log in")?.command;
+    const command = alert.actions.find(({ label }) => label === "Log in")?.command;
     // On a terminal, the command would prompt for these.
-    await scene.type(`echo sesame | ${command} -u deploy --password-stdin`);
-    await scene.isOver(t, item);
-    await scene.clear();
+    await cluster.run(`echo sesame | ${command} -u deploy --password-stdin`);
+    await cluster.expectCleared(t, alert);
+    await cluster.clear();
   });
 
   await t.test("a missing export directory raises node_warning", async (t) => {
     const exports = join(directory, "exports");
     const volumes = { data: { "x-export": { cron: "* * * * *", directory: exports } } };
-    await scene.up("saved", { db: container(rests, { volumes: ["data:/data"] }) }, { volumes });
-    const item = await scene.tells(t, {
+    await cluster.up(
+      "saved",
+      { db: container(sleepCommand, { volumes: ["data:/data"] }) },
+      { volumes },
+    );
+    const alert = await cluster.expectAlert(t, {
       object: "node/n1",
       reason: "node_warning",
       severity: "warning",
       cause:
         /^The last export of the volume saved_data has failed; the directory \S+ does not exist/,
     });
-    await scene.examine(
+    await cluster.expectDoctorFinding(
       t,
-      item,
+      alert,
       /^problem: n1: the last export .* The directory \S+ does not exist/m,
     );
     mkdirSync(exports);
-    await scene.isOver(t, item);
-    await scene.clear();
-    await scene.type("skein volume rm --yes saved_data");
+    await cluster.expectCleared(t, alert);
+    await cluster.clear();
+    await cluster.run("skein volume rm --yes saved_data");
   });
 
   await t.test("an unresponsive engine raises engine_silent", async (t) => {
     engine.cut();
-    t.teardown(() => engine.mend());
-    const item = await scene.tells(t, {
+    t.teardown(() => engine.restore());
+    const alert = await cluster.expectAlert(t, {
       object: "node/n1",
       reason: "engine_silent",
       cause: /^The container engine on n1 is not responding: no new tasks are scheduled there/,
       remedy: /^Restart the container engine on n1/,
     });
     t.match(
-      scene.shown.find(({ id }) => id === item.id),
-      { severity: "warning", cause: /if this continues/, since: item.since },
+      cluster.seenAlerts.find(({ id }) => id === alert.id),
+      { severity: "warning", cause: /if this continues/, since: alert.since },
       "a warning comes before failover",
     );
-    await scene.examine(t, item, /^problem: The container engine on n1 is not responding/m);
-    engine.mend();
-    await scene.isOver(t, item);
+    await cluster.expectDoctorFinding(
+      t,
+      alert,
+      /^problem: The container engine on n1 is not responding/m,
+    );
+    engine.restore();
+    await cluster.expectCleared(t, alert);
   });
 });

@@ -4,7 +4,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { Alert, StatusView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
 import { build, pack } from "../upgrade/packages.ts";
 
@@ -31,46 +31,46 @@ const fill = `
 
 let tarball: Promise<string> | undefined;
 
-function packed(): Promise<string> {
+function buildTarball(): Promise<string> {
   tarball ??= build(join(shortDirectory(t), "skein")).then((built) =>
     pack(built, manifest.version),
   );
   return tarball;
 }
 
-const listed = (reason: string) => `skein status --json >status && grep -q '"${reason}"' status`;
+const hasAlert = (reason: string) => `skein status --json >status && grep -q '"${reason}"' status`;
 
-async function toldOf(machine: DebianMachine, reason: string): Promise<Alert | undefined> {
-  await machine.eventually(listed(reason));
-  const { attention = [] } = JSON.parse(await machine.must("cat status")) as StatusView;
+async function waitForAlert(host: DebianHost, reason: string): Promise<Alert | undefined> {
+  await host.eventually(hasAlert(reason));
+  const { attention = [] } = JSON.parse(await host.must("cat status")) as StatusView;
   return attention.find((each) => each.reason === reason);
 }
 
-async function mend(t: Test, machine: DebianMachine, item: Alert | undefined): Promise<void> {
-  const { command = "false" } = item?.actions[0] ?? {};
-  t.comment(`${command}: ${await machine.must(`script -qec '${command}' /dev/null <<<y`)}`);
-  await machine.eventually(`skein status --json >status && ! grep -q '"${item?.reason}"' status`);
+async function applyRemedy(t: Test, host: DebianHost, alert: Alert | undefined): Promise<void> {
+  const { command = "false" } = alert?.actions[0] ?? {};
+  t.comment(`${command}: ${await host.must(`script -qec '${command}' /dev/null <<<y`)}`);
+  await host.eventually(`skein status --json >status && ! grep -q '"${alert?.reason}"' status`);
   t.pass("the suggested command clears the alert");
 }
 
 t.test("alerts on an installed host", { skip, timeout: 1_500_000 }, async (t) => {
-  await using machines = new DebianMachines();
-  const machine = await machines.add("a");
-  await machine.copy(await packed(), "/root/skein.tgz");
-  await machine.must(install);
+  await using hosts = new DebianHosts();
+  const host = await hosts.add("a");
+  await host.copy(await buildTarball(), "/root/skein.tgz");
+  await host.must(install);
 
   await t.test("a disk filled by images raises disk_full", async (t) => {
-    await machine.must(fill);
-    const item = await toldOf(machine, "disk_full");
-    t.match(item?.cause, /^The disk of a is 9\d% full/);
-    await mend(t, machine, item);
+    await host.must(fill);
+    const alert = await waitForAlert(host, "disk_full");
+    t.match(alert?.cause, /^The disk of a is 9\d% full/);
+    await applyRemedy(t, host, alert);
   });
 
   await t.test("stopping Docker raises engine_silent", async (t) => {
-    await machine.must("systemctl stop docker.socket docker");
-    const item = await toldOf(machine, "engine_silent");
-    t.match(item?.cause, /^The container engine on a is not responding/);
-    await mend(t, machine, item);
+    await host.must("systemctl stop docker.socket docker");
+    const alert = await waitForAlert(host, "engine_silent");
+    t.match(alert?.cause, /^The container engine on a is not responding/);
+    await applyRemedy(t, host, alert);
   });
 });
 
@@ -99,19 +99,19 @@ services:
 volumes:
   files: {external: {name: team-files}}`;
 
-const nothingListed = `skein status --json >status && grep -q '"attention": \\[\\]' status`;
+const hasNoAlerts = `skein status --json >status && grep -q '"attention": \\[\\]' status`;
 
 t.test(
   "faults that heal automatically or are reported immediately",
   { skip, timeout: 1_500_000 },
   async (t) => {
-    await using machines = new DebianMachines();
-    const [a, b] = [await machines.add("a"), await machines.add("b")];
+    await using hosts = new DebianHosts();
+    const [a, b] = [await hosts.add("a"), await hosts.add("b")];
     const file = `skein-${manifest.version}.tgz`;
-    for (const machine of [a, b]) await machine.copy(await packed(), `/root/${file}`);
+    for (const host of [a, b]) await host.copy(await buildTarball(), `/root/${file}`);
     await a.must(`npx -y ./${file} install && docker volume create team-files`);
-    const told = await a.must("script -qec 'skein token create' /dev/null");
-    await b.must(/sudo npx [^\r\n]+/.exec(told)?.[0] ?? "false");
+    const output = await a.must("script -qec 'skein token create' /dev/null");
+    await b.must(/sudo npx [^\r\n]+/.exec(output)?.[0] ?? "false");
 
     await t.test("up explains the errors in a file pasted from a web page", async (t) => {
       const copied = `\`\`\`yaml${oddProject.replace("image: ", "image:\u00a0")}\n\`\`\``;
@@ -131,7 +131,7 @@ t.test(
       async (t) => {
         t.equal(await b.must("skein exec odd/app sh -c 'busybox wget -qO- $STORE_URL'"), "hello");
         t.equal(await b.must("skein logs --no-log-prefix odd/prepare"), "é".repeat(30_000));
-        t.match(await b.shell(nothingListed), { status: 0 });
+        t.match(await b.shell(hasNoAlerts), { status: 0 });
       },
     );
 
@@ -155,7 +155,7 @@ t.test(
       await a.must(`skein up -f - <<'END'\n${project}\nEND\nsystemctl restart docker`);
       for (const name of ["soon", "late"])
         await a.eventually(`skein exec cut/${name} busybox true`);
-      await a.eventually(nothingListed);
+      await a.eventually(hasNoAlerts);
       t.pass("neither task counts as completed");
     });
 
@@ -164,19 +164,19 @@ t.test(
       const after = before.replace(/\d+(?=\/)/, "200");
       await b.must(`ip address del ${before} dev eth0 && ip address add ${after} dev eth0`);
       await a.eventually(`skein node ls | grep -E '^b .*ready' | grep -F ${after.split("/")[0]}`);
-      await a.eventually(nothingListed);
+      await a.eventually(hasNoAlerts);
       t.match(await a.shell("skein doctor"), { status: 0 });
     });
 
     await t.test("a daemon recovers when its disk is mounted late", async (t) => {
       await b.must(`mount --bind -o ro /var/lib/skein /var/lib/skein
       systemctl kill --kill-whom=main -s KILL skein`);
-      const item = await toldOf(a, "node_lost");
-      t.match(item?.cause, /^The daemon on b has exited/);
+      const alert = await waitForAlert(a, "node_lost");
+      t.match(alert?.cause, /^The daemon on b has exited/);
       // By default, systemd gives up after five starts.
       await b.eventually("[ $(systemctl show --value -p NRestarts skein) -gt 6 ]");
       await b.must("umount -l /var/lib/skein");
-      await a.eventually(nothingListed);
+      await a.eventually(hasNoAlerts);
       t.pass("the alert clears once the disk is available");
     });
   },

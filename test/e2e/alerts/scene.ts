@@ -8,10 +8,10 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { Alert, StatusView } from "../../../src/api/contract/index.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
 
-const patienceMs = 150_000;
+const timeoutMs = 150_000;
 
 /** The alert that a fault should raise. */
-export type Expected = {
+export type ExpectedAlert = {
   readonly object: string;
   readonly reason: string;
   readonly severity?: Alert["severity"];
@@ -20,7 +20,7 @@ export type Expected = {
   /**
    * The node whose `skein status` is read. Defaults to the last one, which is not the watched one.
    */
-  readonly askedOn?: DemoNode;
+  readonly statusNode?: DemoNode;
   /** The start time is not replicated, so it differs between nodes. */
   readonly hasOwnTime?: true;
 };
@@ -33,11 +33,11 @@ type Settings = {
 };
 
 /** Real daemons on loopback, with a permanent watch on the first. */
-export class Scene implements AsyncDisposable {
+export class AlertCluster implements AsyncDisposable {
   readonly directory: string;
   readonly nodes: DemoNode[] = [];
   /** Every alert that the watch has sent. */
-  readonly shown: Alert[] = [];
+  readonly seenAlerts: Alert[] = [];
   readonly #mirror = new Mirror();
   readonly #ending = new AbortController();
   readonly #namespaces = new Set<string>();
@@ -86,14 +86,14 @@ export class Scene implements AsyncDisposable {
     this.#namespaces.add(name);
     const file = join(this.directory, `${name}.yaml`);
     writeFileSync(file, JSON.stringify({ name, services, ...rest }));
-    await this.type(`skein up -d -f ${file}`);
+    await this.run(`skein up -d -f ${file}`);
   }
 
   /**
    * Runs a shell command outside any project directory. Throws unless it exits with one of
    * `statuses`.
    */
-  async type(line: string, { on = this.node(1), statuses = [0] } = {}): Promise<string> {
+  async run(line: string, { on = this.node(1), statuses = [0] } = {}): Promise<string> {
     const folder = join(this.directory, "elsewhere");
     mkdirSync(folder, { recursive: true });
     const script = `cd ${folder}; ${line}`;
@@ -104,21 +104,21 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Runs the command of an alert action. With `input`, it runs on a terminal. */
-  async act({ actions }: Alert, label: RegExp, answer?: string): Promise<void> {
+  async runAction({ actions }: Alert, label: RegExp, input?: string): Promise<void> {
     const action = actions.find((each) => label.test(each.label));
     if (action === undefined) throw new Error(`no ${label} among ${JSON.stringify(actions)}`);
     // The test user has access to the engine.
     const command = action.command.replace(/^sudo /, "");
-    await this.type(answer ? `echo ${answer} | script -qec '${command}' /dev/null` : command);
+    await this.run(input ? `echo ${input} | script -qec '${command}' /dev/null` : command);
   }
 
   /** Runs the alert's doctor action, which must report the same problem. */
-  async examine(t: Test, { actions }: Alert, finding: RegExp): Promise<void> {
+  async expectDoctorFinding(t: Test, { actions }: Alert, finding: RegExp): Promise<void> {
     const { command = "false" } = actions.find(({ kind }) => kind === "doctor") ?? {};
-    t.match(await this.type(command, { statuses: [0, 1] }), finding);
+    t.match(await this.run(command, { statuses: [0, 1] }), finding);
   }
 
-  async serves(id: string, count = 1): Promise<void> {
+  async waitUntilServing(id: string, count = 1): Promise<void> {
     await this.until(`${count} tasks of ${id} are serving`, () =>
       this.#mirror
         .rows("services")
@@ -127,47 +127,47 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Waits for the alert in the watch and in `skein status`, then runs its read-only actions. */
-  async tells(t: Test, expected: Expected): Promise<Alert> {
-    const { object, cause, remedy = /./, askedOn = this.node(this.nodes.length) } = expected;
-    const item = await this.until(
+  async expectAlert(t: Test, expected: ExpectedAlert): Promise<Alert> {
+    const { object, cause, remedy = /./, statusNode = this.node(this.nodes.length) } = expected;
+    const alert = await this.until(
       `the watch and status have an alert for ${object} matching ${cause}`,
       async () => {
         const found = this.#find(expected).find((each) => cause.test(each.cause));
         if (found === undefined) return undefined;
-        const other = (await askedOn.get<StatusView>("/v1/status"))?.attention ?? [];
-        const isAlike = other.some(
+        const other = (await statusNode.get<StatusView>("/v1/status"))?.attention ?? [];
+        const agrees = other.some(
           ({ id, since }) => id === found.id && (expected.hasOwnTime || since === found.since),
         );
-        if (!isAlike) return undefined;
-        const text = await this.type("skein status", { on: askedOn });
+        if (!agrees) return undefined;
+        const text = await this.run("skein status", { on: statusNode });
         // The text may have changed meanwhile, as when a task is retried on another node.
-        return this.shown.slice(this.shown.lastIndexOf(found)).find((each) => {
+        return this.seenAlerts.slice(this.seenAlerts.lastIndexOf(found)).find((each) => {
           const lines = [each.cause, each.remedy, ...each.actions.map(({ command }) => command)];
-          const isIt = each.id === found.id && cause.test(each.cause);
-          return isIt && lines.every((line) => text.includes(line));
+          const matches = each.id === found.id && cause.test(each.cause);
+          return matches && lines.every((line) => text.includes(line));
         });
       },
     );
-    t.comment(`${item.cause} ${item.remedy} [${item.actions.map(({ label }) => label)}]`);
-    t.equal(item.severity, expected.severity ?? "broken");
-    t.match(item.remedy, remedy);
-    for (const { kind, command } of item.actions) {
-      if (kind === "why" || kind === "logs") await this.type(command);
+    t.comment(`${alert.cause} ${alert.remedy} [${alert.actions.map(({ label }) => label)}]`);
+    t.equal(alert.severity, expected.severity ?? "broken");
+    t.match(alert.remedy, remedy);
+    for (const { kind, command } of alert.actions) {
+      if (kind === "why" || kind === "logs") await this.run(command);
     }
-    return item;
+    return alert;
   }
 
-  async isOver(t: Test, item: Pick<Alert, "object" | "reason">): Promise<void> {
-    await this.until(`the alert for ${item.object} clears`, () => this.#find(item).length === 0);
+  async expectCleared(t: Test, alert: Pick<Alert, "object" | "reason">): Promise<void> {
+    await this.until(`the alert for ${alert.object} clears`, () => this.#find(alert).length === 0);
     t.pass("the alert clears");
   }
 
   async until<Value>(
     what: string,
-    look: () => Value | Promise<Value>,
+    check: () => Value | Promise<Value>,
   ): Promise<Exclude<Value, false | undefined>> {
-    for (const deadline = performance.now() + patienceMs; ; await sleep(100)) {
-      const value = await look();
+    for (const deadline = performance.now() + timeoutMs; ; await sleep(100)) {
+      const value = await check();
       if (value !== false && value !== undefined) return value as Exclude<Value, false | undefined>;
       if (performance.now() < deadline) continue;
       const shown = this.#mirror.rows("attention").map(({ id, cause }) => `${id}: ${cause}`);
@@ -223,8 +223,8 @@ export class Scene implements AsyncDisposable {
       try {
         const query = { after: this.#mirror.index };
         for await (const document of client.stream("watch", { query, signal })) {
-          this.#mirror.take(document);
-          this.shown.push(...(document.attention?.put ?? []));
+          this.#mirror.apply(document);
+          this.seenAlerts.push(...(document.attention?.put ?? []));
         }
       } catch {
         await sleep(100);
@@ -239,4 +239,4 @@ export function program(line: string, rest: object = {}): object {
   return { image: "/bin/sh", command, stop_grace_period: "1s", ...rest };
 }
 
-export const rests = "exec sleep 3600";
+export const sleepCommand = "exec sleep 3600";

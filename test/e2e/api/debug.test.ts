@@ -6,43 +6,42 @@ import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster
 import type { LogLevelsView } from "../../../src/api/contract/index.ts";
 import { decodeToken } from "../../../src/transport/token.ts";
 import { shortDirectory } from "../directory.ts";
-import { filesHolding, holds } from "../needles.ts";
+import { containsSecret, findFilesWithSecret } from "../needles.ts";
 
 /** `skein debug` on two daemons, with a secret in every field that may hold one. */
 
-const places = [
+const locations = [
   ...["variable", "argument", "label", "probe", "hook", "driver", "header", "earlier"],
   ...["secret", "config", "login", "printed", "probed", "program"],
 ] as const;
-const needle = Object.fromEntries(places.map((place) => [place, `${place}Nadel4711`])) as Record<
-  (typeof places)[number],
-  string
->;
+const needle = Object.fromEntries(
+  locations.map((location) => [location, `${location}Nadel4711`]),
+) as Record<(typeof locations)[number], string>;
 
-async function until(isSo: () => Promise<boolean>): Promise<void> {
+async function until(condition: () => Promise<boolean>): Promise<void> {
   const signal = AbortSignal.timeout(60_000);
-  while (!(await isSo())) await sleep(100, undefined, { signal });
+  while (!(await condition())) await sleep(100, undefined, { signal });
 }
 
 t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
   const directory = shortDirectory(t);
-  const nodeOf = (number: number) =>
+  const createNode = (number: number) =>
     new DemoNode({
       name: `n${number}`,
       address: `127.0.236.${number}`,
       directory,
       runtime: "process",
     });
-  const [n1, n2] = [nodeOf(1), nodeOf(2)];
-  await using ending = new AsyncDisposableStack();
-  for (const node of [n1, n2]) ending.defer(() => node.remove());
+  const [n1, n2] = [createNode(1), createNode(2)];
+  await using cleanup = new AsyncDisposableStack();
+  for (const node of [n1, n2]) cleanup.defer(() => node.remove());
   await n1.start(undefined);
-  const tokenOf = async (role: string) =>
+  const createToken = async (role: string) =>
     (await n1.skein("token", "create", "--role", role)).stdout.trim();
-  const tokens = [await tokenOf("node"), await tokenOf("admin")] as const;
+  const tokens = [await createToken("node"), await createToken("admin")] as const;
   await n2.start({ seed: "127.0.236.1:7946", token: tokens[0] });
   const env = { SKEIN_HOST: n1.socketPath, PATH: `${join(skein, "..")}:${process.env["PATH"]}` };
-  const typed = (line: string) => capture("sh", ["-ec", `cd ${directory}; ${line}`], { env });
+  const run = (line: string) => capture("sh", ["-ec", `cd ${directory}; ${line}`], { env });
   const levels = async () =>
     (await n1.json<LogLevelsView[]>("debug", "log-level")).map(
       ({ daemon, proxy }) => `${daemon?.level} ${proxy?.level}`,
@@ -51,16 +50,16 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
   await t.test(
     "the log level can be set on one node or all, optionally for a limited time",
     async (t) => {
-      t.match(await typed("skein debug log-level error --node n2 --for 1h"), {
+      t.match(await run("skein debug log-level error --node n2 --for 1h"), {
         status: 0,
         stdout: /^NODE +DAEMON +PROXY.*\nn2 +error until \S+ +error until \S+ *\n$/,
       });
       t.strictSame(await levels(), ["info info", "error error"]);
-      await typed("skein debug log-level warn --for 1ms");
+      await run("skein debug log-level warn --for 1ms");
       await until(async () => String(await levels()) === "info info,info info");
-      t.match(await typed("skein debug log-level debug --node n9"), { status: 6, stderr: /"n9"/ });
-      t.match(await typed("skein debug log-level usual --for 1h"), { status: 2 });
-      await typed("skein debug log-level debug");
+      t.match(await run("skein debug log-level debug --node n9"), { status: 6, stderr: /"n9"/ });
+      t.match(await run("skein debug log-level usual --for 1h"), { status: 2 });
+      await run("skein debug log-level debug");
       t.strictSame(await levels(), ["debug debug", "debug debug"]);
     },
   );
@@ -101,30 +100,30 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
   };
   for (const name of ["probed", "printed"] as const)
     writeFileSync(join(directory, name), needle[name]);
-  ending.defer(async () => void (await n1.skein("down", "-n", "shop", "--yes")));
+  cleanup.defer(async () => void (await n1.skein("down", "-n", "shop", "--yes")));
   for (const value of [needle.earlier, needle.variable]) {
     const manifest = { name: "shop", services: servicesWith(value), volumes };
     writeFileSync(join(directory, "compose.yaml"), JSON.stringify(manifest));
-    const up = await typed("skein up -d");
+    const up = await run("skein up -d");
     t.equal(up.status, 0, up.stderr);
   }
-  const stored = await typed(`echo ${needle.secret} | skein secret create key -
+  const stored = await run(`echo ${needle.secret} | skein secret create key -
     echo ${needle.config} | skein config-file create settings -
     echo ${needle.login} | skein registry login 127.0.236.9:5000 -u ann --password-stdin`);
   t.equal(stored.status, 0, stored.stderr);
   // Wait until an admin can see them, so that there is something to redact.
   await until(async () => {
-    const told = JSON.stringify([await n1.get("/v1/events"), await n1.get("/v1/tasks")]);
-    return [needle.printed, needle.probed, needle.hook].every((each) => holds(told, each));
+    const text = JSON.stringify([await n1.get("/v1/events"), await n1.get("/v1/tasks")]);
+    return [needle.printed, needle.probed, needle.hook].every((each) => containsSecret(text, each));
   });
   await request({ host: "127.0.236.2", port: 8080, hostHeader: "shop.localhost" }).catch(() => "");
 
   await t.test("a bundle covers all nodes and contains no secret", async (t) => {
-    t.match(await typed("skein debug bundle a.tgz"), { status: 0, stdout: "wrote a.tgz\n" });
+    t.match(await run("skein debug bundle a.tgz"), { status: 0, stdout: "wrote a.tgz\n" });
     t.equal(statSync(join(directory, "a.tgz")).mode & 0o777, 0o600);
     const unpacked = join(directory, "unpacked");
     mkdirSync(unpacked);
-    await typed("tar xf a.tgz -C unpacked --strip-components 1");
+    await run("tar xf a.tgz -C unpacked --strip-components 1");
     const read = (name: string) => readFileSync(join(unpacked, name), "utf8");
     t.strictSame(JSON.parse(read("bundle.json")).missing, {});
     t.match(read("services.json"), '"COLOUR": "<hidden by skein>"');
@@ -148,22 +147,22 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
         .map(([, line = ""]) => line),
     );
     t.ok(keys.length >= 2, "the nodes' keys were found");
-    const ofTokens = tokens.flatMap((token) => [token, decodeToken(token).secret]);
-    for (const secret of [...Object.values(needle), ...ofTokens, ...keys]) {
-      t.strictSame(filesHolding(unpacked, secret), [], secret.slice(0, 20));
+    const tokenSecrets = tokens.flatMap((token) => [token, decodeToken(token).secret]);
+    for (const secret of [...Object.values(needle), ...tokenSecrets, ...keys]) {
+      t.strictSame(findFilesWithSecret(unpacked, secret), [], secret.slice(0, 20));
     }
-    t.match(await typed("skein debug bundle a.tgz"), { status: 7, stderr: /already exists/ });
+    t.match(await run("skein debug bundle a.tgz"), { status: 7, stderr: /already exists/ });
   });
 
   await t.test("a bundle reports an unreachable node and includes the others", async (t) => {
-    await ending.disposeAsync();
+    await cleanup.disposeAsync();
     await n1.start(undefined);
     t.teardown(() => n1.remove());
-    t.match(await typed("skein debug bundle - | tar tz"), {
+    t.match(await run("skein debug bundle - | tar tz"), {
       stdout: /machines\/n1\/daemon\.log/,
       stderr: /machines\/n2 is missing: It does not answer\.\n/,
     });
-    t.match(await typed("skein debug log-level usual"), {
+    t.match(await run("skein debug log-level usual"), {
       status: 1,
       stdout: /n2 +- +- +It does not/,
     });

@@ -38,7 +38,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
   const token = (await n1.skein("token", "create")).stdout.trim();
   await n2.start({ seed: "127.0.75.1:7946", token });
 
-  const eventsOf = (node: DemoNode, ...args: readonly string[]) =>
+  const listEvents = (node: DemoNode, ...args: readonly string[]) =>
     node.json<EventView[]>("events", ...args);
   const up = async (services: Readonly<Record<string, object>>, ...flags: readonly string[]) => {
     const file = join(directory, "compose.yaml");
@@ -53,7 +53,7 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
   const until = async (node: DemoNode, object: string, test: (list: EventView[]) => boolean) => {
     const deadline = performance.now() + 120_000;
     for (;;) {
-      const list = await eventsOf(node, object);
+      const list = await listEvents(node, object);
       if (test(list)) return list;
       if (performance.now() > deadline) {
         const text = list.map(({ reason, message }) => `${reason}: ${message}`).join("\n");
@@ -73,9 +73,9 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
       const [{ containerId = "", node = "" } = {}] = await n1.json<TaskView[]>("ps", "sick");
       await docker("exec", containerId ?? "", "touch", "/sick");
       // Query the other daemon: observed events are available from any node.
-      const asked = node === "n1" ? n2 : n1;
+      const peer = node === "n1" ? n2 : n1;
       const list = await until(
-        asked,
+        peer,
         "sick.1",
         (all) => all.at(-1)?.reason === "Healthy" && has(all, "Unhealthy"),
       );
@@ -87,14 +87,14 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
       t.match(unhealthy, { type: "Warning", node, message: /exit code 7\. the disk is sick/ });
       t.match(restarted?.message, /is unhealthy: .*the disk is sick.* Restart 1, at once/);
       t.strictSame(
-        await eventsOf(asked === n1 ? n2 : n1, "sick.1"),
+        await listEvents(peer === n1 ? n2 : n1, "sick.1"),
         list,
         "both nodes return the same events",
       );
     },
   );
 
-  let givenUpBy = "";
+  let failedOn = "";
   await t.test(
     "[B6] a crashing task is restarted with backoff, marked failed and rescheduled",
     async (t) => {
@@ -102,12 +102,12 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
       const list = await until(n2, "crash.1", (all) => has(all, "Moved"));
       const moved = list.findIndex(({ reason }) => reason === "Moved");
       const before = list.slice(0, moved);
-      givenUpBy = before[0]?.node ?? "";
+      failedOn = before[0]?.node ?? "";
       const pauses = before
         .filter(({ reason }) => reason === "Restarted")
         .map(({ message }) => /exit code 3\)\. Restart \d+, (.*)\.$/.exec(message)?.[1]);
       matchWhole(t, pauses, ["at once", ...Array.from({ length: 4 }, () => /^in [\d.]+ s$/)]);
-      t.ok(before.every(({ node }) => node === givenUpBy || node === null));
+      t.ok(before.every(({ node }) => node === failedOn || node === null));
       matchWhole(
         t,
         before.filter(({ reason }) => reason === "Failed"),
@@ -118,19 +118,19 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
         before.filter(({ reason }) => reason === "Stopping"),
         [{ isAgreed: true }],
       );
-      t.not(list[moved]?.node, givenUpBy);
-      t.match(list[moved]?.message, new RegExp(`^From ${givenUpBy} to n\\d\\.`));
+      t.not(list[moved]?.node, failedOn);
+      t.match(list[moved]?.message, new RegExp(`^From ${failedOn} to n\\d\\.`));
       const why = await n1.skein("why", "crash.1");
       t.match(why.stdout, /Moved +From n\d to n\d\. .*log index \d+/, "skein why shows the move");
     },
   );
 
   await t.test("skein why --at shows a past placement", async (t) => {
-    const [placed] = await eventsOf(n1, "crash.1");
+    const [placed] = await listEvents(n1, "crash.1");
     const at = new Date(Date.parse(placed?.time ?? "") + 100).toISOString();
     const then = await n2.skein("why", "crash.1", "--at", at);
     t.equal(then.status, 0, then.stderr);
-    t.match(then.stdout, new RegExp(`^crash\\.1 +\\w+ on ${givenUpBy}, placed `, "m"));
+    t.match(then.stdout, new RegExp(`^crash\\.1 +\\w+ on ${failedOn}, placed `, "m"));
     t.match(then.stdout, /Placed +Fills an empty slot .*log index/);
     t.notMatch(then.stdout, /Moved/, "later events are excluded");
     t.equal((await n2.skein("why", "crash.1", "--at", "2001-01-01T00:00:00Z")).status, 6);
@@ -144,9 +144,9 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
     await n1.start(undefined);
     await sleep(2_000);
     t.strictSame(await until(n1, "sick.1", (all) => all.length >= 7), kept);
-    const all = await eventsOf(n1);
-    const agreed = all.filter(({ isAgreed }) => isAgreed).map(({ id }) => id);
-    t.equal(new Set(agreed).size, agreed.length);
+    const all = await listEvents(n1);
+    const committed = all.filter(({ isAgreed }) => isAgreed).map(({ id }) => id);
+    t.equal(new Set(committed).size, committed.length);
     t.ok(has(all, "ClusterCreated"));
   });
 
@@ -156,11 +156,11 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
       const ending = new AbortController();
       const client = createApiClient(socketTransport(n1.socketPath));
       const query = { object: "", reason: "", limit: 1_000, since: new Date().toISOString() };
-      const told: EventView[] = [];
+      const received: EventView[] = [];
       const missing: string[] = [];
       const following = (async () => {
         for await (const part of client.stream("watchEvents", { query, signal: ending.signal })) {
-          told.push(...part.events);
+          received.push(...part.events);
           missing.push(...part.unreachable);
         }
       })().catch(() => undefined);
@@ -169,22 +169,22 @@ t.test("events of two daemons", { skip, timeout: 380_000 }, async (t) => {
         fine: shell("exec sleep 1000"),
       });
       const deadline = performance.now() + 60_000;
-      const waitFor = async (what: string, test: () => boolean) => {
+      const waitFor = async (description: string, test: () => boolean) => {
         while (!test()) {
-          if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`);
+          if (performance.now() > deadline) throw new Error(`timed out waiting for ${description}`);
           await sleep(200);
         }
       };
-      const isOf = (reason: string) =>
-        told.some((event) => event.reason === reason && event.service === "fine");
-      await waitFor("Placed and Started", () => isOf("Placed") && isOf("Started"));
+      const hasEvent = (reason: string) =>
+        received.some((event) => event.reason === reason && event.service === "fine");
+      await waitFor("Placed and Started", () => hasEvent("Placed") && hasEvent("Started"));
       await n2.stop("SIGKILL");
       await waitFor("n2 to be unreachable", () => missing.includes("n2"));
       const { stderr } = await n1.skein("events", "--tail", "1");
       t.match(stderr, /events are missing from unreachable nodes: n2/);
       ending.abort();
       await following;
-      t.equal(new Set(told.map(({ id }) => id)).size, told.length, "no duplicates");
+      t.equal(new Set(received.map(({ id }) => id)).size, received.length, "no duplicates");
       await n2.start(undefined);
     },
   );

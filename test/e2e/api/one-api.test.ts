@@ -10,7 +10,7 @@ import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { root } from "../../../scripts/run.ts";
 import { listListeningSockets } from "../../../src/lib/io/listening.ts";
 import { shortDirectory } from "../directory.ts";
-import { Documented, type OpenApi } from "../documented.ts";
+import { type OpenApi, OpenApiValidator } from "../documented.ts";
 import { eventually } from "../figures/pair.ts";
 import { startLoggingRelay } from "../logging-relay.ts";
 
@@ -18,7 +18,7 @@ import { startLoggingRelay } from "../logging-relay.ts";
 
 const port = 18_237;
 
-function commandOf(pid: string): string {
+function readCommandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8");
   } catch {
@@ -27,29 +27,29 @@ function commandOf(pid: string): string {
 }
 
 /** Lists a daemon's children, except tasks, which are plain processes here. */
-function helpersOf(pid: number): readonly string[] {
+function listHelpers(pid: number): readonly string[] {
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim().split(" ");
-  return children.filter((child) => !/^(?:\/\S*\/)?sh\0/.test(commandOf(child)));
+  return children.filter((child) => !/^(?:\/\S*\/)?sh\0/.test(readCommandLine(child)));
 }
 
 t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
   const directory = shortDirectory(t);
-  const nodeOf = (number: number) =>
+  const createNode = (number: number) =>
     new DemoNode({
       name: `n${number}`,
       address: `127.0.237.${number}`,
       directory,
       runtime: "process",
     });
-  const [n1, n2] = [nodeOf(1), nodeOf(2)];
-  await using ending = new AsyncDisposableStack();
-  for (const node of [n1, n2]) ending.defer(() => node.remove());
+  const [n1, n2] = [createNode(1), createNode(2)];
+  await using cleanup = new AsyncDisposableStack();
+  for (const node of [n1, n2]) cleanup.defer(() => node.remove());
   await n1.start(undefined);
-  ending.defer(async () => void (await n1.skein("down", "-n", "shop")));
+  cleanup.defer(async () => void (await n1.skein("down", "-n", "shop")));
   const relayPath = join(directory, "relay.sock");
-  const { exchanges } = ending.use(await startLoggingRelay(relayPath, n1.socketPath));
+  const { exchanges } = cleanup.use(await startLoggingRelay(relayPath, n1.socketPath));
   const env = { SKEIN_HOST: relayPath, PATH: `${join(skein, "..")}:${process.env["PATH"]}` };
-  const printed = async (line: string) => {
+  const run = async (line: string) => {
     const before = exchanges.length;
     const { status, stdout, stderr } = await capture("sh", ["-ec", `cd ${directory}; ${line}`], {
       env,
@@ -57,7 +57,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
     t.ok(status === 0 && exchanges.length > before, line, { stderr });
     return stdout.trim();
   };
-  await n2.start({ seed: "127.0.237.1:7946", token: await printed("skein token create") });
+  await n2.start({ seed: "127.0.237.1:7946", token: await run("skein token create") });
 
   const [image] = makeDirectories(directory);
   const services = {
@@ -68,7 +68,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
     report: { image: "/bin/sh", command: ["-c", "echo done"], deploy: { mode: "replicated-job" } },
   };
   writeFileSync(join(directory, "compose.yaml"), JSON.stringify({ name: "shop", services }));
-  await printed("skein up");
+  await run("skein up");
 
   await t.test(
     "[M11] a node runs one daemon and its proxy, and needs only the cluster port",
@@ -77,11 +77,11 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
         t.match(await request({ host: address, port }), /^version 1/);
         // The helper that signed n2's certificate exits a few seconds later.
         const helpers = await eventually(
-          async () => helpersOf(pid),
+          async () => listHelpers(pid),
           ({ length }) => length <= 1,
         );
         t.strictSame(
-          helpers.map((child) => commandOf(child).includes("\0proxy\0")),
+          helpers.map((child) => readCommandLine(child).includes("\0proxy\0")),
           [true],
         );
         const sockets = await Promise.all(
@@ -94,9 +94,9 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
           [7946, 8080, port],
         );
       }
-      const token = await printed("skein token create --role admin");
-      const far = { env: { SKEIN_HOST: "127.0.237.2:7946", SKEIN_TOKEN: token } };
-      const ran = await capture(skein, ["exec", "shop/web.1", "echo", "through"], far);
+      const token = await run("skein token create --role admin");
+      const remote = { env: { SKEIN_HOST: "127.0.237.2:7946", SKEIN_TOKEN: token } };
+      const ran = await capture(skein, ["exec", "shop/web.1", "echo", "through"], remote);
       t.equal(ran.stdout, "through\n", "the cluster port also serves clients");
     },
   );
@@ -104,7 +104,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
   const document: OpenApi = JSON.parse(
     readFileSync(join(root, "docs/reference/openapi.json"), "utf8"),
   );
-  const documented = new Documented(document);
+  const documented = new OpenApiValidator(document);
 
   await t.test("[A8] commands use only the documented API", async (t) => {
     const lines = [
@@ -120,9 +120,9 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
       ...["secret create key compose.yaml", "config-file create site compose.yaml", "doctor"],
       ...["debug log-level info --for 1m", "debug bundle", "backup - >/dev/null"],
     ];
-    for (const line of lines) await printed(`skein ${line}`);
+    for (const line of lines) await run(`skein ${line}`);
     t.strictSame(
-      exchanges.flatMap((exchange) => documented.problemsOf(exchange)),
+      exchanges.flatMap((exchange) => documented.validate(exchange)),
       [],
     );
     t.ok(
@@ -154,12 +154,14 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
         if (operation.operationId === "whyThen") query.set("object", "shop/web");
         await firstDocument(relayPath, `${path}?${query}`);
       }
-      const asked = exchanges.slice(before);
+      const recorded = exchanges.slice(before);
       t.strictSame(
-        asked.flatMap((exchange) => documented.problemsOf(exchange)),
+        recorded.flatMap((exchange) => documented.validate(exchange)),
         [],
       );
-      const refused = asked.filter(({ status }) => status !== 200).map(({ url }) => url.pathname);
+      const refused = recorded
+        .filter(({ status }) => status !== 200)
+        .map(({ url }) => url.pathname);
       // A node has no metrics during its first ten seconds.
       t.strictSame(
         refused.filter((path) => path !== "/v1/figures/history"),
@@ -182,21 +184,20 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
   await t.test("the checker detects deviations from the document", async (t) => {
     const listed = exchanges.findLast(({ url }) => url.pathname === "/v1/tasks");
     if (listed === undefined) throw new Error("tasks were listed");
-    const problemsWith = (change: object) =>
-      String(documented.problemsOf({ ...listed, ...change }));
+    const problemsWith = (change: object) => String(documented.validate({ ...listed, ...change }));
     t.match(problemsWith({ url: new URL("http://daemon/v1/private") }), "is not documented");
     t.match(problemsWith({ url: new URL("http://daemon/v1/tasks?all=1") }), "no parameter all");
-    t.match(problemsWith({ answered: listed.answered.replace('"slot"', '"place"') }), "'slot'");
+    t.match(problemsWith({ answered: listed.received.replace('"slot"', '"place"') }), "'slot'");
   });
 });
 
 /** Resolves at the end of the response, or after the first line of a stream. */
 function firstDocument(socketPath: string, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    get({ socketPath, path, agent: false, headers: { "user-agent": "test" } }, (answer) => {
-      const isStream = answer.headers["content-type"]?.includes("ndjson");
-      answer.on("data", (chunk) => isStream && chunk.includes("\n") && answer.destroy());
-      answer.on("close", resolve);
+    get({ socketPath, path, agent: false, headers: { "user-agent": "test" } }, (response) => {
+      const isStream = response.headers["content-type"]?.includes("ndjson");
+      response.on("data", (chunk) => isStream && chunk.includes("\n") && response.destroy());
+      response.on("close", resolve);
     }).on("error", (cause) => reject(new Error(`GET ${path}: ${cause.message}`, { cause })));
   });
 }

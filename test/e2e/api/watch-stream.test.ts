@@ -21,19 +21,19 @@ import { shortDirectory } from "../directory.ts";
 const { signal } = new AbortController();
 
 /** Opens a watch without reading its response. */
-async function ask(socketPath: string): Promise<IncomingMessage> {
+async function openWatch(socketPath: string): Promise<IncomingMessage> {
   const [response] = await once(get({ socketPath, path: "/v1/watch", agent: false }), "response");
   return (response as IncomingMessage).on("error", () => undefined);
 }
 
 t.test("a stalled reader is disconnected exactly at the timeout", async (t) => {
   const socketPath = join(shortDirectory(t), "api.sock");
-  let made = 0;
+  let produced = 0;
   const cut = Promise.withResolvers<void>();
   const handlers = fakeHandlers({
     async *watch() {
       try {
-        for (; ; made += 1) yield { kind: "alive", index: "x".repeat(100_000), time: "" };
+        for (; ; produced += 1) yield { kind: "alive", index: "x".repeat(100_000), time: "" };
       } finally {
         cut.resolve();
       }
@@ -50,13 +50,13 @@ t.test("a stalled reader is disconnected exactly at the timeout", async (t) => {
   );
   mock.timers.enable({ apis: ["setTimeout"] });
   using _timers = { [Symbol.dispose]: () => mock.timers.reset() };
-  const response = await ask(socketPath);
+  const response = await openWatch(socketPath);
   const turns = async () => {
     for (let i = 0; i < 200; i += 1) await turn();
     return "open";
   };
   await turns();
-  t.ok(made < 100, `${made} documents fill the buffers, and no more are made`);
+  t.ok(produced < 100, `${produced} documents fill the buffers, and no more are made`);
   mock.timers.tick(stalledReaderMs - 1);
   t.equal(await Promise.race([cut.promise, turns()]), "open");
   mock.timers.tick(1);
@@ -70,16 +70,16 @@ const long = { skip: notLong ?? false, timeout: 300_000 };
 t.test("a disconnected reader resumes from its last index without a gap", long, async (t) => {
   const size = { machines: 10, tasks: 300, services: 10 };
   const directory = shortDirectory(t);
-  await using crowd = await SimulatedCluster.start({ directory, address: "127.0.206.1", size });
+  await using cluster = await SimulatedCluster.start({ directory, address: "127.0.206.1", size });
   const first = async (after?: string) => {
-    for await (const each of crowd.client.stream("watch", { query: { after }, signal }))
+    for await (const each of cluster.client.stream("watch", { query: { after }, signal }))
       return each;
     throw new Error("The stream is empty.");
   };
-  const response = await ask(crowd.socketPath);
+  const response = await openWatch(cluster.socketPath);
   // More than the buffers hold, and less than the backlog.
   for (let i = 0; i < 50; i += 1) {
-    await Promise.all(Array.from({ length: 30 }, () => crowd.request("restartOne")));
+    await Promise.all(Array.from({ length: 30 }, () => cluster.request("restartOne")));
     await sleep(300);
   }
   // Detecting the disconnect requires reading, which would prevent it, so sleep instead.
@@ -92,11 +92,11 @@ t.test("a disconnected reader resumes from its last index without a gap", long, 
     "error",
   );
   const mirror = new Mirror();
-  for (const line of text.split("\n").slice(0, -1)) mirror.take(JSON.parse(line) as WatchDocument);
+  for (const line of text.split("\n").slice(0, -1)) mirror.apply(JSON.parse(line) as WatchDocument);
   const before = mirror.rows("tasks");
   const missed = await first(mirror.index);
   t.equal(missed.kind, "changes");
-  const truth = new Mirror().take(await first());
-  t.strictNotSame(before, truth.rows("tasks"));
-  t.strictSame(mirror.take(missed).rows("tasks"), truth.rows("tasks"));
+  const expected = new Mirror().apply(await first());
+  t.strictNotSame(before, expected.rows("tasks"));
+  t.strictSame(mirror.apply(missed).rows("tasks"), expected.rows("tasks"));
 });

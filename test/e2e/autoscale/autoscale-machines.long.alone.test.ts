@@ -8,10 +8,10 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
 import { neighbour } from "../machines.ts";
-import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
-import { compilers, failures, probing } from "../names/probe.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
+import { compilers, failures, probeService } from "../names/probe.ts";
 import { defaultSocket } from "../watch.ts";
-import { startClients, stepsOf } from "./load.ts";
+import { listScalingEvents, startClients } from "./load.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 const timeout = 600_000;
@@ -26,12 +26,12 @@ const app = (port: number, autoscale: object) => ({
   deploy,
 });
 
-const patient = { PROBE_LONG_TIMEOUT: "1" };
-Object.assign(process.env, patient);
+const longTimeout = { PROBE_LONG_TIMEOUT: "1" };
+Object.assign(process.env, longTimeout);
 
 async function start(t: Test) {
-  const cluster = await Cluster.start(t);
-  const { machines, watch } = cluster;
+  const cluster = await ProbeCluster.start(t);
+  const { hosts, watch } = cluster;
   const folder = join(cluster.directory, "app");
   const sources = import.meta.dirname;
   mkdirSync(folder);
@@ -43,18 +43,18 @@ async function start(t: Test) {
     join(sources, "app.c"),
   ]);
   await cluster.importImage(image, folder);
-  const api = createApiClient(socketTransport(machines.pathOf(1, defaultSocket)));
+  const api = createApiClient(socketTransport(hosts.pathOf(1, defaultSocket)));
   return {
     cluster,
-    until: (name: string, holds: (service: ServiceView) => unknown) =>
-      watch.until(`${name}: ${holds}`, 90_000, async () =>
+    until: (name: string, predicate: (service: ServiceView) => unknown) =>
+      watch.until(`${name}: ${predicate}`, 90_000, async () =>
         (await api.call("listServices", { query: {}, signal: AbortSignal.timeout(timeout) })).some(
-          (each) => each.name === name && holds(each),
+          (each) => each.name === name && predicate(each),
         ),
       ),
-    steps: (name: string) => stepsOf(api, name, AbortSignal.timeout(timeout)),
-    clients: (count: number, place: string, on: readonly number[] = numbers) => {
-      const clients = startClients(machines, count, place, on);
+    steps: (name: string) => listScalingEvents(api, name, AbortSignal.timeout(timeout)),
+    clients: (count: number, portAndPath: string, on: readonly number[] = numbers) => {
+      const clients = startClients(hosts, count, portAndPath, on);
       t.teardown(() => void clients.input.destroy());
       return clients;
     },
@@ -78,11 +78,11 @@ t.test(
       ["requests", 8001, 1, 9],
       ["cpu", 8002, 2, 5],
     ] as const) {
-      const { input, tally } = clients(0, `${port}/work`);
+      const { input, results } = clients(0, `${port}/work`);
       input.write("2\n");
       await cluster.watch.until("the load is seen", 60_000, async () =>
         /now +Average over 5s: (?!0 )/.test(
-          (await cluster.machines.skein(2, "why", `load/${name}`)).stdout,
+          (await cluster.hosts.skein(2, "why", `load/${name}`)).stdout,
         ),
       );
       const risesAtMs = Date.now();
@@ -92,9 +92,9 @@ t.test(
       await cluster.up("load", { services });
       if (name === "requests") {
         const leader = await cluster.watch.leader(1);
-        await cluster.machines.signalDaemon(leader, "SIGKILL");
-        cluster.machines.startDaemon(leader);
-        await cluster.untilWhole();
+        await cluster.hosts.signalDaemon(leader, "SIGKILL");
+        cluster.hosts.startDaemon(leader);
+        await cluster.untilHealthy();
       }
       // Longer than a cooldown, during which it must not scale down.
       await sleep(12_000);
@@ -115,7 +115,7 @@ t.test(
         /^\++-+$/,
         "up, then down",
       );
-      t.strictSame((await tally).failures, [], `${(await tally).answered} requests`);
+      t.strictSame((await results).failures, [], `${(await results).answered} requests`);
     }
   },
 );
@@ -125,12 +125,12 @@ t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout
   const sleeps = { min: 0, max: 1, idle: "2s" };
   const untilAsleep = (name: string) =>
     until(name, ({ isAsleep, stopping }) => isAsleep && stopping === 0);
-  const db = probing("serve db 7000", [2], { ports: ["7000:7000", "7000:7000/udp"] });
+  const db = probeService("serve db 7000", [2], { ports: ["7000:7000", "7000:7000/udp"] });
   const services = {
     web: app(8001, sleeps),
     db,
-    caller: probing("serve caller 7000", [1, 2], { environment: patient }),
-    stranger: probing("serve stranger 7000", [1], { networks: ["apart"] }),
+    caller: probeService("serve caller 7000", [1, 2], { environment: longTimeout }),
+    stranger: probeService("serve stranger 7000", [1], { networks: ["apart"] }),
   };
   const up = (more: object = {}) =>
     cluster.up("zero", { services: { ...services, ...more }, networks: { apart: {} } });
@@ -148,18 +148,18 @@ t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout
       [500, 2],
     ] as const) {
       await untilAsleep("web");
-      const { answered } = await clients(count, "8001/", [on]).tally;
+      const { answered } = await clients(count, "8001/", [on]).results;
       t.equal(answered, count);
     }
   });
 
   await t.test("a service with open connections does not scale to zero", { timeout }, async (t) => {
     using older = near.hold("db:7000", "tcp");
-    await older.say("before");
+    await older.send("before");
     await up({ db: { ...db, "x-autoscale": sleeps } });
     await sleep(7_000);
-    t.equal((await older.say("after")).by, "db");
-    const calls = await near.callsDuring("db:7000", async () => {
+    t.equal((await older.send("after")).by, "db");
+    const calls = await near.connectDuring("db:7000", async () => {
       older[Symbol.dispose]();
       await sleep(7_000);
     });
@@ -172,12 +172,12 @@ t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout
     { timeout },
     async (t) => {
       await untilAsleep("db");
-      const stranger = await cluster.inside("zero/stranger");
-      t.ok((await stranger.call(`${await far.address("db")}:7000`)).error);
+      const outsider = await cluster.inside("zero/stranger");
+      t.ok((await outsider.connect(`${await far.address("db")}:7000`)).error);
       t.equal((await steps("db")).length, 1);
       const [outside, published] = [
         cluster.on(neighbour.number),
-        `${cluster.machines.address(3)}:7000`,
+        `${cluster.hosts.address(3)}:7000`,
       ];
       for (const [from, target, protocol] of [
         [far, "db:7000", "tcp"],
@@ -187,7 +187,7 @@ t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout
         [outside, published, "udp"],
       ] as const) {
         await untilAsleep("db");
-        t.match(await from.call(target, protocol), { by: "db" }, `${target}/${protocol}`);
+        t.match(await from.connect(target, protocol), { by: "db" }, `${target}/${protocol}`);
       }
     },
   );

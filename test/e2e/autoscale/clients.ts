@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
  * each line of stdin sets the number of continuously requesting clients, until stdin closes.
  */
 
-export type Tally = {
+export type ClientResults = {
   answered: number;
   readonly failures: string[];
   /** Wall-clock times of the first request. */
@@ -22,13 +22,13 @@ export type Tally = {
 
 const [count, ...urls] = process.argv.slice(2);
 const agent = new Agent({ keepAlive: true });
-const tally: Tally = { answered: 0, failures: [] };
-let wanted = 0;
+const results: ClientResults = { answered: 0, failures: [] };
+let desiredClients = 0;
 
-function ask(url: string): Promise<string> {
+function request(url: string): Promise<string> {
   return new Promise((resolve, reject) => {
-    get(url, { agent }, (answer) => {
-      text(answer).then(answer.statusCode === 200 ? resolve : reject, reject);
+    get(url, { agent }, (response) => {
+      text(response).then(response.statusCode === 200 ? resolve : reject, reject);
     }).on("error", reject);
   });
 }
@@ -37,29 +37,30 @@ async function client(number: number): Promise<void> {
   do {
     const askedAtMs = Date.now();
     try {
-      const listensAtMs = Number(await ask(urls[number % urls.length] ?? ""));
-      tally.first ??= { askedAtMs, listensAtMs, answeredAtMs: Date.now() };
-      tally.answered += 1;
+      const listensAtMs = Number(await request(urls[number % urls.length] ?? ""));
+      results.first ??= { askedAtMs, listensAtMs, answeredAtMs: Date.now() };
+      results.answered += 1;
     } catch (error) {
-      tally.failures.push(String(error));
+      results.failures.push(String(error));
       return;
     }
-  } while (number < wanted);
+  } while (number < desiredClients);
 }
 
 /** The first request loads and compiles the HTTP client, which must not count as server latency. */
 async function warmUp(): Promise<void> {
-  await using own = createServer((_, answer) => answer.end("0")).listen(0, "127.0.0.1");
+  await using own = createServer((_, response) => response.end("0")).listen(0, "127.0.0.1");
   await once(own, "listening");
-  await ask(`http://127.0.0.1:${(own.address() as AddressInfo).port}/`);
+  await request(`http://127.0.0.1:${(own.address() as AddressInfo).port}/`);
 }
 
 await warmUp();
 const clients = Array.from({ length: Number(count) }, (_, number) => client(number));
 for await (const line of clients.length > 0 ? [] : createInterface({ input: process.stdin })) {
-  for (let number = wanted; number < Number(line); number += 1) clients.push(client(number));
-  wanted = Number(line);
+  for (let number = desiredClients; number < Number(line); number += 1)
+    clients.push(client(number));
+  desiredClients = Number(line);
 }
-wanted = 0;
+desiredClients = 0;
 await Promise.all(clients);
-process.stdout.write(JSON.stringify(tally));
+process.stdout.write(JSON.stringify(results));

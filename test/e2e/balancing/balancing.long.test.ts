@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import { notLong } from "../../tier.ts";
 import { collect, neighbour, type Sample } from "../machines.ts";
-import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
 import { probeImage } from "../names/probe.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
@@ -27,18 +27,18 @@ const failed = (samples: readonly Sample[]) => samples.filter(({ status }) => st
 const byReplica = (samples: readonly Sample[]) => Map.groupBy(samples, ({ body }) => body);
 
 t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
-  const cluster = await Cluster.start(t, { firstDaemon: [] });
-  const { machines, watch } = cluster;
+  const cluster = await ProbeCluster.start(t, { firstDaemon: [] });
+  const { hosts, watch } = cluster;
   const up = (version: string) => cluster.up("shop", { services: { web: web(version) } });
-  const at = (port: number) => numbers.map((number) => ({ host: machines.address(number), port }));
+  const at = (port: number) => numbers.map((number) => ({ host: hosts.address(number), port }));
   /**
    * Runs load during an action: half of it POST, and half of each method on keep-alive connections.
    */
-  async function during(perSecond: number, what: () => Promise<unknown>) {
+  async function during(perSecond: number, action: () => Promise<unknown>) {
     const job = { targets: at(8080), intervalMs: 1_000 / perSecond, timeoutMs: 30_000 };
-    const load = machines.startLoad({ ...job, keepAlive: true, isMixed: true });
+    const load = hosts.startLoad({ ...job, keepAlive: true, isMixed: true });
     await load.started;
-    await what();
+    await action();
     const samples = await load.stop();
     t.comment(
       `${samples.length} requests in ${samples.at(-1)?.atMs} ms, ${failed(samples).length} failed`,
@@ -51,26 +51,26 @@ t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
     "[F6] 300 requests to one node give each of three replicas about 100",
     { timeout },
     async (t) => {
-      const groups = byReplica(await machines.request(at(8080).slice(2), 300));
+      const groups = byReplica(await hosts.request(at(8080).slice(2), 300));
       t.equal(groups.size, 3);
       for (const { length } of groups.values()) t.ok(Math.abs(length - 100) <= 15, `${length}`);
     },
   );
 
   await t.test("address affinity picks the same replica on every node", async (t) => {
-    const samples = await machines.request(at(8081), 30);
+    const samples = await hosts.request(at(8081), 30);
     t.strictSame([failed(samples), byReplica(samples).size], [[], 1]);
   });
 
   await t.test("Socket.IO loses no message during a rolling update", { timeout }, async (t) => {
-    const argv = [process.execPath, join(programs, "chat.mjs"), machines.address(2), "chat.test"];
-    const chat = machines.open(neighbour.number, argv);
+    const argv = [process.execPath, join(programs, "chat.mjs"), hosts.address(2), "chat.test"];
+    const chat = hosts.open(neighbour.number, argv);
     const result = collect(chat);
     await once(chat.stdout, "data");
     await up("2").finally(() => chat.stdin.end());
-    const answers: string[] = JSON.parse((await result).stdout);
-    t.equal(answers.length, 100, `last response: ${answers.at(-1)}`);
-    t.strictSame(new Set(answers.map((each) => each.replace(/^\S+ /, ""))), new Set(["1", "2"]));
+    const responses: string[] = JSON.parse((await result).stdout);
+    t.equal(responses.length, 100, `last response: ${responses.at(-1)}`);
+    t.strictSame(new Set(responses.map((each) => each.replace(/^\S+ /, ""))), new Set(["1", "2"]));
   });
 
   await t.test(
@@ -89,9 +89,9 @@ t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
     async (t) => {
       const samples = await during(300, async () => {
         await cluster.skein("scale", "shop/web=5");
-        await machines.signalDaemon(2, "SIGKILL");
-        machines.startDaemon(2);
-        await cluster.untilWhole();
+        await hosts.signalDaemon(2, "SIGKILL");
+        hosts.startDaemon(2);
+        await cluster.untilHealthy();
         await cluster.skein("scale", "shop/web=3");
       });
       t.strictSame(failed(samples), []);
@@ -103,19 +103,19 @@ t.test("load balancing on three nodes", { skip, timeout }, async (t) => {
   );
 
   await t.test("killing a replica fails only in-flight POST requests", { timeout }, async (t) => {
-    const { machine, container } = await cluster.task("shop/web");
+    const { host, container } = await cluster.task("shop/web");
     const samples = await during(300, async () => {
-      await cluster.run(machine, "docker", "kill", container);
+      await cluster.run(host, "docker", "kill", container);
       await watch.until(
         "three replicas respond again",
         60_000,
-        async () => byReplica(await machines.request(at(8080), 18)).size === 3,
+        async () => byReplica(await hosts.request(at(8080), 18)).size === 3,
       );
     });
-    const wasUnderWay = ({ method, body = "" }: Sample) =>
+    const wasInFlight = ({ method, body = "" }: Sample) =>
       method === "POST" && body.includes("closed the connection before responding");
     t.strictSame(
-      failed(samples).filter((each) => !wasUnderWay(each)),
+      failed(samples).filter((each) => !wasInFlight(each)),
       [],
     );
   });

@@ -24,12 +24,12 @@ t.test("on a terminal, exec works with the process runtime, which has no TTY", a
   await node.skein("down", "-f", file);
 
   await t.test("registry login prompts if Docker has no login", async (t) => {
-    const answers = JSON.stringify([
+    const replies = JSON.stringify([
       { after: "User name", keys: "ann\n" },
       { after: "Password", keys: "hush\n" },
     ]);
     const login = [skein, "--host", node.socketPath, "registry", "login", "127.0.203.1:5000"];
-    const outcome = await capture("python3", [terminal, answers, ...login]);
+    const outcome = await capture("python3", [terminal, replies, ...login]);
     t.match(outcome, { status: 0, stdout: "is stored for all namespaces" });
     t.notMatch(outcome.stdout, "hush");
   });

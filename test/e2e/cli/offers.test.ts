@@ -1,6 +1,6 @@
 import t from "tap";
-import { runIsolated, whyNoStage } from "../../printed/isolated.ts";
-import { type Crossed, type Crossing, kinds } from "../../printed/kinds.ts";
+import { runIsolated, whyNoTestbed } from "../../printed/isolated.ts";
+import { type KindCheck, type KindResult, kinds } from "../../printed/kinds.ts";
 import { isLong } from "../../tier.ts";
 
 /**
@@ -14,7 +14,7 @@ t.setTimeout(timeout);
 const only = new RegExp(
   process.env["SKEIN_KINDS"] ?? (isLong ? "" : "^(job|sidecar|stopped|task)$"),
 );
-const crossings = (Object.keys(kinds) as Crossing["kind"][])
+const checks = (Object.keys(kinds) as KindCheck["kind"][])
   .filter((kind) => only.test(kind))
   .map((kind) => ({ kind, withRunRows: isLong }));
 
@@ -36,16 +36,18 @@ const expected: Readonly<Record<string, string | undefined>> = {
 
 t.test(
   "the command suggested for an alias works for every kind of target",
-  { skip: whyNoStage(), timeout },
+  { skip: whyNoTestbed(), timeout },
   async (t) => {
     // Changes mostly wait, so spread them over several clusters.
-    const shares = Map.groupBy(crossings, (_, index) => index % 4).values();
+    const shares = Map.groupBy(checks, (_, index) => index % 4).values();
     const results = await Promise.all(
-      shares.map((some) => runIsolated<Crossed>("kinds-in-memory.ts", some)),
+      shares.map((some) => runIsolated<KindResult>("kinds-in-memory.ts", some)),
     );
-    for (const { kind, habits, offers, problems } of results.flat()) {
-      t.strictSame(problems, [], `${kind}: ${habits} aliases, ${offers.length} suggestions`);
-      t.ok(offers.includes(expected[kind] ?? ""), `among them: ${expected[kind]}`, { offers });
+    for (const { kind, aliases, suggestions, problems } of results.flat()) {
+      t.strictSame(problems, [], `${kind}: ${aliases} aliases, ${suggestions.length} suggestions`);
+      t.ok(suggestions.includes(expected[kind] ?? ""), `among them: ${expected[kind]}`, {
+        offers: suggestions,
+      });
     }
   },
 );

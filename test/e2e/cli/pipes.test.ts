@@ -17,7 +17,7 @@ t.test("a closed pipe changes neither a command's effect nor its exit code", asy
   const write = (services: object) =>
     writeFileSync(file, JSON.stringify({ name: "shop", services }));
   /** Returns the exit code of `skein … 2>&1 | true`. */
-  const unread = async (...args: readonly string[]) => {
+  const runWithClosedPipe = async (...args: readonly string[]) => {
     const child = spawn(skein, ["--host", node.socketPath, ...args], { timeout: 60_000 });
     for (const stream of child.stdio) stream?.destroy();
     return (await once(child, "exit"))[0];
@@ -25,19 +25,19 @@ t.test("a closed pipe changes neither a command's effect nor its exit code", asy
   const listed = async () => (await node.skein("ls")).stdout;
 
   write({ web: { image, expose: [8080], deploy: { update_config: { monitor: "0s" } } } });
-  t.equal(await unread("up", "-f", file), 0);
+  t.equal(await runWithClosedPipe("up", "-f", file), 0);
   t.match(await listed(), /web .*1\/1/);
-  t.equal(await unread("events", "-f"), 0, "an endless stream ends");
-  t.equal(await unread("exec", "web", "yes"), 141);
-  t.equal(await unread("exec", "web", "sh", "-c", "yes >&2"), 141);
-  t.equal(await unread("debug", "bundle", "-"), 141);
+  t.equal(await runWithClosedPipe("events", "-f"), 0, "an endless stream ends");
+  t.equal(await runWithClosedPipe("exec", "web", "yes"), 141);
+  t.equal(await runWithClosedPipe("exec", "web", "sh", "-c", "yes >&2"), 141);
+  t.equal(await runWithClosedPipe("debug", "bundle", "-"), 141);
 
-  t.equal(await unread("stop", "web"), 0);
+  t.equal(await runWithClosedPipe("stop", "web"), 0);
   t.match((await node.skein("up", "-f", file)).stdout, /^~ shop\/web {2}starting again$/m);
-  t.equal(await unread("down", "-f", file), 0);
+  t.equal(await runWithClosedPipe("down", "-f", file), 0);
   t.notMatch(await listed(), /web/);
 
   write({ check: { image, entrypoint: ["/bin/false"], restart: "no" } });
-  t.equal(await unread("up", "-f", file), 1, "a failure is still reported");
+  t.equal(await runWithClosedPipe("up", "-f", file), 1, "a failure is still reported");
   await node.skein("down", "-f", file);
 });

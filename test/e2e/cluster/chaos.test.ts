@@ -10,21 +10,21 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /**
  * Checks that the API is linearizable while three real daemons are killed, frozen and partitioned.
  * Each register is the replica count of an unschedulable service. `--long` runs for minutes.
  */
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const seconds = isLong ? 300 : 30;
 const numbers = [1, 2, 3];
 /** More registers keep each history short enough to check. */
 const registers = Array.from({ length: 12 }, (_, number) => `register-${number}`);
 const clients = 6;
-const answerMs = 8_000;
+const requestTimeoutMs = 8_000;
 
 const manifest = `name: chaos
 services:
@@ -43,13 +43,13 @@ class Registers {
   readonly #apis: readonly ApiClient[];
   failed = 0;
 
-  constructor(machines: Machines) {
+  constructor(hosts: TestHosts) {
     this.#apis = numbers.map((number) =>
-      createApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
+      createApiClient(socketTransport(join(hosts.dataPath(number), "data/skein.sock"))),
     );
   }
 
-  get answered(): number {
+  get completed(): number {
     return [...this.histories.values()].flat().filter(({ end }) => end !== undefined).length;
   }
 
@@ -57,7 +57,7 @@ class Registers {
     const api = this.#apis[randomBelow(random, this.#apis.length)];
     const name = registers[randomBelow(random, registers.length)] ?? "a";
     if (api === undefined) return;
-    const signal = AbortSignal.timeout(answerMs);
+    const signal = AbortSignal.timeout(requestTimeoutMs);
     try {
       if (random.next() < 0.5) await this.#write(api, name, signal);
       else await this.#read(api, name, signal);
@@ -73,16 +73,16 @@ class Registers {
     const value = (this.#written.get(name) ?? 0) + 1;
     this.#written.set(name, value);
     const begin = performance.now();
-    const note = (end: number | undefined) =>
+    const record = (end: number | undefined) =>
       this.histories.get(name)?.push({ kind: "write", value, begin, end });
     try {
       const params = { namespace: "chaos", name };
       await api.call("scaleService", { params, body: { replicas: value }, signal });
     } catch (error) {
-      note(undefined);
+      record(undefined);
       throw error;
     }
-    note(performance.now());
+    record(performance.now());
   }
 
   /** A backup that a quorum confirmed is a linearizable read. */
@@ -98,34 +98,34 @@ class Registers {
 }
 
 /** Injects one fault at a time until stopped. All are healed when it resolves. */
-async function trouble(
+async function injectFaults(
   t: Test,
-  parts: {
-    readonly machines: Machines;
-    readonly watch: Watch;
+  options: {
+    readonly hosts: TestHosts;
+    readonly watch: ClusterObserver;
     readonly random: Random;
     readonly stop: AbortSignal;
     readonly daemonFlags: readonly string[];
   },
 ): Promise<number> {
-  const { machines, watch, random, stop, daemonFlags } = parts;
+  const { hosts, watch, random, stop, daemonFlags } = options;
   let faults = 0;
   while (!stop.aborted) {
     const any = numbers[randomBelow(random, numbers.length)] ?? 1;
     const leader = random.next() < 0.5 ? await watch.leader(any) : 0;
     const victim = leader === 0 ? any : leader;
     const fault = ["kill", "freeze", "cut"][randomBelow(random, 3)];
-    const lastsMs = 1_000 + random.next() * 4_000;
+    const durationMs = 1_000 + random.next() * 4_000;
     t.comment(
-      `${fault} m${victim}${leader === victim ? ", the leader," : ""} for ${Math.round(lastsMs)} ms`,
+      `${fault} m${victim}${leader === victim ? ", the leader," : ""} for ${Math.round(durationMs)} ms`,
     );
-    if (fault === "kill") await machines.signalDaemon(victim, "SIGKILL");
-    else if (fault === "freeze") machines.freezeDaemon(victim, "SIGSTOP");
-    else machines.cut(victim);
-    await sleep(lastsMs);
-    if (fault === "kill") machines.startDaemon(victim, ...daemonFlags);
-    else if (fault === "freeze") machines.freezeDaemon(victim, "SIGCONT");
-    else machines.heal(victim);
+    if (fault === "kill") await hosts.signalDaemon(victim, "SIGKILL");
+    else if (fault === "freeze") hosts.freezeDaemon(victim, "SIGSTOP");
+    else hosts.cut(victim);
+    await sleep(durationMs);
+    if (fault === "kill") hosts.startDaemon(victim, ...daemonFlags);
+    else if (fault === "freeze") hosts.freezeDaemon(victim, "SIGCONT");
+    else hosts.heal(victim);
     faults += 1;
     await sleep(1_000 + random.next() * 3_000);
   }
@@ -136,10 +136,12 @@ t.test(
   "responses are linearizable under faults",
   { skip, timeout: (seconds + 240) * 1_000 },
   async (t) => {
-    await using machines = await Machines.start(3);
-    const watch = new Watch(t, machines, numbers, { socketPath: "/var/lib/skein/data/skein.sock" });
+    await using hosts = await TestHosts.start(3);
+    const watch = new ClusterObserver(t, hosts, numbers, {
+      socketPath: "/var/lib/skein/data/skein.sock",
+    });
     const daemonFlags = ["--data-dir=/var/lib/skein/data", "--runtime=process"];
-    machines.startDaemon(1, ...daemonFlags);
+    hosts.startDaemon(1, ...daemonFlags);
     await watch.until(
       "the first daemon responds",
       30_000,
@@ -147,11 +149,11 @@ t.test(
     );
     const token = (await watch.skein(1, "token", "create")).stdout.trim();
     for (const number of [2, 3]) {
-      machines.startDaemon(
+      hosts.startDaemon(
         number,
         ...daemonFlags,
         "--join",
-        `${machines.address(1)}:7946`,
+        `${hosts.address(1)}:7946`,
         "--token",
         token,
       );
@@ -167,27 +169,27 @@ t.test(
     const random = seededRandom(seed);
     const stop = new AbortController();
     t.teardown(() => stop.abort());
-    const running = new Registers(machines);
+    const running = new Registers(hosts);
     const work = Array.from({ length: clients }, async () => {
       while (!stop.signal.aborted) await running.act(random);
     });
-    const troubled = trouble(t, { machines, watch, random, stop: stop.signal, daemonFlags });
+    const injecting = injectFaults(t, { hosts, watch, random, stop: stop.signal, daemonFlags });
     await sleep(seconds * 1_000);
     // A busy host needs longer for the same number of operations.
     await watch.until("every register was used", 120_000, async () =>
       running.histories.values().every(({ length }) => length > 20),
     );
     stop.abort();
-    const faults = await troubled;
+    const faults = await injecting;
     await Promise.all(work);
 
-    const before = running.answered;
+    const before = running.completed;
     await watch.until("requests succeed again after the last fault", 30_000, async () => {
       await running.act(random);
-      return running.answered > before + 10;
+      return running.completed > before + 10;
     });
     t.comment(
-      `${faults} faults, ${running.answered} completed operations, ${running.failed} failed`,
+      `${faults} faults, ${running.completed} completed operations, ${running.failed} failed`,
     );
     t.ok(faults > 2, "there were faults");
     for (const [name, history] of running.histories) {

@@ -7,33 +7,33 @@ import type { DoctorView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
 import { denyAllBut, dropAllFrom, firewallUnavailable, forgetConnections } from "../firewall.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /** A node that accepts no inbound connections, as behind NAT, works like any other. */
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const port = 8080;
 const socketPath = "/var/lib/skein/data/skein.sock";
 
 t.test("a dial-out-only node", { skip, timeout: 400_000 }, async (t) => {
-  await using machines = await Machines.start(3);
-  const unavailable = firewallUnavailable(machines, 3);
+  await using hosts = await TestHosts.start(3);
+  const unavailable = firewallUnavailable(hosts, 3);
   if (unavailable !== undefined) {
     t.pass(unavailable, { skip: unavailable });
     return;
   }
-  const watch = new Watch(t, machines, numbers, { socketPath });
+  const watch = new ClusterObserver(t, hosts, numbers, { socketPath });
   const start = (number: number, ...args: readonly string[]) =>
-    machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+    hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
   const signal = AbortSignal.timeout(390_000);
   const apis = numbers.map((number) =>
-    createApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
+    createApiClient(socketTransport(join(hosts.dataPath(number), "data/skein.sock"))),
   );
   const inspect = (from: number, node: string) =>
     apis[from - 1]?.call("getNode", { params: { node }, signal });
-  const targets = [1, 2].map((number) => ({ host: machines.address(number), port }));
+  const targets = [1, 2].map((number) => ({ host: hosts.address(number), port }));
   const file = join(shortDirectory(t), "compose.yaml");
   writeFileSync(
     file,
@@ -51,7 +51,7 @@ services:
   );
 
   await t.test("joins, and is reported as dial-out only", async (t) => {
-    denyAllBut(machines, 3, []);
+    denyAllBut(hosts, 3, []);
     start(1);
     await watch.until("the first daemon responds", 30_000, async () => {
       return (await watch.nodes(1)).length === 1;
@@ -71,13 +71,13 @@ services:
   await t.test("serves its tasks through every other node", async (t) => {
     const up = await watch.skein(2, "up", "-f", file);
     t.equal(up.status, 0, up.stderr);
-    const samples = await machines.request(targets, 40);
+    const samples = await hosts.request(targets, 40);
     t.strictSame(
       samples.filter(({ status }) => status !== 200),
       [],
     );
     t.equal(new Set(samples.map(({ body }) => body)).size, 2, "both replicas");
-    const load = machines.startLoad({ targets, intervalMs: 100 });
+    const load = hosts.startLoad({ targets, intervalMs: 100 });
     await load.started;
     t.equal((await watch.skein(1, "scale", "web=4")).status, 0);
     const during = await load.stop();
@@ -111,29 +111,29 @@ services:
   });
 
   await t.test("reconnects to a restarted daemon", async () => {
-    await machines.signalDaemon(2, "SIGKILL");
+    await hosts.signalDaemon(2, "SIGKILL");
     start(2);
     await watch.until("its tasks serve through m2 again", 60_000, async () => {
-      const [sample] = await machines.request(targets.slice(1), 1, { timeoutMs: 2_000 });
+      const [sample] = await hosts.request(targets.slice(1), 1, { timeoutMs: 2_000 });
       return sample?.status === 200;
     });
   });
 
   await t.test("raises no alert, unlike a broken link between two other nodes", async (t) => {
     const broken = async () => {
-      const told = (await apis[2]?.call("status", { signal }))?.attention ?? [];
-      return told.filter(({ reason }) => reason === "link_broken");
+      const alerts = (await apis[2]?.call("status", { signal }))?.attention ?? [];
+      return alerts.filter(({ reason }) => reason === "link_broken");
     };
     t.strictSame(await broken(), []);
     // Forces a new connection afterwards.
-    forgetConnections(machines, 2, machines.address(1));
-    const mend = dropAllFrom(machines, 2, machines.address(1));
+    forgetConnections(hosts, 2, hosts.address(1));
+    const restore = dropAllFrom(hosts, 2, hosts.address(1));
     await watch.until("both ends report it", 90_000, async () => (await broken()).length === 2);
     matchWhole(t, await broken(), [
       { object: "node/m1", cause: /^m1 does not reach m2, though/, remedy: /to 10.98.0.2:7946\.$/ },
       { object: "node/m2", cause: /^m2 does not reach m1, though/, severity: "broken" },
     ]);
-    mend();
+    restore();
     await watch.until("the alerts clear", 60_000, async () => (await broken()).length === 0);
   });
 });

@@ -35,19 +35,19 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     await Promise.all(nodes.map((node) => node.remove()));
   });
 
-  const until = async (what: string, limitMs: number, test: () => Promise<boolean>) => {
+  const until = async (condition: string, limitMs: number, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
       if (performance.now() - from > limitMs) {
         for (const { dataDirectory } of nodes.slice(0, 4)) {
           t.comment(readFileSync(`${dataDirectory}.log`, "utf8").slice(-2_000));
         }
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${condition}`);
       }
       await sleep(50);
     }
     const tookMs = Math.round(performance.now() - from);
-    t.comment(`${what}: after ${tookMs} ms`);
+    t.comment(`${condition}: after ${tookMs} ms`);
     return tookMs;
   };
   const createToken = async (node: DemoNode) => {
@@ -55,7 +55,7 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     if (status !== 0) throw new Error(`token create on ${node.name}: ${stderr}`);
   };
   /** Returns a check that these nodes have applied everything that `written` has committed. */
-  const haveAll = async (on: readonly DemoNode[], written: DemoNode) => {
+  const allApplied = async (on: readonly DemoNode[], written: DemoNode) => {
     const index = (await statusOf(written))?.commitIndex ?? Number.POSITIVE_INFINITY;
     return async () => {
       const statuses = await Promise.all(on.map(statusOf));
@@ -81,12 +81,12 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
         const list = await nodesOf(first);
         const statuses = await Promise.all(nodes.map(statusOf));
         const voters = list.filter(({ role }) => role === "leader" || role === "voter");
-        const fed = statuses.filter((status) => status?.feeder != null);
+        const withSource = statuses.filter((status) => status?.feeder != null);
         // Check everything in one poll, since a busy host may briefly delay a heartbeat.
-        const knowing = statuses.filter(
+        const withQuorum = statuses.filter(
           (status) => status?.quorum.hasQuorum && status.quorum.voters === 3,
         );
-        const counts = [list, voters, fed, knowing].map(({ length }) => length);
+        const counts = [list, voters, withSource, withQuorum].map(({ length }) => length);
         return isDeepStrictEqual(counts, [nodes.length, 3, followerCount, nodes.length]);
       },
     );
@@ -98,12 +98,12 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
   await t.test("a write on a follower reaches all nodes", async () => {
     const writer = nodes.at(-1) ?? first;
     await createToken(writer);
-    await until("applied by all", 10_000, await haveAll(nodes, writer));
+    await until("applied by all", 10_000, await allApplied(nodes, writer));
   });
 
   await t.test("killing the busiest replication source loses no write", async (t) => {
     // Followers move to the two non-leading voters, so the busier one serves at least half.
-    const feeders = async () => {
+    const listSources = async () => {
       const statuses = await Promise.all(nodes.map(statusOf));
       return statuses.map((status) => status?.feeder ?? undefined);
     };
@@ -113,10 +113,10 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     };
     const names = await voters();
     await until("all followers replicate from the non-leading voters", 60_000, async () => {
-      const counted = (await feeders()).filter((name) => name !== undefined);
-      return counted.length === followerCount && counted.every((name) => names.includes(name));
+      const sources = (await listSources()).filter((name) => name !== undefined);
+      return sources.length === followerCount && sources.every((name) => names.includes(name));
     });
-    const counts = Map.groupBy(await feeders(), (name) => name);
+    const counts = Map.groupBy(await listSources(), (name) => name);
     const busiest = names.sort(
       (a, b) => (counts.get(b)?.length ?? 0) - (counts.get(a)?.length ?? 0),
     )[0];
@@ -132,11 +132,15 @@ t.test(`three voters and ${followerCount} followers`, { timeout: 400_000 }, asyn
     t.ok((counts.get(victim.name)?.length ?? 0) >= followerCount / 2);
     await Promise.all(writes);
     await createToken(writer);
-    await until("all surviving nodes have every write", 20_000, await haveAll(rest, writer));
+    await until("all surviving nodes have every write", 20_000, await allApplied(rest, writer));
     await until("all followers have a live replication source", 20_000, async () => {
       const statuses = await Promise.all(rest.map(statusOf));
-      const fed = statuses.map((status) => status?.feeder).filter((feeder) => feeder != null);
-      return fed.length >= followerCount && fed.every((feeder) => feeder !== victim.name);
+      const withSource = statuses
+        .map((status) => status?.feeder)
+        .filter((source) => source != null);
+      return (
+        withSource.length >= followerCount && withSource.every((source) => source !== victim.name)
+      );
     });
   });
 });

@@ -19,14 +19,14 @@ const limit = { percentOfCore: isLong ? 1 : 3, residentMib: 120 };
  * The CPU time of a Node start on the reference host, in ms. The limit is scaled up on slower
  * hosts.
  */
-const usualStartMs = 70;
+const referenceStartMs = 70;
 
 /** One undisturbed window is enough, since an idle daemon behaves the same in each. */
 const windowMs = 20_000;
 const maxWindows = 9;
 
 /** Unsets the test runner's preloads, and CA certificates that no daemon needs. */
-const withoutOwn = ["-u", "NODE_OPTIONS", "-u", "NODE_EXTRA_CA_CERTS"];
+const unsetRunnerVariables = ["-u", "NODE_OPTIONS", "-u", "NODE_EXTRA_CA_CERTS"];
 
 function nodeStartMs(): number {
   const script = "const { user, system } = process.cpuUsage(); (user + system) / 1000";
@@ -46,9 +46,9 @@ t.test(
   { skip, timeout: 300_000 },
   async (t) => {
     const startMs = nodeStartMs();
-    const percentOfCore = limit.percentOfCore * Math.max(1, startMs / usualStartMs);
+    const percentOfCore = limit.percentOfCore * Math.max(1, startMs / referenceStartMs);
     const directory = shortDirectory(t);
-    const program = ["/usr/bin/env", ...withoutOwn, await buildPackage(directory)];
+    const program = ["/usr/bin/env", ...unsetRunnerVariables, await buildPackage(directory)];
     const nodes = [1, 2, 3].map(
       (number) =>
         new DemoNode({

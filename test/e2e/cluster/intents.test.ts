@@ -40,18 +40,18 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     if (left.length > 0) await docker("rm", "-f", ...left);
   });
 
-  const until = async (what: string, limitMs: number, test: () => Promise<boolean>) => {
+  const until = async (condition: string, limitMs: number, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
       if (performance.now() - from > limitMs) {
         for (const { dataDirectory } of nodes) {
           t.comment(readFileSync(`${dataDirectory}.log`, "utf8").slice(-3_000));
         }
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${condition}`);
       }
       await sleep(50);
     }
-    t.comment(`${what}: after ${Math.round(performance.now() - from)} ms`);
+    t.comment(`${condition}: after ${Math.round(performance.now() - from)} ms`);
   };
   const tasksOf = async (node: DemoNode) =>
     (await node.get<TaskView[]>(`/v1/tasks?namespace=${namespace}`)) ?? [];

@@ -7,8 +7,8 @@ import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.t
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { EngineWatch, type RunningContainer } from "../engine-watch.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /**
  * Kills random containers on three nodes, sometimes with their daemon. After each kill, the engines
@@ -16,7 +16,7 @@ import { Watch } from "../watch.ts";
  * a run's choices.
  */
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const kills = isLong ? 200 : 20;
 const seed = Number(process.env["SKEIN_KILLS_SEED"] ?? randomInt(2 ** 31));
 const numbers = [1, 2, 3];
@@ -28,7 +28,7 @@ const healLimitMs = 30_000;
 const slowMs = 10_000;
 
 /** The desired count and allowed surge of each service. */
-const asked: ReadonlyMap<string, { readonly count: number; readonly surge: number }> = new Map([
+const desired: ReadonlyMap<string, { readonly count: number; readonly surge: number }> = new Map([
   ["kills/web", { count: 5, surge: 0 }],
   ["kills/surging", { count: 4, surge: 1 }],
   ["kills/everywhere", { count: numbers.length, surge: 0 }],
@@ -53,51 +53,51 @@ services:
     deploy: { mode: global }
 `;
 
-function isRight(running: readonly RunningContainer[]): boolean {
+function hasDesiredCounts(running: readonly RunningContainer[]): boolean {
   const byService = Map.groupBy(running, ({ service }) => service);
   const everywhere = byService.get("kills/everywhere") ?? [];
   return (
-    [...asked].every(([service, { count }]) => byService.get(service)?.length === count) &&
-    new Set(everywhere.map(({ machine }) => machine)).size === numbers.length
+    [...desired].every(([service, { count }]) => byService.get(service)?.length === count) &&
+    new Set(everywhere.map(({ host }) => host)).size === numbers.length
   );
 }
 
 /** Kills a container, and optionally the daemon that would restart it. */
 class Killer {
   readonly counts = new Map<string, number>();
-  readonly #machines: Machines;
+  readonly #hosts: TestHosts;
   readonly #random: Random;
 
-  constructor(machines: Machines, random: Random) {
-    this.#machines = machines;
+  constructor(hosts: TestHosts, random: Random) {
+    this.#hosts = hosts;
     this.#random = random;
   }
 
   /** Returns a description of the kill. */
   async kill(
-    { id, machine, service }: RunningContainer,
+    { id, host, service }: RunningContainer,
     { takesDaemon }: { readonly takesDaemon: boolean },
   ): Promise<string> {
-    const ways = ["docker kill", "docker rm -f", "kill -9 of the main process"] as const;
-    const way = ways[randomBelow(this.#random, ways.length)] ?? "docker kill";
-    const what = takesDaemon ? `kill -9 of the daemon, ${way}` : way;
-    this.counts.set(what, (this.counts.get(what) ?? 0) + 1);
-    if (takesDaemon) await this.#machines.signalDaemon(machine, "SIGKILL");
-    const { status, stderr } = await this.#machines.execAsync(machine, this.#command(way, id));
-    if (status !== 0) throw new Error(`${way} on host ${machine}: ${stderr}`);
-    if (takesDaemon) this.#machines.startDaemon(machine);
-    return `${what} (${service} on m${machine})`;
+    const methods = ["docker kill", "docker rm -f", "kill -9 of the main process"] as const;
+    const method = methods[randomBelow(this.#random, methods.length)] ?? "docker kill";
+    const description = takesDaemon ? `kill -9 of the daemon, ${method}` : method;
+    this.counts.set(description, (this.counts.get(description) ?? 0) + 1);
+    if (takesDaemon) await this.#hosts.signalDaemon(host, "SIGKILL");
+    const { status, stderr } = await this.#hosts.execAsync(host, this.#command(method, id));
+    if (status !== 0) throw new Error(`${method} on host ${host}: ${stderr}`);
+    if (takesDaemon) this.#hosts.startDaemon(host);
+    return `${description} (${service} on m${host})`;
   }
 
-  #command(way: string, id: string): readonly string[] {
-    if (way === "docker kill") return ["docker", "kill", id];
-    if (way === "docker rm -f") return ["docker", "rm", "-f", id];
+  #command(method: string, id: string): readonly string[] {
+    if (method === "docker kill") return ["docker", "kill", id];
+    if (method === "docker rm -f") return ["docker", "rm", "-f", id];
     return ["sh", "-c", `kill -9 "$(docker inspect -f '{{.State.Pid}}' ${id})"`];
   }
 }
 
-async function startCluster(t: Test, machines: Machines, watch: Watch): Promise<void> {
-  machines.startDaemon(1);
+async function startCluster(t: Test, hosts: TestHosts, watch: ClusterObserver): Promise<void> {
+  hosts.startDaemon(1);
   await watch.until(
     "the first daemon responds",
     30_000,
@@ -105,7 +105,7 @@ async function startCluster(t: Test, machines: Machines, watch: Watch): Promise<
   );
   const token = (await watch.skein(1, "token", "create")).stdout.trim();
   for (const number of [2, 3]) {
-    machines.startDaemon(number, "--join", `${machines.address(1)}:7946`, "--token", token);
+    hosts.startDaemon(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
   }
   await watch.until("three voters", 60_000, async () => (await watch.voters(3)) === 3);
   const file = join(shortDirectory(t), "compose.yaml");
@@ -119,16 +119,16 @@ t.test(
   { skip, timeout: kills * 4_000 + 240_000 },
   async (t) => {
     t.comment(`seed ${seed} (repeats the choices, but not the host's timing)`);
-    await using machines = await Machines.start(numbers.length);
-    const watch = new Watch(t, machines, numbers);
+    await using hosts = await TestHosts.start(numbers.length);
+    const watch = new ClusterObserver(t, hosts, numbers);
     using engines = await EngineWatch.start(
-      new Map(numbers.map((number) => [number, machines.engineSocket(number)])),
+      new Map(numbers.map((number) => [number, hosts.engineSocket(number)])),
     );
-    await startCluster(t, machines, watch);
-    await engines.until("all desired replicas run", healLimitMs, isRight);
+    await startCluster(t, hosts, watch);
+    await engines.until("all desired replicas run", healLimitMs, hasDesiredCounts);
 
     const random = seededRandom(seed);
-    const killer = new Killer(machines, random);
+    const killer = new Killer(hosts, random);
     const tookMs: number[] = [];
     const from = performance.now();
     for (let number = 0; number < kills; number += 1) {
@@ -136,25 +136,25 @@ t.test(
       const before = engines.running;
       const victim = before[randomBelow(random, before.length)];
       if (victim === undefined) throw new Error("no container is running");
-      const orderedMs = performance.now();
-      const what = await killer.kill(victim, {
+      const killedAtMs = performance.now();
+      const description = await killer.kill(victim, {
         takesDaemon: number % daemonEvery === daemonEvery - 1,
       });
-      const place = `kill ${number + 1}: ${what}`;
+      const label = `kill ${number + 1}: ${description}`;
       try {
-        await engines.until(`recovered after ${place}`, healLimitMs, (running) => {
+        await engines.until(`recovered after ${label}`, healLimitMs, (running) => {
           // A restart of the same container is a new entry.
-          return !running.includes(victim) && isRight(running);
+          return !running.includes(victim) && hasDesiredCounts(running);
         });
       } catch (error) {
-        t.comment(machines.daemonLog(victim.machine).slice(-4_000));
+        t.comment(hosts.daemonLog(victim.host).slice(-4_000));
         throw error;
       }
-      const healedMs = performance.now() - orderedMs;
+      const healedMs = performance.now() - killedAtMs;
       tookMs.push(healedMs);
       if (healedMs > slowMs) {
-        t.comment(`${Math.round(healedMs)} ms to heal after ${place}`);
-        t.comment(machines.daemonLog(victim.machine).slice(-2_000));
+        t.comment(`${Math.round(healedMs)} ms to heal after ${label}`);
+        t.comment(hosts.daemonLog(victim.host).slice(-2_000));
       }
       const now = engines.running.map(({ id }) => id);
       t.strictSame(new Set(now), await engines.listed(), "the engines' listings agree");
@@ -171,16 +171,16 @@ t.test(
     );
     t.comment(`to heal: median ${sorted[sorted.length >> 1]} ms, at most ${sorted.at(-1)} ms`);
 
-    for (const [service, { count, surge }] of asked) {
+    for (const [service, { count, surge }] of desired) {
       t.equal(
-        Math.max(engines.mostOf(service), count + surge),
+        Math.max(engines.peakCount(service), count + surge),
         count + surge,
         `${service} never exceeded its count`,
       );
     }
     await watch.until("the API reports all tasks running", healLimitMs, async () => {
       const list = await watch.tasks(1);
-      const total = [...asked.values()].reduce((sum, { count }) => sum + count, 0);
+      const total = [...desired.values()].reduce((sum, { count }) => sum + count, 0);
       return list.length === total && list.every(({ status }) => status === "running");
     });
   },

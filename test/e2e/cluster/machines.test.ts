@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { Machines, machinesUnavailable } from "../machines.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const limitMs = 10_000;
 
 /** Whether the condition becomes true within {@link limitMs}. */
@@ -20,20 +20,20 @@ async function becomesTrue(test: () => boolean): Promise<boolean> {
 }
 
 t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async (t) => {
-  await using machines = await Machines.start(2);
-  const web = (number: number) => ({ host: machines.address(number), port: 80 });
+  await using hosts = await TestHosts.start(2);
+  const web = (number: number) => ({ host: hosts.address(number), port: 80 });
   const canReach = async (number: number) => {
-    const [sample] = await machines.request([web(number)], 1, { timeoutMs: 500 });
+    const [sample] = await hosts.request([web(number)], 1, { timeoutMs: 500 });
     return sample?.status === 200;
   };
 
   await t.test("run a command and return its status and output", async (t) => {
-    const result = machines.exec(2, ["sh", "-c", "hostname; cat; echo $X >&2; exit 3"], {
+    const result = hosts.exec(2, ["sh", "-c", "hostname; cat; echo $X >&2; exit 3"], {
       input: "in",
       env: { X: "err" },
     });
     t.strictSame(result, { status: 3, stdout: "m2\nin", stderr: "err\n" });
-    t.match(await machines.skein(1, "--version"), { status: 0, stdout: /\d+\.\d+/ });
+    t.match(await hosts.skein(1, "--version"), { status: 0, stdout: /\d+\.\d+/ });
   });
 
   await t.test("are reachable from each other and from an external client", async (t) => {
@@ -42,33 +42,33 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
       [2, "2"],
     ] as const) {
       const image = `skein-test/web:${version}`;
-      const run = machines.docker(number, "run", "-d", "--name=web", "--net=host", image);
+      const run = hosts.docker(number, "run", "-d", "--name=web", "--net=host", image);
       t.equal(run.status, 0, run.stderr);
     }
-    t.ok(await becomesTrue(() => isServing(machines, 1) && isServing(machines, 2)));
-    const samples = await machines.request([web(1), web(2)], 6);
+    t.ok(await becomesTrue(() => isServing(hosts, 1) && isServing(hosts, 2)));
+    const samples = await hosts.request([web(1), web(2)], 6);
     const bodies = samples.map(({ body }) => body);
     t.strictSame(bodies, ["m1 1", "m2 2", "m1 1", "m2 2", "m1 1", "m2 2"]);
-    const page = machines.exec(1, ["busybox", "wget", "-qO-", `http://${machines.address(2)}/`]);
-    t.equal(page.stdout, "m2 2\n");
+    const response = hosts.exec(1, ["busybox", "wget", "-qO-", `http://${hosts.address(2)}/`]);
+    t.equal(response.stdout, "m2 2\n");
   });
 
   await t.test("report container health, and stop a container promptly on SIGTERM", async (t) => {
-    machines.docker(1, "run", "-d", "--name=bad", "skein-test/web:bad");
+    hosts.docker(1, "run", "-d", "--name=bad", "skein-test/web:bad");
     const health = ["inspect", "-f", "{{.State.Health.Status}}", "bad"];
     t.ok(
-      await becomesTrue(() => machines.docker(1, ...health).stdout.trim() === "unhealthy"),
+      await becomesTrue(() => hosts.docker(1, ...health).stdout.trim() === "unhealthy"),
       "bad is never healthy",
     );
     const from = performance.now();
-    machines.docker(1, "stop", "-t", "20", "bad");
+    hosts.docker(1, "stop", "-t", "20", "bad");
     t.ok(performance.now() - from < 5_000);
-    const state = machines.docker(1, "inspect", "-f", "{{.State.ExitCode}}", "bad");
+    const state = hosts.docker(1, "inspect", "-f", "{{.State.ExitCode}}", "bad");
     t.equal(state.stdout.trim(), "0");
   });
 
   await t.test("time out a request to an unreachable address", async (t) => {
-    const [sample] = await machines.request([{ host: "10.98.0.99", port: 80 }], 1, {
+    const [sample] = await hosts.request([{ host: "10.98.0.99", port: 80 }], 1, {
       timeoutMs: 300,
     });
     t.equal(sample?.error, "timed out");
@@ -78,13 +78,13 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
   await t.test(
     "drop all traffic during a partition while the link stays up, then recover",
     async (t) => {
-      const load = machines.startLoad({ targets: [web(2)], intervalMs: 50, timeoutMs: 500 });
+      const load = hosts.startLoad({ targets: [web(2)], intervalMs: 50, timeoutMs: 500 });
       await load.started;
-      machines.cut(2);
+      hosts.cut(2);
       t.notOk(await canReach(2));
-      t.equal(machines.exec(2, ["cat", "/sys/class/net/eth0/operstate"]).stdout, "up\n");
-      t.ok(isServing(machines, 2), "it keeps running");
-      machines.heal(2);
+      t.equal(hosts.exec(2, ["cat", "/sys/class/net/eth0/operstate"]).stdout, "up\n");
+      t.ok(isServing(hosts, 2), "it keeps running");
+      hosts.heal(2);
       t.ok(await canReach(2));
       await sleep(200);
       const samples = await load.stop();
@@ -98,22 +98,22 @@ t.test("test hosts, each with its own engine", { skip, timeout: 120_000 }, async
   );
 
   await t.test("lose their processes on power loss, but keep their disk", async (t) => {
-    machines.exec(2, ["sh", "-c", "echo kept > /var/lib/skein/file; echo lost > /run/file"]);
+    hosts.exec(2, ["sh", "-c", "echo kept > /var/lib/skein/file; echo lost > /run/file"]);
     const logFile = join(t.testdir(), "log");
-    const program = machines.spawn(2, ["sleep", "1000"], { logFile });
+    const program = hosts.spawn(2, ["sleep", "1000"], { logFile });
     const ended = new Promise((resolve) => program.once("exit", resolve));
-    await machines.kill(2);
+    await hosts.kill(2);
     await ended;
     t.notOk(await canReach(2));
-    t.throws(() => machines.exec(2, ["true"]), /host 2 is off/);
+    t.throws(() => hosts.exec(2, ["true"]), /host 2 is off/);
 
-    await machines.start(2);
-    const files = machines.exec(2, ["cat", "/var/lib/skein/file", "/run/file"]);
+    await hosts.start(2);
+    const files = hosts.exec(2, ["cat", "/var/lib/skein/file", "/run/file"]);
     t.match(files, { status: 1, stdout: "kept\n" });
-    const left = machines.docker(2, "ps", "-a", "--format", "{{.Image}} {{.State}}").stdout;
+    const left = hosts.docker(2, "ps", "-a", "--format", "{{.Image}} {{.State}}").stdout;
     t.match(left, /skein-test\/web:2 exited/, "its containers exist, but have exited");
-    t.equal(machines.docker(2, "start", "web").status, 0);
-    t.ok(await becomesTrue(() => isServing(machines, 2)));
+    t.equal(hosts.docker(2, "start", "web").status, 0);
+    t.ok(await becomesTrue(() => isServing(hosts, 2)));
     t.ok(await canReach(2));
   });
 });
@@ -149,13 +149,13 @@ t.test(
       traces().filter((name) => name.startsWith(`skein-e2e-${pid}`));
     t.not(tracesOf(run.pid).length, 0);
     {
-      await using _machines = await Machines.start(0);
+      await using _hosts = await TestHosts.start(0);
       t.strictSame(tracesOf(run.pid), [], "the next run cleans up the rest");
     }
     t.strictSame(tracesOf(process.pid), [], "a successful run cleans up after itself");
   },
 );
 
-function isServing(machines: Machines, number: number): boolean {
-  return machines.exec(number, ["busybox", "wget", "-qO-", "http://127.0.0.1/"]).status === 0;
+function isServing(hosts: TestHosts, number: number): boolean {
+  return hosts.exec(number, ["busybox", "wget", "-qO-", "http://127.0.0.1/"]).status === 0;
 }

@@ -5,17 +5,17 @@ import t from "tap";
 import type { NodeView, ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable, type Sample } from "../machines.ts";
-import { allowedMs, Watch } from "../watch.ts";
+import { type Sample, TestHosts, testHostsUnavailable } from "../machines.ts";
+import { allowedMs, ClusterObserver } from "../watch.ts";
 
 /** The core workflow and its failure cases, on three nodes with a Docker engine each. */
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const publishedPort = 8080;
 
 t.test("a three-node cluster", { skip, timeout: 900_000 }, async (t) => {
-  await using machines = await Machines.start(3);
+  await using hosts = await TestHosts.start(3);
   const directory = shortDirectory(t);
   const composeFile = join(directory, "compose.yaml");
 
@@ -37,22 +37,22 @@ services:
   }
 
   const targets = (hostNumbers: readonly number[]) =>
-    hostNumbers.map((number) => ({ host: machines.address(number), port: publishedPort }));
+    hostNumbers.map((number) => ({ host: hosts.address(number), port: publishedPort }));
 
-  const watch = new Watch(t, machines, numbers);
+  const watch = new ClusterObserver(t, hosts, numbers);
   const failures = (samples: readonly Sample[]) =>
     samples.filter((sample) => sample.status !== 200);
 
   await t.test("1. daemons join by address, and are refused without a valid token", async (t) => {
-    machines.startDaemon(1);
+    hosts.startDaemon(1);
     await watch.until(
       "the first daemon responds",
       20_000,
       async () => (await watch.nodes(1)).length === 1,
     );
-    const token = (await machines.skein(1, "token", "create")).stdout.trim();
+    const token = (await hosts.skein(1, "token", "create")).stdout.trim();
 
-    const wrong = await machines.skein(
+    const wrong = await hosts.skein(
       2,
       "daemon",
       "--join",
@@ -62,15 +62,22 @@ services:
     );
     t.not(wrong.status, 0, "a wrong token");
     t.match(wrong.stderr, /token/i);
-    const none = await machines.skein(2, "daemon", "--join", "10.98.0.1:7946");
+    const none = await hosts.skein(2, "daemon", "--join", "10.98.0.1:7946");
     t.equal(none.status, 2, "no token");
     t.match(none.stderr, /token/i);
-    const nobody = await machines.skein(2, "daemon", "--join", "10.98.0.77:7946", "--token", token);
-    t.equal(nobody.status, 9, `an unreachable address: ${nobody.stderr}`);
-    t.match(nobody.stderr, /10\.98\.0\.77:7946/);
+    const unreachable = await hosts.skein(
+      2,
+      "daemon",
+      "--join",
+      "10.98.0.77:7946",
+      "--token",
+      token,
+    );
+    t.equal(unreachable.status, 9, `an unreachable address: ${unreachable.stderr}`);
+    t.match(unreachable.stderr, /10\.98\.0\.77:7946/);
 
     for (const number of [2, 3]) {
-      machines.startDaemon(number, "--join", "10.98.0.1:7946", "--token", token);
+      hosts.startDaemon(number, "--join", "10.98.0.1:7946", "--token", token);
     }
     const took = await watch.until("three nodes ready everywhere, one leader", 30_000, async () => {
       for (const number of numbers) {
@@ -93,85 +100,85 @@ services:
   await t.test(
     "[A1] [A2] [C2] [F1] [F6] 2. replicas are spread over the nodes, and every node serves requests",
     async (t) => {
-      const up = await machines.skein(2, "up", "-f", compose("1"));
+      const up = await hosts.skein(2, "up", "-f", compose("1"));
       t.equal(up.status, 0, up.stderr);
       t.strictSame(
         [...watch.containers().values()].map((ids) => ids.length),
         [1, 1, 1],
       );
       for (const number of numbers) {
-        const nodes = await machines.skeinJson<NodeView[]>(number, "node", "ls");
-        const tasks = await machines.skeinJson<TaskView[]>(number, "ps");
+        const nodes = await hosts.skeinJson<NodeView[]>(number, "node", "ls");
+        const tasks = await hosts.skeinJson<TaskView[]>(number, "ps");
         const all = ["m1", "m2", "m3"];
         t.strictSame(nodes.map(({ name }) => name).toSorted(), all, `m${number} lists all nodes`);
         t.strictSame(tasks.map(({ node }) => node).toSorted(), all, "and their tasks");
       }
-      const samples = await machines.request(targets(numbers), 300);
+      const samples = await hosts.request(targets(numbers), 300);
       t.strictSame(failures(samples), []);
       const counts = new Map<string, number>();
       for (const { body = "" } of samples) counts.set(body, (counts.get(body) ?? 0) + 1);
       t.equal(counts.size, 3);
       for (const [body, count] of counts) t.ok(Math.abs(count - 100) <= 15, `${body}: ${count}`);
-      const byName = { host: machines.address(3), port: 80, hostHeader: "shop.test" };
-      t.strictSame(failures(await machines.request([byName], 6)), [], "by host name");
+      const byName = { host: hosts.address(3), port: 80, hostHeader: "shop.test" };
+      t.strictSame(failures(await hosts.request([byName], 6)), [], "by host name");
     },
   );
 
   await t.test(
     "[C2] 2. six equal tasks are spread evenly, and a busier node gets fewer",
     async (t) => {
-      const spread = (name: string, replicas: number, more: object = {}) => {
+      const spread = (name: string, replicas: number, overrides: object = {}) => {
         const file = join(directory, `${name}.yaml`);
-        const deploy = { replicas, update_config: { monitor: "1s" }, ...more };
+        const deploy = { replicas, update_config: { monitor: "1s" }, ...overrides };
         const service = { image: "skein-test/web:1", deploy };
         writeFileSync(file, JSON.stringify({ name: "spread", services: { [name]: service } }));
-        return machines.skein(1, "up", "-f", file);
+        return hosts.skein(1, "up", "-f", file);
       };
-      const perMachine = async (name: string) => {
+      const countPerNode = async (name: string) => {
         const tasks = (await watch.tasks(2)).filter(({ service }) => service === name);
         return numbers.map((number) => tasks.filter(({ node }) => node === `m${number}`).length);
       };
       t.match(await spread("equal", 6), { status: 0 });
-      t.strictSame(await perMachine("equal"), [2, 2, 2]);
+      t.strictSame(await countPerNode("equal"), [2, 2, 2]);
       const first = { placement: { constraints: ["node.hostname == m1"] } };
       t.match(await spread("busy", 2, first), { status: 0 });
       t.match(await spread("next", 2), { status: 0 });
-      t.strictSame(await perMachine("next"), [0, 1, 1]);
-      t.match(await machines.skein(1, "ns", "rm", "spread"), { status: 0 });
+      t.strictSame(await countPerNode("next"), [0, 1, 1]);
+      t.match(await hosts.skein(1, "ns", "rm", "spread"), { status: 0 });
     },
   );
 
   await t.test("[B1] deploying the same file again changes nothing", async (t) => {
     const before = watch.allContainers();
-    const up = await machines.skein(3, "up", "-f", composeFile);
+    const up = await hosts.skein(3, "up", "-f", composeFile);
     t.match(up, { status: 0, stdout: /no changes/ });
     t.strictSame(watch.allContainers(), before);
   });
 
   await t.test("[B4] [B5] 3. scaling keeps the existing containers", async (t) => {
     const before = watch.allContainers();
-    t.match(await machines.skein(1, "scale", "web=5"), { status: 0 });
+    t.match(await hosts.skein(1, "scale", "web=5"), { status: 0 });
     const five = watch.allContainers();
     t.equal(five.length, 5);
     t.strictSame(
       before.filter((id) => !five.includes(id)),
       [],
     );
-    const load = machines.startLoad({ targets: targets(numbers), intervalMs: 10 });
+    const load = hosts.startLoad({ targets: targets(numbers), intervalMs: 10 });
     await load.started;
-    t.match(await machines.skein(3, "scale", "web=3"), { status: 0 });
+    t.match(await hosts.skein(3, "scale", "web=3"), { status: 0 });
     t.strictSame(watch.allContainers().toSorted(), before.toSorted(), "the newest are gone");
     t.strictSame(failures(await load.stop()), [], "no request failed");
   });
 
-  for (const how of [["rm", "-f"], ["kill"]]) {
+  for (const args of [["rm", "-f"], ["kill"]]) {
     await t.test(
-      `[B2] 4. docker ${how.join(" ")} of a container: replaced within 5 s`,
+      `[B2] 4. docker ${args.join(" ")} of a container: replaced within 5 s`,
       async (t) => {
         const [victim = ""] = watch.containers().get(2) ?? [];
-        const startOf = () => machines.docker(2, "inspect", "-f", "{{.State.StartedAt}}", victim);
+        const startOf = () => hosts.docker(2, "inspect", "-f", "{{.State.StartedAt}}", victim);
         const startedAt = startOf().stdout;
-        t.equal(machines.docker(2, ...how, victim).status, 0);
+        t.equal(hosts.docker(2, ...args, victim).status, 0);
         const took = await watch.until("replaced", 15_000, () => {
           // A container that still exists is restarted.
           return startOf().stdout !== startedAt && watch.allContainers().length === 3;
@@ -189,9 +196,9 @@ services:
     "[A6] 5. kill -9 of a daemon: its containers keep serving and are adopted",
     async (t) => {
       const before = watch.allContainers();
-      await machines.signalDaemon(2, "SIGKILL");
-      t.strictSame(failures(await machines.request(targets(numbers), 60)), []);
-      machines.startDaemon(2);
+      await hosts.signalDaemon(2, "SIGKILL");
+      t.strictSame(failures(await hosts.request(targets(numbers), 60)), []);
+      hosts.startDaemon(2);
       const took = await watch.until("adopted", 20_000, async () => {
         const list = await watch.tasks(2);
         const ids = list.map((task) => task.containerId);
@@ -208,10 +215,10 @@ services:
     async (t) => {
       const victim = (await watch.leader(1)) === 3 ? 2 : 3;
       const others = numbers.filter((number) => number !== victim);
-      const load = machines.startLoad({ targets: targets(others), intervalMs: 20 });
+      const load = hosts.startLoad({ targets: targets(others), intervalMs: 20 });
       await sleep(500);
       const lostAtMs = 500;
-      await machines.kill(victim);
+      await hosts.kill(victim);
       const took = await watch.until(
         "three replicas on the other two",
         60_000,
@@ -227,8 +234,8 @@ services:
       const slow = samples.filter(({ atMs, tookMs }) => atMs > lostAtMs + 3_000 && tookMs > 900);
       t.strictSame(slow, [], "nothing waits for it after 3 s");
 
-      await machines.start(victim);
-      machines.startDaemon(victim);
+      await hosts.start(victim);
+      hosts.startDaemon(victim);
       await watch.until("it is back", 30_000, () => watch.seesAllReady(1));
       await watch.until("exactly three", 10_000, () => watch.allContainers().length === 3);
       await sleep(2_000);
@@ -239,11 +246,11 @@ services:
   await t.test("7. leader killed: another takes over", async (t) => {
     const old = await watch.leader(1);
     const other = numbers.find((number) => number !== old) ?? 1;
-    await machines.signalDaemon(old, "SIGKILL");
+    await hosts.signalDaemon(old, "SIGKILL");
     const from = performance.now();
     let status = -1;
     while (status !== 0 && performance.now() - from < 20_000) {
-      const tried = await machines.skein(other, "scale", "--detach", "--no-queue", "web=4");
+      const tried = await hosts.skein(other, "scale", "--detach", "--no-queue", "web=4");
       ({ status } = tried);
       const atMs = Math.round(performance.now() - from);
       t.comment(`${atMs} ms: exit ${status} ${tried.stderr.trim()}`);
@@ -251,23 +258,23 @@ services:
     const tookMs = performance.now() - from;
     t.comment(`accepted after ${Math.round(tookMs)} ms`);
     t.ok(tookMs < allowedMs(5_000));
-    machines.startDaemon(old);
+    hosts.startDaemon(old);
     await watch.until(
       "four, all ready",
       40_000,
       async () => (await watch.seesAllReady(other)) && watch.allContainers().length === 4,
     );
-    t.match(await machines.skein(other, "scale", "web=3"), { status: 0 });
+    t.match(await hosts.skein(other, "scale", "web=3"), { status: 0 });
   });
 
   await t.test("[A7] 8. all daemons killed at once: no acknowledged change is lost", async (t) => {
     const before = watch.allContainers();
-    await Promise.all(numbers.map((number) => machines.signalDaemon(number, "SIGKILL")));
-    for (const number of numbers) machines.startDaemon(number);
+    await Promise.all(numbers.map((number) => hosts.signalDaemon(number, "SIGKILL")));
+    for (const number of numbers) hosts.startDaemon(number);
     // Peers see a daemon before it serves its API.
     for (const number of numbers)
       await watch.until(`all ready for m${number}`, 30_000, () => watch.seesAllReady(number));
-    const services = await machines.skeinJson<ServiceView[]>(2, "ls");
+    const services = await hosts.skeinJson<ServiceView[]>(2, "ls");
     matchWhole(t, services, [{ name: "web", desired: 3 }]);
     await watch.until("three running", 20_000, async () => {
       const list = await watch.tasks(3);
@@ -279,9 +286,9 @@ services:
   for (const keepAlive of [false, true]) {
     const [fromVersion, toVersion] = keepAlive ? ["2", "1"] : ["1", "2"];
     await t.test(`[E1] [E2] 9. rolling update under load (keep-alive: ${keepAlive})`, async (t) => {
-      const load = machines.startLoad({ targets: targets(numbers), intervalMs: 20, keepAlive });
+      const load = hosts.startLoad({ targets: targets(numbers), intervalMs: 20, keepAlive });
       await load.started;
-      const up = await machines.skein(1, "up", "-f", compose(toVersion));
+      const up = await hosts.skein(1, "up", "-f", compose(toVersion));
       t.equal(up.status, 0, up.stderr);
       await sleep(500);
       const samples = await load.stop();
@@ -289,7 +296,7 @@ services:
       t.strictSame(failures(samples), [], "no failure");
       const versionOf = ({ body = "" }: Sample) => body.split(" ")[1];
       t.strictSame([...new Set(samples.map(versionOf))].sort(), [fromVersion, toVersion].sort());
-      const after = await machines.request(targets(numbers), 30);
+      const after = await hosts.request(targets(numbers), 30);
       t.strictSame([...new Set(after.map(versionOf))], [toVersion]);
     });
   }
@@ -298,7 +305,7 @@ services:
     "10. invalid files are rejected with line and column, and change nothing",
     async (t) => {
       const file = join(directory, "wrong.yaml");
-      const before = JSON.stringify(await machines.skeinJson(1, "ls"));
+      const before = JSON.stringify(await hosts.skeinJson(1, "ls"));
       const cases: readonly [text: string, message: RegExp][] = [
         ["services:\n  a:\n    image: x\n    replcas: 3\n", /wrong\.yaml:4:5: .*replcas/],
         [
@@ -314,28 +321,28 @@ services:
       ];
       for (const [text, message] of cases) {
         writeFileSync(file, text);
-        const up = await machines.skein(3, "up", "-f", file);
+        const up = await hosts.skein(3, "up", "-f", file);
         t.equal(up.status, 2, text);
         t.match(up.stderr, message);
       }
-      t.equal(JSON.stringify(await machines.skeinJson(1, "ls")), before);
+      t.equal(JSON.stringify(await hosts.skeinJson(1, "ls")), before);
     },
   );
 
   await t.test(
     "10. without a quorum, a change fails with that reason and tasks keep running",
     async (t) => {
-      machines.cut(3);
+      hosts.cut(3);
       await watch.until("m3 has no quorum", 15_000, async () => {
-        const { stdout } = await machines.skein(3, "status", "--json");
+        const { stdout } = await hosts.skein(3, "status", "--json");
         return JSON.parse(stdout).quorum.hasQuorum === false;
       });
-      const scale = await machines.skein(3, "scale", "--detach", "--no-queue", "web=7");
+      const scale = await hosts.skein(3, "scale", "--detach", "--no-queue", "web=7");
       t.equal(scale.status, 5, scale.stderr);
       t.match(scale.stderr, /quorum/);
-      machines.heal(3);
+      hosts.heal(3);
       await watch.until("healed", 30_000, () => watch.seesAllReady(3));
-      matchWhole(t, await machines.skeinJson<ServiceView[]>(1, "ls"), [{ desired: 3 }]);
+      matchWhole(t, await hosts.skeinJson<ServiceView[]>(1, "ls"), [{ desired: 3 }]);
       await watch.until("exactly three again", 30_000, () => watch.allContainers().length === 3);
     },
   );
@@ -346,19 +353,19 @@ services:
       const before = watch.allContainers();
       const old = await watch.leader(1);
       const from = performance.now();
-      const code = await machines.signalDaemon(old, "SIGTERM");
+      const code = await hosts.signalDaemon(old, "SIGTERM");
       const tookMs = performance.now() - from;
       t.comment(`exited after ${Math.round(tookMs)} ms`);
       t.ok(tookMs < allowedMs(5_000));
       t.equal(code, 0);
       t.strictSame(watch.allContainers().toSorted(), before.toSorted());
-      machines.startDaemon(old);
+      hosts.startDaemon(old);
       await watch.until("all ready", 20_000, () => watch.seesAllReady(old));
     },
   );
 
   await t.test("down removes everything", async (t) => {
-    const down = await machines.skein(2, "down", "-f", composeFile);
+    const down = await hosts.skein(2, "down", "-f", composeFile);
     t.equal(down.status, 0, down.stderr);
     t.strictSame(watch.allContainers(), []);
   });

@@ -9,23 +9,23 @@ import { matchWhole } from "../../match-whole.ts";
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { denyAllBut, firewallUnavailable } from "../firewall.ts";
-import { Machines, machinesUnavailable, type Sample } from "../machines.ts";
-import { allowedMs, Watch } from "../watch.ts";
+import { type Sample, TestHosts, testHostsUnavailable } from "../machines.ts";
+import { allowedMs, ClusterObserver } from "../watch.ts";
 
 /**
  * Nodes join and are drained, partitioned and firewalled while a service is under load. With
  * `--long`, the partition lasts minutes.
  */
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const cutSeconds = isLong ? 180 : 25;
 const port = 8080;
 /** The port of a service that runs on only one node. */
-const portOfOne = 8081;
+const pinnedPort = 8081;
 const socketPath = "/var/lib/skein/data/skein.sock";
 
-function summaryOf(samples: readonly Sample[]): string {
+function summarize(samples: readonly Sample[]): string {
   const kinds = Map.groupBy(
     samples,
     ({ target, status, error }) => `${error ?? status} at ${target}`,
@@ -37,15 +37,15 @@ function summaryOf(samples: readonly Sample[]): string {
 }
 
 t.test("node lifecycle and maintenance", { skip, timeout: 900_000 }, async (t) => {
-  await using machines = await Machines.start(4);
-  const watch = new Watch(t, machines, numbers, { socketPath });
-  const all = new Watch(t, machines, [...numbers, 4], { socketPath });
+  await using hosts = await TestHosts.start(4);
+  const watch = new ClusterObserver(t, hosts, numbers, { socketPath });
+  const all = new ClusterObserver(t, hosts, [...numbers, 4], { socketPath });
   const skein = (from: number, ...args: readonly string[]) => watch.skein(from, ...args);
   const start = (number: number, ...args: readonly string[]) =>
-    machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+    hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
   /** For polling, API clients are cheaper than CLI processes. */
   const apis = [...numbers, 4].map((number) =>
-    createApiClient(socketTransport(join(machines.dataPath(number), "data/skein.sock"))),
+    createApiClient(socketTransport(join(hosts.dataPath(number), "data/skein.sock"))),
   );
   const api = (number: number) => {
     const client = apis[number - 1];
@@ -76,7 +76,7 @@ services:
   const webs = (tasks: readonly TaskView[]) => tasks.filter(({ service }) => service === "web");
   const running = async (from: number) =>
     (await tasksOf(from)).filter(({ status }) => status === "running");
-  const doctorOf = async (from: number) => {
+  const runDoctor = async (from: number) => {
     const { status, stdout, stderr } = await skein(from, "doctor", "--json");
     if (stdout === "") throw new Error(`skein doctor on m${from}: ${stderr}`);
     return { status, view: JSON.parse(stdout) as DoctorView };
@@ -85,8 +85,8 @@ services:
     findings.filter(({ severity }) => severity === "problem").map(({ message }) => message);
 
   const startLoad = () =>
-    machines.startLoad({
-      targets: numbers.map((number) => ({ host: machines.address(number), port })),
+    hosts.startLoad({
+      targets: numbers.map((number) => ({ host: hosts.address(number), port })),
       intervalMs: 20,
       timeoutMs: Math.ceil(allowedMs(5_000)),
     });
@@ -112,7 +112,7 @@ services:
   });
 
   await t.test("doctor tests every link, from any node", async (t) => {
-    const { status, view } = await doctorOf(2);
+    const { status, view } = await runDoctor(2);
     t.strictSame(problemsOf(view), []);
     t.equal(status, 0);
     t.equal(view.links.length, 6);
@@ -137,7 +137,7 @@ services:
 
   await t.test("a label set by command affects placement and survives a restart", async (t) => {
     t.equal((await skein(1, "node", "label", "m3", "disk=ssd")).status, 0);
-    await machines.signalDaemon(3, "SIGTERM");
+    await hosts.signalDaemon(3, "SIGTERM");
     start(3);
     await watch.until("m3 is back", 30_000, () => watch.seesAllReady(3));
     t.strictSame((await inspect(2, "m3")).labels, { disk: "ssd" });
@@ -148,7 +148,7 @@ services:
 services:
   db:
     image: skein-test/web:1
-    ports: ["${portOfOne}:80"]
+    ports: ["${pinnedPort}:80"]
     deploy: { replicas: 2, placement: { constraints: ["node.labels.disk == ssd"] } }
 `,
     );
@@ -157,11 +157,11 @@ services:
     const tasks = (await tasksOf(1)).filter(({ service }) => service === "db");
     t.strictSame([...new Set(tasks.map(({ node }) => node))], ["m3"]);
 
-    await machines.signalDaemon(3, "SIGTERM");
+    await hosts.signalDaemon(3, "SIGTERM");
     await watch.until("m3 is marked failed", 15_000, async () =>
       (await nodesOf(1)).some(({ name, status }) => name === "m3" && status === "failed"),
     );
-    const samples = await machines.request([{ host: "10.98.0.1", port: portOfOne }], 5);
+    const samples = await hosts.request([{ host: "10.98.0.1", port: pinnedPort }], 5);
     const failed = samples.filter(({ status }) => status !== 200);
     t.strictSame(failed, [], "its containers keep serving requests from other nodes");
     start(3);
@@ -178,28 +178,28 @@ services:
     const load = startLoad();
     await load.started;
     const counts: number[] = [];
-    const looking = new AbortController();
-    const counted = (async () => {
-      while (!looking.signal.aborted) {
+    const polling = new AbortController();
+    const counting = (async () => {
+      while (!polling.signal.aborted) {
         counts.push(webs(await running(3)).length);
         await sleep(50);
       }
     })();
     const { status, stdout, stderr } = await skein(1, "node", "drain", "m2");
-    looking.abort();
-    await counted;
+    polling.abort();
+    await counting;
     t.equal(status, 0, stderr);
     t.match(stdout, /m2 is drained/);
     t.match(stderr, /m2: \d tasks? left/, "it shows the progress");
     await sleep(500);
     const samples = await load.stop();
     const failed = samples.filter((sample) => sample.status !== 200);
-    t.equal(failed.length, 0, `of ${samples.length} requests: ${summaryOf(failed)}`, {
+    t.equal(failed.length, 0, `of ${samples.length} requests: ${summarize(failed)}`, {
       proxies: numbers.map((number) =>
-        readFileSync(join(machines.dataPath(number), "data/proxy.log"), "utf8").slice(-500),
+        readFileSync(join(hosts.dataPath(number), "data/proxy.log"), "utf8").slice(-500),
       ),
-      slow: summaryOf(samples.filter(({ tookMs }) => tookMs > 1_000)),
-      all: summaryOf(samples),
+      slow: summarize(samples.filter(({ tookMs }) => tookMs > 1_000)),
+      all: summarize(samples),
     });
     t.ok(samples.length > 50);
     t.ok(Math.min(...counts) >= 4, `${counts}: never fewer than desired`);
@@ -219,9 +219,9 @@ services:
     t.ok(webs(await running(2)).some(({ node }) => node === "m2"));
   });
 
-  const unavailable = firewallUnavailable(machines, 1) ?? false;
+  const unavailable = firewallUnavailable(hosts, 1) ?? false;
   await t.test("firewalls leave only the cluster port open", { skip: unavailable }, async () => {
-    for (const number of [1, 2, 3, 4]) denyAllBut(machines, number, [7946]);
+    for (const number of [1, 2, 3, 4]) denyAllBut(hosts, number, [7946]);
   });
 
   await t.test("[A3] [D5] a fourth node joins and gets tasks within 10 s", async (t) => {
@@ -240,40 +240,40 @@ services:
     const scaled = await skein(4, "scale", "shop/web=8");
     t.equal(scaled.status, 0, scaled.stderr);
     t.ok(webs(await running(4)).some(({ node }) => node === "m4"));
-    const { status, view } = await doctorOf(4);
+    const { status, view } = await runDoctor(4);
     t.strictSame(problemsOf(view), [], "all links work through the firewalls");
     t.equal(status, 0);
     const seen = new Set<string>();
     for (let i = 0; i < 24; i += 1) {
-      const page = machines.exec(1, ["busybox", "wget", "-qO-", `http://127.0.0.1:${port}/`]);
-      t.equal(page.status, 0, page.stderr);
-      seen.add(page.stdout);
+      const response = hosts.exec(1, ["busybox", "wget", "-qO-", `http://127.0.0.1:${port}/`]);
+      t.equal(response.status, 0, response.stderr);
+      seen.add(response.stdout);
     }
     t.equal(seen.size, 8, "every replica responds, whatever its node");
   });
 
   await t.test(`a node recovers from a partition of ${cutSeconds} s`, async (t) => {
     const four = [1, 2, 3, 4];
-    const wanted = (await tasksOf(1)).length;
-    machines.cut(3);
+    const desired = (await tasksOf(1)).length;
+    hosts.cut(3);
     const cutAt = performance.now();
     await all.until("m3 is marked failed", 60_000, async () => {
       return (await inspect(1, "m3")).status === "failed";
     });
-    const { status, view } = await doctorOf(1);
+    const { status, view } = await runDoctor(1);
     t.equal(status, 1);
     const problems = problemsOf(view);
     t.equal(problems.length, 1, problems.join("; "));
     t.match(problems[0], /No node can reach m3/);
     t.ok(view.links.some(({ from, to, isUp }) => from === "m2" && to === "m3" && !isUp));
-    t.equal((await doctorOf(3)).status, 1);
+    t.equal((await runDoctor(3)).status, 1);
     t.match(
       (await skein(3, "status")).stdout,
       /degraded: \d of 3 voters, (no quorum|but no leader)/,
     );
     await sleep(Math.max(0, cutSeconds * 1_000 - (performance.now() - cutAt)));
 
-    machines.heal(3);
+    hosts.heal(3);
     const viewOf = async (from: number) => {
       const nodes = await nodesOf(from);
       const tasks = await tasksOf(from);
@@ -289,18 +289,18 @@ services:
     });
     t.ok(took < allowedMs(limitMs));
     await all.until("no task is duplicated or lost", 30_000, () => {
-      return all.allContainers().length === wanted;
+      return all.allContainers().length === desired;
     });
     const ids = all.allContainers();
     await sleep(3_000);
     t.strictSame([...all.allContainers()].sort(), [...ids].sort(), "the containers are stable");
-    t.strictSame(problemsOf((await doctorOf(3)).view), []);
+    t.strictSame(problemsOf((await runDoctor(3)).view), []);
   });
 
   await t.test("the tasks of a hung container engine are rescheduled", async (t) => {
     const replicas = webs(await tasksOf(1)).length;
     const signalEngine = (name: "STOP" | "CONT") => {
-      const { status, stderr } = machines.exec(2, ["pkill", `-${name}`, "-x", "dockerd"]);
+      const { status, stderr } = hosts.exec(2, ["pkill", `-${name}`, "-x", "dockerd"]);
       t.equal(status, 0, stderr);
     };
     signalEngine("STOP");
@@ -317,7 +317,7 @@ services:
 
   await t.test("[A4] a node is drained and removed without a failed request", async (t) => {
     // Clients connect from outside the firewalls.
-    if (unavailable === false) for (const number of numbers) denyAllBut(machines, number, [port]);
+    if (unavailable === false) for (const number of numbers) denyAllBut(hosts, number, [port]);
     const load = startLoad();
     await load.started;
     const drained = await skein(1, "node", "drain", "m4");

@@ -3,20 +3,20 @@ import { join } from "node:path";
 import t from "tap";
 import { matchWhole } from "../../match-whole.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /**
  * Two of three nodes are permanently lost. The third recovers the cluster without a split brain.
  */
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const seed = "10.98.0.2:7946";
 
 t.test("permanent loss of quorum", { skip, timeout: 600_000 }, async (t) => {
-  await using machines = await Machines.start(3);
-  const watch = new Watch(t, machines, numbers);
+  await using hosts = await TestHosts.start(3);
+  const watch = new ClusterObserver(t, hosts, numbers);
   const directory = shortDirectory(t);
   const composeFile = join(directory, "compose.yaml");
   const backupFile = join(directory, "backup.json");
@@ -32,27 +32,27 @@ services:
 `,
   );
 
-  async function join_(number: number): Promise<void> {
-    const token = (await machines.skein(2, "token", "create")).stdout.trim();
-    machines.startDaemon(number, "--join", seed, "--token", token);
+  async function joinNode(number: number): Promise<void> {
+    const token = (await hosts.skein(2, "token", "create")).stdout.trim();
+    hosts.startDaemon(number, "--join", seed, "--token", token);
   }
 
   await t.test("three nodes run a service, and a backup is taken", async (t) => {
-    machines.startDaemon(2);
+    hosts.startDaemon(2);
     await watch.until("the first daemon responds", 20_000, async () => {
       return (await watch.nodes(2)).length === 1;
     });
-    await join_(1);
-    await join_(3);
+    await joinNode(1);
+    await joinNode(3);
     await watch.until("three ready voters", 40_000, async () => {
       return (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3;
     });
-    const up = await machines.skein(1, "up", "-f", composeFile);
+    const up = await hosts.skein(1, "up", "-f", composeFile);
     t.equal(up.status, 0, up.stderr);
-    const backup = await machines.skein(3, "backup", backupFile);
+    const backup = await hosts.skein(3, "backup", backupFile);
     t.equal(backup.status, 0, backup.stderr);
     t.match(backup.stdout, /1 services? as of log index \d+/);
-    const refused = await machines.skein(2, "recover", "--yes");
+    const refused = await hosts.skein(2, "recover", "--yes");
     t.equal(refused.status, 7, "recovery is refused while there is a leader");
     t.match(refused.stderr, /nothing to recover/);
   });
@@ -61,9 +61,9 @@ services:
   await t.test(
     "[D2] without a quorum, the survivor's tasks keep running and the others are Unknown",
     async (t) => {
-      await Promise.all([machines.kill(1), machines.kill(3)]);
+      await Promise.all([hosts.kill(1), hosts.kill(3)]);
       await watch.until("m2 reports the lost quorum", 30_000, async () => {
-        const { stderr } = await machines.skein(2, "ls");
+        const { stderr } = await hosts.skein(2, "ls");
         return stderr.includes("degraded: 1 of 3 voters");
       });
       t.strictSame(watch.containers([2]).get(2), own);
@@ -71,22 +71,22 @@ services:
         const phases = (await watch.tasks(2)).map(({ node, phase }) => `${node} ${phase}`);
         return phases.toSorted().join() === "m1 Unknown,m2 Running,m3 Unknown";
       });
-      t.equal((await machines.skein(2, "scale", "--detach", "--no-queue", "web=4")).status, 5);
-      const target = { host: machines.address(2), port: 8080 };
-      const answers = await machines.request([target], 30);
-      t.strictSame([...new Set(answers.map(({ status }) => status))], [200]);
+      t.equal((await hosts.skein(2, "scale", "--detach", "--no-queue", "web=4")).status, 5);
+      const target = { host: hosts.address(2), port: 8080 };
+      const responses = await hosts.request([target], 30);
+      t.strictSame([...new Set(responses.map(({ status }) => status))], [200]);
     },
   );
 
   await t.test("recover previews the possible loss, then restores the quorum", async (t) => {
-    const unconfirmed = await machines.skein(2, "recover");
+    const unconfirmed = await hosts.skein(2, "recover");
     t.equal(unconfirmed.status, 2, "it cannot confirm without a terminal");
     t.match(unconfirmed.stdout, /goes +m1, m3/);
     t.match(unconfirmed.stdout, /May be lost: .* after log index \d+/);
-    const recovered = await machines.skein(2, "recover", "--yes");
+    const recovered = await hosts.skein(2, "recover", "--yes");
     t.equal(recovered.status, 0, recovered.stderr);
     matchWhole(t, await watch.nodes(2), [{ name: "m2", role: "leader", status: "ready" }]);
-    const scaled = await machines.skein(2, "scale", "web=4");
+    const scaled = await hosts.skein(2, "scale", "web=4");
     t.equal(scaled.status, 0, scaled.stderr);
     const now = watch.containers([2]).get(2) ?? [];
     t.equal(now.length, 4);
@@ -97,26 +97,26 @@ services:
   });
 
   await t.test("restarted lost nodes cause no split brain", async (t) => {
-    await Promise.all([machines.start(1), machines.start(3)]);
+    await Promise.all([hosts.start(1), hosts.start(3)]);
     const ended = [1, 3].map((number) => {
-      const daemon = machines.startDaemon(number);
+      const daemon = hosts.startDaemon(number);
       return new Promise((resolve) => daemon.once("exit", resolve));
     });
     t.strictSame(await Promise.all(ended), [8, 8], "both exit as not admitted");
     for (const number of [1, 3]) {
-      t.match(machines.daemonLog(number), /removed from its cluster, according to m2.*--join/);
+      t.match(hosts.daemonLog(number), /removed from its cluster, according to m2.*--join/);
       t.strictSame(watch.containers([number]).get(number), [], "its containers are removed");
     }
     t.equal((await watch.nodes(2)).length, 1);
-    const again = machines.startDaemon(1);
+    const again = hosts.startDaemon(1);
     const status = await new Promise((resolve) => again.once("exit", resolve));
     t.equal(status, 8, "a second start is refused immediately");
   });
 
   await t.test("they rejoin as new members", async (t) => {
     for (const number of [1, 3]) {
-      machines.exec(number, ["sh", "-c", "rm -rf /var/lib/skein/*"]);
-      await join_(number);
+      hosts.exec(number, ["sh", "-c", "rm -rf /var/lib/skein/*"]);
+      await joinNode(number);
     }
     await watch.until("three ready voters", 60_000, async () => {
       return (await watch.seesAllReady(1)) && (await watch.voters(1)) === 3;
@@ -125,15 +125,15 @@ services:
   });
 
   await t.test("restore redeploys the services of a backup", async (t) => {
-    t.equal((await machines.skein(1, "down", "-f", composeFile)).status, 0);
+    t.equal((await hosts.skein(1, "down", "-f", composeFile)).status, 0);
     const damaged = join(directory, "damaged.json");
     writeFileSync(damaged, readFileSync(backupFile, "utf8").replace("red", "rot"));
-    const refused = await machines.skein(1, "restore", damaged);
+    const refused = await hosts.skein(1, "restore", damaged);
     t.equal(refused.status, 2);
     t.match(refused.stderr, /checksum does not match/);
-    const restored = await machines.skein(3, "restore", backupFile);
+    const restored = await hosts.skein(3, "restore", backupFile);
     t.equal(restored.status, 0, restored.stderr);
     t.equal(watch.allContainers().length, 3);
-    t.match(await machines.skein(1, "up", "-f", composeFile), { stdout: /no changes/ });
+    t.match(await hosts.skein(1, "up", "-f", composeFile), { stdout: /no changes/ });
   });
 });

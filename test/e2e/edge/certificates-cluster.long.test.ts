@@ -13,15 +13,15 @@ import {
 } from "../../features/certificates/outside.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable, neighbour } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { neighbour, TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /**
  * Several nodes share one host name, with Pebble on a neighbouring host issuing six-day
  * certificates.
  */
 
-const options = { skip: notLong ?? noPebble ?? machinesUnavailable() ?? false, timeout: 900_000 };
+const options = { skip: notLong ?? noPebble ?? testHostsUnavailable() ?? false, timeout: 900_000 };
 
 /** Starts a cluster, which for two nodes takes three commands. */
 async function startCluster(t: Test, numbers: readonly number[]) {
@@ -30,7 +30,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   const directory = shortDirectory(t);
   const file = (name: string) => join(directory, name);
   const resolvConf = `nameserver ${neighbour.address}\n`;
-  const machines = stack.use(await Machines.start(numbers.length, { resolvConf }));
+  const machines = stack.use(await TestHosts.start(numbers.length, { resolvConf }));
   const setup = { address: neighbour.address, directory, ports: { dns: 53, http: 80, https: 443 } };
   const outside = stack.use(new Outside(setup, (argv) => machines.open(neighbour.number, argv)));
   const point = (host: string, to: readonly number[]) =>
@@ -48,7 +48,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   stack.defer(() => {
     for (const name of ["NODE_OPTIONS", "NODE_EXTRA_CA_CERTS"]) delete process.env[name];
   });
-  const watch = new Watch(t, machines, numbers);
+  const watch = new ClusterObserver(t, machines, numbers);
   const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 60_000, test);
   const start = (number: number, ...flags: readonly string[]) =>
     machines.startDaemon(number, `--issuer=${outside.issuer}`, ...flags);
@@ -59,16 +59,16 @@ async function startCluster(t: Test, numbers: readonly number[]) {
     start(number, `--join=${machines.address(1)}`, `--token=${token}`);
   }
   await until("all have joined", () => watch.seesAllReady(1));
-  const visit = (number: number, host = "shop.test", session = "") =>
+  const fetchHttps = (number: number, host = "shop.test", session = "") =>
     outside.call("https", { address: machines.address(number), host, session });
   /** Resolves with the serial number once all nodes serve the host with the same certificate. */
-  const served = async (host: string, { on = numbers, not = "" } = {}) => {
+  const untilServed = async (host: string, { on = numbers, not = "" } = {}) => {
     let serial = "";
     await until(`${host} over HTTPS`, async () => {
-      const answers = await Promise.all(on.map((number) => visit(number, host)));
-      serial = answers[0]?.serial ?? not;
+      const responses = await Promise.all(on.map((number) => fetchHttps(number, host)));
+      serial = responses[0]?.serial ?? not;
       return (
-        serial !== not && answers.every((each) => each.status === 200 && each.serial === serial)
+        serial !== not && responses.every((each) => each.status === 200 && each.serial === serial)
       );
     });
     return serial;
@@ -79,43 +79,74 @@ async function startCluster(t: Test, numbers: readonly number[]) {
     writeFileSync(file("compose.yaml"), JSON.stringify({ name: "shop", services: { web } }));
     return machines.skein(from, "up", "-d", "-f", file("compose.yaml"));
   };
-  const warned = (from: number, words: RegExp) =>
-    until(`status matches ${words}`, async () =>
-      words.test((await watch.skein(from, "status")).stdout),
+  const untilWarning = (from: number, pattern: RegExp) =>
+    until(`status matches ${pattern}`, async () =>
+      pattern.test((await watch.skein(from, "status")).stdout),
     );
   const seen = () => outside.call("seen");
-  return { machines, outside, watch, file, point, until, start, visit, served, up, warned, seen };
+  return {
+    machines,
+    outside,
+    watch,
+    file,
+    point,
+    until,
+    start,
+    visit: fetchHttps,
+    served: untilServed,
+    up,
+    warned: untilWarning,
+    seen,
+  };
 }
 
 t.test("[A12] two fresh hosts serve HTTPS after four commands", options, async (t) => {
-  const { machines, outside, up, served, visit, start, until } = await startCluster(t, [1, 2]);
-  const [serial] = await Promise.all([served("shop.test"), up(1)]);
-  const plain = { address: machines.address(2), host: "shop.test", path: "/a?b" };
+  const {
+    machines: hosts,
+    outside,
+    up,
+    served: untilServed,
+    visit: fetchHttps,
+    start,
+    until,
+  } = await startCluster(t, [1, 2]);
+  const [serial] = await Promise.all([untilServed("shop.test"), up(1)]);
+  const plain = { address: hosts.address(2), host: "shop.test", path: "/a?b" };
   t.equal((await outside.call("http", plain)).headers.location, "https://shop.test/a?b");
-  const { session } = await visit(1);
+  const { session } = await fetchHttps(1);
   t.match(
-    await visit(2, "shop.test", session),
+    await fetchHttps(2, "shop.test", session),
     { isResumed: true },
     "the TLS session resumes on the other node",
   );
 
-  await Promise.all([machines.kill(1), machines.kill(2)]);
-  await machines.start(2);
+  await Promise.all([hosts.kill(1), hosts.kill(2)]);
+  await hosts.start(2);
   start(2);
-  await until("the non-voter serves on its own", async () => (await visit(2)).status === 200);
-  t.equal((await visit(2)).serial, serial);
+  await until("the non-voter serves on its own", async () => (await fetchHttps(2)).status === 200);
+  t.equal((await fetchHttps(2)).serial, serial);
 });
 
 t.test("an ACME order survives leader failure, and no private key leaks", options, async (t) => {
   const numbers = [1, 2, 3];
   const cluster = await startCluster(t, numbers);
-  const { machines, outside, watch, file, point, until, up, served, seen } = cluster;
+  const {
+    machines: hosts,
+    outside,
+    watch,
+    file,
+    point,
+    until,
+    up,
+    served: untilServed,
+    seen,
+  } = cluster;
   await until("there are three voters", async () => (await watch.voters(1)) === 3);
   const capture = ["tcpdump", "-i", "lan", "-U", "-Z", "root", "-w", file("wire")];
-  const tcpdump = machines.open(neighbour.number, capture);
+  const tcpdump = hosts.open(neighbour.number, capture);
   t.teardown(() => void tcpdump.kill());
   await once(tcpdump.stderr, "data");
-  await Promise.all([served("shop.test"), up(1)]);
+  await Promise.all([untilServed("shop.test"), up(1)]);
   t.match(await seen(), { orders: 1, finalized: 1 }, "three nodes share one certificate");
 
   const leader = await watch.leader(1);
@@ -132,25 +163,25 @@ t.test("an ACME order survives leader failure, and no private key leaks", option
   const token = (await seen()).tokens.at(-1);
   for (const number of numbers) {
     const path = `/.well-known/acme-challenge/${token}`;
-    const asked = { address: machines.address(number), host: "a.mid.test", path };
+    const request = { address: hosts.address(number), host: "a.mid.test", path };
     t.match(
-      (await outside.call("http", asked)).body,
+      (await outside.call("http", request)).body,
       `${token}.`,
       `m${number} serves the challenge`,
     );
   }
   await holdAt("/order-plz", ["a.mid.test", "b.mid.test"]);
-  await machines.kill(leader);
+  await hosts.kill(leader);
   await outside.call("fail", "none");
-  for (const host of ["a.mid.test", "b.mid.test"]) await served(host, { on: others });
+  for (const host of ["a.mid.test", "b.mid.test"]) await untilServed(host, { on: others });
   t.match(await seen(), { orders: 3, finalized: 3 }, "the new leader resumes both orders");
 
   writeFileSync(file("phrase"), "open sesame");
   const backup = ["backup", file("backup"), "--passphrase-file", file("phrase")];
   t.match(await watch.skein(other, ...backup), { status: 0 });
-  writeFileSync(file("logs"), numbers.map((number) => machines.daemonLog(number)).join());
-  const disks = numbers.flatMap((number) => filesIn(machines.dataPath(number)));
-  const log = await unmaskedLog(machines.dataPath(leader), file("copy"));
+  writeFileSync(file("logs"), numbers.map((number) => hosts.daemonLog(number)).join());
+  const disks = numbers.flatMap((number) => filesIn(hosts.dataPath(number)));
+  const log = await unmaskedLog(hosts.dataPath(leader), file("copy"));
   const all = [log, ...disks, ...["backup", "logs", "wire", "pebble.pem"].map(file)];
   t.ok(statSync(file("wire")).size > 100_000);
   t.strictSame(filesWithKeys(all), [file("pebble.pem")], "only the issuer's own key is found");
@@ -162,13 +193,23 @@ t.test(
   async (t) => {
     const numbers = [1, 2, 3];
     const cluster = await startCluster(t, numbers);
-    const { machines, outside, watch, file, up, served, seen, visit, warned } = cluster;
-    const [first] = await Promise.all([served("shop.test"), up(1)]);
+    const {
+      machines: hosts,
+      outside,
+      watch,
+      file,
+      up,
+      served: untilServed,
+      seen,
+      visit: fetchHttps,
+      warned: untilWarning,
+    } = cluster;
+    const [first] = await Promise.all([untilServed("shop.test"), up(1)]);
     await cluster.until("all replicas", async () => watch.allContainers().length === 3);
     const statuses: number[] = [];
     let isLoaded = true;
     const load = numbers.map(async (number) => {
-      for (; isLoaded; await sleep(20)) statuses.push((await visit(number)).status);
+      for (; isLoaded; await sleep(20)) statuses.push((await fetchHttps(number)).status);
     });
     /** Also changes a route, so that the leader reconciles immediately instead of within a minute. */
     const moveClock = async (days: number) => {
@@ -178,24 +219,28 @@ t.test(
 
     await outside.call("fail", "away");
     await moveClock(4.1);
-    await warned(2, /shop\.test expires on .*: the issuer cannot be reached/);
+    await untilWarning(2, /shop\.test expires on .*: the issuer cannot be reached/);
     const closing =
       "table ip t { chain c { type filter hook input priority 0; tcp dport 80 drop; }; }";
-    for (const number of numbers) t.match(machines.exec(number, ["nft", closing]), { status: 0 });
+    for (const number of numbers) t.match(hosts.exec(number, ["nft", closing]), { status: 0 });
     await moveClock(5.1);
-    t.equal(await served("shop.test"), first, "the old certificate is still served a day later");
+    t.equal(
+      await untilServed("shop.test"),
+      first,
+      "the old certificate is still served a day later",
+    );
     await outside.call("fail", "none");
-    const second = await served("shop.test", { not: first });
+    const second = await untilServed("shop.test", { not: first });
     t.match(await seen(), { orders: 2, finalized: 2 }, "TLS-ALPN-01 succeeds on the first attempt");
 
     await outside.call("fail", "limit");
     await watch.skein(3, "certificate", "renew", "shop.test");
-    await warned(3, /the issuer's rate limit was reached: too many orders/);
+    await untilWarning(3, /the issuer's rate limit was reached: too many orders/);
     await outside.call("fail", "none");
     await moveClock(5.15);
     t.match((await watch.skein(2, "certificate", "ls")).stdout, /Next attempt in 4\dm/);
     await moveClock(5.2);
-    await served("shop.test", { not: second });
+    await untilServed("shop.test", { not: second });
 
     isLoaded = false;
     await Promise.all(load);

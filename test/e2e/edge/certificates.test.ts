@@ -41,9 +41,9 @@ secrets:
   key: { file: ./key.pem }
 `;
 
-async function until<T>(look: () => Promise<T>, isDone: (value: T) => unknown): Promise<T> {
+async function until<T>(poll: () => Promise<T>, isDone: (value: T) => unknown): Promise<T> {
   for (const deadline = performance.now() + 60_000; ; await sleep(100)) {
-    const value = await look();
+    const value = await poll();
     if (isDone(value)) return value;
     if (performance.now() > deadline) throw new Error(`still ${JSON.stringify(value)}`);
   }
@@ -70,12 +70,12 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   const node = await start("n1");
   const api = createApiClient(socketTransport(node.socketPath));
   const renew = (host: string) => api.call("renewCertificate", { body: { host }, signal });
-  const problemOf = async (host: string) => {
-    const look = async () =>
+  const untilProblem = async (host: string) => {
+    const poll = async () =>
       (await api.call("listCertificates", { signal })).find((each) => each.host === host)?.problem;
-    return await until(look, Boolean);
+    return await until(poll, Boolean);
   };
-  const served = (host: string, { not = "", ...trust }: { ca?: string; not?: string } = {}) =>
+  const untilServed = (host: string, { not = "", ...trust }: { ca?: string; not?: string } = {}) =>
     until(
       () => outside.call("https", { address, host, ...trust }),
       ({ status, serial }) => status === 503 && serial !== not,
@@ -92,7 +92,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   await t.test(
     "orders certificates for a resolving host, and for a wildcard through the DNS hook",
     async (t) => {
-      await Promise.all([served("shop.test"), served("any.shop.test")]);
+      await Promise.all([untilServed("shop.test"), untilServed("any.shop.test")]);
       t.match(await outside.call("seen"), { orders: 2, finalized: 2 });
       t.notOk(existsSync(file("_acme-challenge.shop.test.")), "the challenge record is removed");
     },
@@ -101,7 +101,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   await t.test(
     "redirects HTTP to HTTPS, except for hosts with a certificate from the local CA",
     async (t) => {
-      await served("shop.localhost", { ca });
+      await untilServed("shop.localhost", { ca });
       const { headers } = await until(
         () => plain("shop.test"),
         ({ status }) => status !== 503,
@@ -112,7 +112,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   );
 
   await t.test("reports a host that does not resolve, and orders nothing for it", async (t) => {
-    t.match(await problemOf("late.test"), { cause: /no address/, remedy: /A and AAAA/ });
+    t.match(await untilProblem("late.test"), { cause: /no address/, remedy: /A and AAAA/ });
     const { warnings } = await api.call("status", { signal });
     t.match(warnings.join(), /late\.test has no certificate\. The host name has no address/);
     t.match(await outside.call("seen"), { orders: 2 });
@@ -122,7 +122,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     "serves a custom certificate until both parts of its replacement are stored",
     async (t) => {
       const trust = { ca: company.rootPem };
-      const { serial } = await served("own.test", trust);
+      const { serial } = await untilServed("own.test", trust);
       const next = await certificateCrypto.sign(company, "own.test", Date.now());
       const store = (name: string, pem: string) => {
         writeFileSync(file(name), pem);
@@ -132,13 +132,13 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
         status: 0,
         stderr: /own.test is served with it only if .* matches the secret shop_key/,
       });
-      t.match(await problemOf("own.test"), {
+      t.match(await untilProblem("own.test"), {
         cause: /the key does not match the certificate/,
         remedy: /skein secret set shop_chain FILE.*skein secret set shop_key FILE/,
       });
-      t.equal((await served("own.test", trust)).serial, serial);
+      t.equal((await untilServed("own.test", trust)).serial, serial);
       await store("shop_key", next.keyPem);
-      await served("own.test", { ...trust, not: serial });
+      await untilServed("own.test", { ...trust, not: serial });
       const planned = await node.skein("plan", "-f", file("compose.yaml"));
       t.match(planned.stderr, /secret shop_chain of a certificate would be replaced/);
     },
@@ -147,7 +147,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   await t.test("waits as long as the issuer's rate limit requires", async (t) => {
     await outside.call("fail", "limit");
     await renew("shop.test");
-    const problem = await problemOf("shop.test");
+    const problem = await untilProblem("shop.test");
     t.match(problem, { cause: /issuer's rate limit was reached: too many orders/ });
     t.ok(Date.parse(problem?.retryAt ?? "") > Date.now() + 3_600_000);
     await t.rejects(renew("shop.test"), { code: "conflict" });
@@ -162,15 +162,15 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
     "restoring a backup recovers all certificates without a new order",
     { skip: notLong ?? false },
     async (t) => {
-      const { serial } = await served("shop.test");
+      const { serial } = await untilServed("shop.test");
       await node.start(undefined);
       t.match(await node.skein("backup", file("backup")), { status: 0 });
       t.strictSame(filesWithKeys([file("backup")]), []);
       await node.remove();
       t.match(await (await start("n2")).skein("restore", "-d", file("backup")), { status: 0 });
-      t.equal((await served("shop.test")).serial, serial);
-      await served("shop.localhost", { ca });
-      await served("own.test", { ca: company.rootPem });
+      t.equal((await untilServed("shop.test")).serial, serial);
+      await untilServed("shop.localhost", { ca });
+      await untilServed("own.test", { ca: company.rootPem });
       t.match(await outside.call("seen"), { orders: 2, turnedAway: 1 });
     },
   );

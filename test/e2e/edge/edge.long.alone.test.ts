@@ -4,9 +4,9 @@ import { createInterface } from "node:readline";
 import t from "tap";
 import { notLong } from "../../tier.ts";
 import { neighbour } from "../machines.ts";
-import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
 import { probeImage } from "../names/probe.ts";
-import { echoService, failureKinds, loadDuring, unrepeated } from "./load.ts";
+import { echoService, failureKinds, listRetryableFailures, loadDuring } from "./load.ts";
 
 const hasClients = ["/usr/bin/chromium", "/usr/bin/h2load", "/usr/bin/curl"].every(existsSync);
 const skip = notLong ?? clusterUnavailable() ?? (!hasClients && "needs chromium, h2load and curl");
@@ -14,8 +14,8 @@ const timeout = 1_200_000;
 const updates = 20;
 
 t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
-  const cluster = await Cluster.start(t, { firstDaemon: [] });
-  const { machines, watch } = cluster;
+  const cluster = await ProbeCluster.start(t, { firstDaemon: [] });
+  const { hosts, watch } = cluster;
   const up = (version: number) =>
     cluster.up("shop", { services: { web: echoService(probeImage, version) } });
   await up(0);
@@ -24,17 +24,19 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
   writeFileSync(caFile, ca);
   const serves = (number: number, host = "web.test") =>
     watch.until(`m${number} serves ${host}`, 60_000, async () => {
-      const place = ["--resolve", `${host}:443:${machines.address(number)}`, `https://${host}/`];
-      const argv = ["curl", "-sfm8", "--noproxy", "*", "--cacert", caFile, ...place];
-      return (await machines.execAsync(neighbour.number, argv)).status === 0;
+      const target = ["--resolve", `${host}:443:${hosts.address(number)}`, `https://${host}/`];
+      const argv = ["curl", "-sfm8", "--noproxy", "*", "--cacert", caFile, ...target];
+      return (await hosts.execAsync(neighbour.number, argv)).status === 0;
     });
   await Promise.all(numbers.flatMap((number) => [serves(number), serves(number, "h2c.test")]));
 
-  async function during(through: readonly number[], what: () => Promise<unknown>) {
-    const seen = await loadDuring(machines, { through, ca }, what);
-    t.comment(`${seen.count} requests, ${seen.failures.length} failed, up to ${seen.longestMs} ms`);
-    for (const kind of failureKinds(seen)) t.comment(kind);
-    return seen;
+  async function during(through: readonly number[], action: () => Promise<unknown>) {
+    const result = await loadDuring(hosts, { through, ca }, action);
+    t.comment(
+      `${result.count} requests, ${result.failures.length} failed, up to ${result.longestMs} ms`,
+    );
+    for (const kind of failureKinds(result)) t.comment(kind);
+    return result;
   }
 
   await t.test(
@@ -47,10 +49,10 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
           "-c4",
           "-m50",
           `--data=${caFile}`,
-          `--connect-to=${machines.address(2)}:443`,
+          `--connect-to=${hosts.address(2)}:443`,
         ];
-        const told = await cluster.run(neighbour.number, "h2load", ...flags, `https://${host}/`);
-        t.match(told, /protocol: h2\n.*2000 succeeded.*2000 2xx/s, host);
+        const output = await cluster.run(neighbour.number, "h2load", ...flags, `https://${host}/`);
+        t.match(output, /protocol: h2\n.*2000 succeeded.*2000 2xx/s, host);
       }
     },
   );
@@ -59,24 +61,24 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
     "a browser loads a page, posts and opens a WebSocket over HTTP/2",
     { timeout },
     async (t) => {
-      const browser = machines.open(neighbour.number, [
+      const browser = hosts.open(neighbour.number, [
         ...["chromium", "--headless", "--no-sandbox", "--no-proxy-server", "--disable-gpu"],
         ...[
           "--disable-background-networking",
           "--ignore-certificate-errors",
           "--enable-logging=stderr",
         ],
-        `--host-resolver-rules=MAP web.test ${machines.address(3)}, MAP * ~NOTFOUND`,
+        `--host-resolver-rules=MAP web.test ${hosts.address(3)}, MAP * ~NOTFOUND`,
         `--user-data-dir=${join(cluster.directory, "browser")}`,
         "https://web.test/page",
       ]);
-      let said: string | undefined;
+      let logged: string | undefined;
       for await (const line of createInterface(browser.stderr)) {
         if (!line.includes("CONSOLE")) continue;
-        said ??= line;
+        logged ??= line;
         browser.kill();
       }
-      t.match(said, "seen: h2 50 stream 1000");
+      t.match(logged, "seen: h2 50 stream 1000");
     },
   );
 
@@ -86,14 +88,14 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
     async (t) => {
       const ports = [{ target: 80, published: 443, mode: "host" }];
       await cluster.up("own", { services: { web: { image: "skein-test/web:2", ports } } });
-      const { machine } = await cluster.task("own/web");
-      const [answer] = await machines.request([{ host: machines.address(machine), port: 443 }], 1);
-      t.equal(answer?.status, 200);
-      await serves((machine % 3) + 1);
+      const { host } = await cluster.task("own/web");
+      const [response] = await hosts.request([{ host: hosts.address(host), port: 443 }], 1);
+      t.equal(response?.status, 200);
+      await serves((host % 3) + 1);
       await cluster.skein("down", "-n", "own");
-      await serves(machine);
-      await cluster.signalProxy(machine, "KILL");
-      await serves(machine);
+      await serves(host);
+      await cluster.signalProxy(host, "KILL");
+      await serves(host);
     },
   );
 
@@ -121,9 +123,9 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
           [2, "SIGTERM"],
           [3, "SIGKILL"],
         ] as const) {
-          await machines.signalDaemon(number, signal);
-          machines.startDaemon(number);
-          await cluster.untilWhole();
+          await hosts.signalDaemon(number, signal);
+          hosts.startDaemon(number);
+          await cluster.untilHealthy();
         }
       });
       t.strictSame(failures.slice(0, 10), []);
@@ -136,8 +138,8 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
     { timeout },
     async (t) => {
       await cluster.task("shop/web", 3);
-      const seen = await during([1, 2], async () => {
-        await machines.kill(3);
+      const result = await during([1, 2], async () => {
+        await hosts.kill(3);
         await watch.until(
           "its replicas are replaced",
           120_000,
@@ -145,7 +147,7 @@ t.test("HTTPS and HTTP/2 on three nodes", { skip, timeout }, async (t) => {
             (await cluster.tasks("shop/web")).filter(({ node }) => node !== "m3").length === 3,
         );
       });
-      t.strictSame(unrepeated(seen), []);
+      t.strictSame(listRetryableFailures(result), []);
     },
   );
 });

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { collect, type Machines, neighbour } from "../machines.ts";
+import { collect, neighbour, type TestHosts } from "../machines.ts";
 
 const here = import.meta.dirname;
 const shared = ["/lib", "/lib64", process.execPath, join(here, "../../..")];
@@ -19,7 +19,7 @@ export const echoService = (image: string, version: number) => ({
 
 type Failure = { name: string; method: string; response: string; atMs: number; tookMs: number };
 
-type Seen = {
+type LoadResult = {
   count: number;
   versions: number;
   certificates: number;
@@ -38,32 +38,28 @@ type Job = {
 
 /** Runs `clients.mjs` at 500 requests per second during an action, and returns its results. */
 export async function loadDuring(
-  machines: Machines,
+  hosts: TestHosts,
   { through, ca, socketLifeMs = 1_000 }: Job,
-  what: () => Promise<unknown>,
-): Promise<Seen> {
-  const addresses = through.map((number) => machines.address(number));
+  action: () => Promise<unknown>,
+): Promise<LoadResult> {
+  const addresses = through.map((number) => hosts.address(number));
   const job = JSON.stringify({ addresses, ca, socketLifeMs, perSecond: 500 });
-  const clients = machines.open(neighbour.number, [
-    process.execPath,
-    join(here, "clients.mjs"),
-    job,
-  ]);
+  const clients = hosts.open(neighbour.number, [process.execPath, join(here, "clients.mjs"), job]);
   const result = collect(clients);
   await Promise.race([once(clients.stdout, "data"), result]);
-  await what().finally(() => clients.stdin.end());
+  await action().finally(() => clients.stdin.end());
   const { status, stdout, stderr } = await result;
   if (status !== 0) throw new Error(stderr);
   return JSON.parse(stdout);
 }
 
-export function failureKinds({ failures }: Seen): readonly string[] {
+export function failureKinds({ failures }: LoadResult): readonly string[] {
   const kinds = Map.groupBy(failures, ({ name, response }) => `${name}: ${response.trim()}`);
   return [...kinds].map(([kind, { length }]) => `${length} of ${kind}`);
 }
 
 /** Lists the failures that a retry should have prevented, which excludes started responses. */
-export function unrepeated({ failures }: Seen): readonly Failure[] {
+export function listRetryableFailures({ failures }: LoadResult): readonly Failure[] {
   return failures.filter(
     ({ method, response }) => method === "GET" && !/INTERNAL_ERROR|aborted/.test(response),
   );

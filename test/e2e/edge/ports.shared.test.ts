@@ -12,8 +12,8 @@ t.test(
   { skip: await whyNoNode(), timeout: 180_000 },
   async (t) => {
     await using one = await useSharedNode();
-    await using stranger = createServer();
-    await listen(stranger, address, 18_830);
+    await using otherServer = createServer();
+    await listen(otherServer, address, 18_830);
     const web = {
       ...shell("echo -n web > /index.html; exec busybox httpd -f -p 80 -h /"),
       stop_signal: "SIGKILL",

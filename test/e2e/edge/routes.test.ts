@@ -7,7 +7,7 @@ import { parse } from "yaml";
 import type { TaskView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, OneNode, whyNoNode } from "../one-node.ts";
+import { OneNode, shortTimeouts, whyNoNode } from "../one-node.ts";
 
 const address = "127.0.156.1";
 const example = readFileSync(
@@ -15,12 +15,12 @@ const example = readFileSync(
   "utf8",
 );
 
-async function ask(path: string, { host = "site.localhost", auth = "" } = {}): Promise<string> {
-  const [answer] = await once(
+async function request(path: string, { host = "site.localhost", auth = "" } = {}): Promise<string> {
+  const [response] = await once(
     get({ host: address, port: 8080, path, auth, headers: { host }, agent: false }),
     "response",
   );
-  return `${answer.statusCode} ${await text(answer)}`.trim();
+  return `${response.statusCode} ${await text(response)}`.trim();
 }
 
 t.test(
@@ -30,18 +30,18 @@ t.test(
     await using one = await OneNode.start(shortDirectory(t), address, ["--https-port=8443"]);
     const { node } = one;
     const { web, api } = parse(example).services;
-    const quick = { ...brief, image: testImage };
+    const quick = { ...shortTimeouts, image: testImage };
     const up = () => one.up({ web: { ...web, ...quick }, api: { ...api, ...quick } });
-    const answers = (path: string, wanted: string) =>
-      one.until(wanted, 30_000, async () => (await ask(path)) === wanted);
+    const untilResponse = (path: string, expected: string) =>
+      one.until(expected, 30_000, async () => (await request(path)) === expected);
     const tasks = async () => (await node.get<TaskView[]>("/v1/tasks"))?.map(({ id }) => id);
 
     t.match((await up()).stdout, /^api: https:\/\/site\.localhost:8443\/api$/m);
-    await answers("/", "200 hello");
-    await answers("/api/orders", "200 []");
-    t.match(await ask("/x/../%61dmin/"), /^401/);
-    t.equal(await ask("/admin/", { auth: "ann:secret" }), "200 admin");
-    t.match(await ask("/", { host: "www.site.localhost" }), /^301/);
+    await untilResponse("/", "200 hello");
+    await untilResponse("/api/orders", "200 []");
+    t.match(await request("/x/../%61dmin/"), /^401/);
+    t.equal(await request("/admin/", { auth: "ann:secret" }), "200 admin");
+    t.match(await request("/", { host: "www.site.localhost" }), /^301/);
 
     const listed = await node.skein("route", "ls");
     t.match(
@@ -61,7 +61,7 @@ t.test(
     const before = await tasks();
     web["x-ingress"][0].maintenance = true;
     await up();
-    await answers("/", "503 <h1>Back soon</h1>");
+    await untilResponse("/", "503 <h1>Back soon</h1>");
     t.equal(before?.length, 2);
     t.strictSame(await tasks(), before, "no container was replaced");
   },

@@ -27,20 +27,20 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
   const query = startPrometheus(t, folder, `${network}.9:9090`);
   await up("1");
   /** Requests enter at n1, and are served on n2. */
-  const visit = (path: string) =>
+  const fetchPath = (path: string) =>
     request({ host: n1.address, port: 8080, hostHeader: "shop.test", path }).catch(String);
   await eventually(
     () => query("skein_service_revision{service='web'}"),
     ({ length }) => length > 0,
   );
-  matchWhole(t, await Promise.all(["/", "/slow", "/fail"].map(visit)), ["1", "1", /500/]);
+  matchWhole(t, await Promise.all(["/", "/slow", "/fail"].map(fetchPath)), ["1", "1", /500/]);
   const history = (object: string) => n2.get<MetricHistory>(`/v1/figures/history?object=${object}`);
   const before = await eventually(
     () => history("service/shop/web"),
     ({ series }) => series.failuresPerSecond?.some(Boolean) && series.memoryBytes,
   );
   await up("2");
-  t.equal(await visit("/"), "2");
+  t.equal(await fetchPath("/"), "2");
 
   await t.test("[N1] top shows the usage of containers and processes", { timeout }, async (t) => {
     const [busy, web] = await eventually(
@@ -54,12 +54,12 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     t.ok(memory > 2 ** 20 && memory < 2 ** 26, `${memory} bytes`);
     t.has(web, { object: "task/shop/web.1", node: "n2", receivedBytesPerSecond: null });
 
-    const said = async (...args: readonly string[]) => (await n1.skein(...args)).stdout;
+    const stdoutOf = async (...args: readonly string[]) => (await n1.skein(...args)).stdout;
     const [sorted, ofNode, pods, routes, mistyped] = await Promise.all([
-      said("top", "--sort", "memory"),
-      said("docker", "stats", "--no-stream", "n1"),
-      said("kubectl", "top", "pods", "web"),
-      said("top", "routes", "web"),
+      stdoutOf("top", "--sort", "memory"),
+      stdoutOf("docker", "stats", "--no-stream", "n1"),
+      stdoutOf("kubectl", "top", "pods", "web"),
+      stdoutOf("top", "routes", "web"),
       n1.skein("top", "wbe"),
     ]);
     t.match(sorted, /^TASK .*\nshop\/web\.1 +n2 +\d\.\d\d .*\nshop\/busy\.1 +n1 +0\.\d\d +[\d.]+%/);
@@ -125,15 +125,15 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
       { n1: "4" },
       "requests are counted once, at the entry node",
     );
-    const hasCard = kernelCounters.readHostNetworkBytes() !== undefined;
-    const queries = dashboardQueries().filter((each) => hasCard || !/node_network/.test(each));
+    const hasInterface = kernelCounters.readHostNetworkBytes() !== undefined;
+    const queries = dashboardQueries().filter((each) => hasInterface || !/node_network/.test(each));
     t.ok(queries.length > 30);
     for (const each of queries) {
-      const answered = eventually(
+      const result = eventually(
         () => query(each),
         ({ length }) => length > 0,
       );
-      await t.resolves(answered, each);
+      await t.resolves(result, each);
     }
   });
 

@@ -35,10 +35,10 @@ ${job}`,
   /** Returns the non-NaN series since startup, or undefined while Prometheus is not ready. */
   return async (query: string): Promise<readonly Series[] | undefined> => {
     const range = new URLSearchParams({ query, start, end: String(Date.now() / 1_000), step: "1" });
-    const answer = await fetch(`http://${address}/api/v1/query_range?${range}`).catch(() => null);
-    if (answer === null || answer.status === 503) return undefined;
-    if (!answer.ok) throw new Error(`${query}: ${await answer.text()}`);
-    const { data } = (await answer.json()) as { data: { result: Series[] } };
+    const response = await fetch(`http://${address}/api/v1/query_range?${range}`).catch(() => null);
+    if (response === null || response.status === 503) return undefined;
+    if (!response.ok) throw new Error(`${query}: ${await response.text()}`);
+    const { data } = (await response.json()) as { data: { result: Series[] } };
     return data.result.filter(({ values }) => values.some(([, value]) => value !== "NaN"));
   };
 }

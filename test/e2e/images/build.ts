@@ -10,7 +10,7 @@ import { join } from "node:path";
  */
 
 /** Dependencies that are needed only for installation, or for features that no stack uses. */
-const needless =
+const excluded =
   /perl|^(adduser|debconf|dpkg|galera-4|git-man|iproute2|libc-l10n|libllvm\d+|libz3-4|locales|usrmerge)$/;
 
 type Recipe = {
@@ -27,12 +27,12 @@ export function imagesIn(text: string): readonly string[] {
 
 /** Builds an image in this host's engine. It is cached until its folder changes. */
 export function buildImage(image: string, scratch: string): void {
-  const { parent, packages, digest } = recipeOf(image);
+  const { parent, packages, digest } = readRecipe(image);
   const label = spawnSync("docker", ["inspect", "--format={{.Config.Labels.recipe}}", image]);
   if (String(label.stdout).trim() === digest) return;
   if (parent !== undefined) buildImage(parent, scratch);
 
-  const inherited = withDependencies(parent ? recipeOf(parent).packages : [], scratch);
+  const inherited = withDependencies(parent ? readRecipe(parent).packages : [], scratch);
   const [downloads, context] = [join(scratch, "downloads"), join(scratch, "context")];
   try {
     mkdirSync(downloads);
@@ -56,15 +56,15 @@ function folderOf(image: string): string {
   return join(import.meta.dirname, image.replace(/^skein-test\/|:1$/g, ""));
 }
 
-function recipeOf(image: string): Recipe {
+function readRecipe(image: string): Recipe {
   const folder = folderOf(image);
   const dockerfile = readFileSync(join(folder, "Dockerfile"), "utf8");
   const [parent] = imagesIn(dockerfile);
-  const below = parent === undefined ? undefined : recipeOf(parent);
+  const base = parent === undefined ? undefined : readRecipe(parent);
   const own = /^LABEL packages="(.+)"$/m.exec(dockerfile)?.[1]?.split(" ") ?? [];
-  const hash = createHash("sha256").update(below?.digest ?? needless.source);
+  const hash = createHash("sha256").update(base?.digest ?? excluded.source);
   for (const name of readdirSync(folder).sort()) hash.update(readFileSync(join(folder, name)));
-  return { parent, packages: [...(below?.packages ?? []), ...own], digest: hash.digest("hex") };
+  return { parent, packages: [...(base?.packages ?? []), ...own], digest: hash.digest("hex") };
 }
 
 function withDependencies(packages: readonly string[], scratch: string): ReadonlySet<string> {
@@ -72,7 +72,7 @@ function withDependencies(packages: readonly string[], scratch: string): Readonl
   const names = run(scratch, "apt-get", ...options, "install", ...packages).match(
     /(?<=^Inst )\S+/gm,
   );
-  return new Set(names?.filter((name) => !needless.test(name)));
+  return new Set(names?.filter((name) => !excluded.test(name)));
 }
 
 /** Resolves dependencies as if no package were installed. */

@@ -6,7 +6,7 @@ import { buildDebianPackage } from "../../../scripts/debian-package.ts";
 import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
 import { ownVersion, pack } from "../upgrade/packages.ts";
 
@@ -17,7 +17,7 @@ t.setTimeout(4 * options.timeout);
 
 const architecture = process.arch === "arm64" ? "arm64" : "amd64";
 const deb = `skein_${ownVersion}_${architecture}.deb`;
-const page = "curl -fsS -m 2 localhost:8080";
+const fetchPage = "curl -fsS -m 2 localhost:8080";
 const runWeb = "skein run -d --restart always --name web -p 8080:80 -v data:/data hello:1";
 
 function run(program: string, ...args: readonly string[]): string {
@@ -28,11 +28,11 @@ const packages = shortDirectory(t);
 if (!options.skip) run("npm", "run", "deb", "--", "--out", packages);
 
 /** Returns a function that starts a host and installs the package on it. */
-function useHosts(t: Test): (name: string) => Promise<DebianMachine> {
-  const machines = new DebianMachines("server");
-  t.teardown(() => machines[Symbol.asyncDispose]());
+function useHosts(t: Test): (name: string) => Promise<DebianHost> {
+  const hosts = new DebianHosts("server");
+  t.teardown(() => hosts[Symbol.asyncDispose]());
   return async (name) => {
-    const host = await machines.add(name);
+    const host = await hosts.add(name);
     await host.copy(join(packages, deb), "/home/ann");
     await host.must(`sudo apt-get install -y docker.io ./${deb}`, "ann");
     return host;
@@ -70,7 +70,7 @@ t.test(
       /cluster of 2/,
     );
     await b.reboot();
-    t.equal(await b.eventually(page), "hello");
+    t.equal(await b.eventually(fetchPage), "hello");
     await b.eventually("[ $(skein node ls | grep -cw ready) = 2 ]");
 
     const refused = await a.shell("apt-get remove -y skein 2>&1");
@@ -80,7 +80,7 @@ t.test(
       "a has the only copy of a volume",
     );
     t.match(await a.must("dpkg --status skein"), "ok installed");
-    t.equal(await a.eventually(page), "hello");
+    t.equal(await a.eventually(fetchPage), "hello");
 
     await b.must("sudo apt-get remove -y skein", "ann");
     t.equal(JSON.parse(await a.must("skein node ls --json")).length, 1);
@@ -110,7 +110,7 @@ t.test(
       );
     const version = async () => JSON.parse(await a.must("skein status --json")).version;
     await a.must(`sudo skein install --label zone=a; ${runWeb}`, "ann");
-    await a.eventually(page);
+    await a.eventually(fetchPage);
     const unchanged = "docker ps -q; cat /etc/skein/daemon.env";
     const before = await a.must(unchanged);
 

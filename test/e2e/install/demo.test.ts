@@ -24,14 +24,14 @@ function startDemo(
 }
 
 /** Returns the demo's routes and firewall rules on this host. */
-function leftInNetwork(): readonly string[] {
+function findNetworkLeftovers(): readonly string[] {
   const script = "ip route show table local; nft list ruleset; iptables-save";
   const { stdout } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
   return stdout.split("\n").filter((line) => line.includes(demoRange));
 }
 
-const mayHaveNames = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).status === 0;
-const calledByName = mayHaveNames
+const supportsDiscovery = spawnSync("unshare", ["--mount", "nft", "list", "tables"]).status === 0;
+const discoveryOutput = supportsDiscovery
   ? /web-\d:8080 \(on n[13]\): version 1/
   : /connects to web by name/;
 
@@ -55,15 +55,15 @@ t.test(
     const { status, output } = await runDemo(withoutEngine, "--keep");
     t.equal(status, 0, output);
     t.match(output, /replicas are plain processes/);
-    t.match(output, calledByName);
-    const [, lookAround = "false"] = /Explore it with:\n(.*)\nStop it/s.exec(output) ?? [];
-    t.match(spawnSync("sh", ["-ec", lookAround], { cwd: root, encoding: "utf8" }), {
+    t.match(output, discoveryOutput);
+    const [, suggestedCommands = "false"] = /Explore it with:\n(.*)\nStop it/s.exec(output) ?? [];
+    t.match(spawnSync("sh", ["-ec", suggestedCommands], { cwd: root, encoding: "utf8" }), {
       status: 0,
       stdout: /web\.1/,
     });
     t.match(await runDemo(withoutEngine, "--stop"), { status: 0 });
     t.strictSame(findDemos(), { running: undefined, left: [] });
-    t.strictSame(leftInNetwork(), []);
+    t.strictSame(findNetworkLeftovers(), []);
   },
 );
 
@@ -72,7 +72,7 @@ t.test("the demo succeeds with a container engine", { skip }, async (t) => {
   const { status, output } = await runDemo({});
   t.equal(status, 0, output);
   t.match(output, /replicas are containers/);
-  t.match(output, calledByName);
+  t.match(output, discoveryOutput);
 });
 
 /** Presses it twice, as impatient users do. */
@@ -98,7 +98,7 @@ for (const { line, env } of moments) {
     });
     t.equal(await ended, "SIGINT", output);
     t.strictSame(findDemos(), { running: undefined, left: [] });
-    t.strictSame(leftInNetwork(), []);
+    t.strictSame(findNetworkLeftovers(), []);
     if (!hasEngine) return;
     const filter = ["--filter", `label=${demoLabel}`];
     t.equal(spawnSync("docker", ["ps", "-aq", ...filter], { encoding: "utf8" }).stdout, "");

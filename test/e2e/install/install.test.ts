@@ -7,7 +7,7 @@ import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { root } from "../../../scripts/run.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { usesLibrary } from "./library-user.ts";
+import { checkLibrary } from "./library-user.ts";
 
 /** Tests Skein as users install it: bundled, with only the pinned Node. */
 
@@ -20,7 +20,7 @@ function run(cwd: string, command: string, ...args: readonly string[]): string {
 }
 
 /** Deploys, requests and removes a service with an installed program. */
-async function works(
+async function smokeTest(
   t: Test,
   program: string,
   meanwhile?: (node: DemoNode) => Promise<unknown>,
@@ -53,8 +53,8 @@ t.test("[M10] the globally installed package deploys and serves a service", asyn
     `lib/node_modules/skein/node_modules/node-linux-${process.arch}/package.json`,
     "lib/node_modules/skein/package.json",
   ]);
-  await works(t, join(directory, "bin", "skein"), (node) =>
-    t.test("[A8] a program imports the client from it", (t) => usesLibrary(t, { tarball, node })),
+  await smokeTest(t, join(directory, "bin", "skein"), (node) =>
+    t.test("[A8] a program imports the client from it", (t) => checkLibrary(t, { tarball, node })),
   );
 });
 
@@ -69,5 +69,5 @@ t.test("a package installed from a git URL deploys and serves a service", { skip
   t.strictSame(globSync("node_modules/*", { cwd: app }).toSorted(), [
     ...[`node_modules/node-linux-${process.arch}`, "node_modules/skein"],
   ]);
-  await works(t, join(app, "node_modules", ".bin", "skein"));
+  await smokeTest(t, join(app, "node_modules", ".bin", "skein"));
 });

@@ -9,7 +9,7 @@ const page = readFileSync(join(root, "docs/how-to/use-the-api-from-a-program.md"
 const examples = [...page.matchAll(/^```js\n(.*?)^```/gms)].map(([, code = ""]) => code);
 
 /** Code that the compiler must accept or reject. */
-const typed = `import { type AnswerOf, connect, type Service, SkeinError, type Task } from "skein";
+const typeChecks = `import { type AnswerOf, connect, type Service, SkeinError, type Task } from "skein";
 const cluster = connect({ host: "n1", token: undefined });
 const tasks: Task[] = await cluster.call("listTasks");
 const service: Service = await cluster.call("getService", { params: { namespace: "a", name: "b" } });
@@ -29,7 +29,7 @@ await cluster.call("steerService", { params: service, body: { action: "explode" 
 `;
 
 /** A program that takes the socket and the address of a daemon without a service `shop/none`. */
-export const failing = `import { writeFileSync } from "node:fs";
+export const errorProgram = `import { writeFileSync } from "node:fs";
 import { connect, SkeinError } from "skein";
 const codeOf = (asking) => asking.then(() => "none", (error) => error instanceof SkeinError ? error.code : error.name);
 const body = { role: "viewer", ttlMs: 600000 };
@@ -49,10 +49,11 @@ console.log(
   await codeOf(connect({ host: none }).call("status")),
   ["package.json", "dist/main.mjs"].every((file) => import.meta.resolve("skein/" + file).endsWith(file)),
 );`;
-export const failingSays = "viewer viewer not_found forbidden AbortError usage unreachable true";
+export const errorProgramOutput =
+  "viewer viewer not_found forbidden AbortError usage unreachable true";
 
 /** Uses the library from a project with only the packed package. `shop/web` must have one task. */
-export async function usesLibrary(
+export async function checkLibrary(
   t: Test,
   { tarball, node }: { readonly tarball: string; readonly node: DemoNode },
 ): Promise<void> {
@@ -70,24 +71,24 @@ export async function usesLibrary(
     ...{ module: "nodenext", target: "es2022", strict: true, types: [] },
     ...{ checkJs: true, noEmit: true, skipLibCheck: false },
   };
-  const files = [...programs, write("typed.ts", typed)];
+  const files = [...programs, write("typed.ts", typeChecks)];
   const project = write("tsconfig.json", JSON.stringify({ compilerOptions, files }));
   const compiler = join(root, "node_modules/typescript/bin/tsc");
   t.match(await capture(process.execPath, [compiler, "-p", project]), { status: 0, stdout: /^$/ });
 
-  const said = [];
+  const output = [];
   for (const program of programs) {
     const { stdout, stderr } = await capture(process.execPath, [program], {
       env: { SKEIN_HOST: node.socketPath },
     });
-    said.push(stdout + stderr);
+    output.push(stdout + stderr);
   }
-  t.strictSame(said, ["web: 1 of 1\n", "asked for 2\n", "both run\n"]);
+  t.strictSame(output, ["web: 1 of 1\n", "asked for 2\n", "both run\n"]);
 
-  const args = [write("failing.js", failing), node.socketPath, node.address];
-  const expected = `${failingSays}\n`;
+  const args = [write("failing.js", errorProgram), node.socketPath, node.address];
+  const expected = `${errorProgramOutput}\n`;
   t.strictSame(await capture(process.execPath, args), { status: 0, stdout: expected, stderr: "" });
   // The Node that started npm, usually older than the pinned one.
-  const own = process.env["npm_node_execpath"] ?? process.execPath;
-  t.strictSame(await capture(own, args), { status: 0, stdout: expected, stderr: "" });
+  const systemNode = process.env["npm_node_execpath"] ?? process.execPath;
+  t.strictSame(await capture(systemNode, args), { status: 0, stdout: expected, stderr: "" });
 }

@@ -6,10 +6,10 @@ import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
 import { build, faults, ownVersion, pack } from "../upgrade/packages.ts";
-import { failing, failingSays } from "./library-user.ts";
+import { errorProgram, errorProgramOutput } from "./library-user.ts";
 
 /** Tests `skein install` and `uninstall` with a real systemd, using the README's commands. */
 
@@ -17,31 +17,31 @@ const options = { skip: notLong ?? longPackagesMissing() ?? false, timeout: 900_
 t.setTimeout(4 * options.timeout);
 
 const npx = "sudo npx -y ./skein.tgz";
-const page = "curl -fsS -m 2 localhost:8080";
+const fetchPage = "curl -fsS -m 2 localhost:8080";
 const daemonId = "systemctl show --value -p MainPID skein";
 
 /** Runs a command on a terminal and replies to its prompt. */
-const typing = (answer: string, command: string) =>
-  `script -qec '${command}' /dev/null <<<${answer}`;
+const withReply = (reply: string, command: string) =>
+  `script -qec '${command}' /dev/null <<<${reply}`;
 
 const packages = shortDirectory(t);
 let tarball: string | undefined;
 
-function cleanMachines(t: Test): (name: string) => Promise<DebianMachine> {
+function useHosts(t: Test): (name: string) => Promise<DebianHost> {
   const args = ["pack", "--silent", "--pack-destination", packages];
   tarball ??= execFileSync("npm", args, { cwd: root, encoding: "utf8" }).trim().split("\n").at(-1);
-  const machines = new DebianMachines();
-  t.teardown(() => machines[Symbol.asyncDispose]());
+  const hosts = new DebianHosts();
+  t.teardown(() => hosts[Symbol.asyncDispose]());
   return async (name) => {
-    const machine = await machines.add(name);
-    await machine.copy(join(packages, tarball ?? ""), "/home/ann/skein.tgz");
-    return machine;
+    const host = await hosts.add(name);
+    await host.copy(join(packages, tarball ?? ""), "/home/ann/skein.tgz");
+    return host;
   };
 }
 
 /** Snapshots a host, except logs, npm's cache and the state of systemd, sudo and the engine. */
-async function survey(machine: DebianMachine): Promise<ReadonlySet<string>> {
-  const text = await machine.must(`
+async function snapshot(host: DebianHost): Promise<ReadonlySet<string>> {
+  const text = await host.must(`
     find / /run /dev/shm -xdev -regextype egrep -regex \\
       '/root/.npm/_(cacache|logs|update.*)|/var/log|.*/systemd-private-.*|/(run|var/lib)/(systemd|sudo|docker|containerd|mount)' -prune \\
       -o -path /var/lib/skein -prune -print -o -path '/root/.npm/_npx/*' -prune -printf 'npx\\n' \\
@@ -56,8 +56,8 @@ async function survey(machine: DebianMachine): Promise<ReadonlySet<string>> {
   return new Set(text.split("\n").filter((line) => !line.includes("127.0.0.11")));
 }
 
-async function tracesOn(machine: DebianMachine, clean: ReadonlySet<string>): Promise<string[]> {
-  return [...(await survey(machine)).symmetricDifference(clean)].sort();
+async function findTraces(host: DebianHost, clean: ReadonlySet<string>): Promise<string[]> {
+  return [...(await snapshot(host)).symmetricDifference(clean)].sort();
 }
 
 const shop = JSON.stringify({
@@ -79,10 +79,10 @@ t.test(
     const [getting = "", packing = "", installing = "", ...more] = block.split("\n");
     t.strictSame(more, []);
     const file = /\S+\.tgz/.exec(installing)?.[0] ?? "";
-    await using machines = new DebianMachines();
+    await using hosts = new DebianHosts();
     const [a] = await Promise.all([
-      machines.add("a"),
-      machines.makeInCheckout(packing, file, join(packages, "debian.tgz")),
+      hosts.add("a"),
+      hosts.makeInCheckout(packing, file, join(packages, "debian.tgz")),
     ]);
     t.match(
       await a.must(getting, "ann"),
@@ -95,12 +95,12 @@ t.test(
       `${installing}; skein run -d --restart always --name web -p 8080:80 hello:1`,
       "ann",
     );
-    t.equal(await a.eventually(page), "hello");
+    t.equal(await a.eventually(fetchPage), "hello");
 
     const client = `mkdir -p node_modules/skein; tar -xf ${file} -C node_modules/skein --strip 1
-cat >app.mjs <<'END'\n${failing}\nEND
+cat >app.mjs <<'END'\n${errorProgram}\nEND
 node app.mjs /run/skein/skein.sock localhost`;
-    t.equal(await a.must(client, "ann"), failingSays, "the client runs on that Node too");
+    t.equal(await a.must(client, "ann"), errorProgramOutput, "the client runs on that Node too");
   },
 );
 
@@ -108,13 +108,13 @@ t.test(
   "install creates a service that survives a reboot, and uninstall leaves only data",
   { ...options },
   async (t) => {
-    const a = await cleanMachines(t)("a");
-    const clean = await survey(a);
+    const a = await useHosts(t)("a");
+    const clean = await snapshot(a);
     t.match(
       await a.must(`${npx} install --dry-run`, "ann"),
       "write /etc/systemd/system/skein.service",
     );
-    t.strictSame(await tracesOn(a, clean), ["npx"], "a dry run changes nothing");
+    t.strictSame(await findTraces(a, clean), ["npx"], "a dry run changes nothing");
 
     // Use one shell, which does not have the new group yet.
     await a.must(
@@ -125,7 +125,7 @@ t.test(
     await a.must("skein firewall enable; skein firewall confirm");
     await a.must("mv /root/.npm/_npx /root/aside");
     await a.reboot();
-    t.equal(await a.eventually(page), "hello");
+    t.equal(await a.eventually(fetchPage), "hello");
     t.equal(await a.eventually("curl -fsk -m 2 https://shop.localhost"), "hello");
     t.equal(await a.eventually("skein exec shop/site busybox wget -qO- db"), "hello");
     t.match(await a.must("skein ls", "ann"), "web");
@@ -145,15 +145,15 @@ t.test(
     t.equal(await a.must("docker ps -q"), containers);
 
     t.match(await a.shell("sudo skein uninstall", "ann"), { status: 2, stderr: /add --yes/ });
-    t.match(await a.shell(typing("y", "skein uninstall --purge")), {
+    t.match(await a.shell(withReply("y", "skein uninstall --purge")), {
       status: 130,
       stdout: /DELETE the volume shop_data/,
     });
     await a.must("skein exec shop/db sh -c 'echo kept >/data/file'");
     // As after moving a data directory: the firewall table exists, but no file records it.
     await a.must("rm /var/lib/skein/firewall.json; mv /root/aside /root/.npm/_npx");
-    await a.must(typing("y", "sudo skein uninstall"), "ann");
-    matchWhole(t, await tracesOn(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
+    await a.must(withReply("y", "sudo skein uninstall"), "ann");
+    matchWhole(t, await findTraces(a, clean), ["/var/lib/skein", /^hello:skein-/, "shop_data"]);
 
     await a.must(`${npx} install`, "ann");
     t.equal(await a.eventually("skein exec shop/db busybox cat /data/file"), "kept");
@@ -161,9 +161,9 @@ t.test(
     const refused = await a.shell("skein uninstall --yes");
     t.equal(refused.status, 9);
     t.match(refused.stderr, /add --force to this command\.$/m);
-    await a.must(typing("y", "sudo skein uninstall --force"), "ann");
-    await a.must(typing("a", `${npx} uninstall --purge`), "ann");
-    t.strictSame(await tracesOn(a, clean), [], "a killed daemon leaves nothing behind either");
+    await a.must(withReply("y", "sudo skein uninstall --force"), "ann");
+    await a.must(withReply("a", `${npx} uninstall --purge`), "ann");
+    t.strictSame(await findTraces(a, clean), [], "a killed daemon leaves nothing behind either");
   },
 );
 
@@ -171,9 +171,9 @@ t.test(
   "a node joins without keeping its token, and the first node can leave",
   { ...options },
   async (t) => {
-    const add = cleanMachines(t);
+    const add = useHosts(t);
     const [a, b] = await Promise.all([add("a"), add("b")]);
-    const clean = await survey(b);
+    const clean = await snapshot(b);
     await a.must(
       `${npx} install; skein run -d --restart always --name web -p 8080:80 hello:1; ${upShop}`,
       "ann",
@@ -185,7 +185,7 @@ t.test(
       "ann",
     );
     t.match(late, { status: 1, stderr: /rolled back.*expired/s });
-    t.strictSame(await tracesOn(b, clean), ["/var/lib/skein", "npx"]);
+    t.strictSame(await findTraces(b, clean), ["/var/lib/skein", "npx"]);
 
     const token = await a.must("skein token create --uses 1");
     await b.must("mkdir -p /srv/skein/proxy.log");
@@ -193,12 +193,12 @@ t.test(
     t.match(halfway, { status: 1, stderr: /rolled back.*has already joined/s });
     await b.must("rmdir /srv/skein/proxy.log");
     t.match(
-      await b.must(`${joining(token)} --data-dir /srv/skein; ${page}`, "ann"),
+      await b.must(`${joining(token)} --data-dir /srv/skein; ${fetchPage}`, "ann"),
       /cluster of 2 nodes.*\nhello$/s,
       "its published ports work immediately",
     );
-    const places = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
-    t.match(await b.shell(`grep -rl ${token} ${places}`), { status: 1 });
+    const paths = `/etc /run/skein /srv/skein /proc/$(${daemonId})/{environ,cmdline}`;
+    t.match(await b.shell(`grep -rl ${token} ${paths}`), { status: 1 });
     t.match(await b.must(joining(token), "ann"), "nothing to change");
 
     t.match(await a.shell("skein uninstall --yes"), {
@@ -211,7 +211,7 @@ t.test(
       0: { name: "b" },
       length: 1,
     });
-    t.equal(await b.must(page), "hello");
+    t.equal(await b.must(fetchPage), "hello");
     await b.must("skein scale web=2", "ann");
     t.match(await a.shell(`${npx} install`, "ann"), { status: 8, stderr: /was removed/ });
     await a.must(`${npx} uninstall --purge --yes; test ! -e /var/lib/skein`, "ann");
@@ -237,7 +237,7 @@ t.test(
 );
 
 t.test("install takes over a hand-configured host while it runs", { ...options }, async (t) => {
-  const a = await cleanMachines(t)("a");
+  const a = await useHosts(t)("a");
   await a.must("npm install -g /home/ann/skein.tgz; systemctl stop docker.socket docker");
   t.match(await a.shell("skein install"), { status: 2, stderr: /Docker is not responding/ });
   const without = (path: string) => `unshare -m sh -c 'mount ${path}; skein install'`;
@@ -259,7 +259,7 @@ t.test("install takes over a hand-configured host while it runs", { ...options }
     systemctl enable --now skein`);
   await a.eventually("skein node inspect old");
   await a.must("skein run -d --restart always --name web -p 8080:80 hello:1");
-  await a.eventually(page);
+  await a.eventually(fetchPage);
   const facts = "docker ps -q; systemctl show -p Nice skein";
   const before = await a.must(facts);
   t.match(await a.must("sudo skein install", "ann"), "runs on old");
@@ -270,13 +270,17 @@ t.test("install takes over a hand-configured host while it runs", { ...options }
   const bad = await a.shell("skein install --listen 192.0.2.1:7946");
   t.match(bad, { status: 1, stderr: /previous daemon was restarted/ });
   await a.eventually("skein ls");
-  t.equal(await a.eventually(page), "hello");
+  t.equal(await a.eventually(fetchPage), "hello");
 
   const stop = "skein proxy --stop --socket /run/skein/proxy.sock";
   t.match(await a.shell(stop, "ann"), { status: 8, stderr: `Run: sudo ${stop}` });
   await a.must("npm uninstall -g skein; ! [ -e /usr/local/bin/skein ]");
   await a.reboot();
-  t.equal(await a.eventually(page), "hello", "even without the package that it was installed from");
+  t.equal(
+    await a.eventually(fetchPage),
+    "hello",
+    "even without the package that it was installed from",
+  );
   t.match(await a.must("skein ls", "ann"), "web");
 });
 
@@ -284,7 +288,7 @@ t.test(
   "install and uninstall handle a foreign unit, daemon and group",
   { ...options },
   async (t) => {
-    const a = await cleanMachines(t)("a");
+    const a = await useHosts(t)("a");
     await a.must(`npm install -g /home/ann/skein.tgz; groupadd skein; usermod -aG skein bob
     sed 's|skein daemon$|& --data-dir /srv/old|' \\
       /usr/local/lib/node_modules/skein/deploy/skein.service >/lib/systemd/system/skein.service
@@ -312,7 +316,7 @@ t.test(
 );
 
 t.test("the systemd commands in docs and messages work as printed", { ...options }, async (t) => {
-  const a = await cleanMachines(t)("a");
+  const a = await useHosts(t)("a");
   await a.must("systemctl stop docker.socket docker; sudo systemctl restart docker");
   await a.must(`${npx} install`, "ann");
   await a.must("sudo skein install --label zone=a --label disk=ssd", "ann");
@@ -350,35 +354,31 @@ t.test(
   "the service is upgraded, falls back automatically, and boots the upgraded version",
   { ...options },
   async (t) => {
-    const machine = await cleanMachines(t)("a");
+    const host = await useHosts(t)("a");
     const built = await build(join(shortDirectory(t), "new"));
-    await machine.copy(pack(built, "9.0.0"), "/home/ann/good.tgz");
-    await machine.copy(pack(built, "9.0.1", { fault: faults.crashes }), "/home/ann/bad.tgz");
-    await machine.must(`${npx} install --data-dir /srv/skein`, "ann");
-    const before = await machine.must(daemonId);
+    await host.copy(pack(built, "9.0.0"), "/home/ann/good.tgz");
+    await host.copy(pack(built, "9.0.1", { fault: faults.crashes }), "/home/ann/bad.tgz");
+    await host.must(`${npx} install --data-dir /srv/skein`, "ann");
+    const before = await host.must(daemonId);
     t.match(
-      await machine.must("skein upgrade ./good.tgz --dry-run", "ann"),
+      await host.must("skein upgrade ./good.tgz --dry-run", "ann"),
       new RegExp(`a +${ownVersion} +9.0`),
     );
     t.match(
-      await machine.must(typing("y", "skein upgrade ./good.tgz --watch 1s"), "ann"),
+      await host.must(withReply("y", "skein upgrade ./good.tgz --watch 1s"), "ann"),
       /In cluster .*Continue\?.*all nodes run/s,
     );
-    await t.rejects(machine.must("skein upgrade ./bad.tgz", "ann"), /is back on 9\.0\.0/);
-    t.equal(await machine.must(daemonId), before, "systemd saw no exit");
-    t.match(await machine.must("skein events --reason UpgradeFailed"), /a reverted to 9\.0\.0/);
-    await machine.reboot();
-    await machine.must("timeout 60 sh -c 'until skein node ls | grep -F 9.0.0+; do sleep 1; done'");
+    await t.rejects(host.must("skein upgrade ./bad.tgz", "ann"), /is back on 9\.0\.0/);
+    t.equal(await host.must(daemonId), before, "systemd saw no exit");
+    t.match(await host.must("skein events --reason UpgradeFailed"), /a reverted to 9\.0\.0/);
+    await host.reboot();
+    await host.must("timeout 60 sh -c 'until skein node ls | grep -F 9.0.0+; do sleep 1; done'");
+    for (const user of ["ann", undefined]) t.match(await host.must("skein -V", user), /^9\.0\.0\+/);
+    t.match(await host.must("sudo skein install --label zone=a", "ann"), "Skein 9.0.0+");
+    t.match(await host.must("skein upgrade --rollback --yes --watch 1s", "ann"), "rolled back 1");
     for (const user of ["ann", undefined])
-      t.match(await machine.must("skein -V", user), /^9\.0\.0\+/);
-    t.match(await machine.must("sudo skein install --label zone=a", "ann"), "Skein 9.0.0+");
-    t.match(
-      await machine.must("skein upgrade --rollback --yes --watch 1s", "ann"),
-      "rolled back 1",
-    );
-    for (const user of ["ann", undefined])
-      t.match(await machine.must("skein -V", user), new RegExp(`^${ownVersion}`));
-    await machine.must(typing("a", "sudo skein uninstall --purge"), "ann");
-    await machine.must("test ! -e /usr/local/lib/skein");
+      t.match(await host.must("skein -V", user), new RegExp(`^${ownVersion}`));
+    await host.must(withReply("a", "sudo skein uninstall --purge"), "ann");
+    await host.must("test ! -e /usr/local/lib/skein");
   },
 );

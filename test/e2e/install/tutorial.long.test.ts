@@ -7,7 +7,7 @@ import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianMachine, DebianMachines } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-machine.ts";
 import { shortDirectory } from "../directory.ts";
 import { buildImage } from "../images/build.ts";
 import { ownVersion } from "../upgrade/packages.ts";
@@ -19,22 +19,22 @@ const options = { skip: notLong ?? longPackagesMissing() ?? notAmd64, timeout: 1
 t.setTimeout(options.timeout);
 
 /** The hosts reach no registry, so they get images built from Debian's packages instead. */
-const standIns = { "python:3": "skein-test/python:1", "redis:7": "skein-test/redis:1" };
+const substitutes = { "python:3": "skein-test/python:1", "redis:7": "skein-test/redis:1" };
 const user = "ann";
 
-type FindHost = (name: string) => DebianMachine;
+type FindHost = (name: string) => DebianHost;
 
-async function startHosts(machines: DebianMachines, scratch: string): Promise<FindHost> {
+async function startHosts(pool: DebianHosts, scratch: string): Promise<FindHost> {
   execFileSync("npm", ["run", "deb", "--", "--out", scratch], { cwd: root });
   const archive = join(scratch, "images.tar");
-  for (const image of Object.values(standIns)) buildImage(image, scratch);
-  execFileSync("docker", ["save", "--output", archive, ...Object.values(standIns)]);
+  for (const image of Object.values(substitutes)) buildImage(image, scratch);
+  execFileSync("docker", ["save", "--output", archive, ...Object.values(substitutes)]);
   const start = async (name: string) => {
-    const host = await machines.add(name);
+    const host = await pool.add(name);
     await host.copy(join(scratch, `skein_${ownVersion}_amd64.deb`), `/home/${user}`);
     await host.copy(archive, "/root");
     await host.must("docker load --input images.tar");
-    for (const [tag, image] of Object.entries(standIns))
+    for (const [tag, image] of Object.entries(substitutes))
       await host.must(`docker tag ${image} ${tag}`);
     return [name, host] as const;
   };
@@ -46,7 +46,7 @@ async function startHosts(machines: DebianMachines, scratch: string): Promise<Fi
   };
 }
 
-async function saveFile(host: DebianMachine, name: string, text: string): Promise<void> {
+async function saveFile(host: DebianHost, name: string, text: string): Promise<void> {
   await host.must(`printf %s ${shellQuote(text)} >${name}`, user);
 }
 
@@ -89,8 +89,8 @@ async function runCommands(t: Test, block: string, host: FindHost, retryMs: numb
 }
 
 t.test("the tutorial's commands succeed and print the expected output", options, async (t) => {
-  await using machines = new DebianMachines("server");
-  const host = await startHosts(machines, shortDirectory(t));
+  await using pool = new DebianHosts("server");
+  const host = await startHosts(pool, shortDirectory(t));
   const page = readFileSync(join(root, "docs/tutorial.md"), "utf8");
   for (const [, prose = "", block = ""] of page.matchAll(/(.*?)^```\w*\n(.*?)^```$/gms)) {
     await followProse(prose, host);

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import type { TaskView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
-import { type CommandResult, Machines, machinesUnavailable, neighbour } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { type CommandResult, neighbour, TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 import { outsidePort, resolvConf } from "./outside.ts";
 import { buildProbes, compilers, Probe, probeImage } from "./probe.ts";
 
@@ -15,7 +15,7 @@ export const numbers = [1, 2, 3] as const;
 export function clusterUnavailable(): string | undefined {
   const tools = [...Object.values(compilers), "nft", "iptables", "tcpdump"];
   const missing = tools.find((tool) => spawnSync("which", [tool]).status !== 0);
-  return machinesUnavailable() ?? (missing && `needs ${missing}`);
+  return testHostsUnavailable() ?? (missing && `needs ${missing}`);
 }
 
 type ClusterOptions = {
@@ -25,16 +25,16 @@ type ClusterOptions = {
 };
 
 /** Three nodes with the probe image, and a neighbouring host that runs a DNS server and a probe. */
-export class Cluster {
-  readonly machines: Machines;
-  readonly watch: Watch;
+export class ProbeCluster {
+  readonly hosts: TestHosts;
+  readonly watch: ClusterObserver;
   readonly directory: string;
   /** The directory of the probe binaries on all hosts. */
   readonly probes: string;
 
-  constructor(t: Test, machines: Machines, directory: string) {
-    this.machines = machines;
-    this.watch = new Watch(t, machines, numbers);
+  constructor(t: Test, hosts: TestHosts, directory: string) {
+    this.hosts = hosts;
+    this.watch = new ClusterObserver(t, hosts, numbers);
     this.directory = directory;
     this.probes = join(directory, "probes");
   }
@@ -43,18 +43,18 @@ export class Cluster {
   static async start(
     t: Test,
     { firstDaemon = ["--http-port=8000"], ...options }: ClusterOptions = {},
-  ): Promise<Cluster> {
+  ): Promise<ProbeCluster> {
     const directory = shortDirectory(t);
-    const machines = await Machines.start(numbers.length, { ...options, resolvConf });
-    t.teardown(() => machines[Symbol.asyncDispose]());
-    const cluster = new Cluster(t, machines, directory);
-    machines.startDaemon(1, ...firstDaemon);
+    const hosts = await TestHosts.start(numbers.length, { ...options, resolvConf });
+    t.teardown(() => hosts[Symbol.asyncDispose]());
+    const cluster = new ProbeCluster(t, hosts, directory);
+    hosts.startDaemon(1, ...firstDaemon);
     buildProbes(cluster.probes);
     for (const argv of [
       [process.execPath, join(import.meta.dirname, "name-server.ts")],
       [join(cluster.probes, "musl"), "serve", "outside", String(outsidePort)],
     ]) {
-      const child = machines.spawn(neighbour.number, argv, {
+      const child = hosts.spawn(neighbour.number, argv, {
         logFile: join(directory, "external.log"),
       });
       t.teardown(() => void child.kill());
@@ -64,7 +64,7 @@ export class Cluster {
   }
 
   /** Returns the DNS queries and datagrams that arrived outside the cluster. */
-  heardOutside(): string {
+  readExternalLog(): string {
     return readFileSync(join(this.directory, "external.log"), "utf8");
   }
 
@@ -78,12 +78,12 @@ export class Cluster {
 
   /** Runs a program on a host and returns its output. Throws if it fails. */
   async run(number: number, ...argv: readonly string[]): Promise<string> {
-    return outputOf(argv, await this.machines.execAsync(number, argv));
+    return requireSuccess(argv, await this.hosts.execAsync(number, argv));
   }
 
   /** Like `run`, for the CLI on the first host. */
   async skein(...args: readonly string[]): Promise<string> {
-    return outputOf(args, await this.machines.skein(1, ...args));
+    return requireSuccess(args, await this.hosts.skein(1, ...args));
   }
 
   async up(name: string, compose: object): Promise<string> {
@@ -103,47 +103,47 @@ export class Cluster {
   async task(key: string, on?: number) {
     const task = (await this.tasks(key)).find(({ node }) => on === undefined || node === `m${on}`);
     if (!task?.containerId) throw new Error(`${key} has no container on m${on ?? "*"}`);
-    return { slot: task.slot, container: task.containerId, machine: Number(task.node.slice(1)) };
+    return { slot: task.slot, container: task.containerId, host: Number(task.node.slice(1)) };
   }
 
   /** Returns a probe inside a container. It uses the engine directly, so it needs no daemon. */
   async inside(key: string, on?: number): Promise<Probe> {
-    const { machine, container } = await this.task(key, on);
+    const { host, container } = await this.task(key, on);
     const exec = ["docker", "exec", "-i", container];
-    return new Probe((argv) => this.machines.open(machine, [...exec, ...argv]));
+    return new Probe((argv) => this.hosts.open(host, [...exec, ...argv]));
   }
 
   /** Returns a probe that runs as a host process. */
   on(number: number): Probe {
-    return new Probe((argv) => this.machines.open(number, argv), this.probes);
+    return new Probe((argv) => this.hosts.open(number, argv), this.probes);
   }
 
   /** Returns a container's address on the engine's bridge. */
-  async ownAddress(key: string, on: number): Promise<string> {
+  async bridgeAddress(key: string, on: number): Promise<string> {
     const { container } = await this.task(key, on);
     const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
     return await this.run(on, "docker", "inspect", "-f", format, container);
   }
 
   async signalProxy(number: number, signal: "KILL" | "STOP" | "CONT"): Promise<void> {
-    const log = readFileSync(join(this.machines.dataPath(number), "proxy.log"), "utf8");
+    const log = readFileSync(join(this.hosts.dataPath(number), "proxy.log"), "utf8");
     const started = log.split("\n").findLast((line) => line.includes("proxy started"));
     const pid = /pid\W+(\d+)/.exec(started ?? "")?.[1];
     await this.run(number, "sh", "-c", `kill -${signal} ${pid}`);
   }
 
   /** Resolves with the wall clock time of the first response. */
-  async untilAnswers(from: Probe, target: string, protocol?: "udp"): Promise<number> {
-    let answeredAt = 0;
+  async untilReachable(from: Probe, target: string, protocol?: "udp"): Promise<number> {
+    let respondedAt = 0;
     await this.watch.until(`${target} responds`, 15_000, async () => {
-      const { error, atMs, tookMs } = await from.call(target, protocol);
-      answeredAt = atMs + tookMs;
+      const { error, atMs, tookMs } = await from.connect(target, protocol);
+      respondedAt = atMs + tookMs;
       return error === undefined;
     });
-    return Math.round(answeredAt);
+    return Math.round(respondedAt);
   }
 
-  async untilWhole(): Promise<void> {
+  async untilHealthy(): Promise<void> {
     await this.watch.until("all nodes are ready voters", 60_000, async () => {
       const views = await Promise.all(numbers.map((number) => this.watch.seesAllReady(number)));
       return views.every(Boolean) && (await this.watch.voters(1)) === numbers.length;
@@ -152,19 +152,22 @@ export class Cluster {
 
   async #form(): Promise<void> {
     await this.watch.until("the first daemon and the neighbour respond", 60_000, async () => {
-      const listening = this.heardOutside().match(/^listens/gm);
+      const listening = this.readExternalLog().match(/^listens/gm);
       return listening?.length === 2 && (await this.watch.nodes(1)).length === 1;
     });
-    const token = (await this.machines.skein(1, "token", "create")).stdout.trim();
+    const token = (await this.hosts.skein(1, "token", "create")).stdout.trim();
     for (const number of numbers.slice(1)) {
-      const seed = `${this.machines.address(1)}:7946`;
-      this.machines.startDaemon(number, "--join", seed, "--token", token);
+      const seed = `${this.hosts.address(1)}:7946`;
+      this.hosts.startDaemon(number, "--join", seed, "--token", token);
     }
-    await this.untilWhole();
+    await this.untilHealthy();
   }
 }
 
-function outputOf(argv: readonly string[], { status, stdout, stderr }: CommandResult): string {
+function requireSuccess(
+  argv: readonly string[],
+  { status, stdout, stderr }: CommandResult,
+): string {
   if (status !== 0) throw new Error(`${argv.join(" ")} exited with ${status}: ${stdout}${stderr}`);
   return (stdout + stderr).trim();
 }

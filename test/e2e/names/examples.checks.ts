@@ -2,11 +2,11 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
 import { root } from "../../../scripts/run.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ProbeCluster } from "./cluster.ts";
 
 /** Checks the how-to guides' example files, with a busybox image that needs no registry. */
-export async function examples(t: Test, cluster: Cluster): Promise<void> {
-  const { machines, watch } = cluster;
+export async function examples(t: Test, cluster: ProbeCluster): Promise<void> {
+  const { hosts, watch } = cluster;
   const variables = join(cluster.directory, "examples.env");
   writeFileSync(variables, "IMAGE=skein-test/web:1\n");
   const skein = (command: string, name: string, ...more: readonly string[]) =>
@@ -33,7 +33,7 @@ export async function examples(t: Test, cluster: Cluster): Promise<void> {
 
   await t.test("[F7] in the connect-services example, web serves data from db", async (t) => {
     await watch.until("web serves the data", 10_000, async () => {
-      const [sample] = await machines.request([{ host: machines.address(1), port: 8080 }], 1);
+      const [sample] = await hosts.request([{ host: hosts.address(1), port: 8080 }], 1);
       return sample?.body === "hello from db";
     });
     t.equal(await get("example/web", "store:5432"), "hello from db");

@@ -1,55 +1,52 @@
 import type { Test } from "tap";
 import { connectTimeoutMs } from "../../../src/proxy/io/limits.ts";
 import { notLong } from "../../tier.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ProbeCluster } from "./cluster.ts";
 import { failures } from "./probe.ts";
-import { within } from "./shop.ts";
+import { assertWithin } from "./shop.ts";
 
 /** Time allowed for connecting to a second replica after the first timed out. */
 const secondTryMs = 250;
 
-export async function faults(t: Test, cluster: Cluster): Promise<void> {
-  const { machines, watch } = cluster;
+export async function faults(t: Test, cluster: ProbeCluster): Promise<void> {
+  const { hosts, watch } = cluster;
   const client = await cluster.inside("shop/client");
   const third = await client.address(`web.${(await cluster.task("shop/web", 3)).slot}`);
   const listed = async () => (await client.resolve(["tasks.web"]))["tasks.web"]?.split(",") ?? [];
 
-  async function untilMended(): Promise<void> {
-    await cluster.untilWhole();
+  async function untilRecovered(): Promise<void> {
+    await cluster.untilHealthy();
     await watch.until(
       "all web replicas are listed",
       30_000,
       async () => (await listed()).length === 3,
     );
-    await cluster.untilAnswers(client, `${third}:80`);
+    await cluster.untilReachable(client, `${third}:80`);
   }
 
   await t.test(
     "open connections, DNS and new connections survive daemon restarts on both nodes",
     async (t) => {
       using open = client.hold("db:5432", "tcp");
-      t.has(await open.say("before"), { text: "before" });
+      t.has(await open.send("before"), { text: "before" });
       const web = await cluster.inside("shop/web", 1);
       const vault = `${await web.address("vault")}:8200`;
-      const calls = await client.callsDuring("db:5432", async () => {
-        await Promise.all([
-          machines.signalDaemon(1, "SIGKILL"),
-          machines.signalDaemon(2, "SIGTERM"),
-        ]);
-        t.has(await open.say("meanwhile"), { text: "meanwhile" });
-        const allowed = await web.callsDuring(vault, async () => {
-          const barred = await client.callsDuring(vault, async () => {
-            for (const number of [1, 2]) machines.startDaemon(number);
-            await untilMended();
+      const connections = await client.connectDuring("db:5432", async () => {
+        await Promise.all([hosts.signalDaemon(1, "SIGKILL"), hosts.signalDaemon(2, "SIGTERM")]);
+        t.has(await open.send("meanwhile"), { text: "meanwhile" });
+        const allowed = await web.connectDuring(vault, async () => {
+          const denied = await client.connectDuring(vault, async () => {
+            for (const number of [1, 2]) hosts.startDaemon(number);
+            await untilRecovered();
           });
-          t.ok(barred.length > 0);
-          t.equal(failures(barred).length, barred.length, "a denied client stays denied");
+          t.ok(denied.length > 0);
+          t.equal(failures(denied).length, denied.length, "a denied client stays denied");
         });
         t.ok(allowed.length > 0);
         t.strictSame(failures(allowed), [], "an allowed client never fails");
       });
-      t.has(await open.say("after"), { text: "after" });
-      t.strictSame(failures(calls), [], `none of ${calls.length} connections fails`);
+      t.has(await open.send("after"), { text: "after" });
+      t.strictSame(failures(connections), [], `none of ${connections.length} connections fails`);
     },
   );
 
@@ -63,22 +60,22 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
         // Resolve first, since musl waits 2.5 s before it retries a query.
         const db = `${await client.address("db")}:5432`;
         using old = client.hold(db, "udp");
-        t.has(await old.say("before"), { text: "before" });
+        t.has(await old.send("before"), { text: "before" });
         await cluster.signalProxy(number, "KILL");
         const killedAt = Date.now();
-        await cluster.untilAnswers(client, db);
-        within(
+        await cluster.untilReachable(client, db);
+        assertWithin(
           t,
-          (await cluster.untilAnswers(client, "db:5432")) - killedAt,
+          (await cluster.untilReachable(client, "db:5432")) - killedAt,
           3_000,
           "recovery time",
         );
         await watch.until(
           "the existing socket gets a reply",
           3_000,
-          async () => (await old.say("after")).text === "after",
+          async () => (await old.send("after")).text === "after",
         );
-        await untilMended();
+        await untilRecovered();
       },
     );
   }
@@ -90,8 +87,8 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     const input = "type filter hook input priority 0; tcp dport 80 counter drop;";
     await nft(`table ip deaf { chain input { ${input} }; }`);
     t.teardown(() => nft("delete table ip deaf"));
-    for (const turn of [1, 2, 3]) {
-      t.equal((await client.call("web:80")).error, undefined, `attempt ${turn}`);
+    for (const attempt of [1, 2, 3]) {
+      t.equal((await client.connect("web:80")).error, undefined, `attempt ${attempt}`);
     }
     t.match(
       await nft("list table ip deaf"),
@@ -102,19 +99,19 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
 
   async function freeze(signal: "STOP" | "CONT"): Promise<void> {
     await cluster.signalProxy(3, signal);
-    machines.freezeDaemon(3, `SIG${signal}`);
+    hosts.freezeDaemon(3, `SIG${signal}`);
   }
 
   for (const { how, begin, end } of [
-    { how: "partitioned", begin: async () => machines.cut(3), end: async () => machines.heal(3) },
+    { how: "partitioned", begin: async () => hosts.cut(3), end: async () => hosts.heal(3) },
     { how: "frozen", begin: () => freeze("STOP"), end: () => freeze("CONT") },
   ]) {
     await t.test(
       `[F8] a ${how} node costs a client one connect timeout, and leaves tasks.web within 3 s`,
       async (t) => {
-        t.teardown(() => end().then(untilMended));
+        t.teardown(() => end().then(untilRecovered));
         let since = 0;
-        const all = await client.callsDuring("web:80", async () => {
+        const all = await client.connectDuring("web:80", async () => {
           await begin();
           since = Date.now();
           const tookMs = await watch.until(
@@ -125,12 +122,12 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
               return addresses.length === 2 && !addresses.includes(third);
             },
           );
-          within(t, tookMs, 3_000, "removal time");
+          assertWithin(t, tookMs, 3_000, "removal time");
         });
-        const calls = all.filter(({ atMs }) => atMs > since);
-        t.strictSame(failures(calls), [], `none of ${calls.length} connections fails`);
-        const slowestMs = Math.max(...calls.map(({ tookMs }) => tookMs));
-        within(t, slowestMs, connectTimeoutMs + secondTryMs, "slowest connection");
+        const connections = all.filter(({ atMs }) => atMs > since);
+        t.strictSame(failures(connections), [], `none of ${connections.length} connections fails`);
+        const slowestMs = Math.max(...connections.map(({ tookMs }) => tookMs));
+        assertWithin(t, slowestMs, connectTimeoutMs + secondTryMs, "slowest connection");
       },
     );
   }
@@ -142,14 +139,14 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
     t.teardown(() => cluster.run(3, "nft", "delete table inet deny"));
     const web = await cluster.inside("shop/web", 3);
     const [denied, { stdout }] = await Promise.all([
-      web.call(`${await client.address("db")}:5432`, "udp"),
-      machines.skein(3, "doctor"),
+      web.connect(`${await client.address("db")}:5432`, "udp"),
+      hosts.skein(3, "doctor"),
     ]);
     t.has(denied, { error: "timed out" });
     const remedy = /nft insert rule .* accept/.exec(stdout)?.[0];
     if (remedy === undefined) throw new Error(`doctor printed no rule:\n${stdout}`);
     await cluster.run(3, "sh", "-c", remedy);
-    t.has(await web.call("db:5432"), { by: "db" }, `it works after ${remedy}`);
+    t.has(await web.connect("db:5432"), { by: "db" }, `it works after ${remedy}`);
   });
 
   await t.test(
@@ -167,7 +164,11 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
       }
       await iptables("-P INPUT DROP");
       const web = await cluster.inside("shop/web", 3);
-      await watch.until("db responds", 30_000, async () => (await web.call("db:5432")).by === "db");
+      await watch.until(
+        "db responds",
+        30_000,
+        async () => (await web.connect("db:5432")).by === "db",
+      );
     },
   );
 
@@ -178,31 +179,36 @@ export async function faults(t: Test, cluster: Cluster): Promise<void> {
       const target = `${await client.address("client.shop")}:7000`;
       using old = web.hold(target, "udp");
       using fresh = web.hold(target, "udp");
-      t.has(await old.say("before"), { text: "before" });
+      t.has(await old.send("before"), { text: "before" });
       // Docker's rules remain, so conntrack stays active.
       await cluster.run(2, "nft", "delete table ip skein");
       await watch.until("both sockets get replies", 5_000, async () => {
-        return failures(await Promise.all([old.say("after"), fresh.say("after")])).length === 0;
+        return failures(await Promise.all([old.send("after"), fresh.send("after")])).length === 0;
       });
     },
   );
 
-  for (const [what, happen] of [
+  for (const [what, inject] of [
     ["iptables -F", () => cluster.run(3, "iptables", "-F")],
     ["nft flush ruleset", () => cluster.run(3, "nft", "flush", "ruleset")],
-    ["a restart of Docker", () => machines.restartEngine(3)],
+    ["a restart of Docker", () => hosts.restartEngine(3)],
   ] as const) {
     await t.test(
       `a node's inbound and outbound connections recover within 5 s of ${what}`,
       async (t) => {
         const db = `${await client.address("db")}:5432`;
-        await happen();
+        await inject();
         const since = Date.now();
-        await cluster.untilAnswers(client, `${third}:80`);
+        await cluster.untilReachable(client, `${third}:80`);
         const web = await cluster.inside("shop/web", 3);
-        await cluster.untilAnswers(web, db);
-        within(t, (await cluster.untilAnswers(web, "db:5432")) - since, 5_000, "recovery time");
-        const { stdout } = await machines.skein(3, "doctor");
+        await cluster.untilReachable(web, db);
+        assertWithin(
+          t,
+          (await cluster.untilReachable(web, "db:5432")) - since,
+          5_000,
+          "recovery time",
+        );
+        const { stdout } = await hosts.skein(3, "doctor");
         t.equal(
           /m3 has no masquerade rule/.test(stdout),
           what === "nft flush ruleset",

@@ -10,7 +10,7 @@ import { outsideNames, wildcard } from "./outside.ts";
 const noSuchName = 3;
 const datagramMaxBytes = 512;
 
-function answer({ id, questions = [] }: Packet): Packet & { readonly flags: number } {
+function respond({ id, questions = [] }: Packet): Packet & { readonly flags: number } {
   const { name = "", type } = questions[0] ?? {};
   console.log(name);
   const found = name.endsWith(`.${wildcard.domain}`)
@@ -22,9 +22,13 @@ function answer({ id, questions = [] }: Packet): Packet & { readonly flags: numb
 }
 
 const udp = createSocket("udp4", (question, { port, address }) => {
-  const whole = answer(dns.decode(question));
-  const cut = { ...whole, flags: whole.flags | dns.TRUNCATED_RESPONSE, answers: [] };
-  udp.send(dns.encode(dns.encodingLength(whole) > datagramMaxBytes ? cut : whole), port, address);
+  const full = respond(dns.decode(question));
+  const truncated = { ...full, flags: full.flags | dns.TRUNCATED_RESPONSE, answers: [] };
+  udp.send(
+    dns.encode(dns.encodingLength(full) > datagramMaxBytes ? truncated : full),
+    port,
+    address,
+  );
 });
 
 const tcp = createServer((socket) => {
@@ -33,7 +37,7 @@ const tcp = createServer((socket) => {
   socket.on("data", (chunk: Buffer) => {
     unread = Buffer.concat([unread, chunk]);
     while (unread.length >= 2 && unread.length >= 2 + unread.readUInt16BE()) {
-      socket.write(dns.streamEncode(answer(dns.decode(unread.subarray(2)))));
+      socket.write(dns.streamEncode(respond(dns.decode(unread.subarray(2)))));
       unread = unread.subarray(2 + unread.readUInt16BE());
     }
   });

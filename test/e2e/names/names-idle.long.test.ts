@@ -2,8 +2,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
-import { Cluster, clusterUnavailable } from "./cluster.ts";
-import { loadPrograms, query, running } from "./programs.ts";
+import { clusterUnavailable, ProbeCluster } from "./cluster.ts";
+import { loadPrograms, programService, query } from "./programs.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? longPackagesMissing() ?? false;
 const idleMs = 20 * 60_000;
@@ -14,13 +14,13 @@ t.test(
   "[F14] local and cross-node pooled connections survive 20 idle minutes",
   { skip, timeout },
   async (t) => {
-    const cluster = await Cluster.start(t);
+    const cluster = await ProbeCluster.start(t);
     await loadPrograms(cluster);
     const services = {
-      client: running("/musl serve client", [1]),
-      db: running("sh /postgres.sh", [2]),
-      near: running("pgbouncer /pgbouncer.ini", [2]),
-      far: running("pgbouncer /pgbouncer.ini", [3]),
+      client: programService("/musl serve client", [1]),
+      db: programService("sh /postgres.sh", [2]),
+      near: programService("pgbouncer /pgbouncer.ini", [2]),
+      far: programService("pgbouncer /pgbouncer.ini", [3]),
     };
     await cluster.up("shop", { services });
     const client = await cluster.inside("shop/client");

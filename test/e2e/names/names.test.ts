@@ -1,10 +1,10 @@
 import t from "tap";
-import { Cluster, clusterUnavailable } from "./cluster.ts";
+import { clusterUnavailable, ProbeCluster } from "./cluster.ts";
 import { examples } from "./examples.checks.ts";
 import { fallbacks } from "./fallbacks.checks.ts";
 import { faults } from "./faults.checks.ts";
 import { resolving } from "./resolving.checks.ts";
-import { firstMoments, separation } from "./separation.checks.ts";
+import { isolation, startupIsolation } from "./separation.checks.ts";
 import { blog, shop } from "./shop.ts";
 import { traffic } from "./traffic.checks.ts";
 
@@ -16,13 +16,13 @@ const skip = clusterUnavailable() ?? false;
 const timeout = 600_000;
 
 t.test("service discovery on three nodes", { skip, timeout }, async (t) => {
-  const cluster = await Cluster.start(t);
+  const cluster = await ProbeCluster.start(t);
   await Promise.all([cluster.up("shop", shop(3)), cluster.up("blog", blog)]);
   for (const checks of [
     resolving,
     traffic,
-    separation,
-    firstMoments,
+    isolation,
+    startupIsolation,
     examples,
     faults,
     fallbacks,

@@ -20,7 +20,7 @@ export function buildProbes(folder: string): void {
 }
 
 /** Returns a service that runs a probe.c command, with one replica on each of the given nodes. */
-export function probing(command: string, on: readonly number[], more: object = {}): object {
+export function probeService(command: string, on: readonly number[], more: object = {}): object {
   return {
     image: probeImage,
     command: `/musl ${command}`,
@@ -47,7 +47,7 @@ export type Exchange = {
   readonly text?: string;
 };
 
-export function exchangesIn(output: string): readonly Exchange[] {
+export function parseExchanges(output: string): readonly Exchange[] {
   return (output.match(/\{"atMs".*\}/g) ?? []).map((line) => JSON.parse(line));
 }
 
@@ -87,29 +87,29 @@ export class Probe {
     return found;
   }
 
-  async call(target: string, protocol: Protocol = "tcp", text = "hello"): Promise<Exchange> {
+  async connect(target: string, protocol: Protocol = "tcp", text = "hello"): Promise<Exchange> {
     const output = await this.run(...this.#probe("call", protocol, ...target.split(":"), text));
-    const [exchange] = exchangesIn(output);
+    const [exchange] = parseExchanges(output);
     if (exchange === undefined)
       throw new Error(`the probe reported no connection to ${target}: ${output}`);
     return exchange;
   }
 
   /** Opens TCP connections in sequence. */
-  async calls(target: string, count: number): Promise<readonly Exchange[]> {
+  async connectMany(target: string, count: number): Promise<readonly Exchange[]> {
     const one = ["then", "call", "tcp", ...target.split(":"), "hello"];
     const all = Array.from({ length: count }, () => one).flat();
     const output = await this.run(...this.#probe(...all.slice(1)));
-    if (exchangesIn(output).length < count) throw new Error(`too few connections: ${output}`);
-    return exchangesIn(output);
+    if (parseExchanges(output).length < count) throw new Error(`too few connections: ${output}`);
+    return parseExchanges(output);
   }
 
   /** Opens one socket for several exchanges. */
-  hold(target: string, protocol: Protocol): Disposable & { say(text: string): Promise<Exchange> } {
+  hold(target: string, protocol: Protocol): Disposable & { send(text: string): Promise<Exchange> } {
     const child = this.#open(this.#probe("hold", protocol, ...target.split(":")));
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
     return {
-      say: async (text) => {
+      send: async (text) => {
         child.stdin.write(`${text}\n`);
         const { value } = await lines.next();
         if (value === undefined) throw new Error(`the probe that held ${target} has exited`);
@@ -120,18 +120,18 @@ export class Probe {
   }
 
   /** Resolves and connects at an interval, from before an action starts until it ends. */
-  async callsDuring(
+  async connectDuring(
     target: string,
-    what: () => Promise<unknown>,
+    action: () => Promise<unknown>,
     intervalMs = 50,
   ): Promise<readonly Exchange[]> {
     const child = this.#open(this.#probe("repeat", ...target.split(":"), `${intervalMs}`, "-"));
     const result = collect(child);
     await Promise.race([once(child.stdout, "data"), result]);
-    await what().finally(() => child.stdin.end());
+    await action().finally(() => child.stdin.end());
     const { status, stdout, stderr } = await result;
     if (status !== 0) throw new Error(`the probe exited with ${status}: ${stderr}`);
-    return exchangesIn(stdout);
+    return parseExchanges(stdout);
   }
 
   #probe(...args: readonly string[]): readonly string[] {

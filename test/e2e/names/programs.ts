@@ -2,15 +2,15 @@ import { execFileSync } from "node:child_process";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildImage } from "../images/build.ts";
-import { type Cluster, numbers } from "./cluster.ts";
-import { type Probe, probing } from "./probe.ts";
+import { numbers, type ProbeCluster } from "./cluster.ts";
+import { type Probe, probeService } from "./probe.ts";
 
 const programs = "skein-test/programs:1";
 /** Tagged by pid, since parallel test files share this host's engine and each removes its image. */
 const image = `skein-test/probed-programs:${process.pid}`;
 
 /** Loads an image with Debian programs and the probes onto all hosts. */
-export async function loadPrograms(cluster: Cluster): Promise<void> {
+export async function loadPrograms(cluster: ProbeCluster): Promise<void> {
   buildImage(programs, cluster.directory);
   const folder = join(cluster.directory, "programs");
   cpSync(cluster.probes, folder, { recursive: true });
@@ -26,8 +26,8 @@ export async function loadPrograms(cluster: Cluster): Promise<void> {
 }
 
 /** Returns a service with that image, with one replica on each of the given nodes. */
-export function running(command: string, on: readonly number[], more: object = {}): object {
-  return probing("", on, { image, command, ...more });
+export function programService(command: string, on: readonly number[], more: object = {}): object {
+  return probeService("", on, { image, command, ...more });
 }
 
 /** Returns the rows or the error text. */

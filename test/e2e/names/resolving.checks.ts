@@ -1,9 +1,9 @@
 import type { Test } from "tap";
 import { neighbour } from "../machines.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ProbeCluster } from "./cluster.ts";
 import { manyAddresses, outsidePort, wildcard } from "./outside.ts";
-import { exchangesIn, libraries, probeImage, probing } from "./probe.ts";
-import { checkNames, fixedAddress, namesOfWeb, pinnedAddress } from "./shop.ts";
+import { libraries, parseExchanges, probeImage, probeService } from "./probe.ts";
+import { checkNames, expectedWebNames, pinnedAddress, virtualIpPattern } from "./shop.ts";
 
 /** A script that resolves each `TYPE NAME` argument with the Node.js resolver. */
 const nodeResolves = `
@@ -14,7 +14,7 @@ const nodeResolves = `
   Promise.all(process.argv.slice(1).map((each) => ask(each.split(" "))))
     .then((all) => console.log(all.join("\\n")));`;
 
-export async function resolving(t: Test, cluster: Cluster): Promise<void> {
+export async function resolving(t: Test, cluster: ProbeCluster): Promise<void> {
   const client = await cluster.inside("shop/client");
   const byNode = async (questions: readonly string[]) =>
     (await client.run(process.execPath, "-e", nodeResolves, ...questions)).split("\n");
@@ -22,38 +22,38 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
   await t.test(
     "[F7] [F8] short, full, slot and alias names resolve equally on every node, with musl and glibc",
     async (t) => {
-      const far = await cluster.inside("shop/web", 3);
-      await checkNames(t, far);
-      const wanted = await namesOfWeb(client);
-      t.strictSame(await far.resolve(Object.keys(wanted)), wanted);
+      const remote = await cluster.inside("shop/web", 3);
+      await checkNames(t, remote);
+      const expected = await expectedWebNames(client);
+      t.strictSame(await remote.resolve(Object.keys(expected)), expected);
     },
   );
 
   await t.test(
     "[F8] the Node.js resolver gets the same results, and no data for an AAAA query",
     async (t) => {
-      const wanted = await namesOfWeb(client);
-      const found = await byNode([...Object.keys(wanted).map((name) => `A ${name}`), "AAAA web"]);
-      t.strictSame(found, [...Object.values(wanted), "ENODATA"]);
+      const expected = await expectedWebNames(client);
+      const found = await byNode([...Object.keys(expected).map((name) => `A ${name}`), "AAAA web"]);
+      t.strictSame(found, [...Object.values(expected), "ENODATA"]);
     },
   );
 
   await t.test(
     "external names resolve, including answers that need TCP, and extra_hosts takes precedence",
     async (t) => {
-      const wanted = {
+      const expected = {
         "www.outside.test": neighbour.address,
         "pinned.outside.test": pinnedAddress,
         "missing.outside.test": "no such name",
       };
       for (const library of libraries) {
-        t.strictSame(await client.resolve(Object.keys(wanted), library), wanted, library);
+        t.strictSame(await client.resolve(Object.keys(expected), library), expected, library);
       }
       const many = "many.outside.test";
       t.strictSame(await client.resolve([many], "glibc"), { [many]: manyAddresses.join() });
       const { [many]: some = "" } = await client.resolve([many], "musl");
-      const strange = some.split(",").filter((each) => !manyAddresses.includes(each));
-      t.strictSame(strange, [], "musl without TCP support gets a subset");
+      const unexpected = some.split(",").filter((each) => !manyAddresses.includes(each));
+      t.strictSame(unexpected, [], "musl without TCP support gets a subset");
     },
   );
 
@@ -67,18 +67,18 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
       );
       for (const library of libraries) {
         const found = await client.resolve(["db", "vault"], library);
-        t.match(found, { db: fixedAddress, vault: "no such name" }, library);
+        t.match(found, { db: virtualIpPattern, vault: "no such name" }, library);
       }
     },
   );
 
   await t.test("[F7] links, container_name and hostname resolve to the service", async (t) => {
     for (const name of ["database", "main-db", "db-host"]) {
-      t.has(await client.call(`${name}:5432`), { by: "db" }, name);
+      t.has(await client.connect(`${name}:5432`), { by: "db" }, name);
     }
     const web = await cluster.inside("shop/web");
     t.has(
-      await web.call("database:5432"),
+      await web.connect("database:5432"),
       { error: "no such name" },
       "a link is private to the service that declares it",
     );
@@ -93,23 +93,23 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
   });
 
   await t.test("[F11] x-external aliases an external name or address", async (t) => {
-    const wanted = { payments: neighbour.address, legacy: neighbour.address };
+    const expected = { payments: neighbour.address, legacy: neighbour.address };
     for (const library of libraries) {
-      t.strictSame(await client.resolve(Object.keys(wanted), library), wanted, library);
+      t.strictSame(await client.resolve(Object.keys(expected), library), expected, library);
     }
     t.strictSame(await byNode(["CNAME payments"]), ["www.outside.test"]);
-    t.has(await client.call(`payments:${outsidePort}`), { by: "outside" });
+    t.has(await client.connect(`payments:${outsidePort}`), { by: "outside" });
   });
 
   const edge = { networks: { default: { name: "edge", external: true } } };
-  const firstAct = "call tcp db 5432 first";
+  const connectAtStart = "call tcp db 5432 first";
 
   await t.test(
     "[F7] short jobs that reuse bridge addresses reach db at startup, each with its own virtual IP",
     async (t) => {
       const count = 6;
       const job = (on: number) =>
-        probing(firstAct, [on], {
+        probeService(connectAtStart, [on], {
           deploy: {
             mode: "replicated-job",
             replicas: count,
@@ -118,25 +118,32 @@ export async function resolving(t: Test, cluster: Cluster): Promise<void> {
           "x-job": { parallelism: 3 },
         });
       await cluster.up("batch", { ...edge, services: { near: job(2), far: job(3) } });
-      const calls = exchangesIn(await cluster.skein("logs", "-n", "batch"));
-      t.match(calls, Array(2 * count).fill({ by: "db", from: fixedAddress }));
-      t.equal(new Set(calls.map(({ from }) => from)).size, 2 * count);
+      const connections = parseExchanges(await cluster.skein("logs", "-n", "batch"));
+      t.match(connections, Array(2 * count).fill({ by: "db", from: virtualIpPattern }));
+      t.equal(new Set(connections.map(({ from }) => from)).size, 2 * count);
       await cluster.skein("down", "-n", "batch");
     },
   );
 
   await t.test("[F7] an init container reaches db at startup", async (t) => {
     const services = {
-      migrate: { image: probeImage, command: `/glibc ${firstAct}`, "x-pod": "site", restart: "no" },
-      app: probing("serve app 80", [3], {
+      migrate: {
+        image: probeImage,
+        command: `/glibc ${connectAtStart}`,
+        "x-pod": "site",
+        restart: "no",
+      },
+      app: probeService("serve app 80", [3], {
         "x-pod": "site",
         depends_on: { migrate: { condition: "service_completed_successfully" } },
       }),
     };
     await cluster.up("pod", { ...edge, services });
-    const calls = exchangesIn(await cluster.skein("logs", "-n", "pod", "site", "-c", "migrate"));
+    const connections = parseExchanges(
+      await cluster.skein("logs", "-n", "pod", "site", "-c", "migrate"),
+    );
     const app = await cluster.inside("pod/site");
-    t.has(calls, [{ by: "db", from: await app.address("site.1") }]);
+    t.has(connections, [{ by: "db", from: await app.address("site.1") }]);
     await cluster.skein("down", "-n", "pod");
   });
 }

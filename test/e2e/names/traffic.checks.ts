@@ -1,22 +1,22 @@
 import type { Test } from "tap";
 import { collect, neighbour } from "../machines.ts";
-import { type Cluster, numbers } from "./cluster.ts";
+import { numbers, type ProbeCluster } from "./cluster.ts";
 import { outsidePort } from "./outside.ts";
 import { failures, probeImage } from "./probe.ts";
-import { checkMove, within } from "./shop.ts";
+import { assertWithin, checkMove } from "./shop.ts";
 
-export async function traffic(t: Test, cluster: Cluster): Promise<void> {
-  const { machines } = cluster;
+export async function traffic(t: Test, cluster: ProbeCluster): Promise<void> {
+  const { hosts } = cluster;
   const client = await cluster.inside("shop/client");
 
   await t.test("[F7] [F14] TCP reaches an undeclared port on another node", async (t) => {
-    t.has(await client.call("db:5432"), { by: "db", text: "hello" });
+    t.has(await client.connect("db:5432"), { by: "db", text: "hello" });
   });
 
   await t.test("[F14] UDP works within a node and across nodes", async (t) => {
     for (const on of [2, 3]) {
       const web = await cluster.inside("shop/web", on);
-      t.has(await web.call("db:5432", "udp"), { by: "db", text: "hello" }, `from m${on}`);
+      t.has(await web.connect("db:5432", "udp"), { by: "db", text: "hello" }, `from m${on}`);
     }
   });
 
@@ -25,52 +25,61 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     for (const on of [1, 2]) {
       const { slot } = await cluster.task("shop/web", on);
       for (const protocol of ["tcp", "udp"] as const) {
-        t.has(await client.call(`web.${slot}:80`, protocol), { from: own }, `${protocol}, m${on}`);
+        t.has(
+          await client.connect(`web.${slot}:80`, protocol),
+          { from: own },
+          `${protocol}, m${on}`,
+        );
       }
       const web = await cluster.inside("shop/web", on);
-      t.has(await web.call(`${own}:7000`), { by: "client", task: own });
+      t.has(await web.connect(`${own}:7000`), { by: "client", task: own });
     }
   });
 
   await t.test("conntrack entries of fast path connections expire quickly", async (t) => {
     const { slot } = await cluster.task("shop/web", 1);
     const [own, web] = [await client.address("client.1"), await client.address(`web.${slot}`)];
-    t.has(await client.call(`${web}:80`), { from: own });
-    t.has(await client.call("db:5432"), { from: own });
-    const remembers = async (call: string) =>
-      (await cluster.run(1, "cat", "/proc/net/nf_conntrack")).match(` tcp .* ${call} `) !== null;
-    const isForgotten = async () => !(await remembers(`dst=${web} .* dst=${own}`));
-    await cluster.watch.until("the conntrack entry expires", 5_000, isForgotten);
+    t.has(await client.connect(`${web}:80`), { from: own });
+    t.has(await client.connect("db:5432"), { from: own });
+    const isTracked = async (connection: string) =>
+      (await cluster.run(1, "cat", "/proc/net/nf_conntrack")).match(` tcp .* ${connection} `) !==
+      null;
+    const isExpired = async () => !(await isTracked(`dst=${web} .* dst=${own}`));
+    await cluster.watch.until("the conntrack entry expires", 5_000, isExpired);
     t.ok(
-      await remembers(`dst=${await client.address("db")}`),
+      await isTracked(`dst=${await client.address("db")}`),
       "the entry of a cross-node connection remains",
     );
   });
 
   await t.test("a container reaches itself through its own service", async (t) => {
     const own = await client.address("client.1");
-    t.has(await client.call("client:7000"), { task: own }, "by its short name");
+    t.has(await client.connect("client:7000"), { task: own }, "by its short name");
     for (const name of ["client.shop", "client.1"]) {
-      t.has(await client.call(`${name}:7000`), { task: own, from: own }, name);
+      t.has(await client.connect(`${name}:7000`), { task: own, from: own }, name);
     }
-    const calls = await (await cluster.inside("shop/web")).calls("web:80", 60);
-    t.strictSame(failures(calls), []);
-    t.equal(new Set(calls.map(({ task }) => task)).size, 3, "all replicas get connections");
+    const connections = await (await cluster.inside("shop/web")).connectMany("web:80", 60);
+    t.strictSame(failures(connections), []);
+    t.equal(new Set(connections.map(({ task }) => task)).size, 3, "all replicas get connections");
   });
 
   await t.test(
     "[F10] a published UDP port is served on every node, even without a local replica",
     async (t) => {
       for (const number of numbers) {
-        const target = `${machines.address(number)}:5140`;
-        t.has(await cluster.on(neighbour.number).call(target, "udp"), { by: "db" }, `m${number}`);
+        const target = `${hosts.address(number)}:5140`;
+        t.has(
+          await cluster.on(neighbour.number).connect(target, "udp"),
+          { by: "db" },
+          `m${number}`,
+        );
       }
     },
   );
 
   /** Starts a program on the first host and waits until it listens. Returns its stop function. */
   async function listen(...argv: readonly string[]) {
-    const child = machines.open(1, ["sh", "-c", '"$@" 2>&1 & read _; kill $!; wait', "-", ...argv]);
+    const child = hosts.open(1, ["sh", "-c", '"$@" 2>&1 & read _; kill $!; wait', "-", ...argv]);
     const result = collect(child);
     let output = "";
     child.stdout.on("data", (chunk) => {
@@ -90,9 +99,9 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     async (t) => {
       const stop = await listen("tcpdump", "--immediate-mode", "-lnqtA", "-i", "eth0", "ip");
       for (const protocol of ["tcp", "udp"] as const) {
-        t.has(await client.call("db:5432", protocol, "needle4711"), { text: "needle4711" });
+        t.has(await client.connect("db:5432", protocol, "needle4711"), { text: "needle4711" });
       }
-      await client.call(`${neighbour.address}:${outsidePort}`, "udp", "sent-in-plain");
+      await client.connect(`${neighbour.address}:${outsidePort}`, "udp", "sent-in-plain");
       const captured = await stop("sent-in-plain");
       t.notOk(captured.includes("needle4711"));
       const packets = (captured.match(/^IP \S+ > .*/gm) ?? []).filter(
@@ -114,24 +123,24 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
       t.teardown(() => cluster.run(1, "docker", "rm", "-f", "other"));
       const stop = await listen(`${cluster.probes}/musl`, "serve", "sshd", "22");
       t.teardown(() => stop());
-      t.has(await client.calls("web:80", 12), Array(12).fill({ by: "web" }));
-      t.has(await client.call("git:22"), { by: "db" });
+      t.has(await client.connectMany("web:80", 12), Array(12).fill({ by: "web" }));
+      t.has(await client.connect("git:22"), { by: "db" });
       for (const target of ["web:22", "git:80"]) {
-        t.has(await client.call(target), { error: "refused" }, `${target} is refused`);
+        t.has(await client.connect(target), { error: "refused" }, `${target} is refused`);
       }
       const outside = cluster.on(neighbour.number);
-      t.has(await outside.call(`${machines.address(1)}:80`), { by: "other" });
-      t.has(await outside.call(`${machines.address(1)}:22`), { by: "sshd" });
+      t.has(await outside.connect(`${hosts.address(1)}:80`), { by: "other" });
+      t.has(await outside.connect(`${hosts.address(1)}:22`), { by: "sshd" });
     },
   );
 
   await t.test("a host network container connects by name and accepts connections", async (t) => {
     const [agent, web] = [await cluster.inside("blog/agent"), await cluster.inside("blog/web")];
-    t.has(await agent.call("web:80"), { by: "blog" });
-    t.has(await agent.call(`www.outside.test:${outsidePort}`), { from: machines.address(2) });
-    t.has(await web.call("agent:9100"), { by: "agent" });
+    t.has(await agent.connect("web:80"), { by: "blog" });
+    t.has(await agent.connect(`www.outside.test:${outsidePort}`), { from: hosts.address(2) });
+    t.has(await web.connect("agent:9100"), { by: "agent" });
     t.has(
-      await web.call("agent:7946"),
+      await web.connect("agent:7946"),
       { error: "refused" },
       "the host's other ports are not exposed",
     );
@@ -147,9 +156,9 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
     async (t) => {
       const address = await client.address("cache");
       async function checkRefused(target: string): Promise<void> {
-        const { error, tookMs } = await client.call(target);
+        const { error, tookMs } = await client.connect(target);
         t.equal(error, "refused");
-        within(t, tookMs, 50, target);
+        assertWithin(t, tookMs, 50, target);
       }
       await checkRefused(`${address}:80`);
       await checkRefused(`${await client.address("db")}:81`);
@@ -157,7 +166,7 @@ export async function traffic(t: Test, cluster: Cluster): Promise<void> {
       t.equal(await client.address("cache"), address);
       await checkRefused(`${address}:6379`);
       await cluster.skein("scale", "-n", "shop", "cache=1");
-      await cluster.untilAnswers(client, `${address}:6379`);
+      await cluster.untilReachable(client, `${address}:6379`);
     },
   );
 }

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import t from "tap";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
-const skip = notLong ?? machinesUnavailable() ?? false;
+const skip = notLong ?? testHostsUnavailable() ?? false;
 const megabyte = 2 ** 20;
 const members = [1, 2, 3];
 /** A host with an engine and no daemon. */
@@ -18,15 +18,15 @@ const registry = "127.0.0.1:5000";
 
 t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t) => {
   const version = Number(/\d+/.exec(execFileSync("dockerd", ["--version"], { encoding: "utf8" })));
-  await using machines = await Machines.start(4, { containerdStore: version >= 25 ? [1, 3] : [] });
+  await using hosts = await TestHosts.start(4, { containerdStore: version >= 25 ? [1, 3] : [] });
   const directory = shortDirectory(t);
-  const watch = new Watch(t, machines, members);
-  machines.startDaemon(1);
+  const watch = new ClusterObserver(t, hosts, members);
+  hosts.startDaemon(1);
   await watch.until("a daemon responds", 60_000, async () => (await watch.nodes(1)).length === 1);
   const token = async (...flags: string[]) =>
-    (await machines.skein(1, "token", "create", ...flags)).stdout.trim();
+    (await hosts.skein(1, "token", "create", ...flags)).stdout.trim();
   const joining = ["--join", "10.98.0.1:7946", "--token", await token()];
-  for (const number of [2, 3]) machines.startDaemon(number, ...joining);
+  for (const number of [2, 3]) hosts.startDaemon(number, ...joining);
   await watch.until(
     "three voters",
     60_000,
@@ -38,7 +38,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
     return join(directory, name);
   };
   const must = async (number: number, ...argv: string[]) => {
-    const { status, stdout, stderr } = await machines.execAsync(number, argv);
+    const { status, stdout, stderr } = await hosts.execAsync(number, argv);
     if (status !== 0) throw new Error(`${argv.join(" ")}: ${stderr}`);
     return stdout;
   };
@@ -48,7 +48,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
       ...keys,
     };
     const file = write("compose.yaml", JSON.stringify({ name: "shop", services: { web } }));
-    const result = await machines.skein(number, "up", "-f", file, ...flags);
+    const result = await hosts.skein(number, "up", "-f", file, ...flags);
     if (result.status !== 0) t.comment(result.stderr);
     return result;
   };
@@ -64,7 +64,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
   /** Returns a meter of the megabytes that a host receives from now on. */
   const meter = (number: number) => {
     const read = () =>
-      Number(/eth0: *(\d+)/.exec(machines.exec(number, ["cat", "/proc/net/dev"]).stdout)?.[1]);
+      Number(/eth0: *(\d+)/.exec(hosts.exec(number, ["cat", "/proc/net/dev"]).stdout)?.[1]);
     const before = read();
     return () => (read() - before) / megabyte;
   };
@@ -89,7 +89,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
     const meters = [2, 3].map(meter);
     t.match(await up(1, { image }), { status: 0 });
     t.equal(await pages(), "b b b");
-    for (const come of meters) t.ok(come() < 4, `${come()} MB`);
+    for (const received of meters) t.ok(received() < 4, `${received()} MB`);
   });
 
   await t.test("a transfer reports progress and resumes after a partition", async (t) => {
@@ -99,27 +99,27 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
       1,
       ..."tc qdisc add dev eth0 root tbf rate 12mbit burst 64kb latency 50ms".split(" "),
     );
-    const come = meter(2);
-    const pushing = machines.skein(1, "image", "push", `${image}:cut`, "--to=m2");
-    await watch.until("half has been received", 60_000, () => come() > 9);
-    machines.cut(2);
-    t.ok(come() < 16, "it is cut before the end");
+    const received = meter(2);
+    const pushing = hosts.skein(1, "image", "push", `${image}:cut`, "--to=m2");
+    await watch.until("half has been received", 60_000, () => received() > 9);
+    hosts.cut(2);
+    t.ok(received() < 16, "it is cut before the end");
     await watch.until(
       "the others notice the partition",
       60_000,
       async () => !(await watch.seesAllReady(1)),
     );
     // Discards the stream and the daemon's in-memory state.
-    await machines.signalDaemon(2, "SIGKILL");
+    await hosts.signalDaemon(2, "SIGKILL");
     await must(1, ..."tc qdisc del dev eth0 root".split(" "));
-    machines.heal(2);
-    machines.startDaemon(2);
+    hosts.heal(2);
+    hosts.startDaemon(2);
     t.match(await pushing, {
       status: 0,
       stdout: "m2: received 16 MiB",
       stderr: /from m1 to m2: [\d.]+ MiB of 16 MiB/,
     });
-    t.ok(come() < 22, `${come()} MB`);
+    t.ok(received() < 22, `${received()} MB`);
     t.equal(await must(2, "docker", "run", "--rm", `${image}:cut`, "cat", "/page"), "c");
   });
 
@@ -165,7 +165,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
         "registry.yaml",
         JSON.stringify({ version: "0.1", storage, http: { addr: registry } }),
       );
-      machines.spawn(1, ["docker-registry", "serve", settings], {
+      hosts.spawn(1, ["docker-registry", "serve", settings], {
         logFile: write("registry.log", ""),
       });
       const served = `${registry}/served`;
@@ -174,7 +174,7 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
         await watch.until(
           "it is pushed",
           30_000,
-          () => machines.docker(1, "push", served).status === 0,
+          () => hosts.docker(1, "push", served).status === 0,
         );
         await must(1, "docker", "rmi", served);
       };
@@ -207,8 +207,8 @@ t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t
   });
 
   await t.test("prune removes the images that Skein fetched and keeps the user's", async (t) => {
-    await machines.skein(1, "down", "-n", "shop");
-    t.match(await machines.skein(3, "image", "prune"), {
+    await hosts.skein(1, "down", "-n", "shop");
+    t.match(await hosts.skein(3, "image", "prune"), {
       status: 0,
       stdout: /m1: removed \S+served/,
     });

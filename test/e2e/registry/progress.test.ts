@@ -13,7 +13,7 @@ import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, whyNoNode } from "../one-node.ts";
 import { startSlowRegistry } from "./slow-registry.ts";
 
-const patienceMs = 180_000;
+const timeoutMs = 180_000;
 
 const reasons = [
   /slow:1\S* from its registry to n1: [\d.]+ (?:B|KiB|MiB) of 8 MiB/,
@@ -33,13 +33,13 @@ const reasonsInStatus = [
 
 t.test(
   "[M5] up, status, ps and inspect show why each service is not ready",
-  { skip: await whyNoNode(), timeout: 3 * patienceMs },
+  { skip: await whyNoNode(), timeout: 3 * timeoutMs },
   async (t) => {
     using registry = await startSlowRegistry();
     const directory = shortDirectory(t);
     await using one = await OneNode.start(directory, "127.0.200.1");
-    await using ending = new AsyncDisposableStack();
-    ending.defer(async () => void (await one.node.skein("ns", "rm", "progress")));
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(async () => void (await one.node.skein("ns", "rm", "progress")));
     const host = one.node.socketPath;
     const file = join(directory, "compose.yaml");
     const services = {
@@ -52,14 +52,14 @@ t.test(
     writeFileSync(file, JSON.stringify({ name: "progress", services }));
 
     /** Collects a command's output until it ends or has printed all reasons. */
-    const said = async (command: (session: Session) => Promise<void>) => {
+    const collectOutput = async (command: (session: Session) => Promise<void>) => {
       let text = "";
       const enough = new AbortController();
       const print = (more: string) => {
         text += more;
         if (reasons.every((reason) => reason.test(text))) enough.abort();
       };
-      const signal = AbortSignal.any([enough.signal, AbortSignal.timeout(patienceMs)]);
+      const signal = AbortSignal.any([enough.signal, AbortSignal.timeout(timeoutMs)]);
       await command(
         quietSession(connect({ host }, {}), { print, note: print, now: Date.now, signal }),
       ).catch((error: unknown) => {
@@ -68,37 +68,40 @@ t.test(
       return text;
     };
     const inTerminal = async (...args: readonly string[]) => {
-      const person = [
+      const terminal = [
         join(import.meta.dirname, "../in-terminal.py"),
         '[{"after":"y/N","keys":"n\\n"}]',
       ];
-      return (await capture("python3", [...person, skein, "--host", host, ...args])).stdout;
+      return (await capture("python3", [...terminal, skein, "--host", host, ...args])).stdout;
     };
 
     // With a frozen clock, `up` never times out on a slow host, and reasons that it prints only on
     // a timeout never appear.
     const startedAt = Date.now();
-    const followed = await said((session) =>
+    const followed = await collectOutput((session) =>
       up({ ...session, now: () => startedAt }, { file: [file], registryAuth: false }),
     );
     for (const reason of reasons) t.match(followed, reason);
     for (const reason of reasonsInStatus) {
       // A task that has just replaced a failed one has no failure yet.
-      await one.until(`status says ${reason}`, patienceMs, async () =>
-        reason.test(await said(status)),
+      await one.until(`status says ${reason}`, timeoutMs, async () =>
+        reason.test(await collectOutput(status)),
       );
     }
 
     t.match(
-      await said((session) => inspect(session, "big")),
+      await collectOutput((session) => inspect(session, "big")),
       /^reason .*1000 CPUs needed.*^resources .*^TIME +EVENT/ms,
     );
-    t.match(await said((session) => inspect(session, "crash")), /^environment +PIN$/m);
-    t.match(await said((session) => inspect(session, "slow.1")), /^node +n1$.* Placed /ms);
-    t.match(await said((session) => inspect(session, "n1")), /^role +leader$.*^TIME +EVENT/ms);
+    t.match(await collectOutput((session) => inspect(session, "crash")), /^environment +PIN$/m);
+    t.match(await collectOutput((session) => inspect(session, "slow.1")), /^node +n1$.* Placed /ms);
+    t.match(
+      await collectOutput((session) => inspect(session, "n1")),
+      /^role +leader$.*^TIME +EVENT/ms,
+    );
 
     let list = "";
-    await one.until("ps shows the pull", patienceMs, async () => {
+    await one.until("ps shows the pull", timeoutMs, async () => {
       list = await inTerminal("-f", file, "ps");
       return /slow\.1 +pulling .* progress +:18200/.test(list);
     });

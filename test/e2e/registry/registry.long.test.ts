@@ -6,12 +6,12 @@ import { skein } from "../../../scripts/demo/cluster.ts";
 import { whyNoRegistry } from "../../agent/runtime/docker-fixture.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /** A registry with TLS and a password on the first of four nodes, three of which are voters. */
 
-const skip = notLong ?? machinesUnavailable() ?? whyNoRegistry();
+const skip = notLong ?? testHostsUnavailable() ?? whyNoRegistry();
 const numbers = [1, 2, 3, 4];
 const host = "10.98.0.1";
 const registry = `${host}:5000`;
@@ -20,17 +20,14 @@ const bcrypt = "$2b$04$BAbvjVlN.9hYW2tDCmj/g.TY0NL019iE7snyswVGqvvpKuAyVDFZS";
 /** The password in plain text, and in base64 at every alignment. */
 const needles = [password, ...[0, 1, 2].map((from) => btoa(password.slice(from, from + 15)))];
 
-function startRegistry(machines: Machines, at: (name: string) => string): void {
+function startRegistry(hosts: TestHosts, at: (name: string) => string): void {
   const [key, certificate] = [at("key.pem"), at("ca.crt")];
   const request = `req -x509 -newkey rsa:2048 -nodes -subj /CN=registry -addext subjectAltName=IP:${host}`;
   execFileSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate], {
     stdio: "pipe",
   });
   for (const number of numbers)
-    cpSync(
-      certificate,
-      join(dirname(machines.dataPath(number)), "etc/certs.d", registry, "ca.crt"),
-    );
+    cpSync(certificate, join(dirname(hosts.dataPath(number)), "etc/certs.d", registry, "ca.crt"));
   writeFileSync(at("users"), `ann:${bcrypt}\nbob:${bcrypt}\n`);
   const settings = {
     version: 0.1,
@@ -39,20 +36,20 @@ function startRegistry(machines: Machines, at: (name: string) => string): void {
     auth: { htpasswd: { realm: "test", path: at("users") } },
   };
   writeFileSync(at("registry.yml"), JSON.stringify(settings));
-  machines.spawn(1, ["docker-registry", "serve", at("registry.yml")], {
+  hosts.spawn(1, ["docker-registry", "serve", at("registry.yml")], {
     logFile: at("registry.log"),
   });
 }
 
 t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, async (t) => {
-  await using machines = await Machines.start(numbers.length);
-  const watch = new Watch(t, machines, numbers);
+  await using hosts = await TestHosts.start(numbers.length);
+  const watch = new ClusterObserver(t, hosts, numbers);
   const directory = shortDirectory(t);
   const at = (name: string) => join(directory, name);
   /** Runs a command as a user with a private Docker configuration. */
   const user = (number: number, line: string, input = "") => {
     const argv = line.split(" ").map((word) => (word === "skein" ? skein : word));
-    const { status, stdout, stderr } = machines.exec(number, argv, {
+    const { status, stdout, stderr } = hosts.exec(number, argv, {
       input,
       env: { DOCKER_CONFIG: at("docker") },
     });
@@ -71,12 +68,12 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
     return user(number, `skein up -f ${at("compose.yaml")} ${flags}`.trim());
   };
 
-  startRegistry(machines, at);
+  startRegistry(hosts, at);
   for (const number of numbers) {
     const capture = `tcpdump --immediate-mode -i any -Z root -U -w ${at(`${number}.pcap`)}`;
-    machines.spawn(number, capture.split(" "), { logFile: at("capture.log") });
-    const token = number === 1 ? "" : (await machines.skein(1, "token", "create")).stdout.trim();
-    machines.startDaemon(number, ...(token ? ["--join", `${host}:7946`, "--token", token] : []));
+    hosts.spawn(number, capture.split(" "), { logFile: at("capture.log") });
+    const token = number === 1 ? "" : (await hosts.skein(1, "token", "create")).stdout.trim();
+    hosts.startDaemon(number, ...(token ? ["--join", `${host}:7946`, "--token", token] : []));
     await watch.until(
       `${number} have joined`,
       60_000,
@@ -99,7 +96,7 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
     for (const number of numbers)
       t.match(
         log,
-        new RegExp(`^${machines.address(number)} .*GET /v2/web/manifests/sha256.*" 200`, "m"),
+        new RegExp(`^${hosts.address(number)} .*GET /v2/web/manifests/sha256.*" 200`, "m"),
       );
   });
 
@@ -148,14 +145,18 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
   await t.test(
     "the password is only in the user's config.json, not on any node's disk or the network",
     async (t) => {
-      const homes = numbers.map((number) => dirname(machines.dataPath(number)));
+      const hostDirectories = numbers.map((number) => dirname(hosts.dataPath(number)));
       for (const number of numbers) {
-        writeFileSync(at(`${number}.log`), machines.daemonLog(number));
+        writeFileSync(at(`${number}.log`), hosts.daemonLog(number));
         t.ok(readFileSync(at(`${number}.pcap`)).length > 50_000, "there is traffic to be searched");
       }
-      const { stdout } = spawnSync("grep", ["-rlF", needles.join("\n"), directory, ...homes], {
-        encoding: "utf8",
-      });
+      const { stdout } = spawnSync(
+        "grep",
+        ["-rlF", needles.join("\n"), directory, ...hostDirectories],
+        {
+          encoding: "utf8",
+        },
+      );
       t.equal(stdout.trim(), at("docker/config.json"));
     },
   );

@@ -3,7 +3,7 @@ import type { RouteRequest } from "../../../src/api/server/handler.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 
 /** The objects that exist in one namespace. */
-export type Place = {
+export type NamespaceFixture = {
   readonly namespace: string;
   /** The name of a running service, and of its route, volume, config and secret. */
   readonly name: string;
@@ -11,7 +11,7 @@ export type Place = {
   readonly host: string;
 };
 
-type Wanted<Name extends RouteName> = {
+type PartialRequest<Name extends RouteName> = {
   readonly [Part in "params" | "query" | "body"]?: Partial<RouteRequest<Name>[Part]>;
 };
 
@@ -20,43 +20,45 @@ type Wanted<Name extends RouteName> = {
  * are harmless if allowed. `scoped` is sent for the token's own namespace and for another.
  * `unscoped` names no namespace. Admin routes get a malformed request.
  */
-export type Trial<Name extends RouteName> =
+export type RouteCase<Name extends RouteName> =
   | "admin"
   | {
       readonly role: "viewer" | "deploy";
-      readonly about?: (place: Place) => Wanted<Name>;
-      readonly general?: Wanted<Name>;
+      readonly scoped?: (fixture: NamespaceFixture) => PartialRequest<Name>;
+      readonly unscoped?: PartialRequest<Name>;
       /** Namespace-scoped tokens are refused. */
-      readonly isOfWholeCluster?: true;
+      readonly isClusterWide?: true;
     };
 
-const service = ({ namespace, name }: Place) => ({ params: { namespace, name } });
-const missing = ({ namespace }: Place) => ({ params: { namespace, name: "nothing" } });
-const selected = ({ namespace }: Place) => ({ query: { namespace } });
-const noVolume = ({ namespace }: Place) => ({ params: { volume: `${namespace}_nothing` } });
-const secret = ({ namespace, name }: Place) =>
+const service = ({ namespace, name }: NamespaceFixture) => ({ params: { namespace, name } });
+const missing = ({ namespace }: NamespaceFixture) => ({ params: { namespace, name: "nothing" } });
+const selected = ({ namespace }: NamespaceFixture) => ({ query: { namespace } });
+const noVolume = ({ namespace }: NamespaceFixture) => ({
+  params: { volume: `${namespace}_nothing` },
+});
+const secret = ({ namespace, name }: NamespaceFixture) =>
   ({ kind: "secret", name: `${namespace}_${name}` }) as const;
 
-const list = { role: "viewer", general: {} } as const;
-const selection = { role: "viewer", general: {}, about: selected } as const;
-const look = { role: "viewer", about: service } as const;
+const list = { role: "viewer", unscoped: {} } as const;
+const selection = { role: "viewer", unscoped: {}, scoped: selected } as const;
+const serviceRead = { role: "viewer", scoped: service } as const;
 const digest = `sha256:${"0".repeat(64)}`;
 const built = `nothing@content:${"0".repeat(64)}`;
-const piece = { digest, size: 1 };
+const blob = { digest, size: 1 };
 
-export const trials: { readonly [Name in RouteName]: Trial<Name> } = {
+export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   whoami: list,
   openApi: list,
   status: list,
   listNodes: list,
-  getNode: { role: "viewer", general: { params: { node: "n1" } } },
+  getNode: { role: "viewer", unscoped: { params: { node: "n1" } } },
   removeNode: "admin",
   setEligibility: "admin",
   labelNode: "admin",
   askUpgrade: "admin",
   setMaxVoters: "admin",
   nameCluster: "admin",
-  doctor: { ...list, isOfWholeCluster: true },
+  doctor: { ...list, isClusterWide: true },
   getFirewall: "admin",
   tryFirewall: "admin",
   confirmFirewall: "admin",
@@ -64,135 +66,141 @@ export const trials: { readonly [Name in RouteName]: Trial<Name> } = {
   listNamespaces: list,
   listOwners: selection,
   setOwners: "admin",
-  releaseOwner: { role: "deploy", about: (place) => ({ body: secret(place) }) },
+  releaseOwner: { role: "deploy", scoped: (fixture) => ({ body: secret(fixture) }) },
   setQuota: "admin",
   removeNamespace: {
     role: "deploy",
-    about: ({ namespace }) => ({ params: { namespace: `${namespace}-empty` } }),
+    scoped: ({ namespace }) => ({ params: { namespace: `${namespace}-empty` } }),
   },
   listServices: selection,
   watchServices: selection,
   applyServices: {
     role: "deploy",
-    about: ({ spec }) => ({ body: { services: [spec], dryRun: true } }),
+    scoped: ({ spec }) => ({ body: { services: [spec], dryRun: true } }),
   },
   removeServices: {
     role: "deploy",
-    about: (place) => ({ body: { services: [missing(place).params] } }),
+    scoped: (fixture) => ({ body: { services: [missing(fixture).params] } }),
   },
-  getService: look,
-  removeService: { role: "deploy", about: missing },
+  getService: serviceRead,
+  removeService: { role: "deploy", scoped: missing },
   scaleService: {
     role: "deploy",
-    about: (place) => ({ ...service(place), body: { replicas: 1 } }),
+    scoped: (fixture) => ({ ...service(fixture), body: { replicas: 1 } }),
   },
   steerService: {
     role: "deploy",
-    about: (place) => ({ ...service(place), body: { action: "start" } }),
+    scoped: (fixture) => ({ ...service(fixture), body: { action: "start" } }),
   },
   steerRollout: {
     role: "deploy",
-    about: (place) => ({ ...missing(place), body: { action: "resume" } }),
+    scoped: (fixture) => ({ ...missing(fixture), body: { action: "resume" } }),
   },
-  serviceHistory: look,
+  serviceHistory: serviceRead,
   rollBackService: {
     role: "deploy",
-    about: (place) => ({ ...service(place), body: { revision: 99 } }),
+    scoped: (fixture) => ({ ...service(fixture), body: { revision: 99 } }),
   },
   promoteService: {
     role: "deploy",
-    about: (place) => ({ ...missing(place), body: { to: `${place.namespace}-empty` } }),
+    scoped: (fixture) => ({ ...missing(fixture), body: { to: `${fixture.namespace}-empty` } }),
   },
-  triggerJob: { role: "deploy", about: (place) => ({ ...service(place), body: {} }) },
+  triggerJob: { role: "deploy", scoped: (fixture) => ({ ...service(fixture), body: {} }) },
   suspendSchedule: {
     role: "deploy",
-    about: (place) => ({ ...service(place), body: { isSuspended: true } }),
+    scoped: (fixture) => ({ ...service(fixture), body: { isSuspended: true } }),
   },
-  why: look,
-  serviceNetwork: look,
-  reach: { role: "deploy", about: (place) => ({ ...missing(place), body: { host: place.name } }) },
-  nameless: { role: "viewer", about: ({ namespace }) => ({ params: { namespace } }) },
+  why: serviceRead,
+  serviceNetwork: serviceRead,
+  reach: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...missing(fixture), body: { host: fixture.name } }),
+  },
+  nameless: { role: "viewer", scoped: ({ namespace }) => ({ params: { namespace } }) },
   listRoutes: selection,
-  whyUrl: { role: "viewer", general: { query: { url: "http://web.localhost/" } } },
+  whyUrl: { role: "viewer", unscoped: { query: { url: "http://web.localhost/" } } },
   whyThen: {
     role: "viewer",
-    general: { query: { object: "cluster", at: "2100-01-01T00:00:00Z" } },
-    about: ({ namespace, name }) => ({
+    unscoped: { query: { object: "cluster", at: "2100-01-01T00:00:00Z" } },
+    scoped: ({ namespace, name }) => ({
       query: { namespace, object: name, at: "2100-01-01T00:00:00Z" },
     }),
   },
   whatIf: {
     role: "viewer",
-    general: { body: { kill: ["n1"] } },
-    about: (place) => ({ body: { scale: [{ ...service(place).params, replicas: 3 }] } }),
+    unscoped: { body: { kill: ["n1"] } },
+    scoped: (fixture) => ({ body: { scale: [{ ...service(fixture).params, replicas: 3 }] } }),
   },
   listImages: list,
   imageTransfers: selection,
   // Its registry is on loopback, where nothing listens.
   isImageServed: {
     role: "deploy",
-    about: ({ namespace }) => ({ query: { namespace, image: "127.0.0.1:1/web" } }),
+    scoped: ({ namespace }) => ({ query: { namespace, image: "127.0.0.1:1/web" } }),
   },
   offerImage: {
     role: "deploy",
-    general: { body: { image: built, platform: "none/none", isBuilt: true } },
+    unscoped: { body: { image: built, platform: "none/none", isBuilt: true } },
   },
-  loadImage: { role: "deploy", general: { body: { image: built } } },
+  loadImage: { role: "deploy", unscoped: { body: { image: built } } },
   pushImage: "admin",
   pruneImages: "admin",
   listStorage: list,
   resetStorage: {
     role: "deploy",
-    about: ({ namespace }) => ({ body: { name: `${namespace}_nothing` } }),
+    scoped: ({ namespace }) => ({ body: { name: `${namespace}_nothing` } }),
   },
   adoptStorage: {
     role: "deploy",
-    about: ({ namespace }) => ({ body: { name: `${namespace}/nothing`, node: "n9" } }),
+    scoped: ({ namespace }) => ({ body: { name: `${namespace}/nothing`, node: "n9" } }),
   },
   listVolumes: list,
-  getVolume: { role: "viewer", about: noVolume },
+  getVolume: { role: "viewer", scoped: noVolume },
   removeVolume: {
     role: "deploy",
-    about: (place) => ({ ...noVolume(place), query: { node: "n9" } }),
+    scoped: (fixture) => ({ ...noVolume(fixture), query: { node: "n9" } }),
   },
-  copyVolume: { role: "deploy", about: (place) => ({ ...noVolume(place), body: { to: "n9" } }) },
+  copyVolume: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...noVolume(fixture), body: { to: "n9" } }),
+  },
   exportVolume: {
     role: "deploy",
-    about: (place) => ({ ...noVolume(place), body: { node: "n9" } }),
+    scoped: (fixture) => ({ ...noVolume(fixture), body: { node: "n9" } }),
   },
   importVolume: {
     role: "deploy",
-    about: (place) => ({ ...noVolume(place), body: { node: "n9", pieces: [] } }),
+    scoped: (fixture) => ({ ...noVolume(fixture), body: { node: "n9", pieces: [] } }),
   },
   listTasks: selection,
   logs: {
     ...list,
-    about: ({ namespace, name }) => ({ query: { object: `${namespace}/${name}` } }),
+    scoped: ({ namespace, name }) => ({ query: { object: `${namespace}/${name}` } }),
   },
   listEvents: selection,
   watchEvents: selection,
   listFigures: selection,
-  scraping: { ...list, isOfWholeCluster: true },
+  scraping: { ...list, isClusterWide: true },
   figureHistory: {
     role: "viewer",
-    about: ({ namespace, name }) => ({ query: { object: `service/${namespace}/${name}` } }),
+    scoped: ({ namespace, name }) => ({ query: { object: `service/${namespace}/${name}` } }),
   },
   watch: selection,
   listAttention: selection,
   listAudit: selection,
   listIntents: list,
-  cancelIntent: { role: "deploy", general: { params: { number: 99 } } },
-  applyIntent: { role: "deploy", general: { params: { number: 99 }, body: {} } },
+  cancelIntent: { role: "deploy", unscoped: { params: { number: 99 } } },
+  applyIntent: { role: "deploy", unscoped: { params: { number: 99 }, body: {} } },
   debugBundle: "admin",
   listLogLevels: "admin",
   setLogLevel: "admin",
   createToken: "admin",
   listTokens: "admin",
   revokeToken: "admin",
-  listDeliveries: { role: "deploy", about: ({ namespace }) => ({ params: { namespace } }) },
+  listDeliveries: { role: "deploy", scoped: ({ namespace }) => ({ params: { namespace } }) },
   planTakeover: {
     role: "deploy",
-    about: ({ namespace }) => ({
+    scoped: ({ namespace }) => ({
       params: { namespace },
       body: { services: [], paths: [], isFromCompose: false },
     }),
@@ -200,30 +208,30 @@ export const trials: { readonly [Name in RouteName]: Trial<Name> } = {
   takeOver: "admin",
   checkDelivery: {
     role: "deploy",
-    about: (place) => ({
-      body: { ...noVolume(place).params, within: "", listing: piece, overwrite: false },
+    scoped: (fixture) => ({
+      body: { ...noVolume(fixture).params, within: "", listing: blob, overwrite: false },
     }),
   },
-  missingContent: { role: "deploy", general: { body: { digests: [digest] } } },
-  spreadContent: { role: "deploy", general: { body: { pieces: [] } } },
+  missingContent: { role: "deploy", unscoped: { body: { digests: [digest] } } },
+  spreadContent: { role: "deploy", unscoped: { body: { pieces: [] } } },
   listValues: list,
-  getValue: { role: "viewer", about: (place) => ({ params: secret(place) }) },
+  getValue: { role: "viewer", scoped: (fixture) => ({ params: secret(fixture) }) },
   putValue: {
     role: "deploy",
-    about: (place) => ({ params: secret(place), body: { data: "", dryRun: true } }),
+    scoped: (fixture) => ({ params: secret(fixture), body: { data: "", dryRun: true } }),
   },
   // The secret is in use, so it is not removed.
-  removeValue: { role: "deploy", about: (place) => ({ params: secret(place) }) },
-  checkLogin: { role: "deploy", general: { body: {} } },
+  removeValue: { role: "deploy", scoped: (fixture) => ({ params: secret(fixture) }) },
+  checkLogin: { role: "deploy", unscoped: { body: {} } },
   backupValue: "admin",
   listCertificates: list,
-  renewCertificate: { role: "deploy", about: ({ host }) => ({ body: { host } }) },
-  localAuthority: { role: "deploy", general: { body: {} } },
+  renewCertificate: { role: "deploy", scoped: ({ host }) => ({ body: { host } }) },
+  localAuthority: { role: "deploy", unscoped: { body: {} } },
   backupHttps: "admin",
   restoreHttps: "admin",
-  backup: { role: "deploy", general: {} },
+  backup: { role: "deploy", unscoped: {} },
   restoreStorage: "admin",
-  storageWarnings: { role: "deploy", about: ({ namespace }) => ({ params: { namespace } }) },
+  storageWarnings: { role: "deploy", scoped: ({ namespace }) => ({ params: { namespace } }) },
   recovery: "admin",
   recover: "admin",
 };

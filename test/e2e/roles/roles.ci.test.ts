@@ -16,7 +16,7 @@ import { decodeToken } from "../../../src/transport/token.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
-import { type Place, trials } from "./requests.ts";
+import { type NamespaceFixture, routeCases } from "./requests.ts";
 
 /** Tests every role against every endpoint of a real daemon, over its cluster port. */
 
@@ -36,7 +36,7 @@ const hostPort = {
   ports: [{ target: 80, published: 18_228, host_ip: address, mode: "host" }],
 };
 
-function manifestOf(namespace: string, name: string, version: number, others: object) {
+function createManifest(namespace: string, name: string, version: number, others: object) {
   const route = {
     ...{ host: `${name}.localhost`, port: 80, request_headers: { "X-Plain": "PLANTED-header" } },
     basic_auth: ["ann:{SHA}PLANTEDezRroT3XKqkdPOmY/BfQ="],
@@ -67,7 +67,7 @@ function manifestOf(namespace: string, name: string, version: number, others: ob
 }
 
 /** The failure messages of these services quote values or name the other namespace. */
-const troubled = {
+const failing = {
   sick: {
     ...quick,
     healthcheck: { test: "echo PLANTED-output; false", interval: "1s", retries: 1 },
@@ -103,43 +103,43 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     if (status !== 0) throw new Error(`${args.join(" ")}: ${stderr}`);
   };
   write("secret.txt", "PLANTED-secret");
-  const zoos = manifestOf(zoo, "okapi", 1, { "okapi-port": { ...quick, ...hostPort } });
+  const zoos = createManifest(zoo, "okapi", 1, { "okapi-port": { ...quick, ...hostPort } });
   await must("up", "--wait-timeout=120", "-f", write("zoo.yaml", zoos));
-  await must("up", "-d", "-f", write("shop.yaml", manifestOf(shop, "web", 1, troubled)));
-  await must("up", "-d", "-f", write("shop.yaml", manifestOf(shop, "web", 2, troubled)));
+  await must("up", "-d", "-f", write("shop.yaml", createManifest(shop, "web", 1, failing)));
+  await must("up", "-d", "-f", write("shop.yaml", createManifest(shop, "web", 2, failing)));
   const tasksOf = (namespace: string, service: string) =>
     local.call("listTasks", { query: { namespace, service }, signal });
-  let lacking: readonly RegExp[] = [];
-  const isTold = async () => {
-    const told = JSON.stringify(await local.call("listEvents", { signal }));
+  let missing: readonly RegExp[] = [];
+  const hasAllEvents = async () => {
+    const events = JSON.stringify(await local.call("listEvents", { signal }));
     const web = await tasksOf(shop, "web");
-    const signs = [
+    const patterns = [
       /exit code 1\. PLANTED/,
       /printed last: \\"PLANTED/,
       /PLANTED-program/,
       /by zebra/,
     ];
     const isUp = web.some(({ revision, health }) => revision === 2 && health === "healthy");
-    lacking = signs.filter((sign) => !sign.test(told));
-    return isUp && web.length === 1 && lacking.length === 0;
+    missing = patterns.filter((pattern) => !pattern.test(events));
+    return isUp && web.length === 1 && missing.length === 0;
   };
   await one
-    .until("an admin sees all the sensitive messages", 90_000, isTold)
+    .until("an admin sees all the sensitive messages", 90_000, hasAllEvents)
     .catch(async (error: unknown) => {
-      t.comment(`${lacking.join(" ")}\n${(await node.skein("events")).stdout}`);
+      t.comment(`${missing.join(" ")}\n${(await node.skein("events")).stdout}`);
       throw error;
     });
 
-  const placeOf = async (namespace: string, name: string): Promise<Place> => {
+  const loadFixture = async (namespace: string, name: string): Promise<NamespaceFixture> => {
     const { services } = await local.call("backup", { signal });
     const spec = services.find((each) => each.namespace === namespace && each.name === name);
     if (spec === undefined) throw new Error(`no ${name}`);
     return { namespace, name, spec, host: `${name}.localhost` };
   };
-  const [own, other] = [await placeOf(shop, "web"), await placeOf(zoo, "okapi")];
-  const holderOf = async (role: string, isKept: boolean) => {
-    const kept = isKept ? ["-n", shop, "-n", `${shop}-empty`] : [];
-    const name = `${role}${isKept ? "-kept" : ""}`;
+  const [own, other] = [await loadFixture(shop, "web"), await loadFixture(zoo, "okapi")];
+  const createHolder = async (role: string, isScoped: boolean) => {
+    const scopeFlags = isScoped ? ["-n", shop, "-n", `${shop}-empty`] : [];
+    const name = `${role}${isScoped ? "-kept" : ""}`;
     const made = await node.json<CreatedToken>(
       "token",
       "create",
@@ -147,16 +147,27 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       role,
       "--name",
       name,
-      ...kept,
+      ...scopeFlags,
     );
     const transport = tlsTransport({ host: address, port: 7946, ...decodeToken(made.token) });
     const env = { SKEIN_HOST: address, SKEIN_TOKEN: made.token };
-    const type = (...args: readonly string[]) => capture(skein, args, { env });
-    return { role, isKept, name, id: made.id, transport, client: createApiClient(transport), type };
+    const run = (...args: readonly string[]) => capture(skein, args, { env });
+    return {
+      role,
+      isScoped,
+      name,
+      id: made.id,
+      transport,
+      client: createApiClient(transport),
+      run,
+    };
   };
   const holders = await Promise.all([
-    ...["viewer", "deploy"].flatMap((role) => [holderOf(role, true), holderOf(role, false)]),
-    holderOf("admin", false),
+    ...["viewer", "deploy"].flatMap((role) => [
+      createHolder(role, true),
+      createHolder(role, false),
+    ]),
+    createHolder("admin", false),
   ]);
   type Holder = (typeof holders)[number];
   const [viewer, , deployer, anyDeployer, admin] = holders;
@@ -164,9 +175,9 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     throw new Error("expected five token holders");
 
   /** Returns the response or error as text. For a watch, returns its first document. */
-  async function ask({ client }: Holder, name: RouteName, request: object) {
-    const over = new AbortController();
-    const options = { ...request, signal: over.signal } as never;
+  async function callAs({ client }: Holder, name: RouteName, request: object) {
+    const controller = new AbortController();
+    const options = { ...request, signal: controller.signal } as never;
     try {
       if (!(await loadContract(name)).stream)
         return { text: JSON.stringify(await client.call(name as "status", options)) };
@@ -178,66 +189,69 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     } catch (error) {
       return { code: codeOf(error) ?? "unreadable", text: messageOf(error) };
     } finally {
-      over.abort();
+      controller.abort();
     }
   }
 
-  async function statusOf({ transport }: Holder, method: string, path: string, body?: string) {
-    const answer = await transport.send({ method, path, body, signal, onSent: () => undefined });
-    return { status: answer.status, text: (await Array.fromAsync(answer.lines)).join("\n") };
+  async function sendRaw({ transport }: Holder, method: string, path: string, body?: string) {
+    const response = await transport.send({ method, path, body, signal, onSent: () => undefined });
+    return { status: response.status, text: (await Array.fromAsync(response.lines)).join("\n") };
   }
 
   /** Lists the RBAC violations for one token at one route. */
-  async function faultsAt(holder: Holder, name: RouteName): Promise<string[]> {
-    const trial = trials[name] as (typeof trials)["status"];
-    if (trial === "admin") {
+  async function findViolations(holder: Holder, name: RouteName): Promise<string[]> {
+    const routeCase = routeCases[name] as (typeof routeCases)["status"];
+    if (routeCase === "admin") {
       const { method, path } = endpoints[name];
-      const { status } = await statusOf(holder, method, path, method === "GET" ? undefined : "{");
-      const wanted = holder.role !== "admin" ? 403 : method === "GET" ? 200 : 400;
-      return status === wanted ? [] : [`status ${status}`];
+      const { status } = await sendRaw(holder, method, path, method === "GET" ? undefined : "{");
+      const expected = holder.role !== "admin" ? 403 : method === "GET" ? 200 : 400;
+      return status === expected ? [] : [`status ${status}`];
     }
-    const hasRank = ranks.indexOf(holder.role) >= ranks.indexOf(trial.role);
+    const hasRank = ranks.indexOf(holder.role) >= ranks.indexOf(routeCase.role);
     const cases = [
-      { what: "unscoped", request: trial.general, isOwn: !trial.isOfWholeCluster },
-      { what: "own namespace", request: trial.about?.(own), isOwn: true },
-      { what: "other namespace", request: trial.about?.(other), isOwn: false },
+      { label: "unscoped", request: routeCase.unscoped, isOwn: !routeCase.isClusterWide },
+      { label: "own namespace", request: routeCase.scoped?.(own), isOwn: true },
+      { label: "other namespace", request: routeCase.scoped?.(other), isOwn: false },
     ];
-    const faults: string[] = [];
-    for (const { what, request, isOwn } of cases) {
+    const violations: string[] = [];
+    for (const { label, request, isOwn } of cases) {
       if (request === undefined) continue;
-      const { code, text } = await ask(holder, name, request);
-      const isAllowed = hasRank && (isOwn || !holder.isKept);
-      const mustAnswer =
-        trial.role === "viewer" && !["getVolume", "serviceNetwork", "whyThen"].includes(name);
+      const { code, text } = await callAs(holder, name, request);
+      const isAllowed = hasRank && (isOwn || !holder.isScoped);
+      const mustSucceed =
+        routeCase.role === "viewer" && !["getVolume", "serviceNetwork", "whyThen"].includes(name);
       const isRight = isAllowed
         ? code === undefined ||
-          (!mustAnswer && !["forbidden", "internal", "unreadable"].includes(code))
+          (!mustSucceed && !["forbidden", "internal", "unreadable"].includes(code))
         : code === "forbidden";
-      if (!isRight) faults.push(`${what}: ${code ?? "answered"} ${text.slice(0, 200)}`);
+      if (!isRight) violations.push(`${label}: ${code ?? "answered"} ${text.slice(0, 200)}`);
       // A rejection may quote the request.
-      const hidden = [holder.role === "viewer" && planted, holder.isKept && isOwn && foreign];
-      for (const sign of hidden) {
-        const at = sign ? text.search(sign) : -1;
-        if (at >= 0) faults.push(`${what}: shows ${text.slice(Math.max(0, at - 120), at + 40)}`);
+      const hidden = [holder.role === "viewer" && planted, holder.isScoped && isOwn && foreign];
+      for (const pattern of hidden) {
+        const at = pattern ? text.search(pattern) : -1;
+        if (at >= 0)
+          violations.push(`${label}: shows ${text.slice(Math.max(0, at - 120), at + 40)}`);
       }
     }
-    return faults;
+    return violations;
   }
 
   await t.test(
     "[O4] every route enforces roles, hides values from viewers, and hides other namespaces",
     async (t) => {
       for (const holder of holders) {
-        const faults: string[] = [];
+        const violations: string[] = [];
         for (const name of routeNames) {
-          faults.push(...(await faultsAt(holder, name)).map((fault) => `${name} ${fault}`));
+          violations.push(
+            ...(await findViolations(holder, name)).map((violation) => `${name} ${violation}`),
+          );
         }
-        t.strictSame(faults, [], holder.name);
+        t.strictSame(violations, [], holder.name);
       }
       const { records } = await local.call("listAudit", { signal });
-      const doers = new Set(records.map(({ by }) => by?.tokenName ?? "local"));
+      const actors = new Set(records.map(({ by }) => by?.tokenName ?? "local"));
       t.strictSame(
-        [...doers].sort(),
+        [...actors].sort(),
         ["admin", "deploy", "deploy-kept", "local"],
         "no viewer changed anything",
       );
@@ -249,8 +263,8 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     async (t) => {
       await node.skein("token", "create");
       const query = { object: "", action: "", by: "", limit: 1 };
-      const asked = await viewer?.client.call("listAudit", { query, signal });
-      t.equal(asked?.records.length, 1);
+      const result = await viewer?.client.call("listAudit", { query, signal });
+      t.equal(result?.records.length, 1);
     },
   );
 
@@ -267,32 +281,32 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       "listAttention",
     ] as const;
     for (const name of valued) {
-      const { text } = await ask(admin, name, {});
+      const { text } = await callAs(admin, name, {});
       t.ok(planted.test(text) && foreign.test(text), name);
     }
-    t.match((await ask(viewer, "logs", {})).text, /web speaks/);
-    t.match((await ask(admin, "logs", {})).text, /okapi speaks/);
+    t.match((await callAs(viewer, "logs", {})).text, /web speaks/);
+    t.match((await callAs(admin, "logs", {})).text, /okapi speaks/);
   });
 
   await t.test("a viewer sees why tasks fail, without quoted values", async (t) => {
-    for (const name of Object.keys(troubled)) {
-      const { code, text } = await ask(viewer, "why", { params: { namespace: shop, name } });
+    for (const name of Object.keys(failing)) {
+      const { code, text } = await callAs(viewer, "why", { params: { namespace: shop, name } });
       t.equal(code, undefined);
       t.match(text, name === "late" ? /in use by \(another namespace\)/ : /hidden by skein/, name);
       t.notMatch(text, planted);
       t.notMatch(text, foreign);
     }
     const params = { namespace: shop, name: "web" };
-    const asked = [
-      ask(viewer, "serviceHistory", { params, query: { values: "true" } }),
-      ask(viewer, "whatIf", { body: { services: [own.spec] } }),
+    const result = [
+      callAs(viewer, "serviceHistory", { params, query: { values: "true" } }),
+      callAs(viewer, "whatIf", { body: { services: [own.spec] } }),
     ];
-    for (const { code } of await Promise.all(asked)) t.equal(code, "forbidden");
+    for (const { code } of await Promise.all(result)) t.equal(code, "forbidden");
     for (const url of ["http://okapi.localhost/", "http://okapo.localhost/"]) {
       const view = await viewer.client.call("whyUrl", { query: { url }, signal });
       t.notMatch(JSON.stringify({ ...view, url: "" }), foreign, url);
     }
-    const named = await ask(viewer, "listEvents", { query: { object: "okapi" } });
+    const named = await callAs(viewer, "listEvents", { query: { object: "okapi" } });
     t.equal(named.code, "not_found", "the same as for an unknown name");
   });
 
@@ -304,7 +318,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       { kind: "download", path: "/data" },
       { kind: "connect", port: 80 },
     ] as const;
-    const enter = async ({ client }: Holder, request: ExecSessionRequest) => {
+    const openSession = async ({ client }: Holder, request: ExecSessionRequest) => {
       const link = new ExecLink(await client.openExecStream({ signal }), systemClock);
       await link.send({ kind: "request", request }, { signal });
       const first = await link.next();
@@ -312,35 +326,35 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       return first?.kind === "error" ? first.code : first?.kind;
     };
     const bytes = Buffer.from("a piece");
-    const piece = `/v1/content/pieces/sha256:${hash("sha256", bytes)}?size=${bytes.length}`;
+    const blobPath = `/v1/content/pieces/sha256:${hash("sha256", bytes)}?size=${bytes.length}`;
     for (const holder of holders) {
-      const { role, isKept, name } = holder;
+      const { role, isScoped, name } = holder;
       for (const [task, isOwn] of [
         [mine, true],
-        [theirs, !isKept],
+        [theirs, !isScoped],
       ] as const) {
         const target = { taskId: taskId(task?.id ?? ""), stdin: false };
         const requests = kinds.map((kind) => ({ ...kind, ...target }) as ExecSessionRequest);
-        const ends = await Promise.all(requests.map((request) => enter(holder, request)));
-        const wanted = role !== "viewer" && isOwn ? "ready" : "forbidden";
+        const ends = await Promise.all(requests.map((request) => openSession(holder, request)));
+        const expected = role !== "viewer" && isOwn ? "ready" : "forbidden";
         t.strictSame(
           ends,
-          kinds.map(() => wanted),
+          kinds.map(() => expected),
           `${name} at ${task?.name}`,
         );
       }
       if (role === "viewer") {
-        const forward = await holder.type("port-forward", `${mine?.namespace}/web`, ":80");
+        const forward = await holder.run("port-forward", `${mine?.namespace}/web`, ":80");
         t.match(forward, { status: 8, stdout: /^$/, stderr: /role deploy or admin/ });
       }
       for (const path of Object.values(metricsPaths)) {
-        const { status, text } = await statusOf(holder, "GET", path);
-        t.equal(status, isKept ? 403 : 200, `${name} at ${path}`);
+        const { status, text } = await sendRaw(holder, "GET", path);
+        t.equal(status, isScoped ? 403 : 200, `${name} at ${path}`);
         t.notMatch(text, planted);
       }
-      const put = await statusOf(holder, "PUT", piece, bytes.toString());
+      const put = await sendRaw(holder, "PUT", blobPath, bytes.toString());
       t.equal(put.status, role === "viewer" ? 403 : 200, `${name} uploads a blob`);
-      t.equal((await statusOf(holder, "GET", piece)).status, role === "admin" ? 200 : 403);
+      t.equal((await sendRaw(holder, "GET", blobPath)).status, role === "admin" ? 200 : 403);
     }
   });
 
@@ -370,13 +384,13 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
         secrets: { password: { file: "password" } },
       };
       const up = (more: object, above: object = {}) =>
-        deployer.type(
+        deployer.run(
           "up",
           "-f",
           write("app/compose.yaml", { ...top, ...above, services: { app: { ...app, ...more } } }),
         );
       t.match(await up({}), { status: 0 });
-      const read = await deployer.type(
+      const read = await deployer.run(
         "exec",
         "app",
         "cat",
@@ -392,11 +406,11 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
         name: "app",
         revision: 1,
       });
-      t.match(await deployer.type("whoami"), {
+      t.match(await deployer.run("whoami"), {
         stdout: /deploy-kept\nrole +deploy\nnamespaces +shop/,
       });
-      t.match(await viewer.type("scale", "app=2"), { status: 8, stderr: /role deploy or admin/ });
-      t.match(await deployer.type("down", "-v", "-f", join(directory, "app/compose.yaml")), {
+      t.match(await viewer.run("scale", "app=2"), { status: 8, stderr: /role deploy or admin/ });
+      t.match(await deployer.run("down", "-v", "-f", join(directory, "app/compose.yaml")), {
         status: 0,
       });
     },
@@ -406,13 +420,13 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     "[M8] a dry run is checked and placed by the cluster, and starts nothing",
     async (t) => {
       const file = write("dry.yaml", { name: shop, services: { dry: { ...quick, ...hostPort } } });
-      t.match(await deployer.type("up", "--dry-run", "-f", file), { status: 0, stdout: /dry/ });
-      t.match(await deployer.type("plan", "-f", file), {
+      t.match(await deployer.run("up", "--dry-run", "-f", file), { status: 0, stdout: /dry/ });
+      t.match(await deployer.run("plan", "-f", file), {
         stdout: /18228.* in use by \(another namespace\)/,
       });
       const taken = { ...quick, "x-ingress": ["okapi.localhost/admin:80"] };
       const refused = write("dry.yaml", { name: shop, services: { dry: taken } });
-      t.match(await deployer.type("up", "--dry-run", "-f", refused), {
+      t.match(await deployer.run("up", "--dry-run", "-f", refused), {
         status: 8,
         stderr: /another namespace owns the host name/,
       });
@@ -424,25 +438,25 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
 
   await t.test("the commands in the error repair a context whose token was revoked", async (t) => {
     const env = { SKEIN_CONFIG: join(directory, "contexts.json") };
-    const type = (line: string) => capture(skein, line.split(" "), { env });
+    const run = (line: string) => capture(skein, line.split(" "), { env });
     const made = await node.json<CreatedToken>("token", "create", "--role=admin", "--name=ci");
-    await type(`ctx add prod ${address} -n ${shop} --token-file ${write("token", made.token)}`);
-    await type("ctx use prod");
-    t.match(await type("token revoke ci"), { status: 6, stderr: `Did you mean ${made.id}?` });
+    await run(`ctx add prod ${address} -n ${shop} --token-file ${write("token", made.token)}`);
+    await run("ctx use prod");
+    t.match(await run("token revoke ci"), { status: 6, stderr: `Did you mean ${made.id}?` });
     t.match(
-      await type(`token revoke ${made.id}`),
+      await run(`token revoke ${made.id}`),
       { status: 0, stdout: /^revoked/ },
       "a token can revoke itself",
     );
 
-    const { status, stderr } = await type("ls");
+    const { status, stderr } = await run("ls");
     t.equal(status, 8);
     t.notMatch(stderr, "SKEIN_TOKEN");
     const [create = "", replace = ""] = stderr.match(/(?<=: skein )[^:\n]+$/gm) ?? [];
     const here = { ...env, SKEIN_DATA_DIR: node.dataDirectory };
     const next = await capture(skein, create.replace("ROLE", "deploy").split(" "), { env: here });
-    t.match(await type(replace.replace("FILE", write("token", next.stdout))), { status: 0 });
-    t.match(await type("whoami"), { status: 0, stdout: /prod/ });
-    t.match(await type("ctx ls"), { stdout: shop }, "with its namespace");
+    t.match(await run(replace.replace("FILE", write("token", next.stdout))), { status: 0 });
+    t.match(await run("whoami"), { status: 0, stdout: /prod/ });
+    t.match(await run("ctx ls"), { stdout: shop }, "with its namespace");
   });
 });

@@ -38,22 +38,22 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     await n1.skein("down", "-n", "shop");
     await Promise.all([...nodes, lone].map((node) => node.remove()));
   });
-  const until = async (what: string, test: () => Promise<boolean | undefined>) => {
+  const until = async (description: string, test: () => Promise<boolean | undefined>) => {
     const deadline = performance.now() + 90_000;
     while (!(await test())) {
-      if (performance.now() > deadline) throw new Error(`timed out waiting for: ${what}`);
+      if (performance.now() > deadline) throw new Error(`timed out waiting for: ${description}`);
       await sleep(100);
     }
   };
-  const quorumOf = async (node: DemoNode) => (await node.get<StatusView>("/v1/status"))?.quorum;
-  const auditOf = async (node: DemoNode, query = "") =>
+  const getQuorum = async (node: DemoNode) => (await node.get<StatusView>("/v1/status"))?.quorum;
+  const listAudit = async (node: DemoNode, query = "") =>
     (await node.get<AuditView>(`/v1/audit?${query}`))?.records ?? [];
   const config = join(directory, "config/contexts.json");
-  const typeWith = (env: object, ...args: readonly string[]) =>
+  const runWith = (env: object, ...args: readonly string[]) =>
     capture(skein, args, {
       env: { SKEIN_CONFIG: config, SKEIN_HOST: "", SKEIN_DATA_DIR: "", ...env },
     });
-  const type = (...args: readonly string[]) => typeWith({}, ...args);
+  const run = (...args: readonly string[]) => runWith({}, ...args);
   const file = (password: string, context = "prod") => {
     const web = {
       ...{ image: "/bin/sleep", command: ["600"], environment: { PLAIN: password } },
@@ -73,7 +73,7 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     token: (await n1.json<CreatedToken>("token", "create")).token,
   };
   await Promise.all([n2.start(joining), n3.start(joining)]);
-  await until("three voters", async () => (await quorumOf(n1))?.votersAlive === 3);
+  await until("three voters", async () => (await getQuorum(n1))?.votersAlive === 3);
   const ci = await n1.json<CreatedToken>(
     "token",
     "create",
@@ -87,30 +87,30 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     "[M6] contexts switch between two clusters, and x-context rejects the wrong one",
     async (t) => {
       const hosts = [n3, n2, n1].map(({ address }) => address);
-      t.match(await typeWith({ SKEIN_TOKEN: ci.token }, "ctx", "add", "work", ...hosts), {
+      t.match(await runWith({ SKEIN_TOKEN: ci.token }, "ctx", "add", "work", ...hosts), {
         status: 0,
       });
-      t.match(await type("ctx", "add", "lab", lone.socketPath), { status: 0 });
+      t.match(await run("ctx", "add", "lab", lone.socketPath), { status: 0 });
       t.equal(statSync(config).mode & 0o777, 0o600);
       t.match(await n1.skein("cluster-name", "prod"), { status: 0, stdout: "prod\n" });
-      t.match(await type("config", "use-context", "lab"), { status: 0 });
-      t.match(await type("config", "get-contexts"), { stdout: /^lab +\* +\//m });
-      t.match(await type("cluster-info"), { stdout: /node +lone/ });
+      t.match(await run("config", "use-context", "lab"), { status: 0 });
+      t.match(await run("config", "get-contexts"), { stdout: /^lab +\* +\//m });
+      t.match(await run("cluster-info"), { stdout: /node +lone/ });
       const wrong = {
         status: 7,
         stderr: /targets cluster prod \(x-context\).*\(lone\)\. Nothing was changed/,
       };
       const path = file("first-value");
       for (const words of [["up"], ["down"], ["restart", "web"]]) {
-        t.match(await type("-f", path, ...words), wrong, words.join(" "));
+        t.match(await run("-f", path, ...words), wrong, words.join(" "));
       }
-      t.strictSame(await auditOf(lone), []);
-      t.match(await type("--context=work", "up", "-f", path), {
+      t.strictSame(await listAudit(lone), []);
+      t.match(await run("--context=work", "up", "-f", path), {
         status: 0,
         stderr: /in cluster prod \(n3/,
       });
-      t.match(await type("context", "use", "work"), { status: 0 });
-      t.match(await type("status"), { stdout: /^cluster +prod \(/ });
+      t.match(await run("context", "use", "work"), { status: 0 });
+      t.match(await run("status"), { stdout: /^cluster +prod \(/ });
     },
   );
 
@@ -118,12 +118,12 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
     "[O2] each change is recorded with its actor, time, address and fields, but no values",
     async (t) => {
       const beganAt = new Date().toISOString();
-      t.match(await type("up", "-f", file("second-value")), { status: 0 });
-      t.match(await type("exec", "web", "/bin/echo", "third-value"), { status: 0 });
+      t.match(await run("up", "-f", file("second-value")), { status: 0 });
+      t.match(await run("exec", "web", "/bin/echo", "third-value"), { status: 0 });
       t.match(await n2.skein("node", "label", "n1", "disk=ssd"), { status: 0 });
       await until(
         "n1 has all records",
-        async () => (await auditOf(n1, `since=${beganAt}`)).length === 3,
+        async () => (await listAudit(n1, `since=${beganAt}`)).length === 3,
       );
       const [up, exec, label] = await n1.json<AuditRecordView[]>("audit", "--since", beganAt);
       const by = { tokenId: ci.id, tokenName: "ci", from: "127.0.0.1", node: "n3" };
@@ -133,14 +133,14 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
       t.strictSame(exec?.details, ["program /bin/echo"]);
       t.strictSame(label?.by, { tokenId: null, tokenName: null, from: null, node: "n2" });
       t.notMatch(readFileSync(join(n1.dataDirectory, "audit/1/00000001.events"), "utf8"), /-value/);
-      const { stdout } = await type("audit", "--by=ci", "--action=exec", "web");
+      const { stdout } = await run("audit", "--by=ci", "--action=exec", "web");
       t.match(
         stdout,
         /^TIME.*\n\S+ +ci \(\w+\) +127\.0\.0\.1 +exec +task\/shop\/web\.1 +program \/bin\/echo\n$/,
       );
-      const typo = await type("audit", "--action=exce", "web");
+      const typo = await run("audit", "--action=exce", "web");
       t.match(typo.stderr, /^no record has that action; recorded actions: exec, up$/m);
-      t.match((await type("audit", "--until=2d")).stderr, /^no records until \d{4}-/m);
+      t.match((await run("audit", "--until=2d")).stderr, /^no records until \d{4}-/m);
       const [event] = await n1.json<EventView[]>("events", "--reason=ServiceUpdated");
       t.strictSame(event?.by, by);
     },
@@ -157,15 +157,15 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
   await t.test(
     "[O2] records survive the loss of the receiving node, and the context fails over",
     async (t) => {
-      const before = await auditOf(n3);
+      const before = await listAudit(n3);
       await n3.stop("SIGKILL");
       await until("a quorum of two", async () => {
-        const quorum = await quorumOf(n2);
+        const quorum = await getQuorum(n2);
         return quorum?.hasQuorum && quorum.votersAlive === 2;
       });
-      t.strictSame(await auditOf(n2), before);
-      t.match(await type("scale", "-d", "web=2"), { status: 0 });
-      const scales = await auditOf(n2, "action=scale");
+      t.strictSame(await listAudit(n2), before);
+      t.match(await run("scale", "-d", "web=2"), { status: 0 });
+      const scales = await listAudit(n2, "action=scale");
       t.strictSame(
         scales.map(({ by, details }) => [by?.node, ...details]),
         [["n2", "replicas 1 -> 2"]],
@@ -175,24 +175,24 @@ t.test("the audit log and contexts", { timeout: 400_000 }, async (t) => {
 
   await t.test("[O2] actions without a quorum are recorded, and survive a restart", async (t) => {
     await n2.stop("SIGKILL");
-    await until("n1 is alone", async () => (await quorumOf(n1))?.hasQuorum === false);
-    t.match(await type("scale", "web=1"), { status: 5 });
-    t.match(await type("exec", "web.1", "/bin/true"), { status: 0 });
+    await until("n1 is alone", async () => (await getQuorum(n1))?.hasQuorum === false);
+    t.match(await run("scale", "web=1"), { status: 5 });
+    t.match(await run("exec", "web.1", "/bin/true"), { status: 0 });
     const waiting = "action=queue,exec&by=ci";
-    const noted = await auditOf(n1, waiting);
+    const recorded = await listAudit(n1, waiting);
     t.strictSame(
-      noted.map(({ action }) => action),
+      recorded.map(({ action }) => action),
       ["exec", "queue", "exec"],
     );
     await n1.stop("SIGTERM");
     await Promise.all([n1.start(undefined), n2.start(undefined)]);
-    await until("n2 has all records", async () => (await auditOf(n2, waiting)).length === 3);
-    t.strictSame(await auditOf(n2, waiting), noted);
+    await until("n2 has all records", async () => (await listAudit(n2, waiting)).length === 3);
+    t.strictSame(await listAudit(n2, waiting), recorded);
     await until(
       "the queued change is committed",
-      async () => (await auditOf(n2, "action=scale")).length === 2,
+      async () => (await listAudit(n2, "action=scale")).length === 2,
     );
-    const [, agreed] = await auditOf(n2, "action=scale");
-    t.match(agreed, { by: { tokenName: "ci", from: "127.0.0.1", node: "n1" }, queuedAt: /^\d/ });
+    const [, committed] = await listAudit(n2, "action=scale");
+    t.match(committed, { by: { tokenName: "ci", from: "127.0.0.1", node: "n1" }, queuedAt: /^\d/ });
   });
 });

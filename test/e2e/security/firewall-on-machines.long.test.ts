@@ -5,34 +5,36 @@ import type { FirewallView, OpenPort } from "../../../src/api/contract/index.ts"
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { neighbour } from "../machines.ts";
-import { Cluster, clusterUnavailable, numbers } from "../names/cluster.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
 import { outsidePort } from "../names/outside.ts";
-import { probeImage, probing } from "../names/probe.ts";
+import { probeImage, probeService } from "../names/probe.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? (!existsSync("/usr/sbin/ufw") && "needs ufw");
 const timeout = 600_000;
 
-type Told = Record<"ports" | "open" | "close", OpenPort[]> & { nodes: { address: string }[] };
+type HookPayload = Record<"ports" | "open" | "close", OpenPort[]> & {
+  nodes: { address: string }[];
+};
 
 t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
   const hook = join(shortDirectory(t), "hook");
   writeFileSync(hook, '#!/bin/sh\ncat >>"$0.log"\n', { mode: 0o755 });
-  const told = (): Told[] =>
+  const hookPayloads = (): HookPayload[] =>
     readFileSync(`${hook}.log`, "utf8")
       .trim()
       .split("\n")
       .map((line) => JSON.parse(line));
-  const cluster = await Cluster.start(t, { firstDaemon: [`--firewall-hook=${hook}`] });
-  const { machines, watch, directory, probes } = cluster;
+  const cluster = await ProbeCluster.start(t, { firstDaemon: [`--firewall-hook=${hook}`] });
+  const { hosts, watch, directory, probes } = cluster;
   const outside = cluster.on(neighbour.number);
-  const at = (number: number, port: number) => `${machines.address(number)}:${port}`;
+  const at = (number: number, port: number) => `${hosts.address(number)}:${port}`;
   const isOpen = async (number: number, port: number, protocol?: "udp") =>
-    (await outside.call(at(number, port), protocol)).error === undefined;
+    (await outside.connect(at(number, port), protocol)).error === undefined;
   const firewall = (number: number, ...args: string[]) =>
-    machines.skeinJson<FirewallView>(number, "firewall", ...args);
+    hosts.skeinJson<FirewallView>(number, "firewall", ...args);
   const sh = (number: number, line: string) => cluster.run(number, "sh", "-ec", line);
   const start = (number: number, ...argv: string[]) =>
-    machines.spawn(number, argv, { logFile: join(directory, "programs") });
+    hosts.spawn(number, argv, { logFile: join(directory, "programs") });
   const rules = (number: number) => sh(number, "nft list table inet skein_firewall");
 
   // Start processes that Skein does not manage. SSH is recognised by its process name.
@@ -40,13 +42,13 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
   start(1, join(directory, "sshd"), "serve", "ssh", "2222");
   for (const number of numbers) start(number, join(probes, "musl"), "serve", "own", "9000", "9100");
   await sh(1, `docker run -d -p 9200:7000 ${probeImage} /musl serve stranger 7000`);
-  for (const port of [2222, 9000, 9200]) await cluster.untilAnswers(outside, at(1, port));
+  for (const port of [2222, 9000, 9200]) await cluster.untilReachable(outside, at(1, port));
   using earlier = outside.hold(at(1, 9000), "tcp");
-  await earlier.say("before");
+  await earlier.send("before");
 
   // Its confirmation period elapses while the other hosts are tested.
   await firewall(3, "enable");
-  await machines.signalDaemon(3, "SIGKILL");
+  await hosts.signalDaemon(3, "SIGKILL");
   t.notOk(await isOpen(3, 9000), "unconfirmed rules stay active without the daemon");
 
   for (const number of [1, 2]) {
@@ -55,10 +57,10 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
   }
   const ports = ["8080:7000", "8053:7000/udp", "7001"];
   const services = {
-    web: probing("serve web 7000 7001", [1], { ports, "x-ingress": ["web.test:7000"] }),
-    db: probing("serve db 7000", [2]),
+    web: probeService("serve web 7000 7001", [1], { ports, "x-ingress": ["web.test:7000"] }),
+    db: probeService("serve db 7000", [2]),
   };
-  const said = await cluster.up("shop", { services });
+  const output = await cluster.up("shop", { services });
 
   await t.test(
     "[F5] only published ports, the cluster port and SSH are open",
@@ -70,11 +72,11 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
       t.ok((await isOpen(2, 8080)) && (await isOpen(2, 8053, "udp")), "through another node");
       const others = [isOpen(1, 9000), isOpen(1, 9100, "udp"), isOpen(1, 9200)];
       t.strictSame(await Promise.all(others), [false, false, false]);
-      t.has(await earlier.say("after"), { text: "after" }, "an open connection stays");
+      t.has(await earlier.send("after"), { text: "after" }, "an open connection stays");
       const web = await cluster.inside("shop/web");
-      t.has(await web.call("db:7000"), { by: "db" }, "service discovery works");
+      t.has(await web.connect("db:7000"), { by: "db" }, "service discovery works");
       t.has(
-        await web.call(at(neighbour.number, outsidePort)),
+        await web.connect(at(neighbour.number, outsidePort)),
         { by: "outside" },
         "outbound connections work",
       );
@@ -82,14 +84,14 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
   );
 
   await t.test("[F12] the hook receives the open ports and the nodes' addresses", async (t) => {
-    t.match(said, "8080");
-    const last = told().at(-1);
+    t.match(output, "8080");
+    const last = hookPayloads().at(-1);
     t.strictSame(last?.ports, (await firewall(1, "status")).ports);
     t.strictSame(
       last?.nodes.map(({ address }) => address),
-      numbers.map((number) => machines.address(number)),
+      numbers.map((number) => hosts.address(number)),
     );
-    t.ok(told().some(({ open }) => open.some(({ first }) => first === 8080)));
+    t.ok(hookPayloads().some(({ open }) => open.some(({ first }) => first === 8080)));
   });
 
   await t.test(
@@ -111,9 +113,9 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
 
   await t.test("unconfirmed rules expire, even without a daemon", { timeout }, async (t) => {
     await watch.until("the port is open again", 60_000, () => isOpen(3, 9000));
-    machines.startDaemon(3);
-    await cluster.untilWhole();
-    t.match(await machines.skein(3, "firewall", "confirm"), {
+    hosts.startDaemon(3);
+    await cluster.untilHealthy();
+    t.match(await hosts.skein(3, "firewall", "confirm"), {
       stderr: /No firewall rules are awaiting confirmation/,
     });
     await watch.until(
@@ -127,12 +129,12 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
     "confirmed rules outlive the daemon, and are restored when it starts",
     { timeout },
     async (t) => {
-      await machines.signalDaemon(2, "SIGTERM");
+      await hosts.signalDaemon(2, "SIGTERM");
       t.notOk(await isOpen(2, 9000));
       await sh(2, "nft delete table inet skein_firewall");
-      machines.startDaemon(2);
-      await cluster.untilWhole();
-      await cluster.untilAnswers(outside, at(2, 8080));
+      hosts.startDaemon(2);
+      await cluster.untilHealthy();
+      await cluster.untilReachable(outside, at(2, 8080));
       t.strictSame([await isOpen(2, 9000), await isOpen(2, 9100)], [false, true]);
     },
   );
@@ -142,7 +144,7 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
     await cluster.skein("rm", "shop/web");
     await watch.until("the rule is gone", 10_000, async () => !(await rules(1)).includes("8080"));
     await watch.until("the hook is called", 10_000, () =>
-      told().some(({ close }) => close.some(({ first }) => first === 8080)),
+      hookPayloads().some(({ close }) => close.some(({ first }) => first === 8080)),
     );
     t.comment(await cluster.skein("firewall", "disable"));
     t.ok(await isOpen(1, 9200), "disabling the firewall reopens the port");

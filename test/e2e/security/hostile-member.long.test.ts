@@ -38,9 +38,9 @@ type Member = {
 };
 
 /** Builds a report that is identified by its CPU capacity. */
-function report(of: NodeId, cpuMillis: number): Uint8Array {
+function report(owner: NodeId, cpuMillis: number): Uint8Array {
   return encodeReport({
-    nodeId: of,
+    nodeId: owner,
     skeinVersion: "0.1.0",
     runtime: "process",
     runtimeVersion: "1",
@@ -69,23 +69,23 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
   const daemonId = nodeId((await listed())[0]?.id ?? "");
   const capacityOf = async (node: NodeId) =>
     (await daemon.get<NodeDetail>(`/v1/nodes/${node}`))?.cpu.capacityMillis;
-  const until = async (what: string, test: () => Promise<boolean>) => {
+  const until = async (description: string, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
       if (performance.now() - from > 30_000)
-        throw new Error(`timed out after 30 s waiting for: ${what}`);
+        throw new Error(`timed out after 30 s waiting for: ${description}`);
       await sleep(100);
     }
   };
 
   const seed = `${daemon.address}:7946`;
   const ports = await freePorts(3);
-  const enter = async (name: string, place: number): Promise<Member> => {
+  const joinMember = async (name: string, index: number): Promise<Member> => {
     const identity = await loadOrCreateIdentity(mkdtempSync(join(directory, name)));
-    const port = ports[place] ?? 0;
+    const port = ports[index] ?? 0;
     const advertise = `127.0.0.1:${port}`;
     const signal = AbortSignal.timeout(30_000);
-    const wanted = {
+    const options = {
       seeds: [seed],
       token,
       name,
@@ -95,7 +95,7 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
       rules: maxClusterVersion,
       signal,
     };
-    const { credentials } = await joinCluster({ identity, ...wanted });
+    const { credentials } = await joinCluster({ identity, ...options });
     const members = new Cell<ReadonlySet<NodeId>>(new Set([identity.nodeId, daemonId]));
     const network = await startLibp2pNetwork({
       ...{ identity, credentials, members, clock: systemClock, random: systemRandom },
@@ -106,17 +106,17 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
     cleanup.use(network);
     return { id: identity.nodeId, network, signer: createNodeSigner(identity), members };
   };
-  const victim = await enter("victim", 0);
-  const liar = await enter("liar", 1);
-  const witness = await enter("witness", 2);
-  const everybody = new Set([daemonId, victim.id, liar.id, witness.id]);
-  const heard: Message[] = [];
-  for (const member of [victim, liar, witness]) {
+  const victim = await joinMember("victim", 0);
+  const attacker = await joinMember("liar", 1);
+  const witness = await joinMember("witness", 2);
+  const everybody = new Set([daemonId, victim.id, attacker.id, witness.id]);
+  const received: Message[] = [];
+  for (const member of [victim, attacker, witness]) {
     member.members.set(everybody);
     if (member !== victim) member.network.subscribe(stateTopic, () => undefined);
   }
-  liar.network.host.services.pubsub.addEventListener("message", ({ detail }) => {
-    if (detail.type === "signed" && detail.from.toString() === victim.id) heard.push(detail);
+  attacker.network.host.services.pubsub.addEventListener("message", ({ detail }) => {
+    if (detail.type === "signed" && detail.from.toString() === victim.id) received.push(detail);
   });
   const gossip: Gossip = await startGossip({
     ...{ network: victim.network, signer: victim.signer, admitted: victim.members },
@@ -127,12 +127,12 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
   cleanup.use(gossip);
   const signal = AbortSignal.timeout(300_000);
   const isLinked = async () =>
-    [victim, liar, witness].every(({ network }) => network.connected.get().has(daemonId));
+    [victim, attacker, witness].every(({ network }) => network.connected.get().has(daemonId));
   await until("all are connected with the daemon", isLinked);
 
   gossip.publish(report(victim.id, 1_111));
   await until("the first record", async () => (await capacityOf(victim.id)) === 1_111);
-  await until("the attacker has received it", async () => heard.length > 0);
+  await until("the attacker has received it", async () => received.length > 0);
   const recordedAtMs = performance.now();
   gossip.publish(report(victim.id, 2_222));
   await until("the second record", async () => (await capacityOf(victim.id)) === 2_222);
@@ -153,13 +153,13 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
     return { ...record, signature: member.signer.sign(recordSigningBytes(record)) };
   };
   const forged = { owner: victim.id, epoch: 50, version: 1, body: report(victim.id, 6_666) };
-  const byLiar = liar.signer.sign(recordSigningBytes(forged));
+  const attackerSignature = attacker.signer.sign(recordSigningBytes(forged));
 
   await t.test("forged records are rejected over both sync and pubsub", async (t) => {
-    const held = (await exchange(liar, [])).records.find(({ owner }) => owner === victim.id);
+    const held = (await exchange(attacker, [])).records.find(({ owner }) => owner === victim.id);
     if (held === undefined) throw new Error("the daemon holds the victim's record");
     for (const record of [
-      { ...forged, signature: byLiar },
+      { ...forged, signature: attackerSignature },
       { ...forged, signature: held.signature },
       { ...forged, signature: new Uint8Array(64) },
       { ...forged, signature: new Uint8Array() },
@@ -168,16 +168,19 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
       { ...held, version: held.version + 1 },
       { ...held, body: report(victim.id, 6_666), version: held.version + 1 },
     ]) {
-      await exchange(liar, [record]).catch(() => undefined);
-      const body = encodeGossip({ kind: "record", record: { signature: byLiar, ...record } });
-      await liar.network.publish(stateTopic, body);
+      await exchange(attacker, [record]).catch(() => undefined);
+      const body = encodeGossip({
+        kind: "record",
+        record: { signature: attackerSignature, ...record },
+      });
+      await attacker.network.publish(stateTopic, body);
       // The attacker's own record is accepted, which shows that the forgeries were processed.
-      const mark = 3_000 + heard.length + Math.floor(performance.now() % 1_000_000);
-      await exchange(liar, [own(liar, Date.now(), mark)]);
-      await until("its own record", async () => (await capacityOf(liar.id)) === mark);
+      const mark = 3_000 + received.length + Math.floor(performance.now() % 1_000_000);
+      await exchange(attacker, [own(attacker, Date.now(), mark)]);
+      await until("its own record", async () => (await capacityOf(attacker.id)) === mark);
       t.equal(await capacityOf(victim.id), 2_222);
     }
-    const after = (await exchange(liar, [])).records.find(({ owner }) => owner === victim.id);
+    const after = (await exchange(attacker, [])).records.find(({ owner }) => owner === victim.id);
     t.strictSame(after, held, "the forgery is not forwarded");
   });
 
@@ -187,7 +190,7 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
     "a replay of the victim's two-minute-old message is ignored",
     { skip },
     async (t) => {
-      const [first] = heard;
+      const [first] = received;
       if (first?.type !== "signed") throw new Error("expected a recorded message from the victim");
       const seen = new Promise<void>((resolve) => {
         witness.network.host.services.pubsub.addEventListener("message", ({ detail }) => {
@@ -195,7 +198,7 @@ t.test("a member that forges another's records", { timeout: 390_000 }, async (t)
         });
       });
       await sleep(Math.max(0, recordedAtMs + seenMs + 5_000 - performance.now()));
-      const { pubsub } = liar.network.host.services;
+      const { pubsub } = attacker.network.host.services;
       if (!("sendRpc" in pubsub) || typeof pubsub.sendRpc !== "function")
         throw new Error("pubsub has no sendRpc");
       const seqno = Buffer.alloc(8);

@@ -19,7 +19,7 @@ import { shortDirectory } from "../directory.ts";
 /** Sends malformed traffic from unauthenticated peers to the cluster port of real daemons. */
 
 const floodConnections = isLong ? 12_000 : 3_000;
-const atOnce = 1_500;
+const concurrency = 1_500;
 /** The memory growth allowed for each process under attack. */
 const maxGrowthMb = 120;
 
@@ -28,7 +28,7 @@ const noise = Buffer.from("\x07/noise\n", "latin1");
 const tlsHello = (length: number) => Buffer.from([0x16, 3, 1, length >> 8, length & 0xff, 1]);
 
 /** Process ids whose command line names this directory: the daemon and its proxy. */
-function processesOf(directory: string): ReadonlyMap<string, number> {
+function findProcesses(directory: string): ReadonlyMap<string, number> {
   const found = new Map<string, number>();
   for (const entry of readdirSync("/proc")) {
     if (!/^\d+$/.test(entry)) continue;
@@ -124,27 +124,27 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
   t.teardown(async () => {
     await Promise.all([n1.remove(), n2.remove()]);
   });
-  const nodesOf = async (on: DemoNode = n1) => (await on.get<NodeView[]>("/v1/nodes")) ?? [];
+  const listNodes = async (on: DemoNode = n1) => (await on.get<NodeView[]>("/v1/nodes")) ?? [];
   await n1.start(undefined);
   const { token } = await n1.json<CreatedToken>("token", "create");
   await n2.start({ seed: `${n1.address}:7946`, token });
-  while (!((await nodesOf()).filter(({ status }) => status === "ready").length === 2)) {
+  while (!((await listNodes()).filter(({ status }) => status === "ready").length === 2)) {
     await sleep(100);
   }
-  const pids = processesOf(n1.dataDirectory);
+  const pids = findProcesses(n1.dataDirectory);
   t.strictSame([...pids.keys()].sort(), ["daemon", "proxy"]);
 
   /** Checks that the members stay connected and their memory stays bounded while `work` runs. */
-  const under = async (t: Test, work: () => Promise<void>): Promise<void> => {
+  const assertStableDuring = async (t: Test, work: () => Promise<void>): Promise<void> => {
     const before = new Map([...pids].map(([kind, pid]) => [kind, residentMib(pid)]));
-    const most = new Map(before);
+    const peak = new Map(before);
     const states = new Set<string>();
     let isOver = false;
     const watching = (async () => {
       while (!isOver) {
         for (const [kind, pid] of pids)
-          most.set(kind, Math.max(most.get(kind) ?? 0, residentMib(pid)));
-        for (const { name, status } of await nodesOf()) states.add(`${name} ${status}`);
+          peak.set(kind, Math.max(peak.get(kind) ?? 0, residentMib(pid)));
+        for (const { name, status } of await listNodes()) states.add(`${name} ${status}`);
         await sleep(200);
       }
     })();
@@ -153,15 +153,15 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
     await watching;
     t.strictSame([...states].sort(), ["n1 ready", "n2 ready"], "the members stay connected");
     for (const [kind] of pids) {
-      const [from, to] = [before.get(kind) ?? 0, most.get(kind) ?? 0];
+      const [from, to] = [before.get(kind) ?? 0, peak.get(kind) ?? 0];
       t.comment(`${kind}: ${from} MB before, ${to} MB at peak`);
       t.ok(to - from < maxGrowthMb, `the ${kind} grew by ${to - from} MB`);
     }
-    t.strictSame(processesOf(n1.dataDirectory), pids, "no process has exited");
+    t.strictSame(findProcesses(n1.dataDirectory), pids, "no process has exited");
   };
 
   await t.test("connections with an invalid protocol are closed in time", async (t) => {
-    await under(t, async () => {
+    await assertStableDuring(t, async () => {
       const ends = await Promise.all(
         frames.map(async ([name, send]) => [name, await attack(n1.address, send)] as const),
       );
@@ -180,7 +180,7 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
       self: identity.nodeId,
       nowMs: systemClock.now(),
     });
-    await under(t, async () => {
+    await assertStableDuring(t, async () => {
       const connection = await dial();
       const refused: readonly (readonly [string, string, Uint8Array])[] = [
         [
@@ -215,7 +215,7 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
       t.ok(await Promise.race([isClosed, isLate]), "its connection is closed");
       late.abort();
     });
-    t.notOk((await nodesOf()).some(({ id }) => id === identity.nodeId));
+    t.notOk((await listNodes()).some(({ id }) => id === identity.nodeId));
   });
 
   await t.test(`a flood of ${floodConnections} unauthenticated connections`, async (t) => {
@@ -228,7 +228,7 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
       (socket) => socket.write(header),
     ];
     const startedAt = performance.now();
-    await under(t, async () => {
+    await assertStableDuring(t, async () => {
       let next = 0;
       let stillOpen = 0;
       const one = async () => {
@@ -240,7 +240,7 @@ t.test("unauthenticated peers on the cluster port", { timeout: 400_000 }, async 
           if ((await attack(n1.address, send, { from })) === "open") stillOpen += 1;
         }
       };
-      await Promise.all(Array.from({ length: atOnce }, one));
+      await Promise.all(Array.from({ length: concurrency }, one));
       t.equal(stillOpen, 0, "all connections are closed");
     });
     t.comment(`${Math.round(performance.now() - startedAt)} ms`);

@@ -19,7 +19,7 @@ function open(address: string): tls.TLSSocket {
 }
 
 /** Returns the serial number and expiry of the certificate that a node presents. */
-async function shown(address: string): Promise<{ serial: string; untilMs: number }> {
+async function fetchCertificate(address: string): Promise<{ serial: string; untilMs: number }> {
   const socket = open(address);
   await new Promise((resolve) => socket.once("secureConnect", resolve));
   const { serialNumber, valid_to } = socket.getPeerCertificate();
@@ -52,9 +52,9 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
   const kept = open(n2.address);
   t.teardown(() => kept.destroy());
   await new Promise((resolve) => kept.once("secureConnect", resolve));
-  let answers = 0;
+  let responses = 0;
   kept.on("data", (chunk: Buffer) => {
-    if (chunk.toString("latin1").startsWith("HTTP/1.1 200")) answers += 1;
+    if (chunk.toString("latin1").startsWith("HTTP/1.1 200")) responses += 1;
   });
   let isClosed = false;
   kept.on("close", () => {
@@ -66,15 +66,15 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
     [n2, new Set()],
   ]);
   const startedAt = performance.now();
-  let asked = 0;
+  let requests = 0;
   while (performance.now() - startedAt < 3 * lifetimeMs) {
     for (const node of [n1, n2]) {
-      const { serial, untilMs } = await shown(node.address);
+      const { serial, untilMs } = await fetchCertificate(node.address);
       seen.get(node)?.add(serial);
       if (untilMs <= Date.now()) t.fail(`${node.name} presents an expired certificate`);
     }
     kept.write(`GET /v1/status HTTP/1.1\r\nhost: x\r\nauthorization: Bearer ${bearer}\r\n\r\n`);
-    asked += 1;
+    requests += 1;
     await sleep(500);
   }
   for (const [node, serials] of seen) {
@@ -82,7 +82,7 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
     t.ok(serials.size >= 4, `${node.name} renewed its certificate repeatedly`);
   }
   t.notOk(isClosed, "an open connection stays");
-  t.ok(answers >= asked - 1, `${answers} responses to ${asked} requests on it`);
+  t.ok(responses >= requests - 1, `${responses} responses to ${requests} requests on it`);
   const nodes = (await n1.get<NodeView[]>("/v1/nodes")) ?? [];
   t.strictSame(
     nodes.map(({ name, status }) => [name, status]),
@@ -92,8 +92,8 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
     ],
   );
   const { warnings = [] } = (await n2.get<StatusView>("/v1/status")) ?? {};
-  const onTrust = warnings.filter((line) => !line.includes("a write to the replicated log"));
-  t.strictSame(onTrust, [], "no warnings, except for a slow disk");
+  const otherWarnings = warnings.filter((line) => !line.includes("a write to the replicated log"));
+  t.strictSame(otherWarnings, [], "no warnings, except for a slow disk");
 
   await t.test("nodes reconnect after downtime longer than the certificate lifetime", async (t) => {
     await n1.stop("SIGTERM");
@@ -104,7 +104,7 @@ t.test("certificates are renewed in place", { timeout: 200_000 }, async (t) => {
     for (;;) {
       const list = (await n1.get<NodeView[]>("/v1/nodes")) ?? [];
       const isReady = list.length === 2 && list.every(({ status }) => status === "ready");
-      const ends = await Promise.all([n1, n2].map(({ address }) => shown(address)));
+      const ends = await Promise.all([n1, n2].map(({ address }) => fetchCertificate(address)));
       if (isReady && ends.every(({ untilMs }) => untilMs > Date.now())) break;
       if (performance.now() - from > 30_000) throw new Error("the nodes did not reconnect");
       await sleep(100);

@@ -4,21 +4,21 @@ import { join } from "node:path";
 import t from "tap";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /** Captures all traffic between one node and the others, and searches it for markers. */
 
 const skip =
-  machinesUnavailable() ?? (spawnSync("which", ["tcpdump"]).status !== 0 && "needs tcpdump");
+  testHostsUnavailable() ?? (spawnSync("which", ["tcpdump"]).status !== 0 && "needs tcpdump");
 const numbers = [1, 2, 3];
 const seed = "10.98.0.1:7946";
 /** Lower case, so that it is a service's name too. */
 const marker = "needle4711";
 
 t.test("traffic between nodes is encrypted", { skip, timeout: 300_000 }, async (t) => {
-  await using machines = await Machines.start(3);
-  const watch = new Watch(t, machines, numbers);
+  await using hosts = await TestHosts.start(3);
+  const watch = new ClusterObserver(t, hosts, numbers);
   const directory = shortDirectory(t);
   const composeFile = join(directory, "compose.yaml");
   const serve = `echo log-${marker}; echo $$(hostname) $$VERSION > /www/index.html; exec httpd -f -p 80 -h /www`;
@@ -42,7 +42,7 @@ services:
   async function capture(name: string): Promise<() => Promise<Buffer>> {
     const file = join(directory, `${name}.pcap`);
     const logFile = join(directory, `${name}.log`);
-    const others = `host ${machines.address(1)} or host ${machines.address(3)}`;
+    const others = `host ${hosts.address(1)} or host ${hosts.address(3)}`;
     const command = [
       "tcpdump",
       "--immediate-mode",
@@ -57,13 +57,13 @@ services:
       file,
       others,
     ];
-    const child = machines.spawn(2, command, { logFile });
+    const child = hosts.spawn(2, command, { logFile });
     await watch.until("the capture runs", 10_000, () => {
       return existsSync(logFile) && readFileSync(logFile, "utf8").includes("listening on");
     });
     return async () => {
       const ended = new Promise((resolve) => child.once("exit", resolve));
-      machines.exec(2, ["pkill", "-INT", "-f", file]);
+      hosts.exec(2, ["pkill", "-INT", "-f", file]);
       await ended;
       return readFileSync(file);
     };
@@ -72,33 +72,33 @@ services:
   const stop = await capture("cluster");
   const secrets: string[] = [];
   await t.test("the marker passes through gossip, Raft, container logs and requests", async (t) => {
-    machines.startDaemon(1);
+    hosts.startDaemon(1);
     await watch.until("the first daemon responds", 20_000, async () => {
       return (await watch.nodes(1)).length === 1;
     });
     for (const number of [2, 3]) {
-      const token = (await machines.skein(1, "token", "create")).stdout.trim();
+      const token = (await hosts.skein(1, "token", "create")).stdout.trim();
       secrets.push(token, token.split(".").at(-1) ?? token);
-      machines.startDaemon(number, "--join", seed, "--token", token);
+      hosts.startDaemon(number, "--join", seed, "--token", token);
     }
     await watch.until("three ready voters", 40_000, async () => {
       return (await watch.seesAllReady(2)) && (await watch.voters(2)) === 3;
     });
-    const up = await machines.skein(1, "up", "--detach", "-f", composeFile);
+    const up = await hosts.skein(1, "up", "--detach", "-f", composeFile);
     t.equal(up.status, 0, up.stderr);
     await watch.until("three replicas run", 60_000, () => watch.allContainers().length === 3);
     await watch.until("every node knows by gossip why the other cannot run", 20_000, async () => {
       const from = (await watch.leader(2)) === 2 ? 1 : 2;
-      const list = await machines.skeinJson<ServiceView[]>(from, "ls");
+      const list = await hosts.skeinJson<ServiceView[]>(from, "ls");
       return JSON.stringify(list).includes(`node.labels.disk == ${marker}`);
     });
     await watch.until("all three replicas respond through host 1", 30_000, async () => {
-      const target = { host: machines.address(1), port: 8080 };
-      const answers = await machines.request([target], 12);
-      const bodies = answers.map(({ body }) => body ?? "");
+      const target = { host: hosts.address(1), port: 8080 };
+      const responses = await hosts.request([target], 12);
+      const bodies = responses.map(({ body }) => body ?? "");
       return bodies.every((body) => body.includes(marker)) && new Set(bodies).size === 3;
     });
-    const logs = await machines.skein(1, "logs", "-n", "shop", marker);
+    const logs = await hosts.skein(1, "logs", "-n", "shop", marker);
     t.equal(logs.stdout.split(`log-${marker}`).length - 1, 3, "logs from all three nodes");
   });
 
@@ -111,9 +111,9 @@ services:
 
   await t.test("control: the capture detects plaintext", async (t) => {
     const stopControl = await capture("control");
-    const { status, stdout } = machines.exec(1, [
+    const { status, stdout } = hosts.exec(1, [
       ...["busybox", "wget", "-q", "-O", "-"],
-      `http://${machines.address(2)}:8080/`,
+      `http://${hosts.address(2)}:8080/`,
     ]);
     t.equal(status, 0);
     t.match(stdout, marker);

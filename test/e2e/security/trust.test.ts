@@ -24,26 +24,26 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     await Promise.all(all.map((each) => each.remove()));
   });
 
-  const until = async (what: string, limitMs: number, test: () => Promise<boolean>) => {
+  const until = async (description: string, limitMs: number, test: () => Promise<boolean>) => {
     const from = performance.now();
     while (!(await test())) {
       if (performance.now() - from > limitMs)
-        throw new Error(`timed out after ${limitMs} ms waiting for: ${what}`);
+        throw new Error(`timed out after ${limitMs} ms waiting for: ${description}`);
       await sleep(50);
     }
     const tookMs = Math.round(performance.now() - from);
-    t.comment(`${what}: after ${tookMs} ms`);
+    t.comment(`${description}: after ${tookMs} ms`);
     return tookMs;
   };
-  const nodesOf = async (on: DemoNode) => (await on.get<NodeView[]>("/v1/nodes")) ?? [];
+  const listNodes = async (on: DemoNode) => (await on.get<NodeView[]>("/v1/nodes")) ?? [];
   const holdsKey = ({ dataDirectory }: DemoNode) =>
     existsSync(join(dataDirectory, "cluster-key.json"));
-  const votersOf = async (on: DemoNode) =>
-    (await nodesOf(on)).filter(({ role }) => role !== "follower" && role !== "learner").length;
+  const countVoters = async (on: DemoNode) =>
+    (await listNodes(on)).filter(({ role }) => role !== "follower" && role !== "learner").length;
   const token = async (...args: readonly string[]) =>
     await n1.json<CreatedToken>("token", "create", ...args);
   /** Starts a daemon that is expected to exit. */
-  const refused = async (
+  const tryJoin = async (
     from: Pick<DemoNode, "name" | "address" | "dataDirectory">,
     environment: Readonly<Record<string, string>>,
   ) =>
@@ -58,7 +58,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     );
 
   await n1.start(undefined);
-  await until("the first node leads", 20_000, async () => (await votersOf(n1)) === 1);
+  await until("the first node leads", 20_000, async () => (await countVoters(n1)) === 1);
 
   await t.test(
     "a join without a valid token is rejected with the reason, and leaves no state",
@@ -85,7 +85,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
         ["an API token", { SKEIN_TOKEN: admin.token }, 8, /an API token, not a join token/],
       ];
       for (const [name, environment, status, message] of cases) {
-        const result = await refused(n2, environment);
+        const result = await tryJoin(n2, environment);
         t.equal(result.status, status, `${name}: ${result.stderr}`);
         t.match(result.stderr, message, name);
         t.notOk(existsSync(join(n2.dataDirectory, "credentials.json")), name);
@@ -93,7 +93,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
           t.notOk(result.stderr.includes(secret.token), `${name}: the token is not printed`);
         }
       }
-      t.equal((await nodesOf(n1)).length, 1);
+      t.equal((await listNodes(n1)).length, 1);
     },
   );
 
@@ -101,7 +101,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     const foreign = node(9, "elsewhere");
     await foreign.start(undefined);
     const theirs = await foreign.json<CreatedToken>("token", "create");
-    const result = await refused(n2, { SKEIN_TOKEN: theirs.token });
+    const result = await tryJoin(n2, { SKEIN_TOKEN: theirs.token });
     t.equal(result.status, 8, result.stderr);
     t.match(result.stderr, /not a member of the cluster/);
     await foreign.remove();
@@ -112,12 +112,12 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     async (t) => {
       const once = await token("--uses", "1");
       await n2.start({ seed, token: once.token });
-      const second = await refused(n3, { SKEIN_TOKEN: once.token });
+      const second = await tryJoin(n3, { SKEIN_TOKEN: once.token });
       t.equal(second.status, 8);
       t.match(second.stderr, /no uses left/);
       t.match((await n1.skein("token", "ls")).stdout, new RegExp(`${once.id}.* used up`));
       await n3.start({ seed, token: (await token()).token });
-      await until("three voters", 30_000, async () => (await votersOf(n1)) === 3);
+      await until("three voters", 30_000, async () => (await countVoters(n1)) === 3);
       await until("each voter holds the cluster key", 10_000, async () =>
         [n1, n2, n3].every(holdsKey),
       );
@@ -129,9 +129,9 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   );
 
   await t.test("a live node can be removed only by force, and exits immediately", async (t) => {
-    const gentle = await n1.skein("node", "rm", "n3");
-    t.equal(gentle.status, 7);
-    t.match(gentle.stderr, /n3 is alive.*drain n3.*--force n3/);
+    const unforced = await n1.skein("node", "rm", "n3");
+    t.equal(unforced.status, 7);
+    t.match(unforced.stderr, /n3 is alive.*drain n3.*--force n3/);
     const ended = n3.ended();
     const startedAt = performance.now();
     const forced = await n1.skein("node", "rm", "--force", "n3");
@@ -141,9 +141,13 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     t.comment(`n3 ended ${Math.round(tookMs)} ms after the command began`);
     t.match(readFileSync(`${n3.dataDirectory}.log`, "utf8"), /removed from its cluster/);
     for (const on of [n1, n2]) {
-      await until(`${on.name} lists two`, 5_000, async () => (await nodesOf(on)).length === 2);
+      await until(`${on.name} lists two`, 5_000, async () => (await listNodes(on)).length === 2);
     }
-    await until("one of the two nodes is a voter", 20_000, async () => (await votersOf(n1)) === 1);
+    await until(
+      "one of the two nodes is a voter",
+      20_000,
+      async () => (await countVoters(n1)) === 1,
+    );
     t.notOk(holdsKey(n3), "the removed node has deleted the cluster key");
     await until(
       "the demoted voter has deleted it too",
@@ -153,13 +157,13 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
   });
 
   await t.test("a removed node cannot rejoin with its old data directory", async (t) => {
-    const again = await refused(n3, {});
+    const again = await tryJoin(n3, {});
     t.equal(again.status, 8, again.stderr);
     t.match(again.stderr, /removed from its cluster.*new token/s);
     rmSync(join(n3.dataDirectory, "removed"));
-    const forgetful = await refused(n3, {});
-    t.equal(forgetful.status, 8, "even without its removal marker");
-    t.equal((await nodesOf(n1)).length, 2);
+    const withoutMarker = await tryJoin(n3, {});
+    t.equal(withoutMarker.status, 8, "even without its removal marker");
+    t.equal((await listNodes(n1)).length, 2);
   });
 
   await t.test("a reinstalled node can rejoin under its old name with a new token", async (t) => {
@@ -169,24 +173,24 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
     // The seed is not a voter, so it forwards the request.
     await n4.start({ seed: `${follower.address}:7946`, token: text });
     await n4.remove();
-    const anew = node(5, "n4");
-    const early = await refused(
-      { name: "n4", address: anew.address, dataDirectory: join(directory, "other") },
+    const reinstalled = node(5, "n4");
+    const early = await tryJoin(
+      { name: "n4", address: reinstalled.address, dataDirectory: join(directory, "other") },
       { SKEIN_TOKEN: text },
     );
     t.equal(early.status, 8, early.stderr);
     t.match(early.stderr, /node rm --force n4/, "the error gives the remedy");
     await until("n4 is failed or left", 30_000, async () =>
-      (await nodesOf(n1)).some(({ name, status }) => name === "n4" && status !== "ready"),
+      (await listNodes(n1)).some(({ name, status }) => name === "n4" && status !== "ready"),
     );
     const removed = await n1.skein("node", "rm", "--force", "n4");
     t.equal(removed.status, 0, removed.stderr);
     rmSync(n4.dataDirectory, { recursive: true });
-    await anew.start({ seed, token: text });
+    await reinstalled.start({ seed, token: text });
     await until("n4 is ready again", 20_000, async () =>
-      (await nodesOf(n1)).some(({ name, status }) => name === "n4" && status === "ready"),
+      (await listNodes(n1)).some(({ name, status }) => name === "n4" && status === "ready"),
     );
-    await until("three voters again", 30_000, async () => (await votersOf(n1)) === 3);
+    await until("three voters again", 30_000, async () => (await countVoters(n1)) === 3);
     t.ok((await n1.get<StatusView>("/v1/status"))?.quorum.hasQuorum);
   });
 

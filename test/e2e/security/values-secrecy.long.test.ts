@@ -9,23 +9,23 @@ import { clusterKeySeed, loadClusterKey } from "../../../src/transport/io/pki/cl
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { filesHolding, holds, logEntries } from "../needles.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { containsSecret, findFilesWithSecret, logEntries } from "../needles.ts";
+import { ClusterObserver } from "../watch.ts";
 
 const skip =
   notLong ??
-  machinesUnavailable() ??
+  testHostsUnavailable() ??
   (spawnSync("which", ["tcpdump"]).status !== 0 && "needs tcpdump");
 const voters = [1, 2, 3];
 const numbers = [...voters, 4];
 const secret = "correct-horse-battery-4711";
 
-const manifestFor = (machine: number) => `name: shop
+const manifestFor = (host: number) => `name: shop
 services:
   web:
     image: skein-test/web:1
-    x-machines: [m${machine}]
+    x-machines: [m${host}]
     secrets: [db]
     configs: [url]
     deploy: {update_config: {monitor: 0s}}
@@ -39,8 +39,8 @@ t.test(
   "[J4] A secret in a cluster of three voters and one follower",
   { skip, timeout: 300_000 },
   async (t) => {
-    await using machines = await Machines.start(4);
-    const watch = new Watch(t, machines, numbers);
+    await using hosts = await TestHosts.start(4);
+    const watch = new ClusterObserver(t, hosts, numbers);
     const directory = shortDirectory(t);
     const at = (name: string) => join(directory, name);
     writeFileSync(at("password"), secret);
@@ -57,46 +57,46 @@ t.test(
         "-w",
         at(`${number}.pcap`),
       ];
-      machines.spawn(number, ["tcpdump", ...flags], { logFile });
+      hosts.spawn(number, ["tcpdump", ...flags], { logFile });
       await watch.until("the capture runs", 10_000, () =>
         readFileSync(logFile).includes("listening on"),
       );
     }
-    machines.startDaemon(1);
+    hosts.startDaemon(1);
     await watch.until(
       "the first daemon responds",
       30_000,
       async () => (await watch.voters(1)) === 1,
     );
-    const token = (await machines.skein(1, "token", "create")).stdout.trim();
-    const joining = ["--join", `${machines.address(1)}:7946`, "--token", token];
-    for (const number of [2, 3]) machines.startDaemon(number, ...joining);
+    const token = (await hosts.skein(1, "token", "create")).stdout.trim();
+    const joining = ["--join", `${hosts.address(1)}:7946`, "--token", token];
+    for (const number of [2, 3]) hosts.startDaemon(number, ...joining);
     await watch.until("three voters", 60_000, async () => (await watch.voters(1)) === 3);
-    machines.startDaemon(4, ...joining);
+    hosts.startDaemon(4, ...joining);
     await watch.until("the fourth node is ready", 60_000, () => watch.seesAllReady(4));
 
     /** Deploys the service to a host, always through the non-voter. */
-    async function runOn(machine: number): Promise<string> {
-      writeFileSync(at("compose.yaml"), manifestFor(machine));
-      const { status, stdout, stderr } = await machines.skein(4, "up", "-f", at("compose.yaml"));
+    async function runOn(host: number): Promise<string> {
+      writeFileSync(at("compose.yaml"), manifestFor(host));
+      const { status, stdout, stderr } = await hosts.skein(4, "up", "-f", at("compose.yaml"));
       if (status !== 0) throw new Error(stderr);
-      await watch.until(`m${machine} has it`, 60_000, () => hasSecret(machine));
+      await watch.until(`m${host} has it`, 60_000, () => hasSecret(host));
       return stdout;
     }
-    function hasSecret(machine: number): boolean {
-      const [id = "none"] = watch.allContainers([machine]);
+    function hasSecret(host: number): boolean {
+      const [id = "none"] = watch.allContainers([host]);
       const line = ["busybox", "cat", "/run/secrets/db", "/url"];
-      return machines.docker(machine, "exec", id, ...line).stdout === `${secret}db://${secret}`;
+      return hosts.docker(host, "exec", id, ...line).stdout === `${secret}db://${secret}`;
     }
     /** Whether any key in a node's data directory decrypts the envelope in its Raft log. */
-    async function canOpen(machine: number): Promise<boolean> {
-      const data = machines.dataPath(machine);
+    async function canOpen(host: number): Promise<boolean> {
+      const data = hosts.dataPath(host);
       const [envelope] = (await logEntries(t, data))
         .map((entry) => decodeCommand(decodeProposal(entry)?.data ?? entry))
         .flatMap((each) =>
           each?.kind === "put_value" && each.body?.kind === "sealed" ? each.body : [],
         );
-      if (envelope === undefined) throw new Error(`m${machine} has no envelope`);
+      if (envelope === undefined) throw new Error(`m${host} has no envelope`);
       const clusterKey = loadClusterKey(data);
       const own = (await loadOrCreateIdentity(data)).privateKey.raw.subarray(0, 32);
       const seeds = [own, ...(clusterKey ? [clusterKeySeed(clusterKey)] : [])];
@@ -114,15 +114,15 @@ t.test(
       await runOn(2);
       t.match(await runOn(2), "no changes", "it can still detect that the secret is unchanged");
       t.strictSame(await Promise.all(numbers.map(canOpen)), [true, true, true, false]);
-      const backup = await machines.skein(4, "backup", "-", "--passphrase-file", at("phrase"));
+      const backup = await hosts.skein(4, "backup", "-", "--passphrase-file", at("phrase"));
       t.match(backup.stderr, "Use a voter");
     });
 
     await t.test("a non-voter can decrypt the secret only while it runs such a task", async (t) => {
       await runOn(4);
       t.ok(await canOpen(4));
-      const memory = machines.pathOf(4, "/run/skein/values");
-      t.equal(filesHolding(memory, secret).length, 2);
+      const memory = hosts.pathOf(4, "/run/skein/values");
+      t.equal(findFilesWithSecret(memory, secret).length, 2);
       await runOn(3);
       await watch.until("its files are gone", 30_000, () => !existsSync(memory));
       t.notOk(await canOpen(4));
@@ -132,36 +132,36 @@ t.test(
     await t.test("the plaintext is not on disk, in traffic or in any output", async (t) => {
       const backup = ["backup", "-", "--passphrase-file", at("phrase")];
       for (const args of [["events"], ["export"], ["inspect", "web", "--json"], backup]) {
-        const { stdout } = await machines.skein(1, ...args);
-        t.ok(stdout.includes("shop_db") && !holds(stdout, secret), args.join(" "));
+        const { stdout } = await hosts.skein(1, ...args);
+        t.ok(stdout.includes("shop_db") && !containsSecret(stdout, secret), args.join(" "));
       }
       for (const number of numbers) {
-        const data = machines.dataPath(number);
+        const data = hosts.dataPath(number);
         const everyProcess = "cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ";
-        const places = {
+        const sources = {
           log: Buffer.concat(await logEntries(t, data)),
           traffic: readFileSync(at(`${number}.pcap`)),
-          output: machines.daemonLog(number),
-          processes: machines.exec(number, ["sh", "-c", everyProcess]).stdout,
+          output: hosts.daemonLog(number),
+          processes: hosts.exec(number, ["sh", "-c", everyProcess]).stdout,
         };
-        for (const [name, bytes] of Object.entries(places)) {
+        for (const [name, bytes] of Object.entries(sources)) {
           t.ok(
-            bytes.length > 500 && !holds(bytes, secret),
+            bytes.length > 500 && !containsSecret(bytes, secret),
             `${name} of m${number}, ${bytes.length} bytes`,
           );
         }
         // This includes the engine's files.
-        t.strictSame(filesHolding(join(data, ".."), secret), []);
+        t.strictSame(findFilesWithSecret(join(data, ".."), secret), []);
       }
     });
 
     await t.test("the task restarts after a power loss, with no voter available", async (t) => {
-      for (const number of numbers) await machines.kill(number);
-      await machines.start(4);
-      t.notOk(existsSync(machines.pathOf(4, "/run/skein/values")));
-      machines.startDaemon(4);
+      for (const number of numbers) await hosts.kill(number);
+      await hosts.start(4);
+      t.notOk(existsSync(hosts.pathOf(4, "/run/skein/values")));
+      hosts.startDaemon(4);
       await watch.until("it runs again", 60_000, () => hasSecret(4));
-      t.match((await machines.skein(4, "up", "-d", "-f", at("compose.yaml"))).stdout, "no changes");
+      t.match((await hosts.skein(4, "up", "-d", "-f", at("compose.yaml"))).stdout, "no changes");
     });
   },
 );

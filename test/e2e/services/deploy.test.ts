@@ -6,7 +6,7 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { type DeployOptions, deploy } from "../../../src/features/services/io/deploy/deploy.ts";
 import { waitForRollout } from "../../../src/features/services/io/rollout/wait.ts";
-import { valid } from "../../compose/parse.ts";
+import { parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { clusterDirectory } from "../process-cluster.ts";
 
@@ -57,7 +57,7 @@ t.test("deploying to a real daemon", { timeout: 500_000 }, async (t) => {
   function deployProject(project: object, options: Partial<DeployOptions> = {}) {
     const text = JSON.stringify(project);
     const files = { files: [{ name: "c.yaml", text }], environment: {} };
-    return deploy(context, valid(text), { files, isDryRun: false, ...options });
+    return deploy(context, parseValid(text), { files, isDryRun: false, ...options });
   }
   function up(name: string, web: object) {
     const file = join(directory, `${name}.yaml`);
@@ -99,8 +99,8 @@ t.test("deploying to a real daemon", { timeout: 500_000 }, async (t) => {
     const project = { name: "files", services: { web }, secrets: { key: { file: "./key.txt" } } };
     const action = async () => (await deployProject(project)).applied.changes[0]?.action;
     t.strictSame([await action(), await action()], ["create", "none"]);
-    const pieces = (await list("files"))[0]?.spec.template.mounts[0]?.delivery?.pieces ?? [];
-    const digests = pieces.map(({ digest }) => digest);
+    const blobs = (await list("files"))[0]?.spec.template.mounts[0]?.delivery?.pieces ?? [];
+    const digests = blobs.map(({ digest }) => digest);
     t.ok(digests.length > 0);
     t.strictSame(await client.call("missingContent", { body: { digests }, signal }), []);
     writeFileSync(join(directory, "key.txt"), "rotated");

@@ -10,7 +10,7 @@ import {
   whyNoRegistry,
 } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, shell, whyNoNode } from "../one-node.ts";
+import { shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 
 /** Everyday commands on one node with the real engine. */
@@ -20,7 +20,7 @@ const skip = await whyNoNode();
 /** A web server that responds with its variable. */
 const web = (message: string) => ({
   image: testImage,
-  ...brief,
+  ...shortTimeouts,
   environment: { MESSAGE: message },
   ...shell('mkdir -p /www && echo "$MESSAGE" >/www/index.html && exec httpd -f -p 8080 -h /www'),
   "x-healthcheck": { http: ":8080/", interval: "1s", timeout: "1s" },
@@ -72,7 +72,11 @@ t.test("everyday commands on a single node", { skip, timeout: 240_000 }, async (
       const port = Number(/(\d+)->8080/.exec(task.ports.join(" "))?.[1]);
       const published = await docker("port", task.containerId, "8080");
       t.match(published, `:${port}`);
-      t.equal(await ask({ host: address, port }), "seen", "the task responds on the port shown");
+      t.equal(
+        await fetchBody({ host: address, port }),
+        "seen",
+        "the task responds on the port shown",
+      );
     },
   );
 
@@ -125,8 +129,8 @@ t.test("everyday commands on a single node", { skip, timeout: 240_000 }, async (
         return all.filter(({ service }) => three.includes(service)).length === 9;
       });
       for (const name of three) {
-        const answer = await ask({ host: address, port: 8080, name: `${name}.localhost` });
-        t.equal(answer, `this is ${name}`);
+        const response = await fetchBody({ host: address, port: 8080, name: `${name}.localhost` });
+        t.equal(response, `this is ${name}`);
       }
       for (const { containerId, service } of await running("kinds")) {
         if (!three.includes(service)) continue;
@@ -160,8 +164,12 @@ t.test("everyday commands on a single node", { skip, timeout: 240_000 }, async (
 });
 
 /** Returns a response's trimmed body. */
-function ask(of: { readonly host: string; readonly port: number; readonly name?: string }) {
-  const { host, port, name = host } = of;
+function fetchBody(target: {
+  readonly host: string;
+  readonly port: number;
+  readonly name?: string;
+}) {
+  const { host, port, name = host } = target;
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   get({ host, port, path: "/", headers: { host: name }, timeout: 5_000 }, (response) => {
     let body = "";

@@ -5,9 +5,9 @@ import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { TaskView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../process-cluster.ts";
-import { Watch } from "../watch.ts";
+import { ClusterObserver } from "../watch.ts";
 
 const timeout = 330_000;
 
@@ -22,7 +22,7 @@ function writeManifest(directory: string, service: object): string {
   return path;
 }
 
-function watchdogsOf({ dataDirectory }: DemoNode): readonly number[] {
+function findWatchdogs({ dataDirectory }: DemoNode): readonly number[] {
   const { stdout } = spawnSync("pgrep", ["-f", `fence-watchdog .*${dataDirectory}/`], {
     encoding: "utf8",
   });
@@ -31,15 +31,15 @@ function watchdogsOf({ dataDirectory }: DemoNode): readonly number[] {
 
 t.test("a fenced process never writes after its successor has", { timeout }, async (t) => {
   const directory = clusterDirectory(t);
-  const nodeOf = (n: number) =>
+  const createNode = (n: number) =>
     new DemoNode({ name: `n${n}`, address: `127.0.214.${n}`, directory, runtime: "process" });
-  const nodes = [nodeOf(1), nodeOf(2), nodeOf(3)] as const;
+  const nodes = [createNode(1), createNode(2), createNode(3)] as const;
   await formCluster(nodes[0], nodes.slice(1));
   const [script, commits] = [join(directory, "ledger.sh"), join(directory, "commits")];
   writeFileSync(script, `while :; do echo $$ >>${commits}; sleep 0.2; done`);
   const lines = () => (existsSync(commits) ? readFileSync(commits, "utf8").trim().split("\n") : []);
   /** One entry each time the writer changes. */
-  const turns = () => lines().filter((pid, i, all) => pid !== all[i - 1]);
+  const writers = () => lines().filter((pid, i, all) => pid !== all[i - 1]);
   const moreCommits = async (count: number) => {
     const total = lines().length + count;
     await until("more commits", async () => lines().length >= total);
@@ -53,68 +53,68 @@ t.test("a fenced process never writes after its successor has", { timeout }, asy
   };
   const file = writeManifest(directory, { image: "/bin/sh", command: [script] });
   t.match(await nodes[0].skein("up", "-f", file), { status: 0 });
-  t.equal(nodes.flatMap(watchdogsOf).length, 1, "only the task's node has a watchdog");
+  t.equal(nodes.flatMap(findWatchdogs).length, 1, "only the task's node has a watchdog");
 
   await t.test("a restarted daemon and a replaced watchdog leave it running", async (t) => {
     const { node } = await owner();
-    const before = watchdogsOf(node);
+    const before = findWatchdogs(node);
     await node.stop("SIGTERM");
     await node.start(undefined);
     await moreCommits(15);
-    t.strictSame(watchdogsOf(node), before);
+    t.strictSame(findWatchdogs(node), before);
     for (const pid of before) process.kill(pid, "SIGSTOP");
     // More than one lease.
     await moreCommits(130);
     for (const pid of before) process.kill(pid, "SIGCONT");
-    await until("the old watchdog exits", async () => watchdogsOf(node).length === 1);
-    t.strictNotSame(watchdogsOf(node), before);
+    await until("the old watchdog exits", async () => findWatchdogs(node).length === 1);
+    t.strictNotSame(findWatchdogs(node), before);
     await moreCommits(5);
-    t.equal(turns().length, 1);
+    t.equal(writers().length, 1);
   });
 
   await t.test("while its daemon hangs, and when that resumes", async (t) => {
-    const [{ pid }, before] = [await owner(), turns().length];
+    const [{ pid }, before] = [await owner(), writers().length];
     process.kill(pid, "SIGSTOP");
-    await until("a successor writes", async () => turns().length > before);
+    await until("a successor writes", async () => writers().length > before);
     await moreCommits(10);
     process.kill(pid, "SIGCONT");
     await until("the node is back", () => areAllVoters(nodes));
     await moreCommits(10);
-    t.equal(turns().length, before + 1);
+    t.equal(writers().length, before + 1);
   });
 
   await t.test("while its daemon and proxy are dead", async (t) => {
-    const [{ node }, before] = [await owner(), turns().length];
+    const [{ node }, before] = [await owner(), writers().length];
     await node.stop("SIGKILL");
     await node.remove();
-    await until("a successor writes", async () => turns().length > before);
+    await until("a successor writes", async () => writers().length > before);
     await moreCommits(10);
-    t.equal(turns().length, before + 1);
+    t.equal(writers().length, before + 1);
   });
 });
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 
 t.test(
   "a fenced container is killed while its daemon hangs, and no other",
   { skip, timeout },
   async (t) => {
-    await using machines = await Machines.start(1);
-    const watch = new Watch(t, machines, [1]);
-    machines.startDaemon(1);
+    await using hosts = await TestHosts.start(1);
+    const watch = new ClusterObserver(t, hosts, [1]);
+    hosts.startDaemon(1);
     await watch.until("the daemon responds", 60_000, () => watch.seesAllReady(1));
     const directory = shortDirectory(t);
     const web = { image: "skein-test/web:1" };
     const other = join(directory, "other.yaml");
     writeFileSync(other, JSON.stringify({ name: "other", services: { web } }));
-    t.match(await machines.skein(1, "up", "-f", other), { status: 0 });
+    t.match(await hosts.skein(1, "up", "-f", other), { status: 0 });
     const bystanders = watch.allContainers();
-    t.match(await machines.skein(1, "up", "-f", writeManifest(directory, web)), { status: 0 });
+    t.match(await hosts.skein(1, "up", "-f", writeManifest(directory, web)), { status: 0 });
     const all = watch.allContainers();
-    machines.freezeDaemon(1, "SIGSTOP");
+    hosts.freezeDaemon(1, "SIGSTOP");
     await watch.until("it is killed", 60_000, () => watch.allContainers().length < 2);
     t.strictSame(watch.allContainers(), bystanders);
-    machines.freezeDaemon(1, "SIGCONT");
+    hosts.freezeDaemon(1, "SIGCONT");
     await watch.until(
       "it runs under a new lease",
       60_000,

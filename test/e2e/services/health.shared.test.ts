@@ -36,17 +36,17 @@ exec httpd -f -p 8080 -h /www`;
 
 const check = { interval: "1s", timeout: "5s", retries: 2, start_period: "300s" };
 
-type Answer = { readonly atMs: number; readonly body: string };
+type Sample = { readonly atMs: number; readonly body: string };
 
 /** Sends sequential requests to the published port, and records the responses. */
-class Asking implements AsyncDisposable {
-  readonly answers: Answer[] = [];
+class Poller implements AsyncDisposable {
+  readonly responses: Sample[] = [];
   readonly #stopping = new AbortController();
   readonly #done = this.#run();
 
   /** The distinct bodies since `atMs`. */
   since(atMs: number): ReadonlySet<string> {
-    return new Set(this.answers.filter((each) => each.atMs >= atMs).map(({ body }) => body));
+    return new Set(this.responses.filter((each) => each.atMs >= atMs).map(({ body }) => body));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -58,7 +58,7 @@ class Asking implements AsyncDisposable {
     while (!this.#stopping.signal.aborted) {
       const atMs = performance.now();
       const body = await request({ host: address, port }).catch((error: Error) => error.message);
-      this.answers.push({ atMs, body });
+      this.responses.push({ atMs, body });
       await sleep(10);
     }
   }
@@ -79,13 +79,13 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     async (t) => {
       const http = { image: bare, expose: ["8080", "8081"] };
       const once = { interval: "1s", timeout: "5s", retries: 1 };
-      const patient = { ...once, start_period: "300s" };
+      const lenient = { ...once, start_period: "300s" };
       const waits = shell("exec sleep 1000");
       const up = await one.up(
         {
-          "good-command": { ...waits, healthcheck: { test: "test -e /bin/sh", ...patient } },
-          "good-http": { ...http, "x-healthcheck": { http: ":8080/", ...patient } },
-          "good-tcp": { ...http, "x-healthcheck": { tcp: ":8080", ...patient } },
+          "good-command": { ...waits, healthcheck: { test: "test -e /bin/sh", ...lenient } },
+          "good-http": { ...http, "x-healthcheck": { http: ":8080/", ...lenient } },
+          "good-tcp": { ...http, "x-healthcheck": { tcp: ":8080", ...lenient } },
           "bad-command": { ...waits, healthcheck: { test: "echo no such file; exit 7", ...once } },
           "bad-http": { ...http, "x-healthcheck": { http: ":8080/missing", ...once } },
           "bad-tcp": { ...http, "x-healthcheck": { tcp: ":8081", ...once } },
@@ -118,7 +118,7 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     },
   );
 
-  await using asking = new Asking();
+  await using poller = new Poller();
   const web = {
     ...shell(script),
     stop_grace_period: "4s",
@@ -134,13 +134,13 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     const format = "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}";
     return await request({ host: await docker("inspect", "-f", format, container), port: 8080 });
   };
-  const answersBy = (...names: readonly string[]) =>
+  const waitForResponders = (...names: readonly string[]) =>
     one.until(`${names.join(" and ")} respond`, 30_000, async () => {
       const from = performance.now();
       await one.until("ten more requests", 10_000, async () => {
-        return asking.answers.filter(({ atMs }) => atMs >= from).length >= 10;
+        return poller.responses.filter(({ atMs }) => atMs >= from).length >= 10;
       });
-      return [...asking.since(from)].toSorted().join() === names.toSorted().join();
+      return [...poller.since(from)].toSorted().join() === names.toSorted().join();
     });
 
   await t.test("[G4] a slow starter gets no request before its first pass", async (t) => {
@@ -155,26 +155,26 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
     const [first, second] = [await nameOf(1), await nameOf(2)];
     const from = performance.now();
     await one.until("requests while no replica is ready", 10_000, async () => {
-      return asking.answers.filter(({ atMs }) => atMs >= from).length >= 20;
+      return poller.responses.filter(({ atMs }) => atMs >= from).length >= 20;
     });
-    t.match([...asking.since(from)], [/^status 503/], "there is no ready replica");
+    t.match([...poller.since(from)], [/^status 503/], "there is no ready replica");
     await docker("exec", first, "touch", "/ready");
-    await answersBy(first);
+    await waitForResponders(first);
     t.equal(await directly(second), early, "the other replica has been listening all along");
     await docker("exec", second, "touch", "/ready");
-    await answersBy(first, second);
-    t.notOk(asking.since(0).has(early));
+    await waitForResponders(first, second);
+    t.notOk(poller.since(0).has(early));
   });
 
   await t.test(
     "[G2] a failing replica is removed from routing, restarted, and routed to again",
     async (t) => {
-      const [sick, well] = [await nameOf(1), await nameOf(2)];
+      const [sick, healthy] = [await nameOf(1), await nameOf(2)];
       const ended = docker("wait", sick).then(() => performance.now());
       const fromMs = performance.now();
       await docker("exec", sick, "touch", "/sick");
       const endedMs = await ended;
-      const lastMs = asking.answers.findLast(({ body }) => body === sick)?.atMs ?? 0;
+      const lastMs = poller.responses.findLast(({ body }) => body === sick)?.atMs ?? 0;
       t.comment(
         `got requests for ${Math.round(lastMs - fromMs)} ms more, exited ${endedMs - lastMs} ms later`,
       );
@@ -183,36 +183,36 @@ t.test("health checks on the real engine", { skip, timeout: 380_000 }, async (t)
         lastMs - fromMs < allowedMs(checksMs + 2_000),
         "removed after the configured number of failed checks",
       );
-      const meanwhile = asking.answers.filter(({ atMs }) => atMs > lastMs && atMs < endedMs);
+      const meanwhile = poller.responses.filter(({ atMs }) => atMs > lastMs && atMs < endedMs);
       t.ok(meanwhile.length >= 10, "it got no requests while it was still running");
 
-      let again = "";
+      let restarted = "";
       await one.until("it is restarted", 30_000, async () => {
-        again = await nameOf(1);
-        return again !== "" && again !== sick;
+        restarted = await nameOf(1);
+        return restarted !== "" && restarted !== sick;
       });
       matchWhole(t, await running("web"), [
         { slot: 1, restarts: 1 },
         { slot: 2, restarts: 0 },
       ]);
-      await answersBy(well);
-      await docker("exec", again, "touch", "/ready");
-      await answersBy(again, well);
+      await waitForResponders(healthy);
+      await docker("exec", restarted, "touch", "/ready");
+      await waitForResponders(restarted, healthy);
       t.strictSame(
-        [...asking.since(fromMs)].toSorted(),
-        [sick, well, again].toSorted(),
+        [...poller.since(fromMs)].toSorted(),
+        [sick, healthy, restarted].toSorted(),
         "no request failed, and none came too early",
       );
     },
   );
 
   await t.test("[B5] scaling down stops the unhealthy replica first", async (t) => {
-    const [old, well] = [await nameOf(1), await nameOf(2)];
+    const [old, healthy] = [await nameOf(1), await nameOf(2)];
     await docker("exec", old, "rm", "/ready"); // The file would survive the restart.
     await docker("kill", old);
-    await answersBy(well);
+    await waitForResponders(healthy);
     t.equal((await node.skein("scale", "web=1")).status, 0);
     matchWhole(t, await running("web"), [{ slot: 2, health: "healthy" }]);
-    t.equal(await nameOf(2), well);
+    t.equal(await nameOf(2), healthy);
   });
 });

@@ -16,8 +16,8 @@ t.test("jobs on the real engine", { skip, timeout: 380_000 }, async (t) => {
   await using one = await OneNode.start(directory, "127.0.71.1");
   const { node } = one;
   const others = [2, 3].map((number) => {
-    const place = { name: `n${number}`, address: `127.0.71.${number}` };
-    return new DemoNode({ ...place, directory, runtime: "docker" });
+    const identity = { name: `n${number}`, address: `127.0.71.${number}` };
+    return new DemoNode({ ...identity, directory, runtime: "docker" });
   });
   t.teardown(async () => await Promise.all(others.map((other) => other.remove())));
   const tasks = (name: string) => node.json<TaskView[]>("ps", name);

@@ -11,7 +11,7 @@ import { OneNode, shell, whyNoNode } from "../one-node.ts";
 
 const skip = await whyNoNode();
 const address = "127.0.80.61";
-const limitMs = 120_000;
+const timeoutMs = 120_000;
 const kills = isLong ? 50 : 3;
 
 const idle = shell("exec sleep 600");
@@ -60,10 +60,10 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   const { node } = one;
   const tasksOf = async (service: string) =>
     (await node.get<TaskView[]>(`/v1/tasks?namespace=kinds&service=${service}`)) ?? [];
-  const until = async (service: string, holds: (task: TaskView) => unknown) => {
+  const until = async (service: string, predicate: (task: TaskView) => unknown) => {
     let task: TaskView | undefined;
-    await one.until(`${service}: ${holds}`, limitMs, async () => {
-      task = (await tasksOf(service)).find(holds);
+    await one.until(`${service}: ${predicate}`, timeoutMs, async () => {
+      task = (await tasksOf(service)).find(predicate);
       return task !== undefined;
     });
     return task as TaskView;
@@ -71,18 +71,18 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
   const containerOf = async (service: string) =>
     (await until(service, ({ status, health }) => status === "running" && health === "none"))
       .containerId ?? "";
-  const told = async (service: string, reason: string, atLeast: number) => {
+  const waitForEvents = async (service: string, reason: string, atLeast: number) => {
     let messages: string[] = [];
-    await one.until(`${atLeast} ${reason} of ${service}`, limitMs, async () => {
-      const answer = await node.get<{ events: EventView[] }>("/v1/events?limit=1000");
-      messages = (answer?.events ?? [])
+    await one.until(`${atLeast} ${reason} of ${service}`, timeoutMs, async () => {
+      const response = await node.get<{ events: EventView[] }>("/v1/events?limit=1000");
+      messages = (response?.events ?? [])
         .filter((each) => each.reason === reason && each.object.includes(`/${service}.`))
         .map(({ message }) => message);
       return messages.length >= atLeast;
     });
     return messages;
   };
-  const said = async (...args: readonly string[]) =>
+  const output = async (...args: readonly string[]) =>
     (await node.skein(...args, "-n", "kinds")).stdout;
   const inside = async (service: string, line: string) =>
     await docker("exec", await containerOf(service), "sh", "-c", line);
@@ -91,7 +91,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
 
   await t.test("[H1] a task is not placed where its reservations cannot be met", async (t) => {
     await containerOf("greedy");
-    const list = await said("ps");
+    const list = await output("ps");
     t.match(list, /huge .*1000 CPUs needed/);
     t.match(list, /gpu .*its engine reports no device driver 3dfx/);
   });
@@ -121,20 +121,23 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
     "[H4] each OOM kill records one event with the limit, and other kills record none",
     async (t) => {
       await inside("parent", `for i in $(seq ${kills}); do ${hog}; done; true`);
-      t.match((await told("parent", "OOMKilled", kills))[0], /lost a process .*kill 1 .* 16 MiB/);
+      t.match(
+        (await waitForEvents("parent", "OOMKilled", kills))[0],
+        /lost a process .*kill 1 .* 16 MiB/,
+      );
       matchWhole(t, await tasksOf("parent"), [{ restarts: 0, status: "running" }]);
       await docker("kill", await containerOf("parent"));
-      await told("parent", "Restarted", 1);
-      t.equal((await told("parent", "OOMKilled", 0)).length, kills);
+      await waitForEvents("parent", "Restarted", 1);
+      t.equal((await waitForEvents("parent", "OOMKilled", 0)).length, kills);
 
-      await told("hog", "Failed", kills);
-      const ends = await told("hog", "OOMKilled", kills);
+      await waitForEvents("hog", "Failed", kills);
+      const ends = await waitForEvents("hog", "OOMKilled", kills);
       t.equal(ends.length, kills);
       t.strictSame(
         ends.filter((each) => !/exit code 137.* 16 MiB/.test(each)),
         [],
       );
-      t.match(await said("why", "hog"), "OOMKilled");
+      t.match(await output("why", "hog"), "OOMKilled");
     },
   );
 
@@ -146,7 +149,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
     );
     await docker("pause", paused);
     await until("web", ({ isPaused }) => isPaused);
-    t.match(await said("ps", "web"), /web\.\d +paused/);
+    t.match(await output("ps", "web"), /web\.\d +paused/);
     for (let i = 0; i < 4; i += 1)
       t.equal(await request({ host: address, port: 8161 }), other.containerId?.slice(0, 12));
     await docker("unpause", paused);
@@ -154,7 +157,7 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
 
   await t.test("a long log line keeps its multi-byte characters intact", async (t) => {
     await containerOf("hooked");
-    t.match(await said("logs", "hooked"), / €{12000}\n.*next\n/);
+    t.match(await output("logs", "hooked"), / €{12000}\n.*next\n/);
   });
 
   await t.test(
@@ -164,9 +167,9 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
         restarts: 0,
       });
       await until("starved", ({ message }) => message.includes("throttled"));
-      t.match(await said("ps", "busy"), /CPU throttled \d+ %/);
+      t.match(await output("ps", "busy"), /CPU throttled \d+ %/);
       t.match(
-        await said("why", "starved"),
+        await output("why", "starved"),
         /throttled \d+ % of the time by its limit of 0.05 CPUs/,
       );
     },
@@ -192,16 +195,16 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
       await node.stop("SIGTERM");
       await node.start(undefined);
       await inside("parent", `${hog}; true`);
-      t.equal((await told("parent", "OOMKilled", kills + 1)).length, kills + 1);
-      t.equal((await told("hog", "OOMKilled", 0)).length, kills);
+      t.equal((await waitForEvents("parent", "OOMKilled", kills + 1)).length, kills + 1);
+      t.equal((await waitForEvents("hog", "OOMKilled", 0)).length, kills);
     },
   );
 
   await t.test(
     "hooks run once with their user, directory and environment; a failing one does not block the stop",
     async (t) => {
-      await said("down");
-      matchWhole(t, await told("hooked", "HookFailed", 1), [
+      await output("down");
+      matchWhole(t, await waitForEvents("hooked", "HookFailed", 1), [
         /pre_stop hook 1 .*status 3.*: "0 \/bin hi"\.$/,
       ]);
       t.strictSame(await tasksOf("hooked"), []);

@@ -5,7 +5,7 @@ import { request } from "../../../scripts/demo/cluster.ts";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, shell, whyNoNode } from "../one-node.ts";
+import { shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 
 /** Namespaces, removal, quotas and priorities through the CLI, on the real engine. */
@@ -24,7 +24,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
     const path = join(directory, `${name}.yaml`);
     const each = Object.entries(services).map(([key, service]) => [
       key,
-      { image: testImage, ...brief, ...waits, ...service },
+      { image: testImage, ...shortTimeouts, ...waits, ...service },
     ]);
     writeFileSync(path, JSON.stringify({ ...top, services: Object.fromEntries(each) }));
     return path;
@@ -113,9 +113,9 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
   });
 
   await t.test("a higher priority preempts a lower one, which returns afterwards", async (t) => {
-    const [machine] =
+    const [view] =
       (await node.get<readonly { cpu: { capacityMillis: number } }[]>("/v1/nodes")) ?? [];
-    const cpus = String((0.6 * (machine?.cpu.capacityMillis ?? 0)) / 1_000);
+    const cpus = String((0.6 * (view?.cpu.capacityMillis ?? 0)) / 1_000);
     const most = { resources: { reservations: { cpus } } };
     await up(file("low", { low: { deploy: most } }, { name: "kinds" }));
     const high = file("high", { high: { deploy: most, "x-priority": 100 } }, { name: "kinds" });

@@ -1,12 +1,12 @@
 import t from "tap";
 import { notLong } from "../../tier.ts";
-import { Cluster, clusterUnavailable } from "../names/cluster.ts";
+import { clusterUnavailable, ProbeCluster } from "../names/cluster.ts";
 import { probeImage } from "../names/probe.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 
 t.test("templates and static addresses on three nodes", { skip, timeout: 230_000 }, async (t) => {
-  const cluster = await Cluster.start(t);
+  const cluster = await ProbeCluster.start(t);
   const serving = (name: string) => ({
     image: probeImage,
     command: ["/musl", "serve", name, "80"],
@@ -33,11 +33,11 @@ t.test("templates and static addresses on three nodes", { skip, timeout: 230_000
   await cluster.up("shop", stack);
   const client = await cluster.inside("shop/client");
   for (const name of ["disk1", "disk2", "disk3", "tasks.shop_store", "told"]) {
-    await t.resolves(cluster.untilAnswers(client, `${name}:80`), name);
+    await t.resolves(cluster.untilReachable(client, `${name}:80`), name);
   }
 
-  const homes = async () => (await cluster.tasks("shop/store")).map(({ node }) => node);
-  const before = await homes();
+  const storeNodes = async () => (await cluster.tasks("shop/store")).map(({ node }) => node);
+  const before = await storeNodes();
   for (const [i, node] of before.entries()) {
     const volumes = await cluster.run(Number(node.slice(1)), "docker", "volume", "ls", "-q");
     t.strictSame(volumes.trim().split("\n").sort(), [`n-${node}`, `s-${i + 1}`]);
@@ -46,5 +46,5 @@ t.test("templates and static addresses on three nodes", { skip, timeout: 230_000
   t.match(await cluster.skein("down", "-n", "shop", "--json"), "s-3");
   const { services, ...rest } = stack;
   await cluster.up("shop", { ...rest, services: { store: services.store } });
-  t.strictSame(await homes(), before);
+  t.strictSame(await storeNodes(), before);
 });

@@ -52,10 +52,10 @@ t.test(
     const inPeers = async (line: string) => {
       const tasks = await one.node.json<TaskView[]>("ps", "peer");
       const running = tasks.filter(({ desired }) => desired === "running");
-      const said = running.map(({ containerId }) =>
+      const outputs = running.map(({ containerId }) =>
         docker("exec", `${containerId}`, "sh", "-c", line),
       );
-      return (await Promise.all(said)).sort();
+      return (await Promise.all(outputs)).sort();
     };
     await up("staging");
 

@@ -4,27 +4,27 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable, type Sample } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { type Sample, TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
 /** Update strategies and rollbacks on three nodes under load. */
 
-const skip = machinesUnavailable() ?? false;
+const skip = testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
 const publishedPort = 8080;
 const check = { "x-healthcheck": { http: ":80/", interval: "1s", retries: 1 } };
 
 t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
-  await using machines = await Machines.start(3);
+  await using hosts = await TestHosts.start(3);
   const directory = shortDirectory(t);
-  const watch = new Watch(t, machines, numbers);
-  machines.startDaemon(1);
+  const watch = new ClusterObserver(t, hosts, numbers);
+  hosts.startDaemon(1);
   await watch.until("the first daemon responds", 60_000, async () => {
     return (await watch.nodes(1)).length === 1;
   });
-  const token = (await machines.skein(1, "token", "create")).stdout.trim();
+  const token = (await hosts.skein(1, "token", "create")).stdout.trim();
   for (const number of [2, 3]) {
-    machines.startDaemon(number, "--join", "10.98.0.1:7946", "--token", token);
+    hosts.startDaemon(number, "--join", "10.98.0.1:7946", "--token", token);
   }
   await watch.until("three voters", 60_000, async () => {
     return (await watch.seesAllReady(1)) && (await watch.voters(1)) === 3;
@@ -46,7 +46,7 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
   }
 
   const targets = numbers.map((number) => ({
-    host: machines.address(number),
+    host: hosts.address(number),
     port: publishedPort,
   }));
   const failures = (samples: readonly Sample[]) =>
@@ -54,12 +54,12 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
   const versionOf = ({ body = "" }: Sample) => body.split(" ")[1];
 
   /** Sends a request every 10 ms while `action` runs. */
-  async function underLoad(what: () => Promise<unknown>): Promise<readonly Sample[]> {
+  async function underLoad(action: () => Promise<unknown>): Promise<readonly Sample[]> {
     // Each request forks a process in a container, so a higher rate would starve the engines.
-    const load = machines.startLoad({ targets, intervalMs: 10 });
+    const load = hosts.startLoad({ targets, intervalMs: 10 });
     await load.started;
     await sleep(300);
-    await what();
+    await action();
     await sleep(500);
     const samples = await load.stop();
     t.comment(`${samples.length} requests`);
@@ -67,27 +67,27 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
   }
 
   /** Samples the number of running containers while `action` runs. */
-  async function counting<T>(what: () => Promise<T>) {
+  async function sampleContainerCounts<T>(action: () => Promise<T>) {
     const counts = new Set<number>();
     let isOver = false;
-    const happening = what().finally(() => {
+    const running = action().finally(() => {
       isOver = true;
     });
     while (!isOver) {
       counts.add(watch.allContainers().length);
       await sleep(50);
     }
-    return { result: await happening, counts };
+    return { result: await running, counts };
   }
 
   /** The times of the first request served by the new version, and the last served by the old. */
-  function move(samples: readonly Sample[], to: string) {
+  function findCutover(samples: readonly Sample[], to: string) {
     const firstNew = samples.find((sample) => versionOf(sample) === to)?.atMs ?? Infinity;
     const lastOld = samples.findLast((sample) => versionOf(sample) !== to)?.atMs ?? 0;
     return { firstNew, lastOld };
   }
 
-  t.match(await machines.skein(1, "up", "-f", file("1")), { status: 0 });
+  t.match(await hosts.skein(1, "up", "-f", file("1")), { status: 0 });
 
   await t.test(
     "[D4] [E1] [E2] [E3] [E5] replicas are replaced one at a time, without a failed request",
@@ -95,7 +95,9 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
       const before = watch.allContainers();
       let seen: ReadonlySet<number> = new Set();
       const samples = await underLoad(async () => {
-        const { result, counts } = await counting(() => machines.skein(1, "up", "-f", file("2")));
+        const { result, counts } = await sampleContainerCounts(() =>
+          hosts.skein(1, "up", "-f", file("2")),
+        );
         t.equal(result.status, 0, result.stderr);
         seen = counts;
       });
@@ -113,8 +115,8 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
         [],
         "none was changed in place",
       );
-      t.strictSame([...new Set((await machines.request(targets, 30)).map(versionOf))], ["2"]);
-      t.match(machines.docker(1, "image", "inspect", "skein-test/web:1"), { status: 0 });
+      t.strictSame([...new Set((await hosts.request(targets, 30)).map(versionOf))], ["2"]);
+      t.match(hosts.docker(1, "image", "inspect", "skein-test/web:1"), { status: 0 });
     },
   );
 
@@ -122,27 +124,24 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
     "[E3] [E4] a changed variable causes a rollout, stop-first if configured; replicas and labels do not",
     async (t) => {
       const before = watch.allContainers();
-      const same = await machines.skein(
-        1,
-        "up",
-        "-f",
-        file("2", {}, { labels: { tier: "front" } }),
-      );
+      const same = await hosts.skein(1, "up", "-f", file("2", {}, { labels: { tier: "front" } }));
       t.match(same, { status: 0, stdout: /service label tier/ });
       t.strictSame(watch.allContainers().toSorted(), before.toSorted());
       const four = file("2", {}, { labels: { tier: "front" }, replicas: 4 });
-      t.match(await machines.skein(1, "up", "-f", four), { status: 0 });
+      t.match(await hosts.skein(1, "up", "-f", four), { status: 0 });
       const grown = watch.allContainers();
       t.equal(grown.length, 4);
       t.strictSame(
         before.filter((id) => !grown.includes(id)),
         [],
       );
-      t.match(await machines.skein(1, "up", "-f", file("2")), { status: 0 });
+      t.match(await hosts.skein(1, "up", "-f", file("2")), { status: 0 });
       const stopFirst = { update_config: { monitor: "1s", order: "stop-first" } };
       const changed = file("2", { environment: { COLOUR: "red" } }, stopFirst);
       const three = watch.allContainers();
-      const { result, counts } = await counting(() => machines.skein(1, "up", "-f", changed));
+      const { result, counts } = await sampleContainerCounts(() =>
+        hosts.skein(1, "up", "-f", changed),
+      );
       t.match(result, { status: 0 });
       t.ok(Math.min(...counts) >= 2, `one fewer at the most: ${[...counts].join(" ")}`);
       const rolled = watch.allContainers();
@@ -164,7 +163,7 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
       const seen = new Set<string>();
       const samples = await underLoad(async () => {
         let isOver = false;
-        const up = machines.skein(1, "up", "-f", file("1", bad)).finally(() => {
+        const up = hosts.skein(1, "up", "-f", file("1", bad)).finally(() => {
           isOver = true;
         });
         while (!isOver) {
@@ -192,15 +191,15 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
 
   await t.test("[E6] blue-green moves all traffic in one step, and back in one", async (t) => {
     const soon = { "x-update": { strategy: "blue-green", keep: "1s" } };
-    t.match(await machines.skein(1, "up", "-f", file("2", soon)), { status: 0 });
+    t.match(await hosts.skein(1, "up", "-f", file("2", soon)), { status: 0 });
     await watch.until("three again", 20_000, () => watch.allContainers().length === 3);
     const blue = watch.allContainers();
     const forth = await underLoad(async () => {
-      const up = await machines.skein(2, "up", "-f", file("1", blueGreen));
+      const up = await hosts.skein(2, "up", "-f", file("1", blueGreen));
       t.equal(up.status, 0, up.stderr);
     });
     t.strictSame(failures(forth), []);
-    const there = move(forth, "1");
+    const there = findCutover(forth, "1");
     t.comment(`first new ${there.firstNew}, last old ${there.lastOld}`);
     t.ok(
       there.lastOld - there.firstNew < 1_000,
@@ -208,17 +207,17 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
     );
     const both = watch.allContainers();
     t.equal(both.length, 6, "the old ones stand by");
-    const [web] = await machines.skeinJson<ServiceView[]>(3, "ls");
+    const [web] = await hosts.skeinJson<ServiceView[]>(3, "ls");
     t.match(web, { running: 3, updated: 3, standby: 3 });
 
     const from = performance.now();
     const back = await underLoad(async () => {
-      const rollback = await machines.skein(3, "rollback", "web");
+      const rollback = await hosts.skein(3, "rollback", "web");
       t.equal(rollback.status, 0, rollback.stderr);
     });
     t.comment(`rolled back and followed in ${Math.round(performance.now() - from)} ms`);
     t.strictSame(failures(back), []);
-    const again = move(back, "2");
+    const again = findCutover(back, "2");
     t.comment(`first old ${again.firstNew}, last new ${again.lastOld}`);
     t.ok(again.lastOld - again.firstNew < 1_000);
     t.strictSame(watch.allContainers().toSorted(), both.toSorted(), "nothing was started");
@@ -226,11 +225,11 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
       return watch.allContainers().length === 3;
     });
     t.strictSame(watch.allContainers().toSorted(), blue.toSorted());
-    t.strictSame([...new Set((await machines.request(targets, 30)).map(versionOf))], ["2"]);
+    t.strictSame([...new Set((await hosts.request(targets, 30)).map(versionOf))], ["2"]);
   });
 
   await t.test("a fenced task never runs twice when its node is partitioned", async (t) => {
-    t.match(await machines.skein(1, "down", "-f", file("1")), { status: 0 });
+    t.match(await hosts.skein(1, "down", "-f", file("1")), { status: 0 });
     const path = join(directory, "ledger.yaml");
     const ledger = {
       image: "skein-test/web:1",
@@ -238,11 +237,11 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
       "x-failover": { after: "21s", fence: true },
     };
     writeFileSync(path, JSON.stringify({ name: "shop", services: { ledger } }));
-    t.match(await machines.skein(1, "up", "-f", path), { status: 0 });
-    const home = Number((await watch.tasks(1))[0]?.node.slice(1));
-    const [other = 1] = numbers.filter((number) => number !== home);
+    t.match(await hosts.skein(1, "up", "-f", path), { status: 0 });
+    const owner = Number((await watch.tasks(1))[0]?.node.slice(1));
+    const [other = 1] = numbers.filter((number) => number !== owner);
     const [first] = watch.allContainers();
-    machines.cut(home);
+    hosts.cut(owner);
     const from = performance.now();
     let stoppedMs = 0;
     let startedMs = 0;
@@ -256,10 +255,10 @@ t.test("updates on three nodes", { skip, timeout: 600_000 }, async (t) => {
     });
     t.comment(`stopped ${stoppedMs} ms after the cut, the next ran after ${startedMs} ms`);
     t.ok(stoppedMs > 0 && stoppedMs < startedMs);
-    machines.heal(home);
+    hosts.heal(owner);
     await watch.until("healed", 30_000, () => watch.seesAllReady(other));
     await watch.until("one task", 20_000, async () => {
-      const list = await machines.skeinJson<TaskView[]>(other, "ps");
+      const list = await hosts.skeinJson<TaskView[]>(other, "ps");
       return list.length === 1 && watch.allContainers().length === 1;
     });
   });

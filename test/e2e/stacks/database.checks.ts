@@ -7,18 +7,21 @@ export const database: Check = async (t, stack) => {
   for (const number of numbers) await cluster.run(number, "mkdir", "-p", "/run/backups");
   await stack.up();
 
-  await stack.says(psql(`${m2}:6432`, "insert into orders values ('mohair')"), "INSERT 0 1");
+  await stack.expectOutput(
+    psql(`${m2}:6432`, "insert into orders values ('mohair')"),
+    "INSERT 0 1",
+  );
   for (const number of numbers) {
     t.equal(await cluster.run(number, "sh", "-c", psql("127.0.0.1", "table orders")), "mohair");
   }
-  for (const machine of [m1, m2, m3]) {
-    await t.rejects(stack.outside(psql(machine, "table orders")), /Connection refused/);
+  for (const node of [m1, m2, m3]) {
+    await t.rejects(stack.runClient(psql(node, "table orders")), /Connection refused/);
   }
-  const { machine } = await cluster.task("database/backup");
-  await stack.says(`cat ${cluster.machines.pathOf(machine, "/run/backups/shop.sql")}`, "mohair");
+  const { host } = await cluster.task("database/backup");
+  await stack.expectOutput(`cat ${cluster.hosts.pathOf(host, "/run/backups/shop.sql")}`, "mohair");
 
-  const next = ((await cluster.task("database/postgres")).machine % numbers.length) + 1;
+  const next = ((await cluster.task("database/postgres")).host % numbers.length) + 1;
   await stack.skein("volume", "copy", "database_data", "--to", `m${next}`);
-  await stack.says(psql(`${m3}:6432`, "table orders"), "mohair");
-  t.strictSame(await stack.machinesOf("postgres"), [next], "the database has moved with its data");
+  await stack.expectOutput(psql(`${m3}:6432`, "table orders"), "mohair");
+  t.strictSame(await stack.findHosts("postgres"), [next], "the database has moved with its data");
 };

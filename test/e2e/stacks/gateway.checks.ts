@@ -2,19 +2,19 @@ import { type Check, m1, m2, m3 } from "./stack.ts";
 
 export const gateway: Check = async (t, stack) => {
   const certificate = await stack.makeCertificate("certs", "www.site.test");
-  const visit = (machine: string) =>
-    `curl -iL --cacert ${certificate} --connect-to ::${machine}: http://www.site.test`;
-  const site = stack.below("site");
+  const visit = (node: string) =>
+    `curl -iL --cacert ${certificate} --connect-to ::${node}: http://www.site.test`;
+  const site = stack.subproject("site");
   await stack.up();
-  await stack.says(`${visit(m1)} --no-fail`, "HTTP/2 502");
+  await stack.expectOutput(`${visit(m1)} --no-fail`, "HTTP/2 502");
 
   t.teardown(() => site.down());
   await site.up();
-  for (const machine of [m1, m2, m3]) {
-    await stack.says(visit(machine), /301 Moved.*HTTP\/2 200.*Open on Mondays/s);
+  for (const node of [m1, m2, m3]) {
+    await stack.expectOutput(visit(node), /301 Moved.*HTTP\/2 200.*Open on Mondays/s);
   }
 
   site.edit("public/hours.txt", "Mondays", "Fridays");
   await site.up();
-  await stack.says(visit(m2), "Open on Fridays");
+  await stack.expectOutput(visit(m2), "Open on Fridays");
 };

@@ -4,29 +4,29 @@ export const git: Check = async (t, stack) => {
   const ssh = "ssh -F none -o BatchMode=yes -o HostKeyAlias=git -o UserKnownHostsFile=$HOME/known";
   const gitOf = (user: string) =>
     `git -c user.name=${user} -c user.email=${user}@git.test -c core.sshCommand="${ssh} -i $HOME/${user}"`;
-  const notesAt = (machine: string) => `ssh://git@${machine}:2222/srv/git/notes.git`;
-  await stack.outside(`
+  const notesAt = (node: string) => `ssh://git@${node}:2222/srv/git/notes.git`;
+  await stack.runClient(`
     for key in ada bob host_key; do ssh-keygen -q -t ed25519 -N '' -f $key; done
     echo "git $(cat host_key.pub)" > known
     cp host_key ${stack.path("host_key")}
     cp ada.pub ${stack.path("authorized_keys")}`);
   await stack.up();
 
-  await stack.says(`${gitOf("ada")} clone ${notesAt(m1)} 2>&1`, "empty repository");
-  await stack.outside(`cd notes; echo purl one > README; git add README
+  await stack.expectOutput(`${gitOf("ada")} clone ${notesAt(m1)} 2>&1`, "empty repository");
+  await stack.runClient(`cd notes; echo purl one > README; git add README
     ${gitOf("ada")} commit -m 'Cast on'
     ${gitOf("ada")} push ${notesAt(m2)} HEAD:main`);
-  await stack.says(`curl ${m3}:3000/cgi-bin/cgit`, "Our repositories");
-  t.match(await stack.outside(`curl ${m3}:3000/cgi-bin/cgit/notes.git/log`), "Cast on");
+  await stack.expectOutput(`curl ${m3}:3000/cgi-bin/cgit`, "Our repositories");
+  t.match(await stack.runClient(`curl ${m3}:3000/cgi-bin/cgit/notes.git/log`), "Cast on");
 
   const clone = `${gitOf("bob")} clone ${notesAt(m3)} copy; cat copy/README`;
-  await t.rejects(stack.outside(clone), /Permission denied/);
-  await stack.outside(`cat bob.pub >> ${stack.path("authorized_keys")}`);
+  await t.rejects(stack.runClient(clone), /Permission denied/);
+  await stack.runClient(`cat bob.pub >> ${stack.path("authorized_keys")}`);
   await stack.up();
-  await stack.says(clone, "purl one");
+  await stack.expectOutput(clone, "purl one");
 
   // The host key was in memory only.
-  await stack.blackout();
-  await stack.says(`rm -rf copy; ${clone}`, "purl one");
-  await stack.says(`curl ${m1}:3000/cgi-bin/cgit`, "Our repositories");
+  await stack.powerCycle();
+  await stack.expectOutput(`rm -rf copy; ${clone}`, "purl one");
+  await stack.expectOutput(`curl ${m1}:3000/cgi-bin/cgit`, "Our repositories");
 };

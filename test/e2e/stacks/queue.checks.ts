@@ -1,14 +1,15 @@
 import { type Check, m2, m3 } from "./stack.ts";
 
 export const queue: Check = async (t, stack) => {
-  const status = (wanted: object) => stack.says(`curl ${m2}:8000`, JSON.stringify(wanted));
-  const enqueue = () => stack.outside(`curl -X POST '${m3}:8000/squares/[1-24]'`);
+  const status = (expected: object) =>
+    stack.expectOutput(`curl ${m2}:8000`, JSON.stringify(expected));
+  const enqueue = () => stack.runClient(`curl -X POST '${m3}:8000/squares/[1-24]'`);
   const sum = 4_900;
   await stack.up();
   await status({ came: 1, left: 0, sum: 0, worked: 0, workers: 1 });
 
   await stack.skein("scale", "worker=4");
-  t.strictSame(await stack.machinesOf("worker"), [1, 2, 3]);
+  t.strictSame(await stack.findHosts("worker"), [1, 2, 3]);
   await status({ came: 4, left: 0, sum: 0, worked: 0, workers: 4 });
   await enqueue();
   await status({ came: 4, left: 0, sum, worked: 4, workers: 4 });

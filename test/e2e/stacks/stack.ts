@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
 import { type CommandResult, neighbour } from "../machines.ts";
-import { type Cluster, numbers } from "../names/cluster.ts";
+import { numbers, type ProbeCluster } from "../names/cluster.ts";
 import { allowedMs } from "../watch.ts";
 
 export const m1 = "10.98.0.1";
@@ -16,7 +16,7 @@ export const m3 = "10.98.0.3";
 export type Check = (t: Test, stack: Stack) => Promise<void>;
 
 /** Cron takes up to a minute. */
-const patienceMs = 75_000;
+const timeoutMs = 75_000;
 const pollMs = 500;
 const clientDefaults = `
   curl() { command curl --fail --silent --show-error --max-time 120 "$@"; }
@@ -24,13 +24,13 @@ const clientDefaults = `
 
 /** A Compose project on the first host, managed by the CLI and tested from an external client. */
 export class Stack {
-  readonly cluster: Cluster;
+  readonly cluster: ProbeCluster;
   readonly #t: Test;
   readonly #project: string;
   /** The external client's home directory. */
   readonly #home: string;
 
-  constructor(t: Test, cluster: Cluster, project: string) {
+  constructor(t: Test, cluster: ProbeCluster, project: string) {
     this.cluster = cluster;
     this.#t = t;
     this.#project = project;
@@ -38,20 +38,20 @@ export class Stack {
   }
 
   /** Copies a project into /run, which other hosts cannot see, so its files must be synced. */
-  static copy(t: Test, cluster: Cluster, name: string): Stack {
+  static copy(t: Test, cluster: ProbeCluster, name: string): Stack {
     const stack = new Stack(t, cluster, join("/run", name));
     execFileSync("cp", ["--recursive", join(import.meta.dirname, name), stack.path(".")]);
     return stack;
   }
 
   /** Returns the project in a subdirectory of this one. */
-  below(folder: string): Stack {
+  subproject(folder: string): Stack {
     return new Stack(this.#t, this.cluster, join(this.#project, folder));
   }
 
   /** Returns a project file's path as this process and the external client see it. */
   path(file: string): string {
-    return this.cluster.machines.pathOf(1, join(this.#project, file));
+    return this.cluster.hosts.pathOf(1, join(this.#project, file));
   }
 
   edit(file: string, from: string, to: string): void {
@@ -61,7 +61,7 @@ export class Stack {
   /** Puts key.pem and cert.pem into a new folder of the project; resolves with the latter's path. */
   async makeCertificate(folder: string, host: string): Promise<string> {
     const path = this.path(folder);
-    await this.outside(`mkdir ${path}
+    await this.runClient(`mkdir ${path}
       openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${host} \
         -addext subjectAltName=DNS:${host} -keyout ${path}/key.pem -out ${path}/cert.pem`);
     return join(path, "cert.pem");
@@ -82,46 +82,48 @@ export class Stack {
   }
 
   /** Cuts the power of all hosts and boots them again. */
-  async blackout(): Promise<void> {
-    const { machines } = this.cluster;
-    await this.outside(`cp --archive ${this.path(".")} project`);
-    await Promise.all(numbers.map((number) => machines.kill(number)));
-    await Promise.all(numbers.map((number) => machines.start(number)));
-    for (const number of numbers) machines.startDaemon(number);
-    await this.outside(`mv project ${this.path(".")}`);
-    await this.cluster.untilWhole();
+  async powerCycle(): Promise<void> {
+    const { hosts } = this.cluster;
+    await this.runClient(`cp --archive ${this.path(".")} project`);
+    await Promise.all(numbers.map((number) => hosts.kill(number)));
+    await Promise.all(numbers.map((number) => hosts.start(number)));
+    for (const number of numbers) hosts.startDaemon(number);
+    await this.runClient(`mv project ${this.path(".")}`);
+    await this.cluster.untilHealthy();
   }
 
   async containers(service: string): Promise<readonly unknown[]> {
     return (await this.#tasks(service)).map(({ containerId }) => containerId).sort();
   }
 
-  async machinesOf(service: string): Promise<readonly number[]> {
+  async findHosts(service: string): Promise<readonly number[]> {
     const tasks = await this.#tasks(service);
     return [...new Set(tasks.map(({ node }) => Number(node.slice(1))))].sort();
   }
 
   /** Runs a shell script on the external client and returns its output. Throws if it fails. */
-  async outside(script: string): Promise<string> {
+  async runClient(script: string): Promise<string> {
     const { status, stdout, stderr } = await this.#run(script);
     if (status !== 0) throw new Error(`${script} exited with ${status}: ${stdout}${stderr}`);
     return stdout.trim();
   }
 
   /** Retries a client script until its output matches, since `up` only waits for health checks. */
-  async says(script: string, wanted: string | RegExp): Promise<void> {
+  async expectOutput(script: string, expected: string | RegExp): Promise<void> {
     const from = performance.now();
     for (;;) {
       const { status, stdout, stderr } = await this.#run(script);
-      const isSaid =
-        typeof wanted === "string" ? stdout.includes(wanted) : wanted.test(stdout.trim());
-      if (status === 0 && isSaid) break;
-      if (performance.now() - from > allowedMs(patienceMs)) {
-        throw new Error(`${script} did not print ${wanted}, but: ${stdout.slice(-2_000)}${stderr}`);
+      const isMatch =
+        typeof expected === "string" ? stdout.includes(expected) : expected.test(stdout.trim());
+      if (status === 0 && isMatch) break;
+      if (performance.now() - from > allowedMs(timeoutMs)) {
+        throw new Error(
+          `${script} did not print ${expected}, but: ${stdout.slice(-2_000)}${stderr}`,
+        );
       }
       await sleep(pollMs);
     }
-    this.#t.pass(`prints ${JSON.stringify(String(wanted))}`);
+    this.#t.pass(`prints ${JSON.stringify(String(expected))}`);
   }
 
   async #tasks(service: string) {
@@ -131,7 +133,7 @@ export class Stack {
   }
 
   async #run(script: string): Promise<CommandResult> {
-    return await this.cluster.machines.execAsync(neighbour.number, [
+    return await this.cluster.hosts.execAsync(neighbour.number, [
       ...["env", "-i", `--chdir=${this.#home}`, `HOME=${this.#home}`, "PATH=/usr/bin:/bin"],
       ...["bash", "--norc", "-euo", "pipefail", "-c", `${clientDefaults}\n${script}`],
     ]);

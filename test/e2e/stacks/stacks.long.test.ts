@@ -5,7 +5,7 @@ import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
 import { buildImage, imagesIn } from "../images/build.ts";
-import { Cluster, clusterUnavailable } from "../names/cluster.ts";
+import { clusterUnavailable, ProbeCluster } from "../names/cluster.ts";
 import { balancer } from "./balancer.checks.ts";
 import { blog } from "./blog.checks.ts";
 import { database } from "./database.checks.ts";
@@ -57,7 +57,7 @@ t.test("[D10] [M12] whole stacks run unchanged on three nodes", { skip, timeout 
     if (!stack) throw new Error(`SKEIN_STACKS: ${name} is not one of ${Object.keys(stacks)}`);
     return [name, ...stack] as const;
   });
-  const cluster = await Cluster.start(t, { firstDaemon: [] });
+  const cluster = await ProbeCluster.start(t, { firstDaemon: [] });
   await loadImages(
     cluster,
     chosen.map(([name]) => name),
@@ -80,7 +80,7 @@ t.test("[D10] [M12] whole stacks run unchanged on three nodes", { skip, timeout 
 });
 
 /** Loads the images on the first host only. The others fetch them from there. */
-async function loadImages(cluster: Cluster, names: readonly string[]): Promise<void> {
+async function loadImages(cluster: ProbeCluster, names: readonly string[]): Promise<void> {
   const files = globSync(
     names.map((name) => join(import.meta.dirname, name, "**/{*compose.*,Dockerfile}")),
   );

@@ -4,10 +4,10 @@ import { skein as program } from "../../../scripts/demo/cluster.ts";
 import { writeFiles } from "../../features/file-sync/files.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 
-const skip = notLong ?? machinesUnavailable() ?? false;
+const skip = notLong ?? testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];
 
 function service(volume: string, deploy: object = {}) {
@@ -26,16 +26,18 @@ const services = {
 };
 
 t.test("[K2] file sync on three nodes", { skip, timeout: 400_000 }, async (t) => {
-  await using machines = await Machines.start(3);
-  const watch = new Watch(t, machines, numbers, { socketPath: "/var/lib/skein/data/skein.sock" });
+  await using hosts = await TestHosts.start(3);
+  const watch = new ClusterObserver(t, hosts, numbers, {
+    socketPath: "/var/lib/skein/data/skein.sock",
+  });
   const flags = ["--data-dir=/var/lib/skein/data", "--runtime=docker"];
-  const seed = `${machines.address(1)}:7946`;
+  const seed = `${hosts.address(1)}:7946`;
   const token = async (role: string) =>
     (await watch.skein(1, "token", "create", "--role", role)).stdout.trim();
-  machines.startDaemon(1, ...flags);
+  hosts.startDaemon(1, ...flags);
   await watch.until("m1 responds", 60_000, async () => (await watch.nodes(1)).length === 1);
   for (const n of [2, 3])
-    machines.startDaemon(n, ...flags, "--join", seed, "--token", await token("node"));
+    hosts.startDaemon(n, ...flags, "--join", seed, "--token", await token("node"));
   await watch.until("all vote", 90_000, async () => (await watch.voters(1)) === 3);
 
   const pages = Array.from({ length: 3_000 }, (_, i) => [
@@ -50,15 +52,15 @@ t.test("[K2] file sync on three nodes", { skip, timeout: 400_000 }, async (t) =>
     "shared/public/theirs": "1",
   });
   const remote = ["env", `SKEIN_TOKEN=${await token("admin")}`, program, "--host", seed];
-  const up = () => machines.execAsync(2, [...remote, "up", "-f", join(project, "compose.yaml")]);
+  const up = () => hosts.execAsync(2, [...remote, "up", "-f", join(project, "compose.yaml")]);
   const containers = (name: string, among = numbers) =>
     among.flatMap((n) => {
-      const { stdout } = machines.docker(n, "ps", "-q", `-flabel=skein.service=shop/${name}`);
+      const { stdout } = hosts.docker(n, "ps", "-q", `-flabel=skein.service=shop/${name}`);
       return stdout.split("\n").flatMap((id) => (id === "" ? [] : { n, id }));
     });
   const inAll = (name: string, line: string) =>
     containers(name).map(
-      ({ n, id }) => `m${n} ${machines.docker(n, "exec", id, "sh", "-c", line).stdout.trim()}`,
+      ({ n, id }) => `m${n} ${hosts.docker(n, "exec", id, "sh", "-c", line).stdout.trim()}`,
     );
 
   const first = await up();
@@ -82,7 +84,7 @@ t.test("[K2] file sync on three nodes", { skip, timeout: 400_000 }, async (t) =>
   writeFiles(project, { "shared/public/theirs": "2" });
   t.match((await up()).stderr, `./shared/public/theirs (on ${to})`);
 
-  await machines.kill(1);
+  await hosts.kill(1);
   await watch.until(
     "a replica that has only read is replaced",
     90_000,

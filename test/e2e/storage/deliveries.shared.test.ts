@@ -58,7 +58,7 @@ await t.test(
     cpSync(project, clone, { recursive: true, verbatimSymlinks: true });
     for (const each of [project, clone]) chownSync(join(each, "conf/run"), 472, 473);
     await using one = await useSharedNode();
-    await using ending = new AsyncDisposableStack();
+    await using cleanup = new AsyncDisposableStack();
     const skein = (...args: string[]) => one.node.skein(...args, "-n", namespace);
     const up = (...flags: string[]) => skein("up", "-f", join(project, "compose.yaml"), ...flags);
     async function volumes(...filters: string[]) {
@@ -66,7 +66,7 @@ await t.test(
       const own = `-flabel=skein.cluster=${status?.clusterId}`;
       return (await docker("volume", "ls", "-q", own, ...filters)).split("\n");
     }
-    ending.defer(async () => {
+    cleanup.defer(async () => {
       await skein("down");
       await docker("volume", "rm", ...(await volumes()));
     });
@@ -92,17 +92,17 @@ await t.test(
     const cloned = await skein("plan", "--exit-code", "-f", join(clone, "compose.yaml"));
     t.equal(cloned.status, 0, "another checkout changes nothing");
 
-    const homes = async () =>
+    const countLocations = async () =>
       (await one.node.get<{ volumes: unknown[] }>(`/v1/namespaces/${namespace}/deliveries`))
         ?.volumes.length;
-    t.equal(await homes(), 1, "an unwritten volume does not pin its task");
+    t.equal(await countLocations(), 1, "an unwritten volume does not pin its task");
     await inApp(
       "for f in /acme.json /site/theirs /site/both /site/css/new; do printf app >$f; done",
     );
     await one.until(
       "the written volumes have a location",
       60_000,
-      async () => (await homes()) === 3,
+      async () => (await countLocations()) === 3,
     );
 
     writeFiles(project, {

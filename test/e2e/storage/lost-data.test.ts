@@ -4,21 +4,21 @@ import { join } from "node:path";
 import t from "tap";
 import type { TaskView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { brief } from "../one-node.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { shortTimeouts } from "../one-node.ts";
+import { ClusterObserver } from "../watch.ts";
 
 const socketPath = "/var/lib/skein/data/skein.sock";
 const path = "/var/lib/skein/files";
 
 t.test(
   "lost data on two nodes",
-  { skip: machinesUnavailable() ?? false, timeout: 600_000 },
+  { skip: testHostsUnavailable() ?? false, timeout: 600_000 },
   async (t) => {
-    await using machines = await Machines.start(2);
-    const watch = new Watch(t, machines, [1, 2], { socketPath });
+    await using hosts = await TestHosts.start(2);
+    const watch = new ClusterObserver(t, hosts, [1, 2], { socketPath });
     const start = (number: number, ...args: readonly string[]) =>
-      machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+      hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
     const skein = async (...args: readonly string[]) => {
       const { status, stdout, stderr } = await watch.skein(1, ...args);
       if (status !== 0) throw new Error(`exit ${status}: ${stderr}`);
@@ -38,14 +38,14 @@ t.test(
         const { stdout } = await watch.skein(1, "status");
         return texts.every((text) => stdout.includes(text));
       });
-    const onM2 = (line: string) => assert.equal(machines.exec(2, ["sh", "-ec", line]).status, 0);
+    const onM2 = (line: string) => assert.equal(hosts.exec(2, ["sh", "-ec", line]).status, 0);
 
     start(1);
     await until("the first daemon responds", async () => (await watch.nodes(1)).length === 1);
     start(
       2,
       "--join",
-      `${machines.address(1)}:7946`,
+      `${hosts.address(1)}:7946`,
       "--token",
       (await skein("token", "create")).trim(),
     );
@@ -53,7 +53,12 @@ t.test(
     const file = join(shortDirectory(t), "compose.yaml");
     const mounts = { db: "data:/data", files: `${path}:/data`, cache: "/data" };
     for (const placement of [{ "x-machines": ["m2"] }, {}]) {
-      const idle = { ...brief, ...placement, image: "skein-test/web:1", command: ["sleep", "1d"] };
+      const idle = {
+        ...shortTimeouts,
+        ...placement,
+        image: "skein-test/web:1",
+        command: ["sleep", "1d"],
+      };
       const services = Object.entries(mounts).map(([name, mount]) => [
         name,
         { ...idle, volumes: [mount] },
@@ -72,7 +77,7 @@ t.test(
       await skein("exec", service, "sh", "-c", "touch /data/rows");
 
     await t.test("an anonymous volume outlasts a sidecar, and a revision without it", async (t) => {
-      const idle = { ...brief, image: "skein-test/web:1", command: ["sleep", "1d"] };
+      const idle = { ...shortTimeouts, image: "skein-test/web:1", command: ["sleep", "1d"] };
       const cache = { ...idle, volumes: ["/data"] };
       const side = {
         image: idle.image,
@@ -124,12 +129,12 @@ t.test(
         await skein("rm", "shop/db");
         await until(
           "the volume is deleted",
-          async () => machines.docker(2, "volume", "rm", "shop_data").status === 0,
+          async () => hosts.docker(2, "volume", "rm", "shop_data").status === 0,
         );
         await t.rejects(skein("up", "-f", file), /shop_data has disappeared from m2/);
-        t.not(machines.docker(2, "volume", "inspect", "shop_data").status, 0);
+        t.not(hosts.docker(2, "volume", "inspect", "shop_data").status, 0);
         t.match(await skein("events", "--reason", "VolumeLost"), "shop_data");
-        machines.docker(
+        hosts.docker(
           2,
           "run",
           "--rm",
@@ -146,7 +151,7 @@ t.test(
     );
 
     await t.test("after its node is removed, each service waits until it is reset", async (t) => {
-      await machines.signalDaemon(2, "SIGKILL");
+      await hosts.signalDaemon(2, "SIGKILL");
       await skein("node", "rm", "--force", "m2");
       for (const [service, name] of [
         ["db", "shop_data"],

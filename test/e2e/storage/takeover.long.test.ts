@@ -5,7 +5,7 @@ import t from "tap";
 import { skein } from "../../../scripts/run.ts";
 import { notLong } from "../../tier.ts";
 import { buildImage } from "../images/build.ts";
-import { Cluster, clusterUnavailable } from "../names/cluster.ts";
+import { clusterUnavailable, ProbeCluster } from "../names/cluster.ts";
 
 /** `SKEIN_COMPOSE` names another Compose program than Debian's. */
 const compose = process.env["SKEIN_COMPOSE"] ?? "/usr/bin/docker-compose";
@@ -43,8 +43,8 @@ t.test(
   "a PostgreSQL application moves from Compose to three nodes and back",
   { skip, timeout },
   async (t) => {
-    const cluster = await Cluster.start(t);
-    const { machines, directory, watch } = cluster;
+    const cluster = await ProbeCluster.start(t);
+    const { hosts, directory, watch } = cluster;
     const [project, clone] = [join(directory, "shop"), join(directory, "clone", "shop")];
     mkdirSync(project);
     writeFileSync(join(project, "compose.yaml"), file);
@@ -102,7 +102,7 @@ t.test(
     t.match(taken, "./data is used in place");
     await writeAndCheck("skein");
     await watch.until("the port that Compose had responds", 60_000, async () => {
-      const [sample] = await machines.request([{ host: machines.address(origin), port: 8080 }], 1);
+      const [sample] = await hosts.request([{ host: hosts.address(origin), port: 8080 }], 1);
       return sample?.status === 200;
     });
 
@@ -110,7 +110,7 @@ t.test(
     t.match(await fromClone("up"), `./data stays ${project}/data on m2`);
     t.strictSame(await running("role=app"), app, "a clone on another node replaces nothing");
 
-    await machines.restartEngine(origin);
+    await hosts.restartEngine(origin);
     await writeAndCheck("restarted");
     t.strictSame(await running("com.docker.compose.project"), [], "Compose stays stopped");
     t.equal(

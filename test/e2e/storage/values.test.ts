@@ -5,7 +5,7 @@ import { capture } from "../../../scripts/demo/cluster.ts";
 import type { NodeView, StoredValueView, TaskView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { filesHolding, holds, logEntries } from "../needles.ts";
+import { containsSecret, findFilesWithSecret, logEntries } from "../needles.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
 
 const [first, second] = ["first-password-4711", "second-password-0815"] as const;
@@ -48,11 +48,11 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
   await using one = await OneNode.start(directory, "127.0.131.1");
   const { node } = one;
   const memory = `/dev/shm/skein-${(await node.get<NodeView[]>("/v1/nodes"))?.[0]?.id}`;
-  let said = "";
+  let output = "";
   async function skein(...args: readonly string[]): Promise<string> {
     const { status, stdout, stderr } = await node.skein(...args);
     if (status !== 0) throw new Error(`skein ${args.join(" ")}: ${stderr}`);
-    said += stdout + stderr;
+    output += stdout + stderr;
     return stdout;
   }
   async function containerOf(name: string): Promise<string> {
@@ -103,17 +103,18 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
     const log = Buffer.concat(await logEntries(t, node.dataDirectory));
     t.ok(log.includes("kinds_db"));
     for (const path of ["values", "events", "services/kinds/web/history?values=true"]) {
-      const answer = JSON.stringify(await node.get(`/v1/${path}`));
-      t.match(answer, "kinds_db", path);
-      said += answer;
+      const response = JSON.stringify(await node.get(`/v1/${path}`));
+      t.match(response, "kinds_db", path);
+      output += response;
     }
-    said += (await capture("docker", ["inspect", await containerOf("web")])).stdout;
-    for (const path of [backup[0], `${node.dataDirectory}.log`]) said += readFileSync(path, "utf8");
+    output += (await capture("docker", ["inspect", await containerOf("web")])).stdout;
+    for (const path of [backup[0], `${node.dataDirectory}.log`])
+      output += readFileSync(path, "utf8");
     for (const secret of [first, second]) {
-      t.notOk(holds(said, secret));
-      t.notOk(holds(log, secret));
-      t.strictSame(filesHolding(node.dataDirectory, secret), []);
-      t.ok(filesHolding(memory, secret).length > 0, "the same search finds it in memory");
+      t.notOk(containsSecret(output, secret));
+      t.notOk(containsSecret(log, secret));
+      t.strictSame(findFilesWithSecret(node.dataDirectory, secret), []);
+      t.ok(findFilesWithSecret(memory, secret).length > 0, "the same search finds it in memory");
     }
   });
 

@@ -4,19 +4,19 @@ import t from "tap";
 import type { TaskView, VolumeView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { brief } from "../one-node.ts";
-import { Watch } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { shortTimeouts } from "../one-node.ts";
+import { ClusterObserver } from "../watch.ts";
 
-const skip = notLong ?? machinesUnavailable() ?? false;
+const skip = notLong ?? testHostsUnavailable() ?? false;
 const socketPath = "/var/lib/skein/data/skein.sock";
 const megabytes = Number(process.env["SKEIN_VOLUME_MB"] ?? 2_048);
 
 t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
-  await using machines = await Machines.start(3);
-  const watch = new Watch(t, machines, [1, 2, 3], { socketPath });
+  await using hosts = await TestHosts.start(3);
+  const watch = new ClusterObserver(t, hosts, [1, 2, 3], { socketPath });
   const start = (number: number, ...args: readonly string[]) =>
-    machines.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
+    hosts.startDaemon(number, "--data-dir=/var/lib/skein/data", "--runtime=docker", ...args);
   const skein = async (...args: readonly string[]) => {
     const { status, stdout, stderr } = await watch.skein(2, ...args);
     if (status !== 0) throw new Error(`exit ${status}: ${stderr}`);
@@ -27,10 +27,10 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     until("all are ready", async () =>
       (await Promise.all([1, 2, 3].map((from) => watch.seesAllReady(from)))).every(Boolean),
     );
-  const runsOn = (machine: string, service = "db") =>
-    until(`${service} runs on ${machine}`, async () => {
+  const runsOn = (name: string, service = "db") =>
+    until(`${service} runs on ${name}`, async () => {
       const tasks: TaskView[] = JSON.parse(await skein("ps", service, "--json"));
-      return tasks.some(({ status, node }) => status === "running" && node === machine);
+      return tasks.some(({ status, node }) => status === "running" && node === name);
     });
   const copies = async () => {
     const views: VolumeView[] = JSON.parse(await skein("volume", "ls", "--json"));
@@ -40,32 +40,32 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
   };
   const inside = (line: string) => skein("exec", "db", "sh", "-ec", line);
   const content = () => inside("md5sum /data/*; stat -c '%n %u %a %Y' /data /data/* /logs/*");
-  const underWay = () =>
+  const waitForTransfer = () =>
     until("bytes arrive", async () => {
-      const path = machines
+      const path = hosts
         .docker(3, "volume", "inspect", "-f", "{{.Mountpoint}}", "big")
         .stdout.trim();
-      return machines.exec(3, ["test", "-s", `${path}/blob`]).status === 0;
+      return hosts.exec(3, ["test", "-s", `${path}/blob`]).status === 0;
     });
-  const copy = (asked: number) => watch.skein(asked, "volume", "copy", "big", "--to", "m3");
+  const copy = (via: number) => watch.skein(via, "volume", "copy", "big", "--to", "m3");
 
   start(1);
   await until("the first daemon responds", async () => (await watch.nodes(1)).length === 1);
   const token = (await watch.skein(1, "token", "create")).stdout.trim();
   for (const number of [2, 3])
-    start(number, "--join", `${machines.address(1)}:7946`, "--token", token);
+    start(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
   await until("all vote", async () => (await watch.voters(1)) === 3);
   await allReady();
 
-  machines.docker(2, "volume", "create", "big");
+  hosts.docker(2, "volume", "create", "big");
   const file = join(shortDirectory(t), "compose.yaml");
-  const idle = { ...brief, image: "skein-test/web:1", command: ["sleep", "10000"] };
+  const idle = { ...shortTimeouts, image: "skein-test/web:1", command: ["sleep", "10000"] };
   const services = {
     db: { ...idle, volumes: ["big:/data", "logs:/logs"] },
     cron: { ...idle, volumes: ["logs:/logs"] },
     site: { ...idle, volumes: ["/var/lib/skein/site:/site"] },
   };
-  machines.exec(2, ["mkdir", "/var/lib/skein/site"]);
+  hosts.exec(2, ["mkdir", "/var/lib/skein/site"]);
   const volumes = { big: { external: true }, logs: { "x-export": "* * * * *" } };
   writeFileSync(file, JSON.stringify({ name: "shop", services, volumes }));
   await skein("up", "-f", file);
@@ -86,13 +86,13 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     "a partition during a copy leaves the service on its node, and is reported",
     async (t) => {
       const copying = copy(2);
-      await underWay();
-      machines.cut(3);
+      await waitForTransfer();
+      hosts.cut(3);
       const { status, stderr } = await copying;
       t.equal(status, 9, stderr);
       t.match(stderr, "tasks restart on m2");
       await runsOn("m2");
-      machines.heal(3);
+      hosts.heal(3);
       await allReady();
       await until("the partial copy is removed", async () => (await copies()).length === 1);
     },
@@ -102,8 +102,8 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
     "a crash of the coordinating target daemon leaves the service on its node",
     async (t) => {
       const copying = copy(3);
-      await underWay();
-      await machines.signalDaemon(3, "SIGKILL");
+      await waitForTransfer();
+      await hosts.signalDaemon(3, "SIGKILL");
       const { stderr } = await copying;
       t.match(stderr, /the cluster restarts .*shop\/db/, stderr);
       await runsOn("m2");
@@ -128,7 +128,7 @@ t.test("volumes on three nodes", { skip, timeout: 900_000 }, async (t) => {
   await t.test(
     "[K1] the data survives an engine restart, and is exported on schedule",
     async (t) => {
-      await machines.restartEngine(3);
+      await hosts.restartEngine(3);
       await until("db runs", () =>
         inside("true").then(
           () => true,

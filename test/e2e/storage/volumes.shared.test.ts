@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t from "tap";
 import { docker, testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, shell, whyNoNode } from "../one-node.ts";
+import { shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 import { useSharedNode } from "../shared-node.ts";
 
 t.test("volumes on one node", { skip: await whyNoNode(), timeout: 240_000 }, async (t) => {
@@ -25,7 +25,7 @@ t.test("volumes on one node", { skip: await whyNoNode(), timeout: 240_000 }, asy
   const inside = (line: string) => skein("exec", "db", "sh", "-ec", line);
   const up = (version: string) => {
     const db = {
-      ...brief,
+      ...shortTimeouts,
       ...shell(`echo ${version} >> /data/log; exec sleep 1000`),
       image: testImage,
       stop_signal: "SIGKILL",

@@ -153,17 +153,21 @@ t.test("exec on the real engine", { skip, timeout: 240_000 }, async (t) => {
   };
 
   await t.test("killing the client kills its command", async (t) => {
-    for (const how of ["SIGKILL", "SIGINT"] as const) {
+    for (const killSignal of ["SIGKILL", "SIGINT"] as const) {
       const child = spawn(skein, ["exec", "far", "sh", "-c", "echo up; sleep 54321"], {
         stdio: ["ignore", "pipe", "ignore"],
         env: { ...process.env, SKEIN_HOST: node.socketPath },
       });
       await once(child.stdout, "data");
       t.ok(await runs("54321"));
-      child.kill(how);
+      child.kill(killSignal);
       const [code] = await once(child, "exit");
-      if (how === "SIGINT") t.equal(code, 130);
-      await one.until(`nothing is left after ${how}`, 10_000, async () => !(await runs("54321")));
+      if (killSignal === "SIGINT") t.equal(code, 130);
+      await one.until(
+        `nothing is left after ${killSignal}`,
+        10_000,
+        async () => !(await runs("54321")),
+      );
     }
   });
 

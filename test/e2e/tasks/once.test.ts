@@ -4,12 +4,12 @@ import t from "tap";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
-import { MachineStage } from "../../printed/machine-stage.ts";
+import { HostTestbed } from "../../printed/machine-stage.ts";
 import { Operator } from "../../printed/stage.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { Machines, machinesUnavailable } from "../machines.ts";
-import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { OneNode, shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 
 /** `skein once`, `compose run` and addressing sidecars by name, on a real engine. */
 
@@ -22,7 +22,7 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
   await using one = await OneNode.start(directory, "127.0.242.1");
   const folder = join(directory, "project");
   mkdirSync(folder);
-  const service = { image: testImage, pull_policy: "never", ...brief };
+  const service = { image: testImage, pull_policy: "never", ...shortTimeouts };
   const services = {
     web: {
       ...service,
@@ -51,10 +51,10 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
     HOME: folder,
     PATH: `${dirname(skein)}:${process.env["PATH"]}`,
   };
-  const typed = (line: string) =>
+  const runShell = (line: string) =>
     capture("sh", ["-c", `cd && exec </dev/null && ${line}`], { env });
-  const printed = async (line: string) => {
-    const { status, stdout, stderr } = await typed(line);
+  const stdoutOf = async (line: string) => {
+    const { status, stdout, stderr } = await runShell(line);
     t.equal(status, 0, line, { stderr });
     return stdout;
   };
@@ -63,8 +63,8 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
     "a profile service runs without a deployment and leaves nothing behind",
     { timeout },
     async (t) => {
-      t.equal(await printed("skein compose run tool"), "of tool\n");
-      t.equal(await printed("skein ls -q"), "");
+      t.equal(await stdoutOf("skein compose run tool"), "of tool\n");
+      t.equal(await stdoutOf("skein ls -q"), "");
     },
   );
 
@@ -74,8 +74,8 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
     async (t) => {
       const script = 'cat /run/secrets/pin; echo " $A $B"; cat; exit 42';
       const line = `echo in | skein compose run --rm -e B=typed web sh -c '${script}'`;
-      t.match(await typed(line), { status: 42, stdout: "1234 file typed\nin\n" });
-      t.equal(await printed("skein ls -q"), "kinds/db\n");
+      t.match(await runShell(line), { status: 42, stdout: "1234 file typed\nin\n" });
+      t.equal(await stdoutOf("skein ls -q"), "kinds/db\n");
     },
   );
 
@@ -83,37 +83,40 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
     "a run uses the deployed service's volume and does not change the service",
     { timeout },
     async (t) => {
-      await printed("skein up && echo 5678 > pin");
-      const before = await printed("skein ps --json web");
+      await stdoutOf("skein up && echo 5678 > pin");
+      const before = await stdoutOf("skein ps --json web");
       const flags = "-T --no-deps -w /data -u 7 --entrypoint 'sh -c'";
       const line = `skein compose run ${flags} web 'cat row /run/secrets/pin; busybox id -u'`;
-      t.match(await typed(line), {
+      t.match(await runShell(line), {
         stdout: "row\n12347\n",
         stderr: /using the deployed .* differs from the local one/,
       });
-      t.equal(await printed("skein ps --json web"), before);
-      t.match(await printed("script -qec 'skein compose run side busybox tty' /dev/null"), "/pts/");
+      t.equal(await stdoutOf("skein ps --json web"), before);
+      t.match(
+        await stdoutOf("script -qec 'skein compose run side busybox tty' /dev/null"),
+        "/pts/",
+      );
     },
   );
 
   await t.test("a sidecar can be addressed by its own name", { timeout }, async (t) => {
-    t.equal(await printed("skein compose exec side sh -c 'echo $A'"), "side\n");
-    t.equal(await printed("skein logs side"), "web.1/side (n1) | of side\n");
-    t.match(await printed("skein compose logs"), /web.1 \(n1\) \| of web\n.*\/side .* of side\n/s);
-    t.equal(await printed("skein exec kinds-store echo by name"), "by name\n");
-    t.match(await typed("skein stop side"), { status: 2, stderr: /: skein stop kinds\/web\n$/ });
+    t.equal(await stdoutOf("skein compose exec side sh -c 'echo $A'"), "side\n");
+    t.equal(await stdoutOf("skein logs side"), "web.1/side (n1) | of side\n");
+    t.match(await stdoutOf("skein compose logs"), /web.1 \(n1\) \| of web\n.*\/side .* of side\n/s);
+    t.equal(await stdoutOf("skein exec kinds-store echo by name"), "by name\n");
+    t.match(await runShell("skein stop side"), { status: 2, stderr: /: skein stop kinds\/web\n$/ });
   });
 
   await t.test(
     "a detached run keeps its logs, and is removed with the project",
     { timeout },
     async (t) => {
-      const name = (await printed("skein compose run -d -v ./pin:/more:ro tool cat /more")).trim();
+      const name = (await stdoutOf("skein compose run -d -v ./pin:/more:ro tool cat /more")).trim();
       await one.until("its output", 60_000, async () =>
-        (await typed(`skein logs ${name}`)).stdout.includes("5678"),
+        (await runShell(`skein logs ${name}`)).stdout.includes("5678"),
       );
-      await printed("skein compose down -v");
-      t.equal(await printed("skein ls -q"), "");
+      await stdoutOf("skein compose down -v");
+      t.equal(await stdoutOf("skein ls -q"), "");
     },
   );
 
@@ -141,23 +144,23 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
         check: { ...service, ...shell("echo checked"), depends_on: ["api"] },
       };
       writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ci", services: chain }));
-      const check = (version: number) => typed(`V=${version} skein once -f ci.yaml check`);
+      const check = (version: number) => runShell(`V=${version} skein once -f ci.yaml check`);
       t.match(await check(1), { status: 0, stdout: "checked\n" });
       t.notMatch((await check(1)).stderr, /warning/);
       const { stderr } = await check(2);
       t.match(stderr, /ci\/api is used as deployed, which differs from this folder/);
       t.notMatch(stderr, /ci\/migrate is used/);
-      await printed("skein rollout status ci/api");
-      await printed("V=2 skein up -d -f ci.yaml api");
+      await stdoutOf("skein rollout status ci/api");
+      await stdoutOf("V=2 skein up -d -f ci.yaml api");
       t.match(await check(2), { status: 0, stderr: /of the old version.*api: 1\/1 running\n/s });
-      await printed("V=2 BAD=1 skein up -d -f ci.yaml migrate");
+      await stdoutOf("V=2 BAD=1 skein up -d -f ci.yaml migrate");
       t.match(await check(2), { status: 125, stdout: /^$/, stderr: /Run 2 of migrate failed/ });
-      await printed("V=2 skein up -f ci.yaml migrate");
+      await stdoutOf("V=2 skein up -f ci.yaml migrate");
       t.match(
-        (await typed("skein logs ci/migrate 2>&1")).stdout,
+        (await runShell("skein logs ci/migrate 2>&1")).stdout,
         /the newest run \(3\) of migrate succeeded.*migrating\n-- ci\/migrate.1, run 2 --\n.*run 3 --\n.*migrating\n$/s,
       );
-      await printed("skein down -f ci.yaml");
+      await stdoutOf("skein down -f ci.yaml");
     },
   );
 
@@ -170,23 +173,26 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
       const check = { ...service, ...shell("echo checked"), depends_on: ["api"] };
       const both = { api: { ...api, deploy: { update_config } }, check };
       writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "back", services: both }));
-      await printed("skein up -f ci.yaml api");
-      t.match(await typed("BAD=1 skein up -f ci.yaml api"), { status: 1, stderr: /rolled back/ });
+      await stdoutOf("skein up -f ci.yaml api");
+      t.match(await runShell("BAD=1 skein up -f ci.yaml api"), {
+        status: 1,
+        stderr: /rolled back/,
+      });
       const refused = { status: 125, stdout: /^$/ };
-      const run = (variables: string) => typed(`${variables} skein once -f ci.yaml check`);
+      const run = (variables: string) => runShell(`${variables} skein once -f ci.yaml check`);
       t.match(await run("BAD=1"), {
         ...refused,
         stderr: /back\/api failed and was rolled back/,
       });
-      t.equal(await printed("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
+      t.equal(await stdoutOf("BAD=1 skein once --no-deps -f ci.yaml check"), "checked\n");
       t.match(
         await run(""),
         { status: 0, stdout: "checked\n" },
         "the file matches the running revision",
       );
-      await typed("BAD=1 ACTION=pause skein up -f ci.yaml api");
+      await runShell("BAD=1 ACTION=pause skein up -f ci.yaml api");
       t.match(await run("BAD=1 ACTION=pause"), { ...refused, stderr: /failed and is paused/ });
-      await printed("skein down -f ci.yaml");
+      await stdoutOf("skein down -f ci.yaml");
     },
   );
 
@@ -197,26 +203,26 @@ t.test("one-off runs of a Compose service", { skip, timeout }, async (t) => {
     };
     writeFileSync(join(folder, "ci.yaml"), JSON.stringify({ name: "ill", services: both }));
     const stderr = /it depends on ill\/api, which is failing: .*boom/;
-    t.match(await typed("skein once -f ci.yaml check"), { status: 9, stderr });
-    await printed("skein down -f ci.yaml");
+    t.match(await runShell("skein once -f ci.yaml check"), { status: 9, stderr });
+    await stdoutOf("skein down -f ci.yaml");
   });
 });
 
 t.test(
   "in a multi-node cluster, a run gets its service's built image, data and network access",
-  { skip: notLong ?? machinesUnavailable() ?? longPackagesMissing() ?? false, timeout },
+  { skip: notLong ?? testHostsUnavailable() ?? longPackagesMissing() ?? false, timeout },
   async (t) => {
-    await using machines = await Machines.start(3);
-    const stage = new MachineStage(machines, shortDirectory(t));
+    await using hosts = await TestHosts.start(3);
+    const stage = new HostTestbed(hosts, shortDirectory(t));
     const folder = join(stage.directory, "shop");
     mkdirSync(join(folder, "site"), { recursive: true });
     const operator = new Operator(stage, folder);
     await operator.must("skein daemon");
     await operator.join("n2", "n3");
     const services = {
-      web: { ...brief, build: ".", volumes: ["data:/data"], depends_on: ["db"] },
-      cms: { ...brief, image: "example/web:1", volumes: ["./site:/site"] },
-      db: { ...brief, image: "example/web:1", "x-network": { allow: ["web"] } },
+      web: { ...shortTimeouts, build: ".", volumes: ["data:/data"], depends_on: ["db"] },
+      cms: { ...shortTimeouts, image: "example/web:1", volumes: ["./site:/site"] },
+      db: { ...shortTimeouts, image: "example/web:1", "x-network": { allow: ["web"] } },
     };
     writeFileSync(
       join(folder, "compose.yaml"),
@@ -233,7 +239,7 @@ t.test(
     t.not((await operator.try("skein compose run -T cms wget -q -T 5 -O - db")).status, 0);
 
     const tests = {
-      services: { check: { ...brief, image: "example/web:1", depends_on: ["web"] } },
+      services: { check: { ...shortTimeouts, image: "example/web:1", depends_on: ["web"] } },
     };
     writeFileSync(join(folder, "compose.override.yaml"), JSON.stringify(tests));
     const check = () => operator.must("skein once -T --build check true 2>&1");

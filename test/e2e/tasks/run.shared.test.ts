@@ -24,7 +24,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
   const run = (...args: readonly string[]) => node.skein("run", "-n", "kinds", ...args);
   const client = (...args: readonly string[]) =>
     spawn(skein, ["run", ...args], { stdio: ["pipe", "pipe", "inherit"], env });
-  async function ended(child: ReturnType<typeof client>) {
+  async function waitForExit(child: ReturnType<typeof client>) {
     const stdout = Buffer.concat(await child.stdout.toArray()).toString();
     if (child.exitCode === null) await once(child, "close");
     return { status: child.exitCode, stdout };
@@ -62,7 +62,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     t.notOk((await names()).includes("gone"));
     const child = client("--rm", "-i", testImage, "sh", "-c", "cat; exit 3");
     child.stdin.end("piped in\n");
-    t.same(await ended(child), { status: 3, stdout: "piped in\n" });
+    t.same(await waitForExit(child), { status: 3, stdout: "piped in\n" });
   });
 
   await t.test("a failed start leaves no service, and its exit code gives the cause", async (t) => {
@@ -89,7 +89,7 @@ t.test("run on the real engine", { skip, timeout: 240_000 }, async (t) => {
     const child = client("--rm", testImage, "sh", "-c", script);
     await once(child.stdout, "readable");
     child.kill("SIGINT");
-    t.match(await ended(child), { status: 5, stdout: /asked/ });
+    t.match(await waitForExit(child), { status: 5, stdout: /asked/ });
   });
 
   await t.test("the third Ctrl-C exits the client and leaves the container running", async (t) => {

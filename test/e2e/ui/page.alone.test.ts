@@ -37,10 +37,10 @@ const web = {
 };
 
 /** Tolerates other alerts, since the test host's disk may be slow or full. */
-async function allRun(tab: Tab): Promise<void> {
+async function waitUntilRunning(tab: Tab): Promise<void> {
   await tab.page.getByText("2 of 2 tasks running").waitFor();
   await tab.page.locator(".alerts li", { hasText: "shop/web" }).waitFor({ state: "detached" });
-  await tab.at(
+  await tab.waitForScreen(
     (await tab.page.locator(".alerts").count()) === 0 ? "All healthy" : /alerts?$|healthy$/,
   );
 }
@@ -48,8 +48,8 @@ async function allRun(tab: Tab): Promise<void> {
 t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   const directory = shortDirectory(t);
   const nodes = [1, 2].map((number) => {
-    const place = { name: `n${number}`, address: `127.0.222.${number}`, directory };
-    return new DemoNode({ ...place, runtime: "docker", flags: ["--timing=wan"] });
+    const options = { name: `n${number}`, address: `127.0.222.${number}`, directory };
+    return new DemoNode({ ...options, runtime: "docker", flags: ["--timing=wan"] });
   });
   const [n1, n2] = nodes as [DemoNode, DemoNode];
   const opened = new AsyncDisposableStack();
@@ -60,8 +60,8 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     for (const node of nodes) await node.remove();
   });
   await n1.start(undefined);
-  const joining = (await n1.skein("token", "create")).stdout.trim();
-  await n2.start({ seed: `${n1.address}:7946`, token: joining });
+  const joinToken = (await n1.skein("token", "create")).stdout.trim();
+  await n2.start({ seed: `${n1.address}:7946`, token: joinToken });
   const up = async (service: object, ...flags: readonly string[]) => {
     const file = join(directory, "compose.yaml");
     const services = { web: { image: testImage, stop_grace_period: "1s", ...service } };
@@ -76,7 +76,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   const firstAddress = await relay.address();
   const tab = await Tab.open(browser, firstAddress);
   const { page } = tab;
-  const needs = page.getByRole("region", { name: "Alerts" });
+  const alerts = page.getByRole("region", { name: "Alerts" });
   const lines = page.getByRole("log").getByRole("listitem");
   const go = async (typed: string) => {
     await tab.press(":");
@@ -89,7 +89,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     { timeout },
     async (t) => {
       await page.getByText("skein up", { exact: true }).waitFor();
-      await tab.at(/^(No services yet|\d alerts?)$/);
+      await tab.waitForScreen(/^(No services yet|\d alerts?)$/);
       t.notMatch(page.url(), "ticket", "the ticket is removed from the URL");
       const files = await page.evaluate<readonly number[]>(
         `performance.getEntries().filter((it) => /\\/assets\\/|#/.test(it.name)).map((it) => it.encodedBodySize)`,
@@ -104,19 +104,19 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   await t.test("API requests start while the bundle is still loading", { timeout }, async (t) => {
     await using own = await Tab.open(browser, await relay.address());
     await own.page.getByText("live from n1").waitFor();
-    const asked: string[] = [];
-    own.page.on("request", (request) => asked.push(new URL(request.url()).pathname));
+    const requested: string[] = [];
+    own.page.on("request", (request) => requested.push(new URL(request.url()).pathname));
     const whoami = own.page.waitForResponse("**/v1/whoami");
     await own.page.route("**/assets/page-*.js", (route) => whoami.then(() => route.continue()));
     await own.page.reload();
     await own.page.getByText("live from n1").waitFor();
     const first = ["/session", "/v1/watch", "/v1/whoami"];
     t.strictSame(
-      asked.filter((path) => first.includes(path)).sort(),
+      requested.filter((path) => first.includes(path)).sort(),
       first,
       "each request is sent once",
     );
-    t.strictSame(own.faults, []);
+    t.strictSame(own.errors, []);
   });
 
   await t.test("ui --web reports an invalid or occupied port", { timeout }, async (t) => {
@@ -132,46 +132,46 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     { timeout },
     async (t) => {
       await up(web);
-      await allRun(tab);
+      await waitUntilRunning(tab);
       await go("n2");
-      await tab.at("n2");
+      await tab.waitForScreen("n2");
       await tab.press("r");
-      t.match(await tab.agree("Drain"), /1 task would be pending.*skein node drain n2/s);
+      t.match(await tab.confirm("Drain"), /1 task would be pending.*skein node drain n2/s);
       await n1.skein("restart", "shop/web", "-d");
       await n1.skein("scale", "shop/web=3", "-d");
 
       await tab.press("1");
-      const thing = needs.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
-      await thing.waitFor();
+      const alert = alerts.getByRole("listitem").filter({ hasText: /of 3 tasks (is|are) pending/ });
+      await alert.waitFor();
       // The alert may change between the two reads while the restart continues.
       const { words } = await eventually(
         async () => ({
-          words: await thing.locator(".cause, .remedy").allInnerTexts(),
+          words: await alert.locator(".cause, .remedy").allInnerTexts(),
           status: (await n1.skein("status")).stdout,
         }),
         ({ words, status }) => words.length > 0 && words.every((each) => status.includes(each)),
       );
       t.equal(words.length, 2, "cause and remedy match skein status");
-      t.strictSame(await tab.barriers(), []);
+      t.strictSame(await tab.axeViolations(), []);
 
       await tab.press("3");
       await page.getByText(/^\d tasks?, \d pending$/).waitFor();
       await page.getByRole("link", { name: /shop\/web.*pending.*Why/ }).waitFor();
-      t.strictSame(await tab.barriers(), []);
+      t.strictSame(await tab.axeViolations(), []);
       await tab.press("1");
 
-      await thing.getByRole("link", { name: "Why" }).click();
+      await alert.getByRole("link", { name: "Why" }).click();
       const verdict = page.locator(".verdicts li", { hasText: /n2.*drain/ }).first();
       await verdict.waitFor();
-      t.strictSame(await tab.barriers(), []);
+      t.strictSame(await tab.axeViolations(), []);
       await tab.press("=");
       await page.getByLabel("Replicas").fill("2");
-      t.match(await tab.agree("Scale"), "skein scale shop/web=2");
+      t.match(await tab.confirm("Scale"), "skein scale shop/web=2");
       await verdict.getByRole("link").click();
       await page.getByRole("button", { name: "Resume…" }).first().click();
-      t.match(await tab.agree("Resume"), "skein node resume n2");
+      t.match(await tab.confirm("Resume"), "skein node resume n2");
       await tab.press("1");
-      await allRun(tab);
+      await waitUntilRunning(tab);
       // The restart may still have an old task beside the new ones.
       const settled = await eventually(service, ({ running }) => running === 2);
       t.match(settled, { running: 2, desired: 2 });
@@ -181,14 +181,14 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   await t.test("a user rolls back a bad update", { timeout }, async (t) => {
     const { revision: good } = await service();
     await up({ ...web, environment: { GREETING: value, BAD: "1" } }, "-d");
-    await needs.getByRole("link", { name: "shop/web" }).first().click();
-    await needs.getByText("environment BAD added").waitFor();
-    await needs.getByRole("button", { name: "Roll back…" }).first().click();
+    await alerts.getByRole("link", { name: "shop/web" }).first().click();
+    await alerts.getByText("environment BAD added").waitFor();
+    await alerts.getByRole("button", { name: "Roll back…" }).first().click();
     await tab.dialog.getByText("environment BAD removed").waitFor();
-    t.strictSame(await tab.barriers(), []);
+    t.strictSame(await tab.axeViolations(), []);
     t.equal((await service()).revision, good + 1, "nothing changes before the confirmation");
-    t.match(await tab.agree("Roll back"), `skein rollback shop/web --to ${good}`);
-    await needs.waitFor({ state: "detached" });
+    t.match(await tab.confirm("Roll back"), `skein rollback shop/web --to ${good}`);
+    await alerts.waitFor({ state: "detached" });
     t.equal(
       await page.locator("main:focus").count(),
       1,
@@ -203,7 +203,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     { timeout },
     async (t) => {
       await tab.press("l");
-      await tab.at("Logs");
+      await tab.waitForScreen("Logs");
       const hello = lines.filter({ hasText: "hello from" });
       await hello.nth(1).waitFor();
       await up({ ...web, ...shell("echo the new one; seq 1500; exec sleep 1000") }, "-d");
@@ -214,10 +214,10 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await lines.getByText(markup).first().waitFor();
       t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
 
-      const asked = page.waitForRequest(/\/v1\/logs.*match=THE%20NEW/);
+      const requested = page.waitForRequest(/\/v1\/logs.*match=THE%20NEW/);
       await tab.press("/");
       await page.keyboard.type("THE NEW");
-      await asked;
+      await requested;
       await lines.locator("mark").nth(1).waitFor();
       t.strictSame((await lines.locator(".source").allInnerTexts()).sort(), ["web.1", "web.2"]);
       await tab.press("Escape");
@@ -248,27 +248,27 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   });
 
   /** Types into a shell in `web.2`, then enlarges it. */
-  async function useShell(of: Tab): Promise<readonly number[]> {
-    await navigateTo(of.page, "#/");
-    await of.page.getByRole("img", { name: "running: 2", exact: true }).waitFor();
-    await navigateTo(of.page, "#/task/shop/web?name=web.2");
-    await of.page.getByRole("button", { name: "Shell" }).click();
-    const rows = of.page.locator(".xterm-rows > div");
+  async function useShell(target: Tab): Promise<readonly number[]> {
+    await navigateTo(target.page, "#/");
+    await target.page.getByRole("img", { name: "running: 2", exact: true }).waitFor();
+    await navigateTo(target.page, "#/task/shop/web?name=web.2");
+    await target.page.getByRole("button", { name: "Shell" }).click();
+    const rows = target.page.locator(".xterm-rows > div");
     await rows.getByText("#").first().waitFor();
     const heights: number[] = [];
     for (const mark of ["small", "large"]) {
       // Waits until the new size has reached the container.
-      const wanted = await rows.count();
-      await of.page.keyboard.insertText(
-        `until stty size | grep -q '^${wanted} '; do sleep .1; done; echo ${mark}-$((6*7))`,
+      const rowCount = await rows.count();
+      await target.page.keyboard.insertText(
+        `until stty size | grep -q '^${rowCount} '; do sleep .1; done; echo ${mark}-$((6*7))`,
       );
-      await of.press("Enter");
+      await target.press("Enter");
       await rows.getByText(`${mark}-42`).waitFor();
-      heights.push(wanted);
+      heights.push(rowCount);
       if (mark === "large") break;
-      await of.page.getByRole("button", { name: "Larger" }).click();
-      await rows.nth(wanted).waitFor({ state: "attached" });
-      await of.page.locator(".xterm").click();
+      await target.page.getByRole("button", { name: "Larger" }).click();
+      await rows.nth(rowCount).waitFor({ state: "attached" });
+      await target.page.locator(".xterm").click();
     }
     return heights;
   }
@@ -280,7 +280,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     t.ok(small > 5 && large > small, `${small} rows, then ${large}`);
     const colour = `getComputedStyle(document.querySelector(".xterm-rows")).color`;
     t.equal(await page.evaluate(colour), "rgb(232, 234, 237)", "its styles pass the CSP");
-    t.strictSame(await tab.barriers(), []);
+    t.strictSame(await tab.axeViolations(), []);
     await page.getByLabel("Screen reader").check();
     await page.locator(".xterm").click();
     await page.keyboard.type("echo spoken-$((6*7))\n");
@@ -300,7 +300,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     async (t) => {
       await using own = await Tab.open(browser, await relay.address());
       await own.page.routeWebSocket(/./, (socket) => socket.close());
-      await allRun(own);
+      await waitUntilRunning(own);
       await own.page.reload();
       await navigateTo(own.page, "#/task/shop/web?name=web.9");
       await own.press("s");
@@ -321,9 +321,9 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   await t.test("going back restores the focused row", { timeout }, async (t) => {
     await navigateTo(page, "#/machines");
     await tab.press("j", "j", "Enter");
-    await tab.at("n2");
+    await tab.waitForScreen("n2");
     await tab.press("Escape");
-    await tab.at("Nodes");
+    await tab.waitForScreen("Nodes");
     t.equal(await page.locator("tr a:focus").innerText(), "n2");
   });
 
@@ -354,7 +354,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await navigateTo(page, "#/");
     await page.mouse.move(0, 0);
     for (const row of [".brief li", "tr[data-row]"]) {
-      const { added, styled } = await tab.styledForCopyOf(row);
+      const { added, styled } = await tab.countRestyled(row);
       t.ok(styled > 0 && styled <= added + 2, `${row}: ${styled} elements for ${added} new ones`);
     }
   });
@@ -363,9 +363,9 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await navigateTo(page, "#/events");
     await page.getByLabel("Problems only").check();
     await page.locator(".reason.warning").first().waitFor();
-    const inside = await page.context().newCDPSession(page);
-    const { nodes } = await inside.send("Accessibility.getFullAXTree");
-    await inside.detach();
+    const devtools = await page.context().newCDPSession(page);
+    const { nodes } = await devtools.send("Accessibility.getFullAXTree");
+    await devtools.detach();
     t.ok(nodes.some(({ ignored, name }) => !ignored && /^Warning:/.test(name?.value)));
   });
 
@@ -382,7 +382,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       ];
       for (const view of views) {
         await navigateTo(page, `#/${view}`);
-        t.strictSame(await tab.barriers(), [], view);
+        t.strictSame(await tab.axeViolations(), [], view);
         if (!/^machine\/|img/.test(view)) continue;
         await page.getByText(markup).first().waitFor();
         t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
@@ -395,7 +395,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       for (const key of ["?", ":"]) {
         await tab.press(key);
         await tab.dialog.waitFor();
-        t.strictSame(await tab.barriers(), [], key);
+        t.strictSame(await tab.axeViolations(), [], key);
         await tab.press("Escape");
         await tab.dialog.waitFor({ state: "detached" });
       }
@@ -412,11 +412,11 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
     await page.getByText("Logs of 1 selected").waitFor();
     await tab.press("l");
     await page.waitForURL(/#\/logs\/shop\/web\/2$/);
-    await tab.at("Logs");
+    await tab.waitForScreen("Logs");
     await tab.press("Escape");
-    await tab.at("Tasks");
+    await tab.waitForScreen("Tasks");
     await tab.press("2");
-    await tab.at("Services");
+    await tab.waitForScreen("Services");
     await tab.press("j", "Control+d");
     await tab.dialog.getByLabel("To confirm, type web").waitFor();
     t.ok(await tab.dialog.getByRole("button", { name: "Remove" }).isDisabled());
@@ -439,46 +439,46 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   );
 
   const client = createApiClient(socketTransport(n1.socketPath));
-  const tokenOf = (role: "admin" | "viewer") =>
+  const createToken = (role: "admin" | "viewer") =>
     client.call("createToken", {
       body: { role, ttlMs: 3_600_000 },
       signal: AbortSignal.timeout(timeout),
     });
-  const door = `https://${n1.address}:7946/`;
+  const daemonUrl = `https://${n1.address}:7946/`;
 
   await t.test("signing in at a daemon does not send the token", { timeout }, async (t) => {
-    const { token } = await tokenOf("admin");
+    const { token } = await createToken("admin");
     const secret = String(JSON.parse(Buffer.from(token.slice(7), "base64url").toString())[3]);
-    await using own = await Tab.open(browser, door);
+    await using own = await Tab.open(browser, daemonUrl);
     const sent: Promise<string>[] = [];
     own.page.on("request", (request) => {
       sent.push(request.allHeaders().then((all) => JSON.stringify([request.url(), all])));
     });
     await own.signIn(token.slice(0, -9));
     await own.page.getByText("The token is incomplete").waitFor();
-    t.strictSame(await own.barriers(), []);
+    t.strictSame(await own.axeViolations(), []);
     await own.signIn(` ${token} `);
-    await allRun(own);
-    const kept = JSON.stringify(await own.page.context().storageState());
-    t.match(kept, /"httpOnly":true,"secure":true,"sameSite":"Strict"/);
-    const all = [kept, ...(await Promise.all(sent))].join("\n");
+    await waitUntilRunning(own);
+    const stored = JSON.stringify(await own.page.context().storageState());
+    t.match(stored, /"httpOnly":true,"secure":true,"sameSite":"Strict"/);
+    const all = [stored, ...(await Promise.all(sent))].join("\n");
     t.notOk(all.includes(secret) || all.includes(token), "the token is neither sent nor stored");
     await useShell(own);
     await own.page.getByText("admin", { exact: true }).click();
     await own.page.getByRole("button", { name: "Sign out" }).click();
-    await own.at("Sign in to Skein");
+    await own.waitForScreen("Sign in to Skein");
     t.strictSame(await own.page.context().cookies(), []);
-    t.strictSame(own.faults, []);
+    t.strictSame(own.errors, []);
   });
 
   await t.test(
     "a viewer is offered no changes, and is signed out on revocation",
     { timeout },
     async (t) => {
-      const { token, id } = await tokenOf("viewer");
-      await using own = await Tab.open(browser, door);
+      const { token, id } = await createToken("viewer");
+      await using own = await Tab.open(browser, daemonUrl);
       await own.signIn(token);
-      await allRun(own);
+      await waitUntilRunning(own);
       for (const view of ["service/shop/web", "history/shop/web", "machine/n2"]) {
         await navigateTo(own.page, `#/${view}`);
         await own.press("=", "r", "u", "s", "Control+d", "?");
@@ -488,25 +488,25 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
         t.equal(await own.page.locator(".shell").count(), 0);
       }
       await n1.skein("token", "revoke", id);
-      await own.at("Sign in to Skein");
+      await own.waitForScreen("Sign in to Skein");
       t.notMatch(await own.page.content(), "shop");
       await own.signIn(token);
       const refusal = own.page.getByRole("alert").filter({ hasText: "revoked" });
       t.notMatch(await refusal.textContent(), "SKEIN_TOKEN", "the message has no CLI remedy");
-      t.strictSame(own.faults, []);
+      t.strictSame(own.errors, []);
     },
   );
 
   await t.test("the dashboard reports a lost daemon, and reconnects", { timeout }, async (t) => {
     await n1.stop("SIGKILL");
-    await tab.at("Disconnected");
+    await tab.waitForScreen("Disconnected");
     t.match(await page.getByRole("alert").textContent(), /as of \d\d:\d\d:\d\d, reconnecting/);
-    t.strictSame(await tab.barriers(), []);
+    t.strictSame(await tab.axeViolations(), []);
     await n1.start(undefined);
     await page.getByText("live from n1").waitFor();
   });
 
-  t.strictSame(tab.faults, [], "no script errors and no CSP violations");
+  t.strictSame(tab.errors, [], "no script errors and no CSP violations");
 
   await t.test(
     "the checks detect a planted accessibility violation and planted markup",
@@ -515,11 +515,13 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await page.evaluate(
         `document.querySelector("main").append(document.createElement("button"))`,
       );
-      t.match((await tab.barriers()).join(), "button-name");
-      const refused = page.waitForEvent("console", (said) => said.text().startsWith("refused:"));
+      t.match((await tab.axeViolations()).join(), "button-name");
+      const refused = page.waitForEvent("console", (message) =>
+        message.text().startsWith("refused:"),
+      );
       await t.rejects(page.evaluate(`document.body.innerHTML = "<i>"`), /TrustedHTML/);
       await refused;
-      t.match(tab.faults.join(), "require-trusted-types-for");
+      t.match(tab.errors.join(), "require-trusted-types-for");
     },
   );
 });

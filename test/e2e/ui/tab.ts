@@ -5,7 +5,7 @@ import type { Browser, Locator, Page } from "playwright-core";
 export class Tab implements AsyncDisposable {
   readonly page: Page;
   /** Script errors, CSP violations, and requests to other hosts. */
-  readonly faults: string[] = [];
+  readonly errors: string[] = [];
 
   private constructor(page: Page) {
     this.page = page;
@@ -16,12 +16,12 @@ export class Tab implements AsyncDisposable {
     const page = await browser.newPage({ ignoreHTTPSErrors: true });
     page.setDefaultTimeout(120_000);
     const tab = new Tab(page);
-    page.on("pageerror", (error) => tab.faults.push(error.stack ?? error.message));
+    page.on("pageerror", (error) => tab.errors.push(error.stack ?? error.message));
     page.on("console", (message) => {
-      if (message.text().startsWith("refused:")) tab.faults.push(message.text());
+      if (message.text().startsWith("refused:")) tab.errors.push(message.text());
     });
     page.on("request", (request) => {
-      if (new URL(request.url()).host !== new URL(address).host) tab.faults.push(request.url());
+      if (new URL(request.url()).host !== new URL(address).host) tab.errors.push(request.url());
     });
     await page.addInitScript(
       `addEventListener("securitypolicyviolation", (it) => console.log("refused:", it.violatedDirective, it.sample))`,
@@ -35,7 +35,7 @@ export class Tab implements AsyncDisposable {
   }
 
   /** Waits for the screen with this title. */
-  async at(name: string | RegExp): Promise<void> {
+  async waitForScreen(name: string | RegExp): Promise<void> {
     await this.page.getByRole("heading", { level: 1, name, exact: true }).waitFor();
   }
 
@@ -44,7 +44,7 @@ export class Tab implements AsyncDisposable {
   }
 
   /** Confirms the open dialog, and returns its text. */
-  async agree(label: string): Promise<string> {
+  async confirm(label: string): Promise<string> {
     const button = this.dialog.getByRole("button", { name: label, exact: true, disabled: false });
     await button.waitFor();
     const text = String(await this.dialog.textContent());
@@ -59,7 +59,7 @@ export class Tab implements AsyncDisposable {
   }
 
   /** Runs all axe rules in light mode, and the colour rules in dark mode. */
-  async barriers(): Promise<readonly string[]> {
+  async axeViolations(): Promise<readonly string[]> {
     const { page } = this;
     if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axe.source);
     const found: string[] = [];
@@ -81,7 +81,7 @@ export class Tab implements AsyncDisposable {
   }
 
   /** Briefly inserts a copy of a row, and counts the restyled elements in the browser's trace. */
-  async styledForCopyOf(selector: string) {
+  async countRestyled(selector: string) {
     const { page } = this;
     const browser = page.context().browser() as Browser;
     await browser.startTracing(page, { categories: ["devtools.timeline", "blink.user_timing"] });

@@ -5,7 +5,7 @@ import { capture, skein } from "../../../scripts/demo/cluster.ts";
 
 export const whyNoTmux = existsSync("/usr/bin/tmux") ? false : "needs Debian's tmux";
 
-const patienceMs = 90_000;
+const timeoutMs = 90_000;
 
 /** An 80 by 24 terminal with a shell, in its own tmux server. */
 export class Tmux implements AsyncDisposable {
@@ -39,15 +39,17 @@ export class Tmux implements AsyncDisposable {
   }
 
   /** Waits until the screen matches, and returns it. A string may span lines. */
-  async shows(wanted: RegExp | string): Promise<string> {
-    const words = (text: string) => text.replace(/\s+/g, " ");
-    return await this.until(`the screen shows ${wanted}`, (screen) =>
-      typeof wanted === "string" ? words(screen).includes(words(wanted)) : wanted.test(screen),
+  async shows(expected: RegExp | string): Promise<string> {
+    const normalize = (text: string) => text.replace(/\s+/g, " ");
+    return await this.until(`the screen shows ${expected}`, (screen) =>
+      typeof expected === "string"
+        ? normalize(screen).includes(normalize(expected))
+        : expected.test(screen),
     );
   }
 
   async until(what: string, test: (screen: string) => boolean | Promise<boolean>): Promise<string> {
-    const deadline = performance.now() + patienceMs;
+    const deadline = performance.now() + timeoutMs;
     for (;;) {
       const screen = await this.#run("capture-pane", "-p");
       if (await test(screen)) return screen;

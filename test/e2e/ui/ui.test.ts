@@ -4,7 +4,7 @@ import t from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import type { Alert } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
-import { brief, OneNode, shell, whyNoNode } from "../one-node.ts";
+import { OneNode, shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 import { Tmux, whyNoTmux } from "./tmux.ts";
 
 /** The terminal UI in a real terminal, connected to one node while the tasks run on another. */
@@ -13,7 +13,7 @@ const skip = whyNoTmux || (await whyNoNode());
 const onOther = { placement: { constraints: ["node.hostname == n2"] } };
 
 function web(line: string) {
-  const update_config = { ...brief.deploy.update_config, failure_action: "pause" };
+  const update_config = { ...shortTimeouts.deploy.update_config, failure_action: "pause" };
   return { web: { ...shell(line), deploy: { ...onOther, replicas: 2, update_config } } };
 }
 
@@ -46,10 +46,10 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     t.equal((await one.up(good, "-d")).status, 0);
     await tmux.shows(/\d alerts?.*✗ kinds\/web +for/s);
     const all = (await node.get<Alert[]>("/v1/attention")) ?? [];
-    const needs = all.filter(({ object }) => object === "service/kinds/web");
+    const alerts = all.filter(({ object }) => object === "service/kinds/web");
     const status = (await node.skein("status")).stdout.replace(/\s+/g, " ");
-    t.not(needs.length, 0);
-    for (const sentence of needs.flatMap(({ cause, remedy }) => [cause, remedy])) {
+    t.not(alerts.length, 0);
+    for (const sentence of alerts.flatMap(({ cause, remedy }) => [cause, remedy])) {
       t.match(status, sentence);
       await tmux.shows(sentence);
     }
@@ -64,22 +64,23 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
   });
 
   await t.test("[M4] [M7] logs of all replicas continue after their replacement", async (t) => {
-    const speakers = (screen: string) => new Set(screen.match(/web\.[12] n2 +I am \w+ 注文/g)).size;
+    const countSources = (screen: string) =>
+      new Set(screen.match(/web\.[12] n2 +I am \w+ 注文/g)).size;
     await tmux.press(":web", "Enter", "L");
     await tmux.until(
       "both replicas have logged",
-      (screen) => screen.includes("following") && speakers(screen) === 2,
+      (screen) => screen.includes("following") && countSources(screen) === 2,
     );
     t.equal((await node.skein("restart", "kinds/web")).status, 0);
     const screen = await tmux.until(
       "their replacements have logged",
-      (screen) => speakers(screen) === 4,
+      (screen) => countSources(screen) === 4,
     );
     t.match(screen, "注文\\u001bc\n", "control sequences are escaped or dropped");
     const name = /I am (\w+)/.exec(screen.slice(screen.lastIndexOf("I am")))?.[1] ?? "";
     await tmux.press("/", name.toUpperCase(), "Enter");
     t.match(
-      await tmux.until("the search matches one replica", (found) => speakers(found) === 1),
+      await tmux.until("the search matches one replica", (found) => countSources(found) === 1),
       `I am ${name}`,
     );
   });

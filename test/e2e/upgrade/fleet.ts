@@ -6,8 +6,8 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
 import { shortDirectory } from "../directory.ts";
-import { collect, Machines } from "../machines.ts";
-import { Watch } from "../watch.ts";
+import { collect, TestHosts } from "../machines.ts";
+import { ClusterObserver } from "../watch.ts";
 import { install } from "./packages.ts";
 
 export const numbers = [1, 2, 3, 4, 5] as const;
@@ -37,42 +37,42 @@ const manifest = {
 
 /** Five hosts, each with its own copy of one build, and a service that runs on all of them. */
 export class Fleet {
-  readonly machines: Machines;
-  readonly watch: Watch;
+  readonly hosts: TestHosts;
+  readonly watch: ClusterObserver;
   readonly #directory: string;
 
-  private constructor(t: Test, machines: Machines) {
-    this.machines = machines;
-    this.watch = new Watch(t, machines, numbers);
+  private constructor(t: Test, hosts: TestHosts) {
+    this.hosts = hosts;
+    this.watch = new ClusterObserver(t, hosts, numbers);
     this.#directory = shortDirectory(t);
   }
 
   static async start(t: Test, built: string): Promise<Fleet> {
-    const machines = await Machines.start(numbers.length, {
+    const hosts = await TestHosts.start(numbers.length, {
       skein: "/var/lib/skein/installed/bin/skein",
     });
-    t.teardown(() => machines[Symbol.asyncDispose]());
-    const fleet = new Fleet(t, machines);
-    for (const number of numbers) install(built, join(machines.dataPath(number), "installed"));
-    machines.startDaemon(1);
+    t.teardown(() => hosts[Symbol.asyncDispose]());
+    const fleet = new Fleet(t, hosts);
+    for (const number of numbers) install(built, join(hosts.dataPath(number), "installed"));
+    hosts.startDaemon(1);
     await fleet.watch.until(
       "the first daemon responds",
       60_000,
       async () => (await fleet.watch.nodes(1)).length === 1,
     );
-    const token = (await machines.skein(1, "token", "create")).stdout.trim();
+    const token = (await hosts.skein(1, "token", "create")).stdout.trim();
     for (const number of numbers.slice(1)) {
-      machines.startDaemon(number, "--join", `${machines.address(1)}:7946`, "--token", token);
+      hosts.startDaemon(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
     }
-    await fleet.untilWhole();
+    await fleet.waitUntilHealthy();
     const file = join(fleet.#directory, "shop.yaml");
     writeFileSync(file, JSON.stringify(manifest));
-    const { status, stderr } = await machines.skein(1, "up", "-f", file);
+    const { status, stderr } = await hosts.skein(1, "up", "-f", file);
     if (status !== 0) throw new Error(stderr);
     return fleet;
   }
 
-  async untilWhole(): Promise<void> {
+  async waitUntilHealthy(): Promise<void> {
     const { watch } = this;
     await watch.until(
       "all nodes are ready voters",
@@ -86,7 +86,7 @@ export class Fleet {
     const env = {
       ...process.env,
       HOME: this.#directory,
-      SKEIN_HOST: this.machines.pathOf(1, "/run/skein/skein.sock"),
+      SKEIN_HOST: this.hosts.pathOf(1, "/run/skein/skein.sock"),
     };
     const child = spawn(skein, ["upgrade", "--watch=4s", ...args], { env });
     return Object.assign(collect(child), { child });
@@ -95,8 +95,8 @@ export class Fleet {
   /** Writes a script that substitutes for ssh, and returns its path. */
   remoteShell(): string {
     const cases = numbers.map((number) => {
-      const [, , pid] = this.machines.pathOf(number, "").split("/");
-      return `${this.machines.address(number)}) exec nsenter -t ${pid} -m -u -n -p sh -c "$2" ;;`;
+      const [, , pid] = this.hosts.pathOf(number, "").split("/");
+      return `${this.hosts.address(number)}) exec nsenter -t ${pid} -m -u -n -p sh -c "$2" ;;`;
     });
     const path = join(this.#directory, "enter");
     writeFileSync(path, `#!/bin/sh\ncase $1 in\n${cases.join("\n")}\nesac\n`, { mode: 0o755 });
@@ -110,7 +110,7 @@ export class Fleet {
 
   /** The role and version directory of each Skein process on a host. */
   async processes(number: number): Promise<readonly string[]> {
-    const { stdout } = await this.machines.execAsync(number, ["ps", "-eww", "-o", "args"]);
+    const { stdout } = await this.hosts.execAsync(number, ["ps", "-eww", "-o", "args"]);
     const found = stdout.replaceAll(/\+\w+/g, "").matchAll(/([^/]+)\/dist\/\S+ (\w+)/g);
     return [...found].map(([, version, role]) => `${role} ${version}`).sort();
   }
@@ -119,10 +119,10 @@ export class Fleet {
    * Runs `work` under mixed load without client retries, and asserts that no request fails and no
    * container restarts.
    */
-  async unnoticed<T>(t: Test, work: () => Promise<T>): Promise<T> {
+  async expectZeroDowntime<T>(t: Test, work: () => Promise<T>): Promise<T> {
     const before = await this.#containers();
-    const load = this.machines.startLoad({
-      targets: numbers.map((number) => ({ host: this.machines.address(number), port: 8080 })),
+    const load = this.hosts.startLoad({
+      targets: numbers.map((number) => ({ host: this.hosts.address(number), port: 8080 })),
       intervalMs: 1_000 / requestsPerSecond,
       keepAlive: true,
       isMixed: true,
@@ -133,10 +133,10 @@ export class Fleet {
     try {
       return await work();
     } finally {
-      const due = ((performance.now() - fromMs) / 1_000) * requestsPerSecond;
+      const expected = ((performance.now() - fromMs) / 1_000) * requestsPerSecond;
       const samples = await load.stop();
       t.ok(
-        samples.length >= 0.98 * due,
+        samples.length >= 0.98 * expected,
         `the load sustained ${requestsPerSecond} requests per second`,
       );
       const times = samples.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
@@ -157,11 +157,7 @@ export class Fleet {
       "docker inspect -f '{{.Id}} {{.State.StartedAt}} {{.State.Status}}' $(docker ps -aq)";
     return Promise.all(
       numbers.map(async (number) => {
-        const { status, stdout, stderr } = await this.machines.execAsync(number, [
-          "sh",
-          "-c",
-          list,
-        ]);
+        const { status, stdout, stderr } = await this.hosts.execAsync(number, ["sh", "-c", list]);
         if (status !== 0 || !stdout.includes(" running"))
           throw new Error(`no container is running on m${number}: ${stdout}${stderr}`);
         return stdout;

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { bundle } from "../../../scripts/bundle.ts";
 import { programs } from "../../../scripts/package.ts";
 import { root } from "../../../scripts/run.ts";
-import { checkOut } from "../../released/release.ts";
+import { checkOutRelease } from "../../released/release.ts";
 
 /** The first commit published after release 0.1. It predates `skein upgrade`. */
 export const olderCommit = "d70e4b4";
@@ -37,7 +37,7 @@ export function build(directory: string): Promise<string> {
 
 /** Builds {@link olderCommit}. Returns undefined in a shallow clone. */
 export async function buildOlder(directory: string): Promise<string | undefined> {
-  const program = checkOut(dirname(directory), olderCommit);
+  const program = checkOutRelease(dirname(directory), olderCommit);
   if (program === undefined) return undefined;
   const sources = dirname(dirname(program));
   return await buildFrom(sources, { main: join(sources, "src", "main.mjs") }, directory);
@@ -66,8 +66,11 @@ export function pack(built: string, version: string, { fault = "", manifest = {}
   const directory = `${built}-${version}`;
   mkdirSync(directory);
   cpSync(built, join(directory, "package"), { recursive: true });
-  const change = (file: string, how: (text: string) => string) =>
-    writeFileSync(join(directory, "package", file), how(readFileSync(join(built, file), "utf8")));
+  const change = (file: string, transform: (text: string) => string) =>
+    writeFileSync(
+      join(directory, "package", file),
+      transform(readFileSync(join(built, file), "utf8")),
+    );
   change("dist/main.mjs", (text) => `${fault}\n${text}`);
   change("package.json", (text) => JSON.stringify({ ...JSON.parse(text), version, ...manifest }));
   execFileSync("tar", ["-C", directory, "-I", "gzip -1", "-cf", `${directory}.tgz`, "package"]);

@@ -2,17 +2,17 @@ import { join } from "node:path";
 import t from "tap";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { machinesUnavailable } from "../machines.ts";
-import { Cluster, clusterUnavailable } from "../names/cluster.ts";
-import { failures, probing } from "../names/probe.ts";
+import { testHostsUnavailable } from "../machines.ts";
+import { clusterUnavailable, ProbeCluster } from "../names/cluster.ts";
+import { failures, probeService } from "../names/probe.ts";
 import { Fleet, numbers } from "./fleet.ts";
 import { build, buildOlder, faults, install, olderCommit, ownVersion, pack } from "./packages.ts";
 
-const options = { skip: notLong ?? machinesUnavailable() ?? false, timeout: 900_000 };
+const options = { skip: notLong ?? testHostsUnavailable() ?? false, timeout: 900_000 };
 t.setTimeout(4 * options.timeout);
 
 const all = (version: string) => numbers.map(() => version);
-const tried = (stderr: string) =>
+const verifiedNodes = (stderr: string) =>
   [...stderr.matchAll(/^(m\d): verifying/gm)].map(([, name]) => name);
 const crashed = (version: string) =>
   new RegExp(
@@ -40,7 +40,7 @@ t.test("five nodes are upgraded and rolled back under load", { ...options }, asy
     "the leader is last",
   );
 
-  await fleet.unnoticed(t, async () => {
+  await fleet.expectZeroDowntime(t, async () => {
     const first = fleet.upgrade(good);
     await fleet.watch.until("one node is being verified", 120_000, async () =>
       (await fleet.versions()).includes("9.0.0,trial"),
@@ -54,18 +54,18 @@ t.test("five nodes are upgraded and rolled back under load", { ...options }, asy
     await untilOnly(fleet, "9.0.0");
   });
   t.match(
-    (await fleet.machines.skein(3, "--version")).stdout,
+    (await fleet.hosts.skein(3, "--version")).stdout,
     /^9\.0\.0\+/,
     "the CLI is upgraded too",
   );
 
-  await fleet.unnoticed(t, async () => {
+  await fleet.expectZeroDowntime(t, async () => {
     const { status, stderr } = await fleet.upgrade("--rollback");
     t.equal(status, 0, stderr);
     t.strictSame(await fleet.versions(), all(ownVersion));
     await untilOnly(fleet, "installed");
   });
-  t.equal((await fleet.machines.skein(3, "--version")).stdout, `${ownVersion}\n`);
+  t.equal((await fleet.hosts.skein(3, "--version")).stdout, `${ownVersion}\n`);
 });
 
 t.test(
@@ -74,7 +74,7 @@ t.test(
   async (t) => {
     const built = await build(join(shortDirectory(t), "new"));
     const fleet = await Fleet.start(t, built);
-    const { machines, watch } = fleet;
+    const { hosts, watch } = fleet;
     const hanging = pack(built, "9.0.3", { fault: faults.hangs });
     /** Returns the number of the host on which it hangs. */
     async function leaveHanging(signal: NodeJS.Signals): Promise<number> {
@@ -89,10 +89,10 @@ t.test(
       return found;
     }
 
-    await fleet.unnoticed(t, async () => {
+    await fleet.expectZeroDowntime(t, async () => {
       const crash = await fleet.upgrade(pack(built, "9.0.1", { fault: faults.crashes }));
       t.match(crash, { status: 1, stderr: crashed(ownVersion) });
-      t.equal(tried(crash.stderr).length, 1);
+      t.equal(verifiedNodes(crash.stderr).length, 1);
       t.match(await fleet.upgrade(pack(built, "9.0.2", { fault: faults.hasNoProxy })), {
         status: 1,
         stderr: /its proxy did not take over: it exited with status 3/,
@@ -102,17 +102,17 @@ t.test(
         stderr: new RegExp(String.raw`it stopped responding\. m\d is back on ${ownVersion}`),
       });
       await leaveHanging("SIGINT");
-      await fleet.untilWhole();
+      await fleet.waitUntilHealthy();
       await untilOnly(fleet, "installed");
     });
 
     const victim = await leaveHanging("SIGKILL");
-    await machines.kill(victim);
-    await machines.start(victim);
-    machines.startDaemon(victim);
-    await fleet.untilWhole();
+    await hosts.kill(victim);
+    await hosts.start(victim);
+    hosts.startDaemon(victim);
+    await fleet.waitUntilHealthy();
     t.strictSame(await fleet.versions(), all(ownVersion), "also after a power loss");
-    t.match(machines.daemonLog(victim), /went down during verification/);
+    t.match(hosts.daemonLog(victim), /went down during verification/);
   },
 );
 
@@ -132,26 +132,26 @@ t.test(
     const rsh = `--rsh=${fleet.remoteShell()}`;
     t.match(await fleet.upgrade(good), { status: 7, stderr: /m1, m2, m3, m4, m5: .* Add --ssh/ });
 
-    await fleet.unnoticed(t, async () => {
+    await fleet.expectZeroDowntime(t, async () => {
       const crash = await fleet.upgrade(pack(built, "9.0.1", { fault: faults.crashes }), rsh);
       t.match(crash, { status: 1, stderr: crashed("0.2.0") });
-      t.equal(tried(crash.stderr).length, 1);
+      t.equal(verifiedNodes(crash.stderr).length, 1);
       const { status, stderr } = await fleet.upgrade(good, rsh);
       t.equal(status, 0, stderr);
       t.strictSame(await fleet.versions(), all("9.0.0"));
       await untilOnly(fleet, "9.0.0");
     });
     await fleet.watch.until("the cluster version is raised", 30_000, async () =>
-      (await fleet.machines.skein(1, "ls")).stdout.includes("198.18."),
+      (await fleet.hosts.skein(1, "ls")).stdout.includes("198.18."),
     );
     t.match(await fleet.upgrade("--rollback"), {
       status: 7,
       stderr: /Cannot downgrade to 0\.2\.0: it supports cluster versions up to 2/,
     });
 
-    await fleet.machines.kill(2);
-    await fleet.machines.start(2);
-    fleet.machines.startDaemon(2);
+    await fleet.hosts.kill(2);
+    await fleet.hosts.start(2);
+    fleet.hosts.startDaemon(2);
     await t.resolves(untilOnly(fleet, "9.0.0"), "the installed command starts the new version");
   },
 );
@@ -163,13 +163,15 @@ t.test(
     const directory = shortDirectory(t);
     const built = await build(join(directory, "new"));
     install(built, join(directory, "installed"));
-    const cluster = await Cluster.start(t, { skein: join(directory, "installed", "bin", "skein") });
+    const cluster = await ProbeCluster.start(t, {
+      skein: join(directory, "installed", "bin", "skein"),
+    });
     await cluster.up("shop", {
-      services: { db: probing("serve db 5432", [2]), web: probing("serve web 80", [1]) },
+      services: { db: probeService("serve db 5432", [2]), web: probeService("serve web 80", [1]) },
     });
     const web = await cluster.inside("shop/web");
     using held = web.hold("db:5432", "tcp");
-    t.has(await held.say("before"), { by: "db" });
+    t.has(await held.send("before"), { by: "db" });
     const upgrade = [
       "env",
       `HOME=${directory}`,
@@ -178,8 +180,8 @@ t.test(
       pack(built, "9.0.0"),
       "--watch=2s",
     ];
-    const calls = await web.callsDuring("db:5432", () => cluster.run(1, ...upgrade));
+    const calls = await web.connectDuring("db:5432", () => cluster.run(1, ...upgrade));
     t.strictSame(failures(calls), [], `none of ${calls.length} connections fails`);
-    t.has(await held.say("after"), { by: "db" }, "an open connection stays open");
+    t.has(await held.send("after"), { by: "db" }, "an open connection stays open");
   },
 );

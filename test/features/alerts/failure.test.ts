@@ -12,13 +12,13 @@ import { template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 
 /** Uses the agent's real message, so that a change to it shows up here. */
-function ended(how: Partial<Parameters<typeof describeExit>[2]>, name = ""): string {
+function exitMessage(overrides: Partial<Parameters<typeof describeExit>[2]>, name = ""): string {
   const state = { kind: "exited", exitCode: 1, isOomKilled: false, error: "" } as const;
-  const end = { ...state, finishedAtMs: 0, lastOutput: "", ...how };
+  const end = { ...state, finishedAtMs: 0, lastOutput: "", ...overrides };
   return describeExit(emptyTaskRecord, { name, role: "main" }, end).failure.message;
 }
 
-function told(message: string, audience?: Audience): readonly string[] {
+function describe(message: string, audience?: Audience): readonly string[] {
   const context = { audience, template: template(), node: "n2", isRepeated: true };
   const {
     reason,
@@ -32,7 +32,7 @@ function told(message: string, audience?: Audience): readonly string[] {
 t.test("a task's failure message becomes a cause and a remedy", async (t) => {
   const cases: readonly (readonly [message: string, ...start: string[]])[] = [
     [
-      ended({ lastOutput: 'Cannot read "a". Giving up.' }, "cache"),
+      exitMessage({ lastOutput: 'Cannot read "a". Giving up.' }, "cache"),
       "crash_loop",
       'keep exiting with code 1 in container cache, after printing "Cannot read "a". Giving up."',
     ],
@@ -47,9 +47,9 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
       "cannot start: mkdir /var/lib/docker/x: no space left on device",
       "Free disk space on n2.",
     ],
-    [ended({ exitCode: 137 }), "crash_loop", "keep being killed externally"],
+    [exitMessage({ exitCode: 137 }), "crash_loop", "keep being killed externally"],
     [
-      ended({ exitCode: 137, isOomKilled: true }),
+      exitMessage({ exitCode: 137, isOomKilled: true }),
       "out_of_memory",
       "keep being killed because n2 ran out of memory",
     ],
@@ -110,7 +110,7 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
       "cannot start on n2: the image web:1 is for linux/arm64, and this machine is linux/amd64",
     ],
     [
-      ended({ lastOutput: "No GPU in this machine" }),
+      exitMessage({ lastOutput: "No GPU in this machine" }),
       "crash_loop",
       'keep exiting with code 1, after printing "No GPU in this machine"',
     ],
@@ -126,10 +126,10 @@ t.test("a task's failure message becomes a cause and a remedy", async (t) => {
     ],
   ];
   for (const [message, ...start] of cases) {
-    t.strictSame(told(message).slice(0, start.length), start);
+    t.strictSame(describe(message).slice(0, start.length), start);
   }
   t.ok(
-    isInterruption(parseLegacyFailure(ended({ isInterrupted: true }))),
+    isInterruption(parseLegacyFailure(exitMessage({ isInterrupted: true }))),
     "an engine shutdown counts as an interruption",
   );
 });
@@ -147,9 +147,9 @@ t.test("text that is redacted in a task's message is also redacted in its alert"
     'The container c cannot be started: exec: "run: give hunter2": not found',
     "The command run hunter2 and what was cut o",
   ]) {
-    const words = told(message);
-    t.match(words.join(), "hunter2");
-    t.notMatch(told(message, "viewer").join(), "hunter2");
+    const texts = describe(message);
+    t.match(texts.join(), "hunter2");
+    t.notMatch(describe(message, "viewer").join(), "hunter2");
   }
 });
 
@@ -162,8 +162,8 @@ t.test("a command is redacted for viewers even in a truncated message", async (t
 });
 
 t.test("the error for a missing program omits its arguments", async (t) => {
-  const slipped = { ...template(), image: "/usr/bin", command: ["serve --password hunter2"] };
-  await t.rejects(resolveArgv(slipped, {}), {
+  const invalid = { ...template(), image: "/usr/bin", command: ["serve --password hunter2"] };
+  await t.rejects(resolveArgv(invalid, {}), {
     message: "The command serve … is not an executable file on this node.",
   });
 });

@@ -7,9 +7,9 @@ import { type NodeId, nodeId } from "../../../src/lib/index.ts";
 import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { LogStatus, NodeReport, Observations } from "../../../src/model/state/index.ts";
 import { computeOnsets } from "../../../src/model/state/index.ts";
-import type { World } from "../../scheduler/world.ts";
+import type { FakeCluster } from "../../scheduler/world.ts";
 
-export const leading: LogStatus = {
+export const leaderStatus: LogStatus = {
   leader: nodeId("n1"),
   term: 1,
   commitIndex: 1,
@@ -20,41 +20,41 @@ export const leading: LogStatus = {
 };
 
 /** Evaluates alerts over the scheduler's cluster model, adding onsets to its reports. */
-export class Looking {
+export class AlertHarness {
   /** Extra report fields, by node. */
-  readonly said = new Map<string, Partial<NodeReport>>();
-  own: Partial<AlertInputs> = {};
-  readonly #world: World;
-  readonly #lookout = new AlertEvaluator();
+  readonly reportOverrides = new Map<string, Partial<NodeReport>>();
+  inputOverrides: Partial<AlertInputs> = {};
+  readonly #world: FakeCluster;
+  readonly #evaluator = new AlertEvaluator();
   readonly #reports = new Map<NodeId, NodeReport>();
 
-  constructor(world: World) {
+  constructor(world: FakeCluster) {
     this.#world = world;
   }
 
-  get circumstances(): AlertInputs {
+  get inputs(): AlertInputs {
     return {
       self: nodeId("n1"),
       state: this.#world.state,
       observations: this.#observations(),
-      log: leading,
+      log: leaderStatus,
       nowMs: this.#world.now,
       startedAtMs: 0,
       leaderlessSinceMs: undefined,
       warnings: [],
       queuedChanges: [],
       findPastFailure: () => undefined,
-      ...this.own,
+      ...this.inputOverrides,
     };
   }
 
-  concerns(): readonly Alert[] {
-    return this.#lookout.evaluate(this.circumstances).alerts;
+  alerts(): readonly Alert[] {
+    return this.#evaluator.evaluate(this.inputs).alerts;
   }
 
   /** Returns the cause, remedy and commands of each alert. */
-  words(): readonly (readonly string[])[] {
-    return this.concerns().map(({ cause, remedy, actions }) => [
+  texts(): readonly (readonly string[])[] {
+    return this.alerts().map(({ cause, remedy, actions }) => [
       cause,
       remedy,
       ...actions.map(({ command }) => command),
@@ -64,7 +64,7 @@ export class Looking {
   /** Advances the model, and returns each distinct set of alert ids in order. */
   run(ms: number): readonly string[] {
     const shown: string[] = [];
-    const ids = () => this.concerns().map(({ id }) => id);
+    const ids = () => this.alerts().map(({ id }) => id);
     this.#world.run(ms, () => shown.push(ids().join()));
     return shown.filter((each, i) => each !== shown[i - 1]);
   }
@@ -78,7 +78,12 @@ export class Looking {
         tasks: plain.tasks.map(upgradeStatus),
         images: plain.images?.map(upgradeStatus) ?? [],
       };
-      const report = { ...plain, ...coded, ...(id === "n1" && { pending }), ...this.said.get(id) };
+      const report = {
+        ...plain,
+        ...coded,
+        ...(id === "n1" && { pending }),
+        ...this.reportOverrides.get(id),
+      };
       const isDraining = state.nodes.get(id)?.eligibility === "drain";
       const onsets = computeOnsets(report, this.#reports.get(id), { nowMs, isDraining });
       this.#reports.set(id, { ...report, onsets });

@@ -1,8 +1,8 @@
 import t from "tap";
-import { Rig } from "../../agent/rig.ts";
+import { AgentHarness } from "../../agent/rig.ts";
 import { template } from "../../builders.ts";
-import { World } from "../../scheduler/world.ts";
-import { Looking } from "./looking.ts";
+import { FakeCluster } from "../../scheduler/world.ts";
+import { AlertHarness } from "./looking.ts";
 
 /** The remedies that are shown `laterMs` after a real agent has seen these exits. */
 async function remedies(
@@ -10,31 +10,31 @@ async function remedies(
   { runMs = 3_600_000, laterMs = 0, delayMs = 0 },
 ) {
   const restart = { condition: "any", delayMs, windowMs: 0 } as const;
-  const world = new World(["n1"]);
+  const world = new FakeCluster(["n1"]);
   world.put({ mode: { kind: "replicated", replicas: 1 }, template: template({ restart }) });
   world.run(10_000);
   let exit: (code: number) => void = () => undefined;
-  await using rig = new Rig({
+  await using agentHarness = new AgentHarness({
     tasks: [...world.state.tasks.values()],
-    machine: {
+    host: {
       program: (process) => {
         exit = process.exit;
       },
     },
   });
-  const agent = await rig.start();
+  const agent = await agentHarness.start();
   for (const code of exitCodes) {
-    await rig.clock.advance(runMs);
+    await agentHarness.clock.advance(runMs);
     exit(code);
   }
-  await rig.clock.advance(1_000);
-  const looking = new Looking(world);
-  looking.said.set("n1", {
+  await agentHarness.clock.advance(1_000);
+  const harness = new AlertHarness(world);
+  harness.reportOverrides.set("n1", {
     tasks: agent.statuses.get().map((each) => ({ ...each, sinceMs: world.now })),
   });
-  looking.own = { nowMs: world.now + laterMs };
-  return looking
-    .concerns()
+  harness.inputOverrides = { nowMs: world.now + laterMs };
+  return harness
+    .alerts()
     .map(({ remedy }) => remedy)
     .join();
 }

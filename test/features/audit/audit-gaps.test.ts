@@ -28,8 +28,8 @@ function records(from: number, to: number, timeMs = startMs): ClusterEvent[] {
   }));
 }
 
-async function write(journal: EventJournal, some: readonly ClusterEvent[]): Promise<void> {
-  for (const record of some) {
+async function write(journal: EventJournal, batch: readonly ClusterEvent[]): Promise<void> {
+  for (const record of batch) {
     journal.record([record]);
     await journal.flushed();
   }
@@ -54,21 +54,21 @@ async function cluster(t: Test) {
   );
   const observations = new Cell<Observations>({ members: statuses, reports: new Map() });
   const open = async (name: string) => {
-    const place = { directory: join(directory, name), self: nodeId(name) };
-    const journal = await openEventJournal({ ...place, limits, clock: systemClock, logger });
+    const options = { directory: join(directory, name), self: nodeId(name) };
+    const journal = await openEventJournal({ ...options, limits, clock: systemClock, logger });
     t.teardown(() => journal[Symbol.asyncDispose]());
     return journal;
   };
-  const start = async (name: string, leap: number, index: number) => {
+  const start = async (name: string, snapshotIndex: number, index: number) => {
     const [self, journal] = [nodeId(name), await open(name)];
-    journal.skipTo(leap);
-    await write(journal, records(leap + 1, index));
+    journal.skipTo(snapshotIndex);
+    await write(journal, records(snapshotIndex + 1, index));
     const state = new Cell({ ...clusterOf(...names), index });
-    const parts = { self, journal, state, observations, logger, signal };
+    const deps = { self, journal, state, observations, logger, signal };
     return {
       journal,
       gaps: new AuditBackfill({
-        ...parts,
+        ...deps,
         clock: systemClock,
         network: hub.join(self),
         voters: () => [],

@@ -11,10 +11,10 @@ import {
 import { clusterNode, template } from "../../builders.ts";
 import { put, web } from "../../model/state/states.ts";
 
-const asker = { node: "n1", tokenId: "a1", tokenName: "ci", from: "192.0.2.7" };
+const actor = { node: "n1", tokenId: "a1", tokenName: "ci", from: "192.0.2.7" };
 
 /** Applies commands through a store, and returns their audit records. */
-function recordsAfter(commands: readonly Command[], by: typeof asker | null = asker) {
+function recordsAfter(commands: readonly Command[], by: typeof actor | null = actor) {
   const store = new ClusterStore();
   const entries: AppliedEntry[] = [];
   const nothing = () => undefined;
@@ -78,7 +78,7 @@ t.test("[O2] every accepted change is recorded with its diff, without secret val
       "rm service/shop/web: image web:1",
     ],
   );
-  t.strictSame(records[0]?.asker, asker);
+  t.strictSame(records[0]?.asker, actor);
 });
 
 t.test("commands without an actor are not audited", async (t) => {

@@ -14,8 +14,8 @@ import {
 import { planRoutes } from "../../../src/proxy/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { applyAll, serviceSpec, task, template, updateTasks } from "../../builders.ts";
-import { problemsOf, webFile } from "../../compose/parse.ts";
-import { reportOf, taskStatus } from "../../model/state/reports.ts";
+import { findProblems, webFile } from "../../compose/parse.ts";
+import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 import { clusterWith, scaledTo, stepTo, up, web, webIn } from "./services.ts";
 
 const after = (state: ClusterState, ...commands: Command[]) =>
@@ -39,7 +39,7 @@ const fixed = up({}, { autoscale: undefined });
 const observed = (status: Partial<TaskStatus> = {}, member: Member["status"] = "alive") => ({
   members: new Map([[nodeId("n1"), { status: member, sinceMs: 0 }]]),
   reports: new Map([
-    reportOf("n1", { tasks: [taskStatus({ network: { tcp: [80], udp: [] }, ...status })] }),
+    reportEntry("n1", { tasks: [taskStatus({ network: { tcp: [80], udp: [] }, ...status })] }),
   ]),
 });
 
@@ -139,9 +139,9 @@ t.test(
   "a service that could not be woken, or would lose data, does not scale to zero",
   async (t) => {
     const state = scaledTo(1);
-    const read = (...how: Parameters<typeof observed>) =>
+    const read = (...args: Parameters<typeof observed>) =>
       sampleService(
-        { state, observations: observed(...how), reports: new Map(), atMs: 0 },
+        { state, observations: observed(...args), reports: new Map(), atMs: 0 },
         webIn(state),
         [task()],
       );
@@ -154,7 +154,7 @@ t.test(
 );
 
 t.test("simulateLoad predicts the leader's decision", async (t) => {
-  const suppose = (concurrency: number, cpuMillis = 0, state = scaledTo(3)) =>
+  const simulate = (concurrency: number, cpuMillis = 0, state = scaledTo(3)) =>
     simulateLoad(state, { service: web, concurrency, cpuMillis });
   for (const [load, replicas] of [
     [0, 0],
@@ -162,14 +162,14 @@ t.test("simulateLoad predicts the leader's decision", async (t) => {
     [65, 3],
     [67, 4],
   ] as const)
-    t.match(suppose(load), { replicas });
-  t.match(suppose(900), { replicas: 12, reason: /too much for `max: 12`/ });
+    t.match(simulate(load), { replicas });
+  t.match(simulate(900), { replicas: 12, reason: /too much for `max: 12`/ });
   const small = template({ reservations: { cpuMillis: 200 }, limits: { cpuMillis: 900 } });
-  t.match(suppose(40, 500, clusterWith(up({ cpuPercent: 50 }, { template: small }))), {
+  t.match(simulate(40, 500, clusterWith(up({ cpuPercent: 50 }, { template: small }))), {
     replicas: 5,
   });
-  t.match(suppose(0, 500), "does not scale by CPU");
-  t.match(suppose(5, 0, clusterWith(fixed)), "does not autoscale");
+  t.match(simulate(0, 500), "does not scale by CPU");
+  t.match(simulate(5, 0, clusterWith(fixed)), "does not autoscale");
 });
 
 t.test("an invalid x-autoscale is rejected with a remedy", async (t) => {
@@ -185,8 +185,8 @@ t.test("an invalid x-autoscale is rejected with a remedy", async (t) => {
     ["{min: 0, max: 1}\nnetwork_mode: host", "cannot wake"],
     [`{max: 2, concurrency: 5}\n${onHost}`, "scale by `cpu`"],
   ]) {
-    t.match(problemsOf(webFile(`x-autoscale: ${lines}`)), { length: 1, 0: problem }, lines);
+    t.match(findProblems(webFile(`x-autoscale: ${lines}`)), { length: 1, 0: problem }, lines);
   }
   const pod = `${webFile("x-autoscale: {max: 3}")}\n  side: {image: a, network_mode: "service:web"}`;
-  t.equal(problemsOf(pod).length, 1, "once for a pod");
+  t.equal(findProblems(pod).length, 1, "once for a pod");
 });

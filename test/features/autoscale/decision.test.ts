@@ -6,10 +6,10 @@ import { World } from "./world.ts";
 
 const seeds = perTier({ gate: 4, full: 12, long: 600 });
 
-async function firstViolation(Made: typeof World): Promise<string | undefined> {
+async function firstViolation(Simulation: typeof World): Promise<string | undefined> {
   for (let seed = 0; seed < seeds; seed += 1) {
     try {
-      await new Made(seed).run(500);
+      await new Simulation(seed).run(500);
     } catch (error) {
       return `seed ${seed}: ${messageOf(error)}`;
     }

@@ -6,47 +6,56 @@ import type { Endpoint } from "../../../src/proxy/index.ts";
 import { heldPerServiceMax, releaseDialsMax } from "../../../src/proxy/io/limits.ts";
 import { ServiceDemand } from "../../../src/proxy/io/upstream/service-demand.ts";
 import {
-  ask,
   backend,
   exchangeRaw,
   freePort,
   local,
   published,
+  sendRequest,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
   until,
   web,
 } from "../../proxy/fixtures/rig.ts";
 
-async function sleeping(t: Test, appProtocol: "auto" | "tcp" = "auto") {
-  const rig = await startRig(t);
+async function startSleepingService(t: Test, appProtocol: "auto" | "tcp" = "auto") {
+  const fixture = await startProxyHarness(t);
   const port = await freePort();
   const route = (endpoints: readonly Endpoint[], metered = [{ service: web, holdMs: 55_000 }]) =>
-    rig.route({
+    fixture.route({
       publishedPorts: [published(port, endpoints, appProtocol)],
       hostRoutes: [{ host: "a.example", path: "/", backend: backend(...endpoints) }],
       metered,
     });
   await route([]);
-  const { demands } = rig.engine;
+  const { demands } = fixture.engine;
   const held = (count: number) => until(() => demands.of(web)?.held === count, `${count} are held`);
-  return { port, httpPort: rig.configuration.httpPort, route, demands, held, engine: rig.engine };
+  return {
+    port,
+    httpPort: fixture.configuration.httpPort,
+    route,
+    demands,
+    held,
+    engine: fixture.engine,
+  };
 }
 
 const startEcho = (t: Test) =>
   startBackend(t, "echo", (request, response) => request.pipe(response));
 
 t.test("the proxy holds requests with their bodies, and notifies the daemon", async (t) => {
-  const { port, httpPort, route, demands, held } = await sleeping(t);
-  const wanted = demands.pollHeldServices([web]);
+  const { port, httpPort, route, demands, held } = await startSleepingService(t);
+  const requested = demands.pollHeldServices([web]);
   const bodies = Array.from({ length: 20 }, (_, i) => `${i} `.repeat(i ** 4));
-  const answers = bodies.map((body, i) => ask(i % 2 ? port : httpPort, { method: "POST", body }));
-  t.strictSame(await wanted, [web]);
+  const responses = bodies.map((body, i) =>
+    sendRequest(i % 2 ? port : httpPort, { method: "POST", body }),
+  );
+  t.strictSame(await requested, [web]);
   await held(bodies.length);
   t.strictSame(demands.take(), { [web]: { concurrency: 0, isUsed: true } });
   await route([local("t1", (await startEcho(t)).port)]);
-  t.ok((await Promise.all(answers)).every(({ body }, i) => String(body) === bodies[i]));
+  t.ok((await Promise.all(responses)).every(({ body }, i) => String(body) === bodies[i]));
   t.ok(demands.take()[web]?.concurrency, "they count as load");
   await until(
     () => demands.take()[web]?.isUsed === false,
@@ -56,16 +65,16 @@ t.test("the proxy holds requests with their bodies, and notifies the daemon", as
 
 for (const appProtocol of ["tcp", "auto"] as const) {
   t.test(`a silent connection waits for the server's greeting (${appProtocol})`, async (t) => {
-    const { port, route, held } = await sleeping(t, appProtocol);
-    const heard = exchangeRaw(port, "");
+    const { port, route, held } = await startSleepingService(t, appProtocol);
+    const greeting = exchangeRaw(port, "");
     await held(1);
     await route([local("t1", await startTcpServer(t, (socket) => socket.end("220 hello")))]);
-    t.equal(await heard, "220 hello");
+    t.equal(await greeting, "220 hello");
   });
 }
 
 t.test("a client that connects first and sends its request later is held only once", async (t) => {
-  const { port, route, demands, held, engine } = await sleeping(t);
+  const { port, route, demands, held, engine } = await startSleepingService(t);
   const echo = await startEcho(t);
   const socket = connect(port, "127.0.0.1");
   t.teardown(() => socket.destroy());
@@ -79,34 +88,34 @@ t.test("a client that connects first and sends its request later is held only on
 });
 
 t.test("no request is lost, whenever the service scales to zero", async (t) => {
-  const { port, route } = await sleeping(t);
+  const { port, route } = await startSleepingService(t);
   const echo = await startEcho(t);
   const random = seededRandom(7);
-  const answers = [];
+  const responses = [];
   for (let round = 0; round <= 80; round += 1) {
-    answers.push(ask(port, { method: "POST", body: "once" }));
+    responses.push(sendRequest(port, { method: "POST", body: "once" }));
     for (let turn = randomBelow(random, 6); turn > 0; turn -= 1) await new Promise(setImmediate);
     await route(round % 2 ? [] : [local(`t${round}`, echo.port)]);
   }
-  t.ok((await Promise.all(answers)).every(({ status }) => status === 200));
-  t.equal(echo.seen.requests, answers.length);
+  t.ok((await Promise.all(responses)).every(({ status }) => status === 200));
+  t.equal(echo.seen.requests, responses.length);
 });
 
 t.test("a held request gets 503 when its service is stopped", async (t) => {
-  const { port, route, held } = await sleeping(t);
-  const answer = ask(port);
+  const { port, route, held } = await startSleepingService(t);
+  const response = sendRequest(port);
   await held(1);
   await route([], []);
-  t.equal((await answer).status, 503);
+  t.equal((await response).status, 503);
 });
 
 t.test("a sleeping service keeps its share of a weighted route", async (t) => {
-  const rig = await startRig(t);
+  const fixture = await startProxyHarness(t);
   const other = {
     ...backend(local("t1", (await startEcho(t)).port)),
     service: serviceKey("shop", "other"),
   };
-  await rig.route({
+  await fixture.route({
     hostRoutes: [other, backend()].map((each) => ({
       host: "a.example",
       path: "/",
@@ -115,10 +124,10 @@ t.test("a sleeping service keeps its share of a weighted route", async (t) => {
     })),
     metered: [{ service: web, holdMs: 55_000, isAsleep: true }],
   });
-  const answers = Array.from({ length: 6 }, () => ask(rig.configuration.httpPort));
-  t.strictSame(await rig.engine.demands.pollHeldServices([web]), [web]);
-  rig.engine.demands.close();
-  await Promise.all(answers);
+  const responses = Array.from({ length: 6 }, () => sendRequest(fixture.configuration.httpPort));
+  t.strictSame(await fixture.engine.demands.pollHeldServices([web]), [web]);
+  fixture.engine.demands.close();
+  await Promise.all(responses);
 });
 
 t.test("held requests are limited in number and time", async (t) => {

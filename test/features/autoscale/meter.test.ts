@@ -5,7 +5,7 @@ import { measureNodeLoad } from "../../../src/features/autoscale/io/node-meter.t
 import { Cell } from "../../../src/lib/index.ts";
 import { ProxyError } from "../../../src/proxy/errors.ts";
 import { task, updateTasks } from "../../builders.ts";
-import { meterOf } from "../../lib/stats/kernel.ts";
+import { createFakeMeter } from "../../lib/stats/kernel.ts";
 import { taskStatus } from "../../model/state/reports.ts";
 import { clusterWith, up, web } from "./services.ts";
 
@@ -23,7 +23,7 @@ const container: Container = {
 /** A node with one replica; each measurement is a second after the last. */
 function nodeWith(filesAt: (seconds: number) => Readonly<Record<string, string>>) {
   let seconds = 0;
-  const meter = meterOf([container], () => filesAt(seconds));
+  const meter = createFakeMeter([container], () => filesAt(seconds));
   return {
     state: new Cell(clusterWith(up({ cpuPercent: 50 }), updateTasks({ create: [task()] }))),
     statuses: new Cell([taskStatus()]),

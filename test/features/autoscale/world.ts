@@ -18,7 +18,7 @@ import {
   type Observations,
 } from "../../../src/model/state/index.ts";
 import { applyAll, task } from "../../builders.ts";
-import { reportOf, taskStatus } from "../../model/state/reports.ts";
+import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 import { clusterWith, stepTo, times, up, web, webIn } from "./services.ts";
 
 const { windowMs, cooldownMs, idleMs } = times;
@@ -28,7 +28,9 @@ const never = Number.NEGATIVE_INFINITY;
 
 const observations: Observations = {
   members: new Map(["n1", "n2"].map((name) => [nodeId(name), { status: "alive", sinceMs: 0 }])),
-  reports: new Map([reportOf("n1", { tasks: [taskStatus({ network: { tcp: [80], udp: [] } })] })]),
+  reports: new Map([
+    reportEntry("n1", { tasks: [taskStatus({ network: { tcp: [80], udp: [] } })] }),
+  ]),
 };
 
 /**
@@ -78,14 +80,14 @@ export class World {
     for (const isLeader of this.#leads) loops.use(this.#startLoop(isLeader));
     for (let tick = 0; tick < ticks; tick += 1) {
       this.#nowMs += tickMs;
-      this.#disturb();
+      this.#injectFaults();
       this.#load();
       const before = this.#replicas;
       for (const wake of this.#sleepers.splice(0)) wake();
       await settled();
       if (this.#replicas > before) this.#checkGrowth(before);
       if (this.#replicas < before) this.#checkShrinking();
-      this.#checkFollowing();
+      this.#checkConvergence();
     }
   }
 
@@ -105,7 +107,7 @@ export class World {
       isLeader,
       state: this.#state,
       observations: new Cell(observations),
-      fetchLoad: async (node) => this.#figuresOf(node),
+      fetchLoad: async (node) => this.#reportLoad(node),
       submit: async (step) => {
         this.#apply(step);
         if (this.#happens(0.2)) throw new Error("committed, but the response was lost");
@@ -116,13 +118,13 @@ export class World {
     });
   }
 
-  #figuresOf(node: NodeId): NodeLoadReport {
+  #reportLoad(node: NodeId): NodeLoadReport {
     if (node === "n2" && this.#isSilent) throw new Error("no response");
     const half = (this.#needs.at(-1) ?? 0) / 2;
     return { [web]: { concurrency: half * 20, cpuMillis: half * 500, isUsed: half > 0 } };
   }
 
-  #disturb(): void {
+  #injectFaults(): void {
     const hasJustStepped = this.#since(Math.max(this.#at.up, this.#at.down)) <= 2 * tickMs;
     if (this.#happens(hasJustStepped ? 0.1 : 0.005)) {
       for (const each of this.#leads) each.set(!each.get());
@@ -134,7 +136,7 @@ export class World {
       this.#isUpdating = !this.#isUpdating;
       this.#placeTask();
     }
-    if (this.#happens(0.005)) this.#scaleByHand();
+    if (this.#happens(0.005)) this.#scaleManually();
     const before = this.#replicas;
     if (this.#happens(0.02)) this.#apply(this.#up);
     assert.equal(this.#replicas, before, "the same file changes nothing");
@@ -143,7 +145,7 @@ export class World {
     if (this.#isSilent || this.#isUpdating) this.#at.change = this.#nowMs;
   }
 
-  #scaleByHand(): void {
+  #scaleManually(): void {
     const replicas = 2 + randomBelow(this.#random, max - 1);
     this.#apply({ kind: "scale_service", service: web, replicas, nowMs: 0 });
     Object.assign(this.#at, { up: this.#nowMs, down: this.#nowMs, change: this.#nowMs });
@@ -205,7 +207,7 @@ export class World {
     this.#at.down = this.#nowMs;
   }
 
-  #checkFollowing(): void {
+  #checkConvergence(): void {
     const calmMs = this.#since(this.#at.change);
     const least = Math.min(max, (this.#level * 0.96) / 1.1);
     const most = Math.max(1, this.#min, Math.ceil(this.#level * 1.04));

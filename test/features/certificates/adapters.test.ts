@@ -15,7 +15,7 @@ import { silentLogger as logger } from "../../../src/lib/index.ts";
 import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 
 const { signal } = new AbortController();
-const question = { host: "a.test", token: "token", answer: "answer" };
+const challenge = { host: "a.test", token: "token", answer: "answer" };
 
 t.test("readKeyPair accepts PEM blocks in any order, and explains a rejection", async (t) => {
   const nowMs = Date.UTC(2030, 0);
@@ -47,15 +47,15 @@ t.test("probeChallenge distinguishes this cluster from another server", async (t
   const httpPort = await portOf(createServer((_, response) => response.end("answer")));
   const httpsPort = await portOf(tls.createServer({ cert, key }));
   const at = { address, httpPort, httpsPort };
-  t.match(await probeChallenge(at, question, { signal }), { http: "ours", tls: "ours" });
-  const other = { ...question, answer: "else" };
+  t.match(await probeChallenge(at, challenge, { signal }), { http: "ours", tls: "ours" });
+  const other = { ...challenge, answer: "else" };
   t.match(await probeChallenge(at, other, { signal }), { http: "other", tls: "other" });
 });
 
 t.test("a failing DNS hook is reported with its last line of stderr", async (t) => {
   const hook = join(t.testdir(), "hook");
   const present = () =>
-    presentDnsChallenge(hook, { ...question, type: "dns-01" }, { signal, logger });
+    presentDnsChallenge(hook, { ...challenge, type: "dns-01" }, { signal, logger });
   await t.rejects(present(), { code: "setup", message: /ENOENT/ });
   writeFileSync(hook, '#!/bin/sh\necho "cannot $*" >&2; exit 1\n', { mode: 0o755 });
   await t.rejects(present(), { message: /cannot present _acme-challenge\.a\.test\. answer/ });

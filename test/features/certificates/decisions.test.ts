@@ -30,17 +30,17 @@ import type {
 } from "../../../src/model/state/index.ts";
 import { applyAll } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { reportOf } from "../../model/state/reports.ts";
-import { put, stateAfter, verdict } from "../../model/state/states.ts";
+import { reportEntry } from "../../model/state/reports.ts";
+import { describeOutcome, put, stateAfter } from "../../model/state/states.ts";
 import { certificate, envelope, issuer, putHost, routing, rule } from "./states.ts";
 
 const host = "a.test";
-const wish = { host, source: issuer, secrets: [] };
+const desired = { host, source: issuer, secrets: [] };
 const hourMs = dayMs / 24;
 
-function facts(state: ClusterState, ...said: readonly Partial<NodeReport>[]) {
+function facts(state: ClusterState, ...overrides: readonly Partial<NodeReport>[]) {
   const reports = new Map(
-    said.map((each, i) => reportOf(`n${i + 1}`, { httpsPort: 443, ...each })),
+    overrides.map((each, i) => reportEntry(`n${i + 1}`, { httpsPort: 443, ...each })),
   );
   return { state, observations: { members: new Map(), reports } };
 }
@@ -48,19 +48,22 @@ function facts(state: ClusterState, ...said: readonly Partial<NodeReport>[]) {
 t.test(
   "one node's issuer setting applies to the cluster, even while that node is down",
   async (t) => {
-    const [fresh, agreed] = [stateAfter(), routing([])];
+    const [fresh, committed] = [stateAfter(), routing([])];
     t.equal(chooseIssuer(facts(fresh, {}, { issuer: "local" })), "local");
-    t.equal(chooseIssuer(facts(agreed, {})), issuer);
-    t.match(chooseIssuer(facts(agreed, {}, {})), /letsencrypt/);
-    const split = facts(agreed, { issuer: "local" }, { issuer });
+    t.equal(chooseIssuer(facts(committed, {})), issuer);
+    t.match(chooseIssuer(facts(committed, {}, {})), /letsencrypt/);
+    const split = facts(committed, { issuer: "local" }, { issuer });
     t.equal(chooseIssuer(split), issuer);
     matchWhole(t, issuerWarnings(split), [{ message: /not that of n1\./ }]);
-    t.equal(chooseIssuer(facts(agreed, { httpsPort: undefined }, { httpsPort: undefined })), "off");
+    t.equal(
+      chooseIssuer(facts(committed, { httpsPort: undefined }, { httpsPort: undefined })),
+      "off",
+    );
   },
 );
 
 t.test("reserved names never go to the default issuer, and localhost to none", async (t) => {
-  const usual = chooseIssuer(facts(stateAfter(), {}, {}));
+  const defaultIssuer = chooseIssuer(facts(stateAfter(), {}, {}));
   const sourceAt = (issuer: string, name: string) =>
     desiredCertificates(routing([rule(name)], { kind: "put_https", shared: { issuer } })).get(name)
       ?.source;
@@ -69,18 +72,18 @@ t.test("reserved names never go to the default issuer, and localhost to none", a
   for (const name of "a.test *.a.example example.com a.example.org a.internal a.local nas".split(
     " ",
   )) {
-    t.strictSame([sourceAt(usual, name), sourceAt(issuer, name)], ["local", issuer], name);
+    t.strictSame([sourceAt(defaultIssuer, name), sourceAt(issuer, name)], ["local", issuer], name);
   }
-  t.equal(sourceAt(usual, "test.not-a-test"), usual);
+  t.equal(sourceAt(defaultIssuer, "test.not-a-test"), defaultIssuer);
 });
 
 t.test(
   "a certificate is renewed with a third of its lifetime left, on request, or for a new issuer",
   async (t) => {
     const record = { certificate: certificate() };
-    t.equal(dueAtMs(wish, record, 1), 600);
-    t.equal(dueAtMs(wish, { ...record, isRenewalAsked: true }, 1), 0);
-    const local = { ...wish, source: "local" };
+    t.equal(dueAtMs(desired, record, 1), 600);
+    t.equal(dueAtMs(desired, { ...record, isRenewalAsked: true }, 1), 0);
+    const local = { ...desired, source: "local" };
     t.equal(dueAtMs(local, record, 1), 0, "another issuer");
     const ahead = { ...certificate("local", 99 * dayMs), sinceMs: 9 * dayMs };
     t.equal(dueAtMs(local, { certificate: ahead }, 1), 0, "signed by a clock that was ahead");
@@ -93,10 +96,10 @@ t.test(
 );
 
 /** Returns the times of the attempts within a period, if they fail with these codes in rotation. */
-function tries(withinMs: number, ...codes: readonly CertificateError["code"][]): number[] {
+function attemptTimes(withinMs: number, ...codes: readonly CertificateError["code"][]): number[] {
   const times: number[] = [];
   let record: HostRecord = {};
-  for (let nowMs = 0; nowMs < withinMs; nowMs = dueAtMs(wish, record, nowMs)) {
+  for (let nowMs = 0; nowMs < withinMs; nowMs = dueAtMs(desired, record, nowMs)) {
     const error = new CertificateError(codes[times.length % codes.length] ?? "away", {
       cause: "",
       remedy: "",
@@ -108,13 +111,13 @@ function tries(withinMs: number, ...codes: readonly CertificateError["code"][]):
 }
 
 t.test("failures are backed off within the issuer's limits", async (t) => {
-  t.equal(tries(hourMs, "refused").length, 4);
-  t.equal(tries(hourMs, "refused", "away").length, 7, "an outage does not reset the count");
-  t.equal(tries(dayMs, "away").length, 56);
-  t.equal(tries(dayMs, "limit").length, 24);
+  t.equal(attemptTimes(hourMs, "refused").length, 4);
+  t.equal(attemptTimes(hourMs, "refused", "away").length, 7, "an outage does not reset the count");
+  t.equal(attemptTimes(dayMs, "away").length, 56);
+  t.equal(attemptTimes(dayMs, "limit").length, 24);
   const error = new CertificateError("away", { cause: "", remedy: "" });
   const ahead = recordCertificateFailure({}, error, { source: issuer, nowMs: 365 * dayMs });
-  t.equal(dueAtMs(wish, ahead, 1), 0, "a wait by a clock that was a year ahead");
+  t.equal(dueAtMs(desired, ahead, 1), 0, "a wait by a clock that was a year ahead");
   const busy = routing([], putHost(host, { orderedAtMs: Array(280).fill(0) }));
   t.throws(() => checkOrderRateLimit(busy, hourMs), { code: "limit", waitMs: 2 * hourMs });
   t.doesNotThrow(() => checkOrderRateLimit(busy, 3 * hourMs));
@@ -128,16 +131,16 @@ t.test(
       http,
       tls,
     });
-    const ways = (...knocks: readonly ChallengeProbeResult[]) =>
-      selectChallengeTypes(host, knocks, false);
-    t.strictSame(ways(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
-    t.strictSame(ways(at("closed", "ours")), ["tls-alpn-01"]);
-    t.strictSame(ways(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
+    const types = (...probes: readonly ChallengeProbeResult[]) =>
+      selectChallengeTypes(host, probes, false);
+    t.strictSame(types(at("ours"), at("closed")), ["http-01", "tls-alpn-01"]);
+    t.strictSame(types(at("closed", "ours")), ["tls-alpn-01"]);
+    t.strictSame(types(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
     t.equal(selectChallengeTypes(host, [at("ours")], true).at(-1), "dns-01");
     t.equal(selectChallengeTypes(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
-    t.throws(() => ways(at("closed")), /ports 80 and 443 are closed/);
+    t.throws(() => types(at("closed")), /ports 80 and 443 are closed/);
     t.throws(
-      () => ways(at("ours"), at("other", "other", "192.0.2.9")),
+      () => types(at("ours"), at("other", "other", "192.0.2.9")),
       /resolves to 192\.0\.2\.9, /,
     );
     t.throws(() => selectChallengeTypes("*.a.test", [at("ours")], false), /has no DNS hook/);
@@ -203,7 +206,7 @@ t.test(
       goesWithUsers: true,
       nowMs: 1,
     });
-    t.match(verdict(stored, { kind: "remove_value", value }), /used by shop\/web/);
+    t.match(describeOutcome(stored, { kind: "remove_value", value }), /used by shop\/web/);
     t.equal(applyAll([put()], stored).values, undefined, "the secret is removed with the rule");
     const own = certificate(desiredCertificates(stored).get(host)?.source, 40 * dayMs);
     const state = applyAll([putHost(host, { certificate: own })], stored);

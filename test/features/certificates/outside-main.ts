@@ -24,7 +24,13 @@ export type Setup = {
   readonly ports: Readonly<Record<"dns" | "http" | "https", number>>;
 };
 export type Actions = typeof actions;
-type Visit = { address: string; host: string; path?: string; ca?: string; session?: string };
+type ClientRequest = {
+  address: string;
+  host: string;
+  path?: string;
+  ca?: string;
+  session?: string;
+};
 
 const { address, directory, ports }: Setup = JSON.parse(process.argv[2] ?? "");
 const file = (name: string) => join(directory, name);
@@ -90,14 +96,14 @@ async function front(request: http.IncomingMessage, response: http.ServerRespons
   }
   const body = await text(request);
   const to = { host: address, port: 14001, ca, path, method, headers };
-  const answer = await send(https.request(to), body);
-  if (answer.status < 300) {
+  const upstream = await send(https.request(to), body);
+  if (upstream.status < 300) {
     if (isOrder) seen.orders += 1;
     if (path.startsWith("/finalize-order/")) seen.finalized += 1;
-    if (path.startsWith("/chalZ/")) seen.tokens.push(JSON.parse(answer.body).token);
+    if (path.startsWith("/chalZ/")) seen.tokens.push(JSON.parse(upstream.body).token);
     if (path.startsWith(fault)) return seen.held++;
   }
-  return response.writeHead(answer.status, answer.headers).end(answer.body);
+  return response.writeHead(upstream.status, upstream.headers).end(upstream.body);
 }
 https
   .createServer({ cert: own.chainPem, key: own.keyPem }, (request, response) => {
@@ -116,7 +122,7 @@ async function rootOfPebble(): Promise<string> {
 }
 const root = await rootOfPebble();
 
-const target = ({ address, host, path }: Visit) => ({
+const target = ({ address, host, path }: ClientRequest) => ({
   host: address,
   path,
   headers: { host },
@@ -126,16 +132,16 @@ const target = ({ address, host, path }: Visit) => ({
 
 const actions = {
   point: (name: string, addresses: readonly string[]) => void names.set(name, addresses),
-  fail: (how: typeof fault) => {
-    fault = how;
+  fail: (mode: typeof fault) => {
+    fault = mode;
   },
   seen: () => seen,
-  http: (visit: Visit) => send(http.request({ ...target(visit), port: ports.http })),
+  http: (request: ClientRequest) => send(http.request({ ...target(request), port: ports.http })),
   /** Trusts pebble's root by default. A failure has status 0 and the error as its body. */
-  https: async (visit: Visit) => {
+  https: async (request: ClientRequest) => {
     const tls = { serial: "", session: "", isResumed: false };
-    const resumed = visit.session && { session: Buffer.from(visit.session, "base64") };
-    const to = { ...target(visit), port: ports.https, ca: visit.ca ?? root, ...resumed };
+    const resumed = request.session && { session: Buffer.from(request.session, "base64") };
+    const to = { ...target(request), port: ports.https, ca: request.ca ?? root, ...resumed };
     const outgoing = https.request(to).on("socket", (plain) => {
       const socket = plain as TLSSocket;
       socket.on("session", (session) => {
@@ -146,8 +152,8 @@ const actions = {
         tls.isResumed = socket.isSessionReused();
       });
     });
-    const answer = await send(outgoing).catch((error) => ({ status: 0, body: String(error) }));
-    return { ...answer, ...tls };
+    const upstream = await send(outgoing).catch((error) => ({ status: 0, body: String(error) }));
+    return { ...upstream, ...tls };
   },
 };
 

@@ -13,10 +13,10 @@ type Order = {
   keyPem?: string;
 };
 
-type Surroundings = {
+type Environment = {
   readonly clock: Clock;
   /** Returns true with this probability while faults are enabled. */
-  readonly befalls: (chance: number) => boolean;
+  readonly faultOccurs: (chance: number) => boolean;
   /** A random delay: usually short, and at most `atMostMs`. */
   readonly delay: (atMostMs: number) => Promise<void>;
   readonly violated: (text: string) => void;
@@ -31,23 +31,23 @@ const failure = (code: CertificateError["code"], waitMs?: number) =>
  */
 export class SimIssuer {
   readonly #orders: Order[] = [];
-  readonly #around: Surroundings;
+  readonly #environment: Environment;
 
-  constructor(around: Surroundings) {
-    this.#around = around;
+  constructor(environment: Environment) {
+    this.#environment = environment;
   }
 
   accountFor(host: string, signal: AbortSignal): Issuer {
-    const { befalls, delay } = this.#around;
+    const { faultOccurs, delay } = this.#environment;
     /** A request that was sent arrives, even if its sender has aborted by then. */
     const call = async <T>(act: () => T): Promise<T> => {
       signal.throwIfAborted();
       await delay(issuerTimeoutMs);
-      if (befalls(0.03)) throw failure("away");
+      if (faultOccurs(0.03)) throw failure("away");
       const result = act();
       await delay(2_000);
       signal.throwIfAborted();
-      if (befalls(0.05)) throw failure("away");
+      if (faultOccurs(0.05)) throw failure("away");
       return result;
     };
     const advance = (url: string, from: Order["status"], to: Partial<Order>) =>
@@ -56,22 +56,23 @@ export class SimIssuer {
         if (order?.status === from) Object.assign(order, to);
       });
     return {
-      order: () => call(() => this.#place(host)),
-      findOrder: () => call(() => this.#standing(host)?.url),
+      order: () => call(() => this.#createOrder(host)),
+      findOrder: () => call(() => this.#findLiveOrder(host)?.url),
       status: (url) => call(() => statusOf(this.#orders[Number(url)])),
-      start: ({ url }) => advance(url, "pending", { status: befalls(0.2) ? "invalid" : "ready" }),
+      start: ({ url }) =>
+        advance(url, "pending", { status: faultOccurs(0.2) ? "invalid" : "ready" }),
       finalize: (url, keyPem) => advance(url, "ready", { status: "valid", keyPem }),
     };
   }
 
-  #standing(host: string): Order | undefined {
+  #findLiveOrder(host: string): Order | undefined {
     return this.#orders.find((each) => each.host === host && each.status !== "invalid");
   }
 
-  #place(host: string): string {
-    const { befalls, violated, clock } = this.#around;
-    if (this.#standing(host)) violated(`two orders for ${host} at ${clock.monotonic()} ms`);
-    if (befalls(0.05)) throw failure("limit", 90_000);
+  #createOrder(host: string): string {
+    const { faultOccurs, violated, clock } = this.#environment;
+    if (this.#findLiveOrder(host)) violated(`two orders for ${host} at ${clock.monotonic()} ms`);
+    if (faultOccurs(0.05)) throw failure("limit", 90_000);
     const url = String(this.#orders.length);
     this.#orders.push({ host, url, status: "pending" });
     return url;

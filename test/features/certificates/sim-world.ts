@@ -27,31 +27,31 @@ export async function runOrders(seed: number): Promise<void> {
   const random = seededRandom(seed);
   const never = new AbortController();
   let hasFaults = true;
-  const befalls = (chance: number) => hasFaults && randomBelow(random, 1_000) < chance * 1_000;
-  const delay = (ms: number) => clock.sleep(randomBelow(random, befalls(0.3) ? ms : 50), never);
+  const faultOccurs = (chance: number) => hasFaults && randomBelow(random, 1_000) < chance * 1_000;
+  const delay = (ms: number) => clock.sleep(randomBelow(random, faultOccurs(0.3) ? ms : 50), never);
   const acme = new SimIssuer({
     clock,
-    befalls,
+    faultOccurs,
     delay,
     violated: (text) => time.reportViolation(text),
   });
-  let agreed = routing(hosts.map((host) => rule(host)));
-  const nodes = [0, 1, 2].map(() => ({ state: new Cell(agreed), isLeader: new Cell(false) }));
+  let committed = routing(hosts.map((host) => rule(host)));
+  const nodes = [0, 1, 2].map(() => ({ state: new Cell(committed), isLeader: new Cell(false) }));
   const submitter =
     (state: Cell<ClusterState>): IssuingDeps["submit"] =>
     async (command) => {
       await delay(5_000);
-      const next = { ...agreed, index: agreed.index + 1 };
+      const next = { ...committed, index: committed.index + 1 };
       const applied =
         command.kind === "put_hosts" ? putHosts(next, command) : putHttps(next, command);
-      agreed = applied.state;
-      for (const node of nodes) void delay(10_000).then(() => node.state.set(agreed));
+      committed = applied.state;
+      for (const node of nodes) void delay(10_000).then(() => node.state.set(committed));
       await delay(120_000);
-      if (befalls(0.05)) throw new Error("the commit response was lost");
-      state.set(agreed);
+      if (faultOccurs(0.05)) throw new Error("the commit response was lost");
+      state.set(committed);
       return applied.outcome;
     };
-  const mint = plainMint();
+  const crypto = fakeCrypto();
   for (const node of nodes) {
     startIssuing({
       ...node,
@@ -59,7 +59,7 @@ export async function runOrders(seed: number): Promise<void> {
       submit: submitter(node.state),
       seal: (_name, box) => ({ key: "", box }),
       open: (_name, { box }) => box,
-      crypto: mint,
+      crypto,
       connect: async ({ host }, { signal }) => acme.accountFor(host, signal),
       findChallengeTypes: () => delay(3_000).then(() => ["http-01"]),
       present: async () => new AsyncDisposableStack(),
@@ -69,18 +69,18 @@ export async function runOrders(seed: number): Promise<void> {
   }
   for (let term = 0; term < 12; term++) {
     const leader = nodes[randomBelow(random, nodes.length)];
-    leader?.state.set(agreed);
+    leader?.state.set(committed);
     leader?.isLeader.set(true);
-    await time.advanceTo(clock.monotonic() + randomBelow(random, befalls(0.3) ? 100_000 : 500));
+    await time.advanceTo(clock.monotonic() + randomBelow(random, faultOccurs(0.3) ? 100_000 : 500));
     for (const node of nodes) node.isLeader.set(node === leader);
-    await time.advanceTo(clock.monotonic() + randomBelow(random, befalls(0.5) ? 10_000 : 500));
+    await time.advanceTo(clock.monotonic() + randomBelow(random, faultOccurs(0.5) ? 10_000 : 500));
   }
   hasFaults = false;
-  const isDone = () => hosts.every((host) => getStoredHost(agreed, host).record.certificate);
+  const isDone = () => hosts.every((host) => getStoredHost(committed, host).record.certificate);
   if ((await time.until(dayMs, isDone, 120_000)) === undefined) throw new Error("no certificate");
 }
 
-function plainMint(): CertificateCrypto {
+function fakeCrypto(): CertificateCrypto {
   let keys = 0;
   const unused = () => Promise.reject(new Error("no name is local"));
   return {

@@ -33,7 +33,7 @@ function healthy(name: string, overrides: Partial<NodeCheckResult> = {}): Checke
   return { node: clusterNode(name), result };
 }
 
-function silent(name: string): CheckedNode {
+function unreachable(name: string): CheckedNode {
   return { node: clusterNode(name), error: "timed out" };
 }
 
@@ -45,7 +45,7 @@ function withLink(name: string, to: string, change: Partial<Link>): CheckedNode 
   return healthy(name, { links });
 }
 
-const noAnswer = { roundTripMs: null, clockAheadMs: null } as const;
+const noResponse = { roundTripMs: null, clockAheadMs: null } as const;
 
 t.test("a healthy cluster has no findings", async (t) => {
   const view = diagnose(
@@ -64,7 +64,11 @@ const cases: readonly {
 }[] = [
   {
     title: "a link that is broken in one direction names both ends and the port",
-    nodes: [healthy("n1"), withLink("n2", "n3", { ...noAnswer, port: "timed_out" }), healthy("n3")],
+    nodes: [
+      healthy("n1"),
+      withLink("n2", "n3", { ...noResponse, port: "timed_out" }),
+      healthy("n3"),
+    ],
     findings: [
       ["problem", /n2 cannot reach n3: the connection to n3:7946 timed out/, /firewall of n3/],
     ],
@@ -72,24 +76,28 @@ const cases: readonly {
   {
     title: "a node that is down gets one finding, not one per peer",
     nodes: [
-      withLink("n1", "n3", { ...noAnswer, port: "unreachable" }),
-      withLink("n2", "n3", { ...noAnswer, port: "timed_out" }),
-      silent("n3"),
+      withLink("n1", "n3", { ...noResponse, port: "unreachable" }),
+      withLink("n2", "n3", { ...noResponse, port: "timed_out" }),
+      unreachable("n3"),
     ],
     findings: [["problem", /No node can reach n3\./, /check that n3 is up/]],
   },
   {
     title: "an open port without a response points to the daemon",
     nodes: [
-      withLink("n1", "n3", { ...noAnswer, port: "open" }),
-      withLink("n2", "n3", { ...noAnswer, port: "open" }),
-      silent("n3"),
+      withLink("n1", "n3", { ...noResponse, port: "open" }),
+      withLink("n2", "n3", { ...noResponse, port: "open" }),
+      unreachable("n3"),
     ],
     findings: [["problem", /No node can reach n3's daemon/, /daemon's log on n3/]],
   },
   {
     title: "a node that only the local node cannot reach points to their link",
-    nodes: [withLink("n1", "n3", { ...noAnswer, port: "timed_out" }), healthy("n2"), silent("n3")],
+    nodes: [
+      withLink("n1", "n3", { ...noResponse, port: "timed_out" }),
+      healthy("n2"),
+      unreachable("n3"),
+    ],
     findings: [["problem", /n1 cannot reach n3, but n2 can/, /between n1 and n3/]],
   },
   {
@@ -201,24 +209,24 @@ for (const { title, nodes, findings } of cases) {
 }
 
 t.test("a clock offset within the round-trip error counts as zero", async (t) => {
-  const shown = (clockAheadMs: number) =>
+  const reportedOffset = (clockAheadMs: number) =>
     diagnose([withLink("n1", "n2", { roundTripMs: 130, clockAheadMs }), healthy("n2")], self)
       .nodes[1]?.clockAheadMs;
-  t.strictSame([60, -60, 200, -200].map(shown), [0, 0, 200, -200]);
+  t.strictSame([60, -60, 200, -200].map(reportedOffset), [0, 0, 200, -200]);
 });
 
 t.test(
   "containers of a previous node identity are listed, with the command to stop them",
   async (t) => {
-    const said = (engine: string, leftovers: readonly string[]) =>
+    const findingsFor = (engine: string, leftovers: readonly string[]) =>
       diagnose([healthy("n1", { engine, leftovers })], nodeId("n1")).findings;
-    t.strictSame(said("docker 28", []), []);
-    const [finding] = said("docker 28", ["shop-db-1-abc234", "shop-web-1-abc567"]);
+    t.strictSame(findingsFor("docker 28", []), []);
+    const [finding] = findingsFor("docker 28", ["shop-db-1-abc234", "shop-web-1-abc567"]);
     t.match(
       finding?.message,
       /n1 was reinitialized, and still runs 2 containers .*: shop-db-1-abc234 shop-web/,
     );
     t.match(finding?.remedy, /on n1: docker stop shop-db-1-abc234 shop-web-1-abc567$/);
-    t.match(said("process 6", ["4711"])[0]?.remedy, /on n1: kill 4711$/);
+    t.match(findingsFor("process 6", ["4711"])[0]?.remedy, /on n1: kill 4711$/);
   },
 );

@@ -9,11 +9,13 @@ import {
 import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
 
 /** A service spec, with the status of its task. Null means that it has no task. */
-export type Running = Partial<ServiceSpec> & { readonly status?: Partial<TaskStatus> | null };
+export type ServiceFixture = Partial<ServiceSpec> & {
+  readonly status?: Partial<TaskStatus> | null;
+};
 
 /** Builds single-replica services on 80/tcp and 53/udp: `web` on n1, and all others on n2. */
-export function namedCluster(
-  services: Readonly<Record<string, Running>>,
+export function discoveryCluster(
+  services: Readonly<Record<string, ServiceFixture>>,
   n2: MemberStatus = "alive",
 ) {
   const all = Object.entries(services).map(([name, { status, ...rest }]) => {
@@ -26,11 +28,11 @@ export function namedCluster(
     };
   });
   const running = all.filter(({ status }) => status !== null);
-  const agreed = applyAll(
+  const committed = applyAll(
     [{ kind: "put_services", specs: all.map(({ spec }) => spec), nowMs: 0 }],
     { ...clusterOf("n1", "n2"), rules: maxClusterVersion },
   );
-  const reports = [...agreed.nodes.keys()].map(
+  const reports = [...committed.nodes.keys()].map(
     (id): NodeReport => ({
       ...{
         nodeId: id,
@@ -53,7 +55,7 @@ export function namedCluster(
   );
   return {
     self: nodeId("n1"),
-    state: { ...agreed, tasks: new Map(running.map((each) => [each.task.id, each.task])) },
+    state: { ...committed, tasks: new Map(running.map((each) => [each.task.id, each.task])) },
     observations: {
       members: new Map(
         reports.map(({ nodeId: id }) => [id, { status: id === "n2" ? n2 : "alive", sinceMs: 0 }]),
@@ -63,11 +65,11 @@ export function namedCluster(
   };
 }
 
-export const withoutNames: Running = {
+export const withoutDiscovery: ServiceFixture = {
   status: { network: { address: "172.17.0.2", tcp: [80], udp: [] } },
 };
-export const namesOn = { way: "nftables", problems: [], isChosen: true } as const;
-export const namesOff = {
+export const discoveryOn = { way: "nftables", problems: [], isChosen: true } as const;
+export const discoveryOff = {
   way: "off",
   reason: "ip is not installed",
   remedy: "apt-get install iproute2",

@@ -17,58 +17,67 @@ import { silentLogger as logger, taskId } from "../../../src/lib/index.ts";
 import type { PolicyRefusal } from "../../../src/proxy/discovery/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec } from "../../builders.ts";
-import { namedCluster, namesOff, namesOn, type Running, withoutNames } from "./named-cluster.ts";
+import {
+  discoveryCluster,
+  discoveryOff,
+  discoveryOn,
+  type ServiceFixture,
+  withoutDiscovery,
+} from "./named-cluster.ts";
 
 const { signal } = new AbortController();
 
 t.test("containers without service discovery get a notice only if they need it", async (t) => {
-  const told = async (services: Record<string, Running>, names: NodeDiscovery) => {
-    const inquiry = { ...namedCluster(services), probeNode: async () => ({ names }), signal };
-    return (await findMissingDiscoveryNotices(inquiry, "shop")).join("|");
+  const notices = async (services: Record<string, ServiceFixture>, names: NodeDiscovery) => {
+    const context = { ...discoveryCluster(services), probeNode: async () => ({ names }), signal };
+    return (await findMissingDiscoveryNotices(context, "shop")).join("|");
   };
-  const both = { web: withoutNames, db: withoutNames };
+  const both = { web: withoutDiscovery, db: withoutDiscovery };
   t.match(
-    await told({ ...both, db: {} }, namesOn),
+    await notices({ ...both, db: {} }, discoveryOn),
     /until they are replaced.*skein restart shop\/web$/,
   );
   t.match(
-    await told(both, namesOff),
+    await notices(both, discoveryOff),
     /disabled on n1, n2: ip is.*iproute2.*restart shop\/db shop\/web$/s,
   );
-  t.equal(await told(both, { ...namesOff, isChosen: true }), "");
-  t.equal(await told({ web: withoutNames }, namesOn), "");
+  t.equal(await notices(both, { ...discoveryOff, isChosen: true }), "");
+  t.equal(await notices({ web: withoutDiscovery }, discoveryOn), "");
 });
 
 t.test("replicas of a lone service get a notice only if a restart would fix them", async (t) => {
-  const cluster = namedCluster({ web: withoutNames });
+  const cluster = discoveryCluster({ web: withoutDiscovery });
   const { tasks } = cluster.state;
   const id = taskId("second");
   for (const first of [...tasks.values()]) tasks.set(id, { ...first, id, slot: 2 });
-  const told = (names: NodeDiscovery, namespace = "shop") =>
+  const notices = (names: NodeDiscovery, namespace = "shop") =>
     findMissingDiscoveryNotices(
       { ...cluster, probeNode: async () => ({ names }), signal },
       namespace,
     );
-  t.match((await told(namesOn)).join(), /skein restart shop\/web$/);
-  t.strictSame([await told(namesOff), await told(namesOn, "blog")], [[], []]);
+  t.match((await notices(discoveryOn)).join(), /skein restart shop\/web$/);
+  t.strictSame([await notices(discoveryOff), await notices(discoveryOn, "blog")], [[], []]);
 });
 
 t.test(
   "a deployment gets a notice for a node that does not enforce its network policy",
   async (t) => {
-    const cluster = namedCluster({ web: { network: { allow: [] } } });
+    const cluster = discoveryCluster({ web: { network: { allow: [] } } });
     for (const report of cluster.observations.reports.values())
       Object.assign(report, { warnings: ["any"] });
-    const told = (namespace: string, names: NodeDiscovery) =>
+    const notices = (namespace: string, names: NodeDiscovery) =>
       findUnenforcedPolicyNotices(
         { ...cluster, probeNode: async () => ({ names }), signal },
         namespace,
       );
     t.match(
-      (await told("shop", namesOff)).join(),
+      (await notices("shop", discoveryOff)).join(),
       /^n1: the separation of shop\/web .* not enforced/,
     );
-    t.strictSame([await told("blog", namesOff), await told("shop", namesOn)], [[], []]);
+    t.strictSame(
+      [await notices("blog", discoveryOff), await notices("shop", discoveryOn)],
+      [[], []],
+    );
   },
 );
 
@@ -76,7 +85,7 @@ t.test("an external network without other members gets a spelling suggestion", a
   const on = (name: string) => ({
     network: { attachments: [{ key: name, name, isExternal: true as const }] },
   });
-  const { state } = namedCluster({
+  const { state } = discoveryCluster({
     edge: { namespace: "infra", ...on("proxy") },
     web: on("porxy"),
   });
@@ -85,41 +94,54 @@ t.test("an external network without other members gets a spelling suggestion", a
 });
 
 t.test("a node warns of unenforced network policy, and of an ignored address range", async (t) => {
-  const apart = { network: { allow: [] } };
-  const usual = { ...namedCluster({ web: apart }), names: namesOn, runtime: "docker" };
-  const warned = (machine: Partial<Parameters<typeof findDiscoveryWarnings>[0]>) =>
-    findDiscoveryWarnings({ ...usual, configuredRange: "198.18.0.0/15", ...machine })
+  const isolated = { network: { allow: [] } };
+  const defaults = {
+    ...discoveryCluster({ web: isolated }),
+    names: discoveryOn,
+    runtime: "docker",
+  };
+  const warningsFor = (overrides: Partial<Parameters<typeof findDiscoveryWarnings>[0]>) =>
+    findDiscoveryWarnings({ ...defaults, configuredRange: "198.18.0.0/15", ...overrides })
       .map(({ message }) => message)
       .join("|");
-  t.equal(warned({}), "");
-  t.match(warned({ names: namesOff }), /shop\/web .* not enforced .* is disabled/);
-  t.match(warned({ names: { way: "route", problems: ["taken"] } }), /^taken\|.*without a firewall/);
+  t.equal(warningsFor({}), "");
+  t.match(warningsFor({ names: discoveryOff }), /shop\/web .* not enforced .* is disabled/);
+  t.match(
+    warningsFor({ names: { way: "route", problems: ["taken"] } }),
+    /^taken\|.*without a firewall/,
+  );
   const starting = (isChosen: boolean) => ({
-    names: { ...namesOff, isChosen },
+    names: { ...discoveryOff, isChosen },
     awaitingProxyMs: 0,
   });
-  t.equal(warned(starting(false)), "", "no warning before the proxy has reported");
+  t.equal(warningsFor(starting(false)), "", "no warning before the proxy has reported");
   t.match(
-    warned({ ...starting(false), awaitingProxyMs: 30_000 }),
+    warningsFor({ ...starting(false), awaitingProxyMs: 30_000 }),
     /not enforced/,
     "the wait for the proxy is limited",
   );
-  t.match(warned(starting(true)), /not enforced/);
-  t.match(warned({ runtime: "process" }), /plain processes/);
-  t.equal(warned({ ...namedCluster({ web: {}, db: apart }), names: namesOff }), "");
-  t.match(warned({ configuredRange: "10.8.0.0/16" }), /10.8.0.0\/16 has no effect.*198.18.0.0\/15/);
+  t.match(warningsFor(starting(true)), /not enforced/);
+  t.match(warningsFor({ runtime: "process" }), /plain processes/);
+  t.equal(warningsFor({ ...discoveryCluster({ web: {}, db: isolated }), names: discoveryOff }), "");
+  t.match(
+    warningsFor({ configuredRange: "10.8.0.0/16" }),
+    /10.8.0.0\/16 has no effect.*198.18.0.0\/15/,
+  );
 });
 
 t.test(
   "doctor reports a fallback backend as a warning, and a blocking firewall as a problem",
   async (t) => {
-    const found = (sight: Parameters<typeof findDiscoveryProblems>[1]) =>
-      findDiscoveryProblems("n1", sight)
+    const found = (report: Parameters<typeof findDiscoveryProblems>[1]) =>
+      findDiscoveryProblems("n1", report)
         .map(({ severity, remedy }) => `${severity} ${remedy}`)
         .join("|");
-    t.equal(found({ names: namesOn }), "");
-    t.equal(found({ names: namesOff }), "warning On n1: apt-get install iproute2");
-    t.equal(found({ names: namesOn, blocked: { rule: "ufw allow" } }), "problem On n1: ufw allow");
+    t.equal(found({ names: discoveryOn }), "");
+    t.equal(found({ names: discoveryOff }), "warning On n1: apt-get install iproute2");
+    t.equal(
+      found({ names: discoveryOn, blocked: { rule: "ufw allow" } }),
+      "problem On n1: ufw allow",
+    );
   },
 );
 
@@ -162,21 +184,23 @@ t.test(
   "refused connections are all counted, with one event per pair and minute and a limit on pairs",
   async (t) => {
     const clock = new VirtualClock();
-    const told: EventDraft[] = [];
+    const notices: EventDraft[] = [];
     const refusal = { from: "shop/web", to: "shop/db", why: "not_allowed", count: 2 } as const;
     let refusals: readonly PolicyRefusal[] | undefined;
     const proxy = { takeRefusals: async () => refusals ?? Promise.reject(new Error("restarts")) };
     using _ = watchRefusals({
       node: "n1",
       proxy,
-      events: { note: (draft) => told.push(draft) },
+      events: { note: (draft) => notices.push(draft) },
       clock,
       logger,
     });
     const countsAfter = async (ms: number, meanwhile: typeof refusals) => {
       refusals = meanwhile;
       await clock.advance(ms);
-      return told.splice(0).map(({ object, message }) => `${object.name} ${/\d+/.exec(message)}`);
+      return notices
+        .splice(0)
+        .map(({ object, message }) => `${object.name} ${/\d+/.exec(message)}`);
     };
     t.strictSame(await countsAfter(10_000, undefined), []);
     t.strictSame(await countsAfter(60_000, [refusal]), ["web 2"]);

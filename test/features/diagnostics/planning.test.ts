@@ -4,8 +4,8 @@ import { whatIfView, whyView } from "../../../src/features/diagnostics/planning.
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { Scene, now as sceneNow, upFor } from "../../scheduler/scene.ts";
-import { World } from "../../scheduler/world.ts";
+import { PlanFixture, now as sceneNow, upFor } from "../../scheduler/scene.ts";
+import { FakeCluster } from "../../scheduler/world.ts";
 
 const web = serviceKey("shop", "web");
 
@@ -17,18 +17,18 @@ t.test("why explains a paused rollout", async (t) => {
   const pause = { kind: "steer_rollout", service: web, action: "pause", nowMs: 0 } as const;
   const begun = [put("web:1"), updateTasks({ create: [task()] }), put("web:2")];
   const running = applyAll(begun, clusterOf("n1"));
-  const answer = (state: typeof running) => {
+  const explain = (state: typeof running) => {
     const observations = { members: new Map(), reports: new Map() };
     const facts = { state, observations, log: {}, pending: new Map() };
     return whyView(facts as unknown as ClusterFacts, web, 0).rollout;
   };
-  t.equal(answer(running), "");
-  t.match(answer(applyAll([pause], running)), /paused manually.*skein rollout resume shop\/web$/);
+  t.equal(explain(running), "");
+  t.match(explain(applyAll([pause], running)), /paused manually.*skein rollout resume shop\/web$/);
 });
 
 t.test("why reports the remaining update delay", async (t) => {
-  const answer = (servedMs: number, delayMs = 60_000) => {
-    const { state, observations } = new Scene(
+  const explain = (servedMs: number, delayMs = 60_000) => {
+    const { state, observations } = new PlanFixture(
       { replicas: 2, revision: 2, update: { delayMs } },
       { a: { revision: 2, ...upFor(servedMs) }, b: { slot: 2 } },
     );
@@ -36,16 +36,16 @@ t.test("why reports the remaining update delay", async (t) => {
     return whyView(facts as unknown as ClusterFacts, web, sceneNow);
   };
   t.equal(
-    answer(18_000).rollout,
+    explain(18_000).rollout,
     "the rollout is waiting for its update delay; the next task follows in 42 s",
   );
-  t.match(answer(46_000, 3_600_000).rollout, /follows in 59 min$/);
-  t.strictSame(answer(18_000).pending, []);
-  t.equal(answer(60_000).rollout, "");
+  t.match(explain(46_000, 3_600_000).rollout, /follows in 59 min$/);
+  t.strictSame(explain(18_000).pending, []);
+  t.equal(explain(60_000).rollout, "");
 });
 
 t.test("a what-if plan that loses the quorum reschedules nothing", async (t) => {
-  const world = new World(["n1", "n2", "n3"]);
+  const world = new FakeCluster(["n1", "n2", "n3"]);
   world.put();
   world.run(3_000);
   const { state, observations, now } = world;

@@ -12,8 +12,10 @@ import { listensOnLoopback } from "../../../src/features/exec/io/loopback-listen
 const host = "127.0.0.1";
 const { signal } = new AbortController();
 
-async function listen(t: Test, onCall: (socket: Socket) => void, at = host): Promise<number> {
-  const server = createServer((socket) => onCall(socket.on("error", () => undefined).resume()));
+async function listen(t: Test, onConnection: (socket: Socket) => void, at = host): Promise<number> {
+  const server = createServer((socket) =>
+    onConnection(socket.on("error", () => undefined).resume()),
+  );
   await once(server.listen(0, at), "listening");
   t.teardown(() => server.close());
   return (server.address() as AddressInfo).port;
@@ -22,30 +24,33 @@ async function listen(t: Test, onCall: (socket: Socket) => void, at = host): Pro
 t.test(
   "a probe resolves, connects, and distinguishes a reset from a lasting connection",
   async (t) => {
-    const names = createSocket("udp4", (message, { port }) => {
-      if (message.length === 1) return names.send(message, port, host);
+    const dnsServer = createSocket("udp4", (message, { port }) => {
+      if (message.length === 1) return dnsServer.send(message, port, host);
       const { id, questions = [] } = decode(message);
       const answers = questions
         .filter(({ name }) => name === "db.asker")
         .map(({ name }) => ({ type: "A", name, data: host }) as const);
-      names.send(encode({ type: "response", id, questions, answers }), port, host);
+      dnsServer.send(encode({ type: "response", id, questions, answers }), port, host);
     });
-    await once(names.bind(0, host), "listening");
-    t.teardown(() => names.close());
-    const { port } = names.address();
-    const usual = {
+    await once(dnsServer.bind(0, host), "listening");
+    t.teardown(() => dnsServer.close());
+    const { port } = dnsServer.address();
+    const defaults = {
       host: "db",
       searchDomain: "asker",
       resolver: `${host}:${port}`,
       patienceMs: 20_000,
       holdMs: 20_000,
     };
-    const tried = async (probe: Partial<ConnectionProbe>) =>
-      (await probeFrom(undefined, { ...usual, protocol: "tcp", ...probe }, signal)).outcome;
-    t.equal(await tried({ host: "other" }), "no_name");
-    t.equal(await tried({ port: await listen(t, () => undefined), holdMs: 1 }), "accepted");
-    t.equal(await tried({ port: await listen(t, (socket) => socket.resetAndDestroy()) }), "reset");
-    t.equal(await tried({ port, protocol: "udp" }), "answered");
+    const runProbe = async (probe: Partial<ConnectionProbe>) =>
+      (await probeFrom(undefined, { ...defaults, protocol: "tcp", ...probe }, signal)).outcome;
+    t.equal(await runProbe({ host: "other" }), "no_name");
+    t.equal(await runProbe({ port: await listen(t, () => undefined), holdMs: 1 }), "accepted");
+    t.equal(
+      await runProbe({ port: await listen(t, (socket) => socket.resetAndDestroy()) }),
+      "reset",
+    );
+    t.equal(await runProbe({ port, protocol: "udp" }), "answered");
   },
 );
 

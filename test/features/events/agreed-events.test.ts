@@ -22,7 +22,10 @@ import {
 } from "../../builders.ts";
 
 /** Applies commands, and returns their events as "REASON OBJECT: message". */
-function told(commands: readonly Command[], from: ClusterState = emptyClusterState): string[] {
+function eventLines(
+  commands: readonly Command[],
+  from: ClusterState = emptyClusterState,
+): string[] {
   let before = from;
   const lines: string[] = [];
   for (const command of commands) {
@@ -44,7 +47,7 @@ function put(...specs: Parameters<typeof serviceSpec>[0][]): Command {
 }
 
 const one = { mode: { kind: "replicated", replicas: 1 } } as const;
-const place = (id: string, node: string, more: Partial<Task> = {}) =>
+const taskOn = (id: string, node: string, more: Partial<Task> = {}) =>
   task({ id: taskId(id), nodeId: nodeId(node), reason: "Fills a free slot.", ...more });
 
 t.test("node and token commands produce their events", async (t) => {
@@ -56,7 +59,7 @@ t.test("node and token commands produce their events", async (t) => {
     createdAtMs: 0,
   } as const;
   t.strictSame(
-    told([
+    eventLines([
       { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") },
       { kind: "put_token", token },
       { kind: "admit_node", node: clusterNode("n2"), tokenId: "t1", nowMs },
@@ -90,7 +93,7 @@ t.test(
   "creating, updating, scaling, rolling back and removing a service produce events",
   async (t) => {
     t.strictSame(
-      told(
+      eventLines(
         [
           put({}),
           put({}),
@@ -113,7 +116,7 @@ t.test(
 );
 
 t.test("secret environment values do not appear in events", async (t) => {
-  const lines = told(
+  const lines = eventLines(
     [
       put({ template: template({ environment: { DB_PASSWORD: "old-value" } }) }),
       put({ template: template({ environment: { DB_PASSWORD: "new-value" } }) }),
@@ -125,13 +128,13 @@ t.test("secret environment values do not appear in events", async (t) => {
 });
 
 t.test("a task's events give its placement reason, and its move after a node loss", async (t) => {
-  const lines = told(
+  const lines = eventLines(
     [
       put(one),
-      updateTasks({ create: [place("a", "n1", { placement: "n1 has 0 of this service." })] }),
+      updateTasks({ create: [taskOn("a", "n1", { placement: "n1 has 0 of this service." })] }),
       updateTasks({
         stop: [{ id: taskId("a"), reason: "Its node was lost." }],
-        create: [place("b", "n2", { reason: "Replaces the task on n1, which was lost." })],
+        create: [taskOn("b", "n2", { reason: "Replaces the task on n1, which was lost." })],
       }),
       updateTasks({ stop: [{ id: taskId("b"), reason: "Scaled down to 0 replicas." }] }),
     ],
@@ -146,14 +149,14 @@ t.test("a task's events give its placement reason, and its move after a node los
 });
 
 t.test("a replica that returns after scaling is Placed, not Moved", async (t) => {
-  const lines = told(
+  const lines = eventLines(
     [
       put({}),
-      updateTasks({ create: [place("a", "n1", { slot: 3 })] }),
+      updateTasks({ create: [taskOn("a", "n1", { slot: 3 })] }),
       { kind: "scale_service", service: web, replicas: 2, nowMs },
       updateTasks({ stop: [{ id: taskId("a"), reason: "Scaled down to 2 replicas." }] }),
       { kind: "scale_service", service: web, replicas: 3, nowMs },
-      updateTasks({ create: [place("b", "n2", { slot: 3 })] }),
+      updateTasks({ create: [taskOn("b", "n2", { slot: 3 })] }),
     ],
     clusterOf("n1", "n2"),
   );
@@ -161,8 +164,8 @@ t.test("a replica that returns after scaling is Placed, not Moved", async (t) =>
 });
 
 t.test("a global service's task is named after its node", async (t) => {
-  const lines = told(
-    [put({ mode: { kind: "global" } }), updateTasks({ create: [place("a", "n1")] })],
+  const lines = eventLines(
+    [put({ mode: { kind: "global" } }), updateTasks({ create: [taskOn("a", "n1")] })],
     clusterOf("n1"),
   );
   t.match(lines[1], /^Placed task\/shop\/web\.n1/);
@@ -171,12 +174,12 @@ t.test("a global service's task is named after its node", async (t) => {
 t.test("[B6] a failed rollout's event gives the cause of its rollback or pause", async (t) => {
   const failing = [
     put(one),
-    updateTasks({ create: [place("a", "n1")] }),
+    updateTasks({ create: [taskOn("a", "n1")] }),
     put({ ...one, template: template({ image: "web:bad" }) }),
-    updateTasks({ create: [place("b", "n1", { revision: 2 })] }),
+    updateTasks({ create: [taskOn("b", "n1", { revision: 2 })] }),
     updateTasks({ stop: [{ id: taskId("b"), reason: "Failed: exit code 3." }] }),
   ];
-  const rolledBack = told(
+  const rolledBack = eventLines(
     [...failing, updateTasks({ rollouts: [{ service: web, state: "rolled_back" }] })],
     clusterOf("n1"),
   );
@@ -184,7 +187,7 @@ t.test("[B6] a failed rollout's event gives the cause of its rollback or pause",
     rolledBack.at(-1),
     "RolledBack service/shop/web: Revision 2 failed: web.1: Failed: exit code 3. Revision 3 is revision 1 again.",
   );
-  const paused = told(
+  const paused = eventLines(
     [...failing, updateTasks({ rollouts: [{ service: web, state: "paused" }] })],
     clusterOf("n1"),
   );
@@ -208,10 +211,10 @@ t.test("pausing, resuming and promoting a rollout produce events", async (t) => 
     });
   const updated = [
     put(one),
-    updateTasks({ create: [place("a", "n1")] }),
+    updateTasks({ create: [taskOn("a", "n1")] }),
     put({ ...one, template: template({ image: "web:2" }) }),
   ];
-  const lines = told(
+  const lines = eventLines(
     [...updated, steer("pause"), steer("resume"), canary(), canary(2)],
     clusterOf("n1"),
   );
@@ -230,7 +233,7 @@ t.test("pausing, resuming and promoting a rollout produce events", async (t) => 
 t.test("a blue-green switch produces one TrafficMoved event", async (t) => {
   const strategy = { kind: "blue-green", keepMs: 1_000 } as const;
   const blueGreen = { ...one, update: { ...serviceSpec().update, strategy } };
-  const lines = told(
+  const lines = eventLines(
     [
       put(blueGreen),
       put({ ...blueGreen, template: template({ image: "web:2" }) }),
@@ -243,12 +246,12 @@ t.test("a blue-green switch produces one TrafficMoved event", async (t) => {
 });
 
 t.test("RolledOut is emitted when the last outdated task is deleted", async (t) => {
-  const lines = told(
+  const lines = eventLines(
     [
       put(one),
-      updateTasks({ create: [place("a", "n1")] }),
+      updateTasks({ create: [taskOn("a", "n1")] }),
       put({ ...one, template: template({ image: "web:2" }) }),
-      updateTasks({ create: [place("b", "n1", { revision: 2 })] }),
+      updateTasks({ create: [taskOn("b", "n1", { revision: 2 })] }),
       updateTasks({ stop: [{ id: taskId("a"), reason: "Replaced by revision 2." }] }),
       updateTasks({ forget: [taskId("a")] }),
     ],
@@ -271,7 +274,7 @@ t.test("job runs and schedule changes produce events", async (t) => {
   const run = { revision: 1, startedAtMs: nowMs, message: "" } as const;
   const changes = (...list: readonly object[]) =>
     updateTasks({ runs: list.map((change) => ({ service: web, change })) as never });
-  const lines = told(
+  const lines = eventLines(
     [
       put(job),
       changes({
@@ -312,14 +315,14 @@ t.test("job runs and schedule changes produce events", async (t) => {
 });
 
 t.test("removing a node stops its tasks, and a drain finishes with its last task", async (t) => {
-  const lines = told(
+  const lines = eventLines(
     [
       put(one),
-      updateTasks({ create: [place("a", "n1")] }),
+      updateTasks({ create: [taskOn("a", "n1")] }),
       { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "drain" },
       updateTasks({ stop: [{ id: taskId("a"), reason: "Its node is draining." }] }),
       { kind: "set_eligibility", nodeId: nodeId("n1"), eligibility: "active" },
-      updateTasks({ create: [place("b", "n2")] }),
+      updateTasks({ create: [taskOn("b", "n2")] }),
       { kind: "remove_node", nodeId: nodeId("n2") },
     ],
     clusterOf("n1", "n2"),
@@ -337,7 +340,7 @@ t.test("removing a node stops its tasks, and a drain finishes with its last task
 
 t.test("an entry's events are deterministic, and truncated with EventsLost", async (t) => {
   const before = apply(clusterOf("n1"), 2, put({ mode: { kind: "replicated", replicas: 9_999 } }));
-  const create = Array.from({ length: 2_500 }, (_, i) => place(`t${i}`, "n1", { slot: i + 1 }));
+  const create = Array.from({ length: 2_500 }, (_, i) => taskOn(`t${i}`, "n1", { slot: i + 1 }));
   const command = updateTasks({ create });
   const { state: after } = apply(before.state, 3, command);
   const step = { before: before.state, after, command };
@@ -349,6 +352,6 @@ t.test("an entry's events are deterministic, and truncated with EventsLost", asy
 });
 
 t.test("an entry that changes nothing produces no event", async (t) => {
-  t.strictSame(told([put({}), put({})], clusterOf("n1")).length, 1);
+  t.strictSame(eventLines([put({}), put({})], clusterOf("n1")).length, 1);
   t.ok(Object.keys(eventReasons).every((reason) => /^[A-Z][A-Za-z]+$/.test(reason)));
 });

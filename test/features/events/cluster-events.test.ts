@@ -21,7 +21,7 @@ const everything: EventSelection = {
   limit: 1_000,
 };
 
-const seen = (name: string) =>
+const observed = (name: string) =>
   ({ reason: "Unhealthy", object: { kind: "task", name }, message: "no" }) as const;
 
 type Member = { readonly journal: EventJournal; readonly events: ClusterEvents };
@@ -34,11 +34,11 @@ async function cluster(t: Test, names: readonly string[]) {
   const directory = t.testdir();
   const members = new Map<string, Member>();
   for (const name of names) {
-    const place = join(directory, name);
-    mkdirSync(place);
+    const path = join(directory, name);
+    mkdirSync(path);
     const self = nodeId(name);
     const journal = await openEventJournal({
-      directory: place,
+      directory: path,
       self,
       clock,
       logger: silentLogger,
@@ -69,7 +69,7 @@ async function cluster(t: Test, names: readonly string[]) {
     return member;
   };
   /** Applies one Raft entry on all nodes but those in `except`. */
-  const agree = (name: string, except: readonly string[] = []) => {
+  const commit = (name: string, except: readonly string[] = []) => {
     const before = state.get();
     const nodes = new Map(before.nodes).set(nodeId(name), clusterNode(name));
     const after = { ...before, index: before.index + 1, nodes };
@@ -82,7 +82,7 @@ async function cluster(t: Test, names: readonly string[]) {
     state.set({ ...after, nodes: before.nodes });
     return after.index;
   };
-  return { at, agree, gossip, statuses, directory };
+  return { at, agree: commit, gossip, statuses, directory };
 }
 
 function reportOf(node: NodeId, eventsHead: number) {
@@ -105,23 +105,23 @@ const lines = ({ events }: EventBatch) =>
   events.map(({ reason, object, by }) => `${reason} ${object.name} ${by}`);
 
 t.test("every node lists the cluster's events in the same order, without duplicates", async (t) => {
-  const { at, agree } = await cluster(t, ["n1", "n2", "n3"]);
+  const { at, agree: commit } = await cluster(t, ["n1", "n2", "n3"]);
   const { signal } = new AbortController();
-  agree("n9");
-  at("n2").journal.observe([seen("web.1")], { index: 2 });
-  at("n3").journal.observe([seen("web.2")], { index: 2 });
+  commit("n9");
+  at("n2").journal.observe([observed("web.1")], { index: 2 });
+  at("n3").journal.observe([observed("web.2")], { index: 2 });
   const key = "NodeFailed/n8/1";
   for (const name of ["n1", "n2", "n3"]) {
     const object = { kind: "node", name: "n8" };
     at(name).journal.observe([{ reason: "NodeFailed", object, message: "", key }], { index: 2 });
   }
-  const answers = await Promise.all(
+  const results = await Promise.all(
     ["n1", "n2", "n3"].map((name) => at(name).events.list(everything, { signal })),
   );
-  t.strictSame(answers[1], answers[0]);
-  t.strictSame(answers[2], answers[0]);
-  t.strictSame(answers[0]?.unreachable, []);
-  t.strictSame(lines(answers[0] ?? { events: [], unreachable: [], isCut: false }).sort(), [
+  t.strictSame(results[1], results[0]);
+  t.strictSame(results[2], results[0]);
+  t.strictSame(results[0]?.unreachable, []);
+  t.strictSame(lines(results[0] ?? { events: [], unreachable: [], isCut: false }).sort(), [
     "NodeFailed n8 n1",
     "NodeJoined n9 log",
     "Unhealthy web.1 n2",
@@ -132,12 +132,12 @@ t.test("every node lists the cluster's events in the same order, without duplica
 });
 
 t.test("unreachable nodes are reported, and gaps are filled from peers", async (t) => {
-  const { at, agree, gossip, statuses } = await cluster(t, ["n1", "n2", "n3"]);
+  const { at, agree: commit, gossip, statuses } = await cluster(t, ["n1", "n2", "n3"]);
   const { signal } = new AbortController();
-  const index = agree("n9", ["n1"]);
+  const index = commit("n9", ["n1"]);
   t.strictSame(lines(await at("n1").events.list(everything, { signal })), []);
   at("n1").journal.skipTo(index);
-  agree("n8");
+  commit("n8");
   statuses.set("n3", "failed");
   gossip();
   const found = await at("n1").events.list(everything, { signal });
@@ -148,7 +148,7 @@ t.test("unreachable nodes are reported, and gaps are filled from peers", async (
 t.test("a list over the limit keeps the newest events, and is marked truncated", async (t) => {
   const { at } = await cluster(t, ["n1", "n2"]);
   const { signal } = new AbortController();
-  const many = Array.from({ length: 700 }, (_, i) => seen(`web.${i}`));
+  const many = Array.from({ length: 700 }, (_, i) => observed(`web.${i}`));
   at("n2").journal.observe(many, { index: 1 });
   const found = await at("n1").events.list({ ...everything, limit: 300 }, { signal });
   t.strictSame([found.events.length, found.isCut], [300, true]);
@@ -158,20 +158,20 @@ t.test("a list over the limit keeps the newest events, and is marked truncated",
 });
 
 t.test("follow streams the events of all nodes, and resumes after an outage", async (t) => {
-  const { at, agree, gossip, statuses } = await cluster(t, ["n1", "n2"]);
+  const { at, agree: commit, gossip, statuses } = await cluster(t, ["n1", "n2"]);
   const ending = new AbortController();
-  at("n2").journal.observe([seen("before")], { index: 1 });
+  at("n2").journal.observe([observed("before")], { index: 1 });
   const stream = at("n1").events.follow(everything, { signal: ending.signal });
   const iterator = stream[Symbol.asyncIterator]();
   const next = async () => (await iterator.next()).value as EventBatch;
   t.strictSame(lines(await next()), ["Unhealthy before n2"]);
-  at("n2").journal.observe([seen("web.1")], { index: 1 });
+  at("n2").journal.observe([observed("web.1")], { index: 1 });
   gossip();
   t.strictSame(lines(await next()), ["Unhealthy web.1 n2"]);
-  agree("n9");
+  commit("n9");
   t.strictSame(lines(await next()), ["NodeJoined n9 log"]);
   statuses.set("n2", "failed");
-  at("n2").journal.observe([seen("web.2")], { index: 1 });
+  at("n2").journal.observe([observed("web.2")], { index: 1 });
   gossip();
   t.strictSame(await next(), { events: [], unreachable: ["n2"], isCut: false });
   statuses.set("n2", "alive");
@@ -181,14 +181,14 @@ t.test("follow streams the events of all nodes, and resumes after an outage", as
   const shared = { ...failed, message: "", key: "NodeFailed/n7/1" };
   at("n1").journal.observe([shared], { index: 1 });
   t.strictSame(lines(await next()), ["NodeFailed n7 n1"]);
-  at("n2").journal.observe([shared, seen("web.3")], { index: 1 });
+  at("n2").journal.observe([shared, observed("web.3")], { index: 1 });
   gossip();
   t.strictSame(
     lines(await next()),
     ["Unhealthy web.3 n2"],
     "a duplicate from another node is dropped",
   );
-  const index = agree("n8", ["n1"]);
+  const index = commit("n8", ["n1"]);
   at("n1").journal.skipTo(index);
   t.strictSame(
     lines(await next()),
@@ -202,12 +202,12 @@ t.test("follow streams the events of all nodes, and resumes after an outage", as
 t.test("the limit of follow applies only to past events", async (t) => {
   const { at, gossip } = await cluster(t, ["n1", "n2"]);
   const ending = new AbortController();
-  at("n2").journal.observe([seen("web.1"), seen("web.2")], { index: 1 });
+  at("n2").journal.observe([observed("web.1"), observed("web.2")], { index: 1 });
   const stream = at("n1").events.follow({ ...everything, limit: 1 }, { signal: ending.signal });
   const iterator = stream[Symbol.asyncIterator]();
   t.strictSame(lines((await iterator.next()).value), ["Unhealthy web.2 n2"]);
-  at("n1").journal.observe([seen("web.3"), seen("web.4")], { index: 1 });
-  at("n2").journal.observe([seen("web.5"), seen("web.6")], { index: 1 });
+  at("n1").journal.observe([observed("web.3"), observed("web.4")], { index: 1 });
+  at("n2").journal.observe([observed("web.5"), observed("web.6")], { index: 1 });
   gossip();
   const next: EventBatch = (await iterator.next()).value;
   t.strictSame(
@@ -231,7 +231,7 @@ t.test("events that a peer attributes to another node are ignored", async (t) =>
   });
   t.teardown(() => other[Symbol.asyncDispose]());
   // Put an event with n1 as its author into the journal of n2.
-  other.observe([seen("forged")], { index: 1 });
+  other.observe([observed("forged")], { index: 1 });
   at("n2").journal.record(other.after(0) ?? []);
   t.strictSame(lines(await at("n1").events.list(everything, { signal })), []);
 });

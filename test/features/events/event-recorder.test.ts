@@ -33,7 +33,7 @@ const log = commands.map((command, i) => ({
 }));
 
 /** Starts the store, journal and recorder of one daemon run. */
-async function live(t: Test, directory: string, clock = new VirtualClock()) {
+async function startRecorder(t: Test, directory: string, clock = new VirtualClock()) {
   const journal = await openEventJournal({ directory, self: n1, clock, logger: silentLogger });
   t.teardown(() => journal[Symbol.asyncDispose]());
   const store = new ClusterStore();
@@ -47,14 +47,14 @@ async function live(t: Test, directory: string, clock = new VirtualClock()) {
     clock,
   });
   store.setObservers(recorder);
-  const kept = async () => {
+  const storedReasons = async () => {
     const events = await Array.fromAsync(journal.read(0, { signal }));
     return events.map(({ reason }) => reason);
   };
-  return { store, journal, recorder, kept, clock };
+  return { store, journal, recorder, storedReasons, clock };
 }
 
-const fromTheLog = [
+const committedReasons = [
   "ClusterCreated",
   "NodeJoined",
   "ServiceCreated",
@@ -64,42 +64,42 @@ const fromTheLog = [
 
 t.test("replaying the Raft log after a restart records no duplicates", async (t) => {
   const directory = t.testdir();
-  const first = await live(t, directory);
+  const first = await startRecorder(t, directory);
   for (const entry of log) first.store.apply(entry);
-  t.strictSame(await first.kept(), fromTheLog);
+  t.strictSame(await first.storedReasons(), committedReasons);
   const times = (first.journal.after(0) ?? []).map(({ timeMs }) => timeMs);
   t.strictSame(times.slice(2), [2_000, 3_000, 3_000], "events have the proposer's timestamps");
-  const second = await live(t, directory);
+  const second = await startRecorder(t, directory);
   for (const entry of log) second.store.apply(entry);
-  t.strictSame(await second.kept(), fromTheLog);
+  t.strictSame(await second.storedReasons(), committedReasons);
   t.strictSame(second.journal.gaps, []);
 });
 
 t.test("restoring a local snapshot leaves no gap, and a peer's snapshot records one", async (t) => {
   const directory = t.testdir({ own: {}, other: {} });
-  const own = await live(t, join(directory, "own"));
+  const own = await startRecorder(t, join(directory, "own"));
   for (const entry of log.slice(0, 2)) own.store.apply(entry);
   // An entry without events, so that only the snapshot records the applied index.
   own.store.apply({ index: 3, data: encodeCommand(commands[1] as Command, 2_500) });
   const snapshot = own.store.snapshot();
   const later = log.slice(2).map(({ data }) => ({ index: 4, data }));
   await own.journal.flushed();
-  const again = await live(t, join(directory, "own"));
+  const again = await startRecorder(t, join(directory, "own"));
   again.store.restore(snapshot, 3);
   for (const entry of later) again.store.apply(entry);
-  t.strictSame(await again.kept(), fromTheLog);
+  t.strictSame(await again.storedReasons(), committedReasons);
   t.strictSame(again.journal.gaps, []);
-  const other = await live(t, join(directory, "other"));
+  const other = await startRecorder(t, join(directory, "other"));
   other.store.restore(snapshot, 3);
   for (const entry of later) other.store.apply(entry);
-  t.strictSame(await other.kept(), ["NodeDraining", "NodeDrained"]);
+  t.strictSame(await other.storedReasons(), ["NodeDraining", "NodeDrained"]);
   matchWhole(t, other.journal.gaps, [{ from: 1, to: 3 }]);
 });
 
 t.test("leader changes and a sustained quorum loss are recorded", async (t) => {
   const directory = t.testdir();
   mkdirSync(directory, { recursive: true });
-  const { recorder, kept, clock } = await live(t, directory);
+  const { recorder, storedReasons, clock } = await startRecorder(t, directory);
   const status = { term: 1, commitIndex: 0, appliedIndex: 0, voters: [n1, n2], learners: [] };
   const statuses = new Cell<readonly TaskStatus[]>([]);
   const members = new Cell<ReadonlyMap<NodeId, ObservedMember>>(
@@ -108,30 +108,34 @@ t.test("leader changes and a sustained quorum loss are recorded", async (t) => {
   const log = new Cell<LogStatus>({ ...status, leader: n2, hasQuorum: true });
   const explanations = new Cell<Explanations>(new Map());
   const stop = recorder.watch({ statuses, members, log, explanations });
-  t.strictSame(await kept(), ["DaemonStarted"], "the existing leader is not an event");
+  t.strictSame(await storedReasons(), ["DaemonStarted"], "the existing leader is not an event");
   log.set({ ...status, leader: undefined, hasQuorum: false });
   await clock.advance(2_000);
   log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
   await clock.advance(60_000);
-  t.strictSame((await kept()).slice(1), ["LeaderChanged"], "a brief election is not a quorum loss");
+  t.strictSame(
+    (await storedReasons()).slice(1),
+    ["LeaderChanged"],
+    "a brief election is not a quorum loss",
+  );
   log.set({ ...status, term: 2, leader: undefined, hasQuorum: false });
   await clock.advance(4_000);
   log.set({ ...status, term: 2, leader: n1, hasQuorum: true });
   await clock.advance(60_000);
-  t.strictSame((await kept()).slice(2), ["QuorumLost", "QuorumRegained"]);
+  t.strictSame((await storedReasons()).slice(2), ["QuorumLost", "QuorumRegained"]);
   stop();
   log.set({ ...status, term: 3, leader: n2, hasQuorum: true });
-  t.equal((await kept()).length, 4, "nothing is recorded after stopping");
+  t.equal((await storedReasons()).length, 4, "nothing is recorded after stopping");
 });
 
 t.test("membership events are recorded only by voters and by nodes without a quorum", async (t) => {
-  for (const { name, voters, hasQuorum, told } of [
-    { name: "voter", voters: [n1], hasQuorum: true, told: 1 },
-    { name: "follower", voters: [n2], hasQuorum: true, told: 0 },
-    { name: "alone", voters: [n2], hasQuorum: false, told: 1 },
+  for (const { name, voters, hasQuorum, expected } of [
+    { name: "voter", voters: [n1], hasQuorum: true, expected: 1 },
+    { name: "follower", voters: [n2], hasQuorum: true, expected: 0 },
+    { name: "alone", voters: [n2], hasQuorum: false, expected: 1 },
   ]) {
     const directory = join(t.testdir({ [name]: {} }), name);
-    const { store, recorder, kept } = await live(t, directory);
+    const { store, recorder, storedReasons } = await startRecorder(t, directory);
     store.apply({ index: 1, data: encodeCommand(commands[0] as Command) });
     const token = { id: "t", role: "node", secretHash: "0".repeat(64), expiresAtMs: 9e9 } as const;
     store.apply({
@@ -153,8 +157,8 @@ t.test("membership events are recorded only by voters and by nodes without a quo
       explanations: new Cell<Explanations>(new Map()),
     });
     members.set(new Map([[n2, { status: "failed", incarnation: 1 }]]));
-    const failed = (await kept()).filter((reason) => reason === "NodeFailed");
-    t.equal(failed.length, told, name);
+    const failed = (await storedReasons()).filter((reason) => reason === "NodeFailed");
+    t.equal(failed.length, expected, name);
     stop();
   }
 });

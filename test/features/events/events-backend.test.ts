@@ -61,8 +61,8 @@ const backend = createEventsBackend({
 });
 
 const everything = { objects: [], reasons: [], types: [], sinceMs: 0, limit: 100 };
-const list = (wanted: Partial<EventSelection>) =>
-  backend.events({ ...everything, ...wanted }, { signal });
+const list = (overrides: Partial<EventSelection>) =>
+  backend.events({ ...everything, ...overrides }, { signal });
 
 t.test("an unknown reason is rejected, listing the valid ones", async (t) => {
   const refused = { code: "invalid", message: /Unknown event reason "Foo".*ServiceCreated, / };

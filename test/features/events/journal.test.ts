@@ -20,7 +20,7 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 const self = nodeId("n1");
 const { signal } = new AbortController();
 
-function agreed(index: number, changes: Partial<ClusterEvent> = {}): ClusterEvent {
+function committed(index: number, changes: Partial<ClusterEvent> = {}): ClusterEvent {
   return {
     by: "log",
     sequence: 0,
@@ -34,7 +34,7 @@ function agreed(index: number, changes: Partial<ClusterEvent> = {}): ClusterEven
   };
 }
 
-const seen = {
+const observed = {
   reason: "Unhealthy",
   object: { kind: "task", name: "web.1" },
   message: "no",
@@ -69,8 +69,8 @@ t.test("events survive a restart, and sequence numbers continue", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory);
-    journal.record([agreed(5), agreed(5, { sequence: 1 })]);
-    journal.observe([seen], { index: 5 });
+    journal.record([committed(5), committed(5, { sequence: 1 })]);
+    journal.observe([observed], { index: 5 });
     journal.mark(9);
   }
   await using journal = await open(directory, { nowMs: 1_500 });
@@ -84,8 +84,8 @@ t.test("events survive a restart, and sequence numbers continue", async (t) => {
       ["n1", 5, 2_000],
     ],
   );
-  t.strictSame(before[0], agreed(5));
-  journal.observe([seen], { index: 9 });
+  t.strictSame(before[0], committed(5));
+  journal.observe([observed], { index: 9 });
   t.equal(journal.head.get(), 2_001, "even though the clock went back");
   t.equal((await all(journal)).length, 4);
 });
@@ -94,7 +94,7 @@ t.test("a torn last line is truncated, and later writes are intact", async (t) =
   const directory = t.testdir();
   {
     await using journal = await open(directory);
-    journal.record([agreed(1), agreed(2), agreed(3)]);
+    journal.record([committed(1), committed(2), committed(3)]);
   }
   const file = join(directory, filesOf(directory)[0] ?? "");
   const whole = readFileSync(file);
@@ -103,7 +103,7 @@ t.test("a torn last line is truncated, and later writes are intact", async (t) =
     truncateSync(file, whole.byteLength - lost);
     await using journal = await open(directory);
     t.equal(journal.lastIndex, 2, `${lost} bytes lost`);
-    journal.record([agreed(3)]);
+    journal.record([committed(3)]);
     t.strictSame(
       (await all(journal)).map(({ index }) => index),
       [1, 2, 3],
@@ -115,7 +115,7 @@ t.test("corruption loses only the affected lines", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory);
-    journal.record([agreed(1), agreed(2), agreed(3)]);
+    journal.record([committed(1), committed(2), committed(3)]);
   }
   const file = join(directory, filesOf(directory)[0] ?? "");
   const lines = readFileSync(file, "utf8").split("\n");
@@ -136,32 +136,32 @@ t.test("[N3] the journal is bounded in files, in events and in age", async (t) =
   ];
   for (const { name, limits } of cases) {
     const directory = t.testdir({ [name]: {} });
-    const place = join(directory, name);
-    await using journal = await open(place, { limits });
+    const path = join(directory, name);
+    await using journal = await open(path, { limits });
     for (let index = 1; index <= 100; index += 1) {
-      journal.record([agreed(index)]);
+      journal.record([committed(index)]);
       await journal.flushed();
     }
     const kept = (await all(journal)).map(({ index }) => index);
     t.equal(kept.at(-1), 100, name);
     t.ok(kept.length >= 5 && kept.length <= 40, `${name}: ${kept.length} kept`);
-    t.ok(filesOf(place).length <= 4, `${name}: ${filesOf(place).length} files`);
+    t.ok(filesOf(path).length <= 4, `${name}: ${filesOf(path).length} files`);
     t.equal(kept[0], 101 - kept.length, "the newest events are kept, without gaps");
   }
   const directory = t.testdir({ age: {} });
-  const place = join(directory, "age");
+  const path = join(directory, "age");
   const limits = { fileBytes: 500, retentionMs: 86_400_000 };
   {
-    await using journal = await open(place, { limits });
+    await using journal = await open(path, { limits });
     for (let index = 1; index <= 10; index += 1) {
-      journal.record([agreed(index)]);
+      journal.record([committed(index)]);
       await journal.flushed();
     }
     t.equal((await all(journal)).length, 10);
   }
-  await using young = await open(place, { limits, nowMs: 86_400_000 });
+  await using young = await open(path, { limits, nowMs: 86_400_000 });
   t.equal((await all(young)).length, 10, "events within retention are kept");
-  await using later = await open(place, { limits, nowMs: 86_400_000 + 5_000 });
+  await using later = await open(path, { limits, nowMs: 86_400_000 + 5_000 });
   t.ok((await all(later)).length < 5, "older files are deleted");
   t.equal(later.lastIndex, 10, "the last Raft index is still known");
 });
@@ -172,9 +172,9 @@ t.test("a gap from a snapshot survives a restart", async (t) => {
     await using journal = await open(directory, { limits: { fileBytes: 400 } });
     journal.skipTo(50);
     journal.skipTo(40);
-    journal.record([agreed(51), agreed(52), agreed(53), agreed(54)]);
+    journal.record([committed(51), committed(52), committed(53), committed(54)]);
     await journal.flushed();
-    journal.record([agreed(55)]);
+    journal.record([committed(55)]);
   }
   await using journal = await open(directory);
   t.strictSame(journal.gaps, [{ from: 1, to: 50, atMs: 2_000 }]);
@@ -185,18 +185,18 @@ t.test("opening and reading touch only the files that they need", async (t) => {
   const directory = t.testdir();
   {
     await using journal = await open(directory, { limits: { fileBytes: 1_000 } });
-    journal.observe([seen], { index: 1 });
+    journal.observe([observed], { index: 1 });
     for (let index = 1; index <= 30; index += 1) {
-      journal.record([agreed(index)]);
+      journal.record([committed(index)]);
       await journal.flushed();
     }
-    let asked = 0;
+    let calls = 0;
     const isEnough = () => {
-      asked += 1;
+      calls += 1;
       return true;
     };
     const found = await Array.fromAsync(journal.read(0, { isEnough, signal }));
-    t.equal(asked, 1);
+    t.equal(calls, 1);
     t.equal(found.at(-1)?.index, 30);
     t.ok(found.length < 10);
   }
@@ -222,7 +222,7 @@ t.test("recent events come from memory, and older ones need a read", async (t) =
   const directory = t.testdir();
   {
     await using before = await open(directory);
-    before.observe([seen], { index: 1 });
+    before.observe([observed], { index: 1 });
   }
   await using journal = await open(directory, { limits: { recentEvents: 4 } });
   const first = journal.head.get();
@@ -232,12 +232,12 @@ t.test("recent events come from memory, and older ones need a read", async (t) =
     "events from before the restart are not cached",
   );
   t.strictSame(journal.observedAfter(first), []);
-  journal.observe([seen, seen], { index: 1 });
-  journal.record([agreed(1)]);
+  journal.observe([observed, observed], { index: 1 });
+  journal.record([committed(1)]);
   t.equal(journal.observedAfter(first)?.length, 2);
   t.equal(journal.after(0)?.length, 3);
   t.equal(journal.after(3)?.length, 0);
-  for (let i = 0; i < 20; i += 1) journal.observe([seen], { index: 1 });
+  for (let i = 0; i < 20; i += 1) journal.observe([observed], { index: 1 });
   t.equal(journal.after(0), undefined);
   t.equal(journal.observedAfter(first), undefined);
   t.equal(journal.observedAfter(journal.head.get() - 2)?.length, 2);
@@ -246,7 +246,7 @@ t.test("recent events come from memory, and older ones need a read", async (t) =
 t.test("events that overflow the write queue are counted and reported", async (t) => {
   const directory = t.testdir();
   await using journal = await open(directory, { limits: { maxQueuedBytes: 2_000 } });
-  const events = Array.from({ length: 100 }, (_, i) => agreed(i + 1));
+  const events = Array.from({ length: 100 }, (_, i) => committed(i + 1));
   journal.record(events);
   await journal.flushed();
   const kept = await all(journal);
@@ -267,7 +267,7 @@ t.test("a disk error does not throw", async (t) => {
     clock: systemClock,
     logger: silentLogger,
   });
-  blocked.observe([seen], { index: 1 });
+  blocked.observe([observed], { index: 1 });
   await blocked.flushed();
   t.equal(blocked.after(0)?.length, 1, "the event is still in memory");
   await blocked[Symbol.asyncDispose]();

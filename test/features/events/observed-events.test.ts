@@ -30,13 +30,13 @@ function status(changes: Partial<TaskStatus> = {}): TaskStatus {
   };
 }
 
-const about = (id: string) => ({ object: { kind: "task", name: "web.1", id }, node: "n1" });
+const fieldsFor = (id: string) => ({ object: { kind: "task", name: "web.1", id }, node: "n1" });
 
-function told(...steps: readonly (TaskStatus | undefined)[]): string[] {
+function eventLines(...steps: readonly (TaskStatus | undefined)[]): string[] {
   let before: readonly TaskStatus[] = [];
   return steps.flatMap((step) => {
     const after = step === undefined ? [] : [upgradeStatus(step)];
-    const drafts = taskStatusEvents(before, after, about, { startedAtMs });
+    const drafts = taskStatusEvents(before, after, fieldsFor, { startedAtMs });
     before = after;
     return drafts.map(({ reason, message }) => `${reason}: ${message}`);
   });
@@ -47,7 +47,7 @@ t.test(
   async (t) => {
     const unhealthy = "The container is unhealthy: The command ended with exit code 7. no disk";
     t.strictSame(
-      told(
+      eventLines(
         status({ phase: "preparing", sinceMs: 1_500 }),
         status({ health: "starting" }),
         status({ health: "healthy" }),
@@ -72,7 +72,7 @@ t.test("[B6] Restarted has the exit code and backoff, and Failed the final cause
   const message = "The container exited (exit code 3).";
   const waiting = { phase: "preparing", message, exitCode: 3, sinceMs: 3_000 } as const;
   t.strictSame(
-    told(
+    eventLines(
       status(),
       status({ ...waiting, restarts: 2, retryAtMs: 7_000 }),
       status({ restarts: 2, message, exitCode: 3, sinceMs: 7_000 }),
@@ -89,7 +89,7 @@ t.test("[B6] Restarted has the exit code and backoff, and Failed the final cause
 
 t.test("Started notes a container that disappeared while the daemon was down", async (t) => {
   const from = (placedAtMs: number) => {
-    const where = { ...about("a"), placedAtMs };
+    const where = { ...fieldsFor("a"), placedAtMs };
     const [started] = taskStatusEvents([], [status()], () => where, { startedAtMs });
     t.notOk(started !== undefined && "placedAtMs" in started);
     return started?.message;
@@ -101,49 +101,49 @@ t.test("Started notes a container that disappeared while the daemon was down", a
 t.test("failed starts, completions and stops produce events", async (t) => {
   const message = "There is no image web:9.";
   t.strictSame(
-    told(
+    eventLines(
       status({ phase: "preparing" }),
       status({ phase: "preparing", restarts: 1, message, retryAtMs: 3_000, sinceMs: 2_000 }),
     ),
     [`StartFailed: ${message} Attempt 2, in 1 s.`],
   );
   const bare = status({ phase: "preparing", restarts: 1, message: "no such user" });
-  t.strictSame(told(status({ phase: "preparing" }), bare), [
+  t.strictSame(eventLines(status({ phase: "preparing" }), bare), [
     "StartFailed: no such user. Attempt 2, at once.",
   ]);
   const ended = { message: "The container exited (exit code 6).", exitCode: 6, retryAtMs: 3_000 };
   t.strictSame(
-    told(
+    eventLines(
       status({ phase: "preparing" }),
       status({ phase: "preparing", restarts: 1, sinceMs: 2_000, ...ended }),
     ),
     [`Restarted: ${ended.message} Restart 1, in 1 s.`],
     "a container that ran between two checks counts as started",
   );
-  t.strictSame(told(status(), status({ phase: "completed", exitCode: 0 }), undefined), [
+  t.strictSame(eventLines(status(), status({ phase: "completed", exitCode: 0 }), undefined), [
     "Started: Container 0123456789ab is running.",
     "Completed: The task completed (exit code 0).",
   ]);
-  t.strictSame(told(status(), status({ phase: "stopping" }), undefined), [
+  t.strictSame(eventLines(status(), status({ phase: "stopping" }), undefined), [
     "Started: Container 0123456789ab is running.",
     "Stopped: The container has stopped.",
   ]);
-  t.strictSame(told(status({ phase: "stopping", startFailures: 2 }), undefined), [
+  t.strictSame(eventLines(status({ phase: "stopping", startFailures: 2 }), undefined), [
     "Stopped: The task stopped before its container started.",
   ]);
 });
 
 t.test("an adopted container produces events only when it changes", async (t) => {
   const old = { sinceMs: 500, health: "starting" } as const;
-  t.strictSame(told(status(old), status({ ...old, health: "healthy" })), []);
+  t.strictSame(eventLines(status(old), status({ ...old, health: "healthy" })), []);
   const proven = { ...old, sinceMs: 2_000, health: "healthy" } as const;
-  t.strictSame(told(status(old), status(proven)), [], "its first passing probe is no event");
-  t.strictSame(told(status(old), status({ ...proven, restarts: 1 })).slice(1), [
+  t.strictSame(eventLines(status(old), status(proven)), [], "its first passing probe is no event");
+  t.strictSame(eventLines(status(old), status({ ...proven, restarts: 1 })).slice(1), [
     "Started: Container 0123456789ab is running.",
     "Healthy: The health check passed.",
   ]);
-  t.strictSame(told(status({ phase: "completed", ...old })), []);
-  t.strictSame(told(status(old), status({ ...old, health: "unhealthy", message: "no" })), [
+  t.strictSame(eventLines(status({ phase: "completed", ...old })), []);
+  t.strictSame(eventLines(status(old), status({ ...old, health: "unhealthy", message: "no" })), [
     "Unhealthy: no",
   ]);
 });
@@ -186,15 +186,15 @@ t.test(
 
 t.test("a daemon restart during an upgrade is not described as a failure", async (t) => {
   const n2 = (status: "alive" | "failed") => new Map([[nodeId("n2"), { status, incarnation: 1 }]]);
-  const told = (isUpgrading: boolean) => {
+  const eventLines = (isUpgrading: boolean) => {
     const watch = new MemberWatch(nodeId("n1"), n2("alive"));
     return (["failed", "alive"] as const)
       .flatMap((status) => watch.changes(n2(status), clusterOf("n1", "n2"), () => isUpgrading))
       .map(({ message }) => message)
       .join("\n");
   };
-  t.match(told(true), /^n2 .*an upgrade restarts its daemon.*\nn2 is reachable again\.$/);
-  t.match(told(false), /^n2 .*was marked failed.*\nn2 is reachable again\.$/);
+  t.match(eventLines(true), /^n2 .*an upgrade restarts its daemon.*\nn2 is reachable again\.$/);
+  t.match(eventLines(false), /^n2 .*was marked failed.*\nn2 is reachable again\.$/);
 });
 
 t.test("an admitted node is not reported down before its first contact", async (t) => {
@@ -250,10 +250,10 @@ t.test("a pending task is reported once, even when the numbers in its reason cha
     1,
     "a recurrence is reported again",
   );
-  const ofGlobal = { ...pending(1, "n1: 0.5 needed"), nodeName: "n1" };
+  const globalReplica = { ...pending(1, "n1: 0.5 needed"), nodeName: "n1" };
   matchWhole(
     t,
-    watch.changes([ofGlobal]),
+    watch.changes([globalReplica]),
     [{ object: { name: "web.n1" } }],
     "a global task is named after its node",
   );

@@ -14,9 +14,9 @@ function event(
   changes: Partial<ClusterEvent> & { readonly id?: string } = {},
 ): ClusterEvent {
   const { id, ...more } = changes;
-  const place = { namespace: "shop", service: "web" };
+  const owner = { namespace: "shop", service: "web" };
   const object =
-    name === "web" ? { kind: "service", namespace: "shop" } : { kind: "task", ...place };
+    name === "web" ? { kind: "service", namespace: "shop" } : { kind: "task", ...owner };
   return {
     by: "log",
     sequence: 0,
@@ -60,11 +60,11 @@ t.test("past state is reconstructed from the events up to that time", async (t) 
 });
 
 t.test("a failed task exists until it is stopped", async (t) => {
-  const life = ["Placed", "Failed", "Stopping"].map((reason, at) =>
+  const events = ["Placed", "Failed", "Stopping"].map((reason, at) =>
     event(at, reason, "web.1", { id: "a" }),
   );
   t.strictSame(
-    [reconstructPastState(life, 1).tasks.length, reconstructPastState(life, 2).tasks.length],
+    [reconstructPastState(events, 1).tasks.length, reconstructPastState(events, 2).tasks.length],
     [1, 0],
   );
 });

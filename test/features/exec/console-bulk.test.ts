@@ -15,23 +15,23 @@ const { signal } = new AbortController();
 
 t.test("[D8] data piped through a command on another node returns intact", async (t) => {
   const { nodes } = await startNodes(t, 2);
-  const [near, far] = nodes;
-  if (near === undefined || far === undefined) throw new Error("expected two nodes");
-  await whenCell(near.connected, (peers) => peers.has(far.self), { signal });
+  const [local, remote] = nodes;
+  if (local === undefined || remote === undefined) throw new Error("expected two nodes");
+  await whenCell(local.connected, (peers) => peers.has(remote.self), { signal });
   const request = containerRequest(taskTemplate({ image: "none" }));
-  const web = task({ id: request.taskId, nodeId: far.self });
+  const web = task({ id: request.taskId, nodeId: remote.self });
   const state = new Cell<ClusterState>({ ...clusterOf(), tasks: new Map([[web.id, web]]) });
-  const machine = new MemoryHost({ clock });
-  const consolesOf = (network: Libp2pNetwork) => {
+  const host = new MemoryHost({ clock });
+  const startRouter = (network: Libp2pNetwork) => {
     const { self } = network;
-    const runtime = new MemoryRuntime({ host: machine, nodeId: self, clusterId: "c1" });
+    const runtime = new MemoryRuntime({ host, nodeId: self, clusterId: "c1" });
     const shared = { state, clock, logger: silentLogger };
-    return { runtime, consoles: new ExecRouter({ self, network, runtime, ...shared }) };
+    return { runtime, router: new ExecRouter({ self, network, runtime, ...shared }) };
   };
-  await consolesOf(far).runtime.run(request, { signal });
-  const pair = memoryStreamPair(nodeId("client"), near.self, async () => undefined);
+  await startRouter(remote).runtime.run(request, { signal });
+  const pair = memoryStreamPair(nodeId("client"), local.self, async () => undefined);
   const client = new ExecLink(pair.opener, clock);
-  const serving = consolesOf(near).consoles.open(
+  const serving = startRouter(local).router.open(
     { kind: "exec", taskId: web.id, command: ["cat"], stdin: true, tty: false, environment: {} },
     new ExecLink(pair.acceptor, clock),
     { signal },

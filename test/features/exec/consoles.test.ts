@@ -38,14 +38,14 @@ async function start(
   const request = containerRequest(taskTemplate({ image: "none" }));
   const web = task({ id: request.taskId, nodeId: nodeId("n2") });
   state.set({ ...state.get(), tasks: new Map([[web.id, web]]) });
-  const machine = new MemoryHost({ clock, ...options });
+  const host = new MemoryHost({ clock, ...options });
   const nodes = [nodeId("n1"), nodeId("n2")].map((self) => {
     const network = hub.join(self);
-    const runtime = new MemoryRuntime({ host: machine, nodeId: self, clusterId });
+    const runtime = new MemoryRuntime({ host, nodeId: self, clusterId });
     const { timing, maxServed } = options;
     const limits = { ...(timing && { timing }), ...(maxServed && { maxServed }) };
     const shared = { state, clock, logger: silentLogger, ...limits };
-    return { network, runtime, consoles: new ExecRouter({ self, network, runtime, ...shared }) };
+    return { network, runtime, router: new ExecRouter({ self, network, runtime, ...shared }) };
   });
   const [n1, n2] = nodes;
   if (n1 === undefined || n2 === undefined) throw new Error("expected two nodes");
@@ -56,11 +56,11 @@ async function start(
   const connect = (to = n1) => {
     const pair = memoryStreamPair(nodeId("client"), nodeId("n1"), async () => undefined);
     const link = (stream: ExecStream) => new ExecLink(stream, clock, options.timing);
-    const done = (wanted: ExecSessionRequest) =>
-      to.consoles.open(wanted, link(pair.acceptor), { signal });
-    return { client: link(pair.opener), done, pair };
+    const serve = (execRequest: ExecSessionRequest) =>
+      to.router.open(execRequest, link(pair.acceptor), { signal });
+    return { client: link(pair.opener), serve, pair };
   };
-  return { hub, state, machine, container, web, n1, n2, connect };
+  return { hub, state, host, container, web, n1, n2, connect };
 }
 
 function exec(
@@ -71,7 +71,7 @@ function exec(
   return { kind: "exec", taskId, command: ["do"], ...streams, ...more };
 }
 
-async function restOf(client: ExecChannel): Promise<readonly ExecFrame[]> {
+async function readRemaining(client: ExecChannel): Promise<readonly ExecFrame[]> {
   const frames: ExecFrame[] = [];
   for (let frame = await client.next(); frame !== undefined; frame = await client.next()) {
     frames.push(frame);
@@ -87,11 +87,11 @@ const text = (frames: readonly ExecFrame[]) =>
 t.test("[D8] exec reaches a task on the local node and on a remote one", async (t) => {
   const { web, n1, n2, connect } = await start(t);
   for (const node of [n2, n1]) {
-    const { client, done } = connect(node);
-    const serving = done(exec(web.id));
+    const { client, serve } = connect(node);
+    const serving = serve(exec(web.id));
     await client.send({ kind: "input", bytes: Buffer.from("hello") }, { signal });
     await client.send({ kind: "input_end" }, { signal });
-    const frames = await restOf(client);
+    const frames = await readRemaining(client);
     t.same(frames[0], { kind: "ready" });
     t.equal(text(frames), "hello");
     t.same(frames.at(-1), { kind: "exited", exitCode: 0 });
@@ -107,10 +107,10 @@ t.test("stderr, resizes and the exit code are relayed", async (t) => {
         void print("stderr", `${columns}x${rows}`).then(() => exit(rows));
       }),
   });
-  const { client, done } = connect();
-  const serving = done(exec(web.id));
+  const { client, serve } = connect();
+  const serving = serve(exec(web.id));
   await client.send({ kind: "resize", size: { columns: 300, rows: 50 } }, { signal });
-  const frames = await restOf(client);
+  const frames = await readRemaining(client);
   t.match(frames[1], { kind: "output", stream: "stderr" });
   t.equal(text(frames), "300x50");
   t.same(frames.at(-1), { kind: "exited", exitCode: 50 });
@@ -119,20 +119,20 @@ t.test("stderr, resizes and the exit code are relayed", async (t) => {
 });
 
 t.test("a client disconnect ends the command", async (t) => {
-  for (const leave of ["close", "break"] as const) {
+  for (const disconnect of ["close", "break"] as const) {
     const gone = Promise.withResolvers<void>();
     const { web, connect } = await start(t, {
       command: (command) => command.closed.addEventListener("abort", () => gone.resolve()),
     });
-    const { client, done, pair } = connect();
-    const serving = done(exec(web.id));
+    const { client, serve, pair } = connect();
+    const serving = serve(exec(web.id));
     t.same(await client.next(), { kind: "ready" });
-    if (leave === "close") await pair.opener.close();
+    if (disconnect === "close") await pair.opener.close();
     else pair.fail(new Error("the client lost its power"));
     await gone.promise;
     await serving;
     await client.close();
-    t.pass(leave);
+    t.pass(disconnect);
   }
 });
 
@@ -148,12 +148,12 @@ t.test("a stalled reader blocks the command, and no output is lost", async (t) =
       void printAll();
     },
   });
-  const { client, done } = connect();
-  const serving = done(exec(web.id));
+  const { client, serve } = connect();
+  const serving = serve(exec(web.id));
   t.same(await client.next(), { kind: "ready" });
   for (let turn = 0; turn < 1_000; turn += 1) await new Promise(setImmediate);
   t.ok(printed < total / 2, `${printed} bytes were printed without a reader`);
-  t.equal(text(await restOf(client)).length, total);
+  t.equal(text(await readRemaining(client)).length, total);
   await client.close();
   await serving;
 });
@@ -167,8 +167,8 @@ t.test("an input error is sent to the client, and ends the command", async (t) =
     },
   });
   for (const node of [n2, n1]) {
-    const { client, done } = connect(node);
-    const serving = done(exec(web.id));
+    const { client, serve } = connect(node);
+    const serving = serve(exec(web.id));
     t.same(await client.next(), { kind: "ready" });
     await client.send({ kind: "input", bytes: Buffer.from("hello") }, { signal });
     t.match(await client.next(), { kind: "error", message: /its input broke/ });
@@ -180,8 +180,8 @@ t.test("an input error is sent to the client, and ends the command", async (t) =
 
 t.test("losing the node during a command sends an unreachable error", async (t) => {
   const { hub, web, connect } = await start(t, { command: () => undefined });
-  const { client, done } = connect();
-  const serving = done(exec(web.id));
+  const { client, serve } = connect();
+  const serving = serve(exec(web.id));
   t.same(await client.next(), { kind: "ready" });
   hub.cut(nodeId("n1"), nodeId("n2"));
   t.match(await client.next(), { kind: "error", code: "unreachable", message: /node n2 was lost/ });
@@ -192,12 +192,12 @@ t.test("losing the node during a command sends an unreachable error", async (t) 
 t.test("close waits for a slow reader only while it sends heartbeats", async (t) => {
   // A wide margin, so that a busy test host causes no timeout.
   const timing = { heartbeatIntervalMs: 20, heartbeatTimeoutMs: 1_500 };
-  for (const isThere of [true, false]) {
+  for (const sendsHeartbeats of [true, false]) {
     const pair = memoryStreamPair(nodeId("client"), nodeId("n2"), async () => undefined);
     const server = new ExecLink(pair.acceptor, clock, timing);
     const client = new ExecLink(pair.opener, clock, {
       ...timing,
-      ...(isThere ? {} : { heartbeatIntervalMs: 3_600_000 }),
+      ...(sendsHeartbeats ? {} : { heartbeatIntervalMs: 3_600_000 }),
     });
     await server.send({ kind: "output", stream: "stdout", bytes: Buffer.from("last") }, { signal });
     await server.send({ kind: "exited", exitCode: 3 }, { signal });
@@ -206,14 +206,14 @@ t.test("close waits for a slow reader only while it sends heartbeats", async (t)
     void closing.then(() => {
       isClosed = true;
     });
-    if (!isThere) {
+    if (!sendsHeartbeats) {
       await closing;
       client.abort(new Error("done"));
       continue;
     }
     await clock.sleep(2 * timing.heartbeatTimeoutMs, { signal });
     t.notOk(isClosed);
-    const frames = await restOf(client);
+    const frames = await readRemaining(client);
     t.equal(text(frames), "last");
     t.same(frames.at(-1), { kind: "exited", exitCode: 3 });
     await client.close();
@@ -233,7 +233,7 @@ t.test("a client without heartbeats times out", async (t) => {
     heartbeatIntervalMs: 20,
     heartbeatTimeoutMs: 100,
   });
-  const serving = n2.consoles.open(exec(web.id), link, { signal });
+  const serving = n2.router.open(exec(web.id), link, { signal });
   await gone.promise;
   await serving;
   t.pass("the command was ended");
@@ -246,21 +246,21 @@ t.test("an idle command keeps running while both sides send heartbeats", async (
     command: ({ exit }) =>
       void clock.sleep(timing.heartbeatTimeoutMs * 1.5, { signal }).then(() => exit(3)),
   });
-  const { client, done } = connect();
-  const serving = done(exec(web.id));
-  t.same((await restOf(client)).at(-1), { kind: "exited", exitCode: 3 });
+  const { client, serve } = connect();
+  const serving = serve(exec(web.id));
+  t.same((await readRemaining(client)).at(-1), { kind: "exited", exitCode: 3 });
   await client.close();
   await serving;
 });
 
 t.test("invalid requests are rejected with a code and a message", async (t) => {
-  const { web, container, machine, state, connect } = await start(t, {
+  const { web, container, host, state, connect } = await start(t, {
     command: () => undefined,
     maxServed: 1,
   });
-  const refusalOf = async (wanted: ExecSessionRequest) => {
-    const { client, done } = connect();
-    const serving = done(wanted);
+  const refusalOf = async (execRequest: ExecSessionRequest) => {
+    const { client, serve } = connect();
+    const serving = serve(execRequest);
     const frame = await client.next();
     await client.close();
     await serving;
@@ -271,8 +271,8 @@ t.test("invalid requests are rejected with a code and a message", async (t) => {
     code: "not_found",
     message: /Task web\.1 has no container "side", only "web"/,
   });
-  const { client, done } = connect();
-  const serving = done(exec(web.id, { container: "web" }));
+  const { client, serve } = connect();
+  const serving = serve(exec(web.id, { container: "web" }));
   t.same(await client.next(), { kind: "ready" });
   t.match(await refusalOf(exec(web.id)), {
     code: "busy",
@@ -280,7 +280,7 @@ t.test("invalid requests are rejected with a code and a message", async (t) => {
   });
   await client.close();
   await serving;
-  machine.crash(container, 1);
+  host.crash(container, 1);
   t.match(await refusalOf(exec(web.id)), { code: "conflict", message: /no running container/ });
   state.set({ ...state.get(), tasks: new Map([[web.id, { ...web, nodeId: nodeId("n3") }]]) });
   t.match(await refusalOf(exec(web.id)), { code: "unreachable" });
@@ -305,13 +305,13 @@ t.test("attach reports a start failure with the shell's exit code", async (t) =>
   ] as const) {
     const { web, state, n2, connect } = await start(t);
     n2.runtime.attach = () => new Promise<never>(() => undefined); // The image is still being pulled.
-    const { client, done } = connect();
-    const serving = done({ ...attach, taskId: web.id });
-    const heard = client.next();
+    const { client, serve } = connect();
+    const serving = serve({ ...attach, taskId: web.id });
+    const firstFrame = client.next();
     await new Promise(setImmediate);
     const result = { outcome: "failed", message, atMs: 0 } as const;
     state.set({ ...state.get(), tasks: new Map([[web.id, { ...web, result }]]) });
-    t.match(await heard, { kind: "error", message, exitCode });
+    t.match(await firstFrame, { kind: "error", message, exitCode });
     await client.close();
     await serving;
   }
@@ -344,15 +344,15 @@ t.test("exec in a pod uses the main container, or the named one", async (t) => {
     return await open(id, request, options);
   };
   for (const container of [undefined, "side", "app"]) {
-    const { client, done } = connect();
-    const serving = done(exec(web.id, container === undefined ? {} : { container }));
-    t.match((await restOf(client)).at(-1), { kind: "exited" });
+    const { client, serve } = connect();
+    const serving = serve(exec(web.id, container === undefined ? {} : { container }));
+    t.match((await readRemaining(client)).at(-1), { kind: "exited" });
     await client.close();
     await serving;
   }
   t.strictSame(opened, ["app", "side", "app"]);
-  const { client, done } = connect();
-  const serving = done(exec(web.id, { container: "none" }));
+  const { client, serve } = connect();
+  const serving = serve(exec(web.id, { container: "none" }));
   t.match(await client.next(), { code: "not_found", message: /only "app", "side"/ });
   await client.close();
   await serving;
@@ -367,12 +367,12 @@ t.test("cp and port-forward name a node that is too old for them", async (t) => 
     async () => void t.fail("the old protocol must not receive the request"),
   );
   state.set({ ...state.get(), tasks: new Map([[web.id, { ...web, nodeId: old.self }]]) });
-  for (const wanted of [
+  for (const execRequest of [
     { kind: "stat", path: "/" },
     { kind: "connect", port: 80 },
   ] as const) {
-    const { client, done } = connect();
-    const serving = done({ ...wanted, taskId: web.id, stdin: false });
+    const { client, serve } = connect();
+    const serving = serve({ ...execRequest, taskId: web.id, stdin: false });
     t.match(await client.next(), { kind: "error", message: /^Node n3 .* needs an upgrade/ });
     await client.close();
     await serving;

@@ -14,13 +14,13 @@ t.test(
     const server = createServer((socket) => socket.end("hello"));
     await once(server.listen(0, "127.0.0.1"), "listening");
     const { port } = server.address() as AddressInfo;
-    const here = { id: "here", pid: process.pid };
-    const heard = Array.from({ length: 30 }, async () =>
-      text(await connectToContainerLoopback(here, port, signal)),
+    const container = { id: "here", pid: process.pid };
+    const received = Array.from({ length: 30 }, async () =>
+      text(await connectToContainerLoopback(container, port, signal)),
     );
-    t.strictSame(new Set(await Promise.all(heard)), new Set(["hello"]));
+    t.strictSame(new Set(await Promise.all(received)), new Set(["hello"]));
     await once(server.close(), "close");
-    await t.rejects(connectToContainerLoopback(here, port, signal), { code: "ECONNREFUSED" });
+    await t.rejects(connectToContainerLoopback(container, port, signal), { code: "ECONNREFUSED" });
     await t.rejects(
       connectToContainerLoopback({ id: "gone", pid: 2 ** 30 }, port, signal),
       /cannot be entered: nsenter/,

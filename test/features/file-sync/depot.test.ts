@@ -47,19 +47,19 @@ const volume = `skein-test-sync-${process.pid}`;
 /** Two nodes with one volume each: a plain directory, unless an engine is given. */
 async function setUp(t: Test, engine?: VolumeStore) {
   const { root, signal, a, b } = await threeMembers(t);
-  const wanted = { signal };
+  const options = { signal };
   const local = join(root, "local");
   let index = 0;
   const mounted = new Set([volume]);
   async function pack(files: Files, within = "") {
-    const place = resolveLocalPath(`./${within}`, {
+    const localPath = resolveLocalPath(`./${within}`, {
       project: writeFiles(local, files),
       home: root,
     });
-    const { entries } = listLocalFiles(place, { mountPoints: [], project: root });
-    const parcel = packFiles(place.real, entries);
-    const pieces = await Promise.all(parcel.map(({ bytes }) => a.content.put([bytes], wanted)));
-    return { volume, within, blobs: pieces, isFile: place.kind === "file" };
+    const { entries } = listLocalFiles(localPath, { mountPoints: [], project: root });
+    const packed = packFiles(localPath.real, entries);
+    const blobs = await Promise.all(packed.map(({ bytes }) => a.content.put([bytes], options)));
+    return { volume, within, blobs, isFile: localPath.kind === "file" };
   }
   function node(member: typeof a) {
     const path = join(root, `volume-${member.id}`);
@@ -69,35 +69,35 @@ async function setUp(t: Test, engine?: VolumeStore) {
       create: async () => ({ ...made, mountpoint: writeFiles(path, {}) }),
     };
     const volumes = engine ?? (directory as VolumeStore);
-    const receipts = new SyncStateStore(`${path}-sync-state`);
-    const depot = new SyncedVolumeStore({
+    const syncStates = new SyncStateStore(`${path}-sync-state`);
+    const store = new SyncedVolumeStore({
       volumes,
       openFolder: async (each) => (await openDiskFolder(path)) ?? new EngineFolder(volumes, each),
       content: member.content,
-      syncStates: receipts,
-      fetchBase: serveSyncState(receipts, { ...member, clock: systemClock }, () => [a.id, b.id]),
+      syncStates,
+      fetchBase: serveSyncState(syncStates, { ...member, clock: systemClock }, () => [a.id, b.id]),
       index: () => ++index,
       isMounted: (name) => mounted.has(name),
     });
-    const deliver = async (files: Files, within = "") =>
-      depot.sync(await pack(files, within), wanted);
+    const sync = async (files: Files, within = "") =>
+      store.sync(await pack(files, within), options);
     const check = async (files: Files, overwrite: boolean) => {
       const [listing] = (await pack(files)).blobs;
       assert(listing, "the first blob is the listing");
-      return await depot.check({ volume, within: "", listing, overwrite }, wanted);
+      return await store.check({ volume, within: "", listing, overwrite }, options);
     };
-    return { path, depot, member, receipts, deliver, check };
+    return { path, store, member, syncStates, sync, check };
   }
-  return { root, mounted, local, wanted, pack, ...node(a), other: node(b) };
+  return { root, mounted, local, wanted: options, pack, ...node(a), other: node(b) };
 }
 
 t.test("under random changes, each file comes from the side that changed it", async (t) => {
-  const { path, deliver, check } = await setUp(t);
+  const { path, sync, check } = await setUp(t);
   const random = seededRandom(1);
   const draw = () => [null, "", "x", "y"][randomBelow(random, 4)] ?? null;
   const names = Array.from({ length: 30 }, (_, i) => `d${i % 3}/${i} ü\n/file`);
   let base: Files = Object.fromEntries(names.map((name) => [name, draw()]));
-  await deliver(base);
+  await sync(base);
   for (const overwrite of [false, true, false]) {
     const ours = Object.fromEntries(names.map((name) => [name, draw()]));
     const theirs = Object.fromEntries(names.map((name) => [name, draw()]));
@@ -105,7 +105,7 @@ t.test("under random changes, each file comes from the side that changed it", as
     const both = names.filter((name) => new Set([base[name], ours[name], theirs[name]]).size === 3);
     const { conflicts, withheld } = await check(ours, overwrite);
     t.strictSame(conflicts, both.sort());
-    await deliver(ours);
+    await sync(ours);
     const expected = names.map((name) => {
       const isKept =
         ours[name] === base[name] || ([...both, ...withheld].includes(name) && !overwrite);
@@ -119,32 +119,32 @@ t.test("under random changes, each file comes from the side that changed it", as
 t.test(
   "a directory is deleted or replaced only if the application has added nothing to it",
   async (t) => {
-    const { path, local, deliver, check } = await setUp(t);
-    await deliver({ "a/1": "", "b/1": "", "c/1": "", "d/1": "", e: "" });
+    const { path, local, sync, check } = await setUp(t);
+    await sync({ "a/1": "", "b/1": "", "c/1": "", "d/1": "", e: "" });
     writeFiles(path, { "b/own": "" });
     writeFiles(local, { a: null, b: null, c: null, d: null, e: null });
     await check({ c: "file", d: "file", "e/1": "" }, true);
     writeFiles(path, { "d/own": "" });
-    t.strictSame((await deliver({})).conflicts, ["d"]);
+    t.strictSame((await sync({})).conflicts, ["d"]);
     t.strictSame(readFiles(path), { "b/own": "", c: "file", "d/own": "", "e/1": "" });
     t.notOk(existsSync(join(path, "a")));
   },
 );
 
 t.test("a database stays intact when its local seed files are deleted", async (t) => {
-  const { path, deliver } = await setUp(t);
-  await deliver({ version: "1", "tables/cold": "1", "tables/hot": "1" });
+  const { path, sync } = await setUp(t);
+  await sync({ version: "1", "tables/cold": "1", "tables/hot": "1" });
   const before = readFiles(writeFiles(path, { "tables/hot": "2" }));
-  t.strictSame((await deliver({ version: null, tables: null })).conflicts, ["tables/hot"]);
+  t.strictSame((await sync({ version: null, tables: null })).conflicts, ["tables/hot"]);
   t.strictSame(readFiles(path), before);
 });
 
 t.test("modes are merged independently of content", async (t) => {
-  const { path, local, deliver } = await setUp(t);
-  await deliver({ a: "1", b: "1" });
+  const { path, local, sync } = await setUp(t);
+  await sync({ a: "1", b: "1" });
   chmodSync(join(writeFiles(path, { b: "own" }), "a"), 0o600);
   chmodSync(join(local, "b"), 0o755);
-  t.strictSame((await deliver({ a: "2" })).conflicts, []);
+  t.strictSame((await sync({ a: "2" })).conflicts, []);
   t.strictSame(readFiles(path), { a: "2", b: "own" });
   t.strictSame(
     ["a", "b"].map((name) => statSync(join(path, name)).mode & 0o777),
@@ -153,120 +153,126 @@ t.test("modes are merged independently of content", async (t) => {
 });
 
 t.test("neither a symlink nor .. escapes the volume", async (t) => {
-  const { root, path, depot, deliver, check, wanted } = await setUp(t);
+  const { root, path, store, sync, check, wanted: options } = await setUp(t);
   const outside = writeFiles(join(root, "outside"), { a: "1", b: "1" });
-  await deliver({ "sub/a": "1", "sub/b": "1", file: "1" });
-  await using descent = new SafePathResolver(path);
-  const name = await descent.resolve("sub/late");
+  await sync({ "sub/a": "1", "sub/b": "1", file: "1" });
+  await using resolver = new SafePathResolver(path);
+  const name = await resolver.resolve("sub/late");
   renameSync(join(path, "sub"), join(path, "moved"));
   symlinkSync(outside, join(path, "sub"));
   writeFileSync(name, "");
   symlinkSync(join(outside, "a"), join(writeFiles(path, { file: null }), "file"));
-  await t.rejects(depot.locate({ volume, within: "sub/a" }, wanted), /"sub" .* is a link/);
-  await t.rejects(depot.locate({ volume, within: "../outside" }, wanted), /is outside volume/);
+  await t.rejects(store.locate({ volume, within: "sub/a" }, options), /"sub" .* is a link/);
+  await t.rejects(store.locate({ volume, within: "../outside" }, options), /is outside volume/);
   t.throws(() => decodeListing(encodeListing([defaultDirectory("../outside")])));
   const { conflicts } = await check({ "sub/a": "2", "sub/b": null, "sub/c": "2", file: "2" }, true);
   t.strictSame(conflicts, ["file", "sub/a", "sub/c"]);
-  await deliver({});
+  await sync({});
   t.has(readFiles(path), { "sub/a": "2", "sub/c": "2", file: "2" });
   t.strictSame(readFiles(outside), { a: "1", b: "1" });
 });
 
 t.test("a volume that was copied to another node keeps its merge base", async (t) => {
-  const { path, deliver, other } = await setUp(t);
-  await deliver({ ours: "1", theirs: "1", removed: "1" });
+  const { path, sync, other } = await setUp(t);
+  await sync({ ours: "1", theirs: "1", removed: "1" });
   cpSync(writeFiles(path, { theirs: "own", removed: null }), other.path, { recursive: true });
-  t.strictSame((await other.deliver({ ours: "2" })).conflicts, []);
+  t.strictSame((await other.sync({ ours: "2" })).conflicts, []);
   t.strictSame(readFiles(other.path), { ours: "2", theirs: "own" });
 });
 
 t.test("an interrupted sync is completed by the next", async (t) => {
-  const { path, depot, pack, wanted } = await setUp(t);
-  const to = await pack({ a: "", b: "1" });
-  await t.rejects(depot.sync({ ...to, blobs: to.blobs.slice(0, 1) }, wanted), /"b" is missing/);
-  await depot.sync(to, wanted);
+  const { path, store, pack, wanted: options } = await setUp(t);
+  const target = await pack({ a: "", b: "1" });
+  await t.rejects(
+    store.sync({ ...target, blobs: target.blobs.slice(0, 1) }, options),
+    /"b" is missing/,
+  );
+  await store.sync(target, options);
   t.strictSame(readFiles(path), { a: "", b: "1" });
 });
 
 t.test("a rollback undoes an interrupted update", async (t) => {
-  const { path, depot, pack, wanted } = await setUp(t);
+  const { path, store, pack, wanted: options } = await setUp(t);
   const old = await pack({ changed: "1", removed: "1", theirs: "1" });
-  await depot.sync(old, wanted);
+  await store.sync(old, options);
   const next = await pack({ added: "", changed: "", removed: null, theirs: "2" });
-  await t.rejects(depot.sync({ ...next, blobs: next.blobs.slice(0, 1) }, wanted), /is missing/);
+  await t.rejects(store.sync({ ...next, blobs: next.blobs.slice(0, 1) }, options), /is missing/);
   t.strictSame(readFiles(path), { added: "", changed: "", theirs: "1" });
-  t.notOk(depot.isSynced(old));
+  t.notOk(store.isSynced(old));
   writeFiles(path, { theirs: "own" });
-  t.strictSame(await depot.sync(old, wanted), { conflicts: [], stuck: [], withheld: ["added"] });
+  t.strictSame(await store.sync(old, options), { conflicts: [], stuck: [], withheld: ["added"] });
   t.strictSame(readFiles(path), { added: "", changed: "1", removed: "1", theirs: "own" });
 });
 
 t.test("a write during the fetch of the blobs is kept", async (t) => {
-  const { other, member, pack, wanted } = await setUp(t);
-  await other.deliver({ a: "1" });
+  const { other, member, pack, wanted: options } = await setUp(t);
+  await other.sync({ a: "1" });
   const next = await pack({ a: "2" });
   const { readFrom } = member.store;
   member.store.readFrom = (digest, offset) => {
     if (digest === next.blobs[1]?.digest) writeFiles(other.path, { a: "own" });
     return readFrom(digest, offset);
   };
-  t.strictSame((await other.depot.sync(next, wanted)).conflicts, ["a"]);
+  t.strictSame((await other.store.sync(next, options)).conflicts, ["a"]);
   t.strictSame(readFiles(other.path), { a: "own" });
 });
 
 t.test("an import after a failed first sync is not overwritten", async (t) => {
-  const { path, depot, pack, wanted } = await setUp(t);
-  const to = await pack({ a: "1" });
-  await t.rejects(depot.sync({ ...to, blobs: to.blobs.slice(0, 1) }, wanted), /is missing/);
-  await depot.invalidate(volume, wanted);
+  const { path, store, pack, wanted: options } = await setUp(t);
+  const target = await pack({ a: "1" });
+  await t.rejects(
+    store.sync({ ...target, blobs: target.blobs.slice(0, 1) }, options),
+    /is missing/,
+  );
+  await store.invalidate(volume, options);
   writeFiles(path, { a: "imported" });
-  await depot.sync(to, wanted);
+  await store.sync(target, options);
   t.strictSame(readFiles(path), { a: "imported" });
 });
 
 t.test("sweep removes the sync state once the volume is gone and no node needs it", async (t) => {
-  const { path, depot, deliver, receipts, wanted } = await setUp(t);
-  const leftBy = async (isNeeded: boolean) => {
-    await depot.sweep(() => isNeeded, wanted);
-    return await receipts.volumes();
+  const { path, store, sync, syncStates, wanted: options } = await setUp(t);
+  const sweep = async (isNeeded: boolean) => {
+    await store.sweep(() => isNeeded, options);
+    return await syncStates.volumes();
   };
-  await deliver({ a: "1" });
-  t.strictSame(await leftBy(false), [volume]);
+  await sync({ a: "1" });
+  t.strictSame(await sweep(false), [volume]);
   rmSync(path, { recursive: true });
-  t.strictSame(await leftBy(true), [volume]);
-  t.strictSame(await leftBy(false), []);
+  t.strictSame(await sweep(true), [volume]);
+  t.strictSame(await sweep(false), []);
 });
 
 t.test("an overwrite approval ends with the next check", async (t) => {
-  const { path, deliver, check } = await setUp(t);
-  await deliver({ a: "1" });
+  const { path, sync, check } = await setUp(t);
+  await sync({ a: "1" });
   writeFiles(path, { a: "own" });
   await check({ a: "2" }, true);
   await check({}, false);
-  t.strictSame((await deliver({})).conflicts, ["a"]);
+  t.strictSame((await sync({})).conflicts, ["a"]);
 });
 
 t.test("a container that outlives a failed update still writes to its file", async (t) => {
-  const { path, deliver } = await setUp(t);
-  await deliver({ file: "old" }, "file");
+  const { path, sync } = await setUp(t);
+  await sync({ file: "old" }, "file");
   await using mounted = await open(join(path, "file"), "r+");
-  await deliver({ file: "bad" }, "file");
+  await sync({ file: "bad" }, "file");
   t.equal(await mounted.readFile("utf8"), "old");
-  await deliver({ file: "old" }, "file");
+  await sync({ file: "old" }, "file");
   await mounted.write("er");
   t.equal(readFileSync(join(path, "file"), "utf8"), "older");
 });
 
 t.test("watch detects a write at any depth, and ignores a mode change", async (t) => {
-  const { path, depot, deliver, wanted } = await setUp(t);
-  await deliver({ "a/b/c": "1" });
+  const { path, store, sync, wanted: options } = await setUp(t);
+  await sync({ "a/b/c": "1" });
   chmodSync(join(path, "a/b/c"), 0o600);
   const { promise, resolve } = Promise.withResolvers<void>();
-  using watch = await depot.watch({ volume, within: "" }, resolve, wanted);
+  using watch = await store.watch({ volume, within: "" }, resolve, options);
   t.ok(watch);
   await mkdir(join(path, "a/b/new"));
   await promise;
-  t.equal(await depot.watch({ volume, within: "" }, resolve, wanted), undefined);
+  t.equal(await store.watch({ volume, within: "" }, resolve, options), undefined);
 });
 
 const seed = { a: "1", b: "1", c: "1" };
@@ -281,15 +287,15 @@ for (const [name, { local, first = seed, written = {}, isDown }] of Object.entri
     t.test(
       `${name} is reported, and ${overwrite ? "done with" : "skipped without"} approval`,
       async (t) => {
-        const { path, deliver, check, mounted, ...rig } = await setUp(t);
-        await deliver(first);
+        const { path, sync, check, mounted, ...fixture } = await setUp(t);
+        await sync(first);
         writeFiles(path, written);
         if (isDown) mounted.clear();
         t.strictSame((await check(local, overwrite)).withheld, Object.keys(local));
         mounted.add(volume);
-        await deliver({});
+        await sync({});
         t.strictSame(readFiles(path), {
-          ...(overwrite ? readFiles(rig.local) : first),
+          ...(overwrite ? readFiles(fixture.local) : first),
           ...written,
         });
       },
@@ -298,28 +304,28 @@ for (const [name, { local, first = seed, written = {}, isDown }] of Object.entri
 }
 
 t.test("a deletion from an unwritten volume is reported and needs no approval", async (t) => {
-  const { path, deliver, check } = await setUp(t);
-  await deliver(seed);
+  const { path, sync, check } = await setUp(t);
+  await sync(seed);
   const { deleted, withheld } = await check({ a: null }, false);
   t.strictSame([deleted, withheld], [["a"], []]);
-  await deliver({});
+  await sync({});
   t.strictSame(readFiles(path), { b: "1", c: "1" });
 });
 
 t.test("a revision with only placeholders deletes nothing, even without a check", async (t) => {
-  const { path, deliver } = await setUp(t);
-  await deliver({ a: "1" });
-  await deliver({ a: null, ".gitkeep": "" });
+  const { path, sync } = await setUp(t);
+  await sync({ a: "1" });
+  await sync({ a: null, ".gitkeep": "" });
   t.strictSame(readFiles(path), { a: "1", ".gitkeep": "" });
 });
 
 t.test("a rollback keeps the application's files that were copied into the project", async (t) => {
-  const { path, depot, deliver, pack, wanted } = await setUp(t);
+  const { path, store, sync, pack, wanted: options } = await setUp(t);
   const old = await pack({ state: "seed", conf: "1" });
-  await depot.sync(old, wanted);
+  await store.sync(old, options);
   const live = readFiles(writeFiles(path, { state: "live", upload: "1" }));
-  await deliver({ ...live, conf: "2" });
-  t.strictSame((await depot.sync(old, wanted)).withheld, ["state", "upload"]);
+  await sync({ ...live, conf: "2" });
+  t.strictSame((await store.sync(old, options)).withheld, ["state", "upload"]);
   t.strictSame(readFiles(path), live);
 });
 
@@ -330,7 +336,7 @@ t.test(
   { skip },
   async (t) => {
     using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
-    const { deliver, check } = await setUp(t, new DockerVolumeStore(engine, contractOwner));
+    const { sync, check } = await setUp(t, new DockerVolumeStore(engine, contractOwner));
     t.teardown(() => docker("volume", "rm", "-f", volume));
     const inside = (line: string) =>
       docker(
@@ -347,12 +353,12 @@ t.test(
       );
     const many = (text: string) =>
       Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`d/${i}`, text]));
-    await deliver({ ...many("1"), both: "1", old: "1" });
+    await sync({ ...many("1"), both: "1", old: "1" });
     // Large enough that the engine is still sending after the requested entry has been read.
     await inside("echo own > both; head -c 8000000 /dev/zero > large");
     await check({ ...many("2"), old: null }, true);
-    t.strictSame(await deliver({}), { conflicts: [], stuck: ["old"], withheld: [] });
-    t.strictSame(await deliver({ both: "2", new: "2" }), {
+    t.strictSame(await sync({}), { conflicts: [], stuck: ["old"], withheld: [] });
+    t.strictSame(await sync({ both: "2", new: "2" }), {
       conflicts: ["both"],
       stuck: [],
       withheld: [],

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
 import { relativizePwdMounts } from "../../../src/features/file-sync/io/deploy/paths-from-here.ts";
-import { valid } from "../../compose/parse.ts";
+import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
 const here = shortDirectory(t);
@@ -25,10 +25,10 @@ function submitted(
     projectPath,
   };
   const notes: string[] = [];
-  const services = relativizePwdMounts(valid("", files), {
+  const services = relativizePwdMounts(parseValid("", files), {
     ...{ files, workingDirectory: here, isUpgraded, note: (text) => notes.push(text) },
     inPlace,
-    running: valid(textOf(running)).services,
+    running: parseValid(textOf(running)).services,
   });
   const sources = services[0]?.template.mounts.map(({ source }) => source?.replace(here, "HERE"));
   return { template: services[0]?.template, sources, notes: notes.join("") };

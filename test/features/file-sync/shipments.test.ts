@@ -28,7 +28,7 @@ function parse(text: string, others: Readonly<Record<string, object>> = {}) {
 }
 
 /** Each `up` sees the mounts of the previous one as deployed. */
-function projectOf(t: Test, files: Files) {
+function createProject(t: Test, files: Files) {
   const home = shortDirectory(t);
   const project = writeFiles(join(home, "project"), files);
   const known: FileSyncView = { mounts: [], volumes: [] };
@@ -38,9 +38,9 @@ function projectOf(t: Test, files: Files) {
       { image: "x", volumes },
     ]);
     const manifest = parse(JSON.stringify({ services: Object.fromEntries(services) }));
-    const shipments = planSyncMounts(manifest, { project, home }, known);
-    const told = formatSyncPlan(shipments, [], known);
-    known.mounts = shipments.map(({ spec, mount }) => ({ service: spec.name, mount }));
+    const syncMounts = planSyncMounts(manifest, { project, home }, known);
+    const printed = formatSyncPlan(syncMounts, [], known);
+    known.mounts = syncMounts.map(({ spec, mount }) => ({ service: spec.name, mount }));
     const lines = known.mounts.map(({ service, mount: { target, source = "", delivery } }) =>
       [
         service + target,
@@ -51,9 +51,9 @@ function projectOf(t: Test, files: Files) {
         .filter(Boolean)
         .join(" "),
     );
-    const specs = manifest.services.map((spec) => withSyncMounts(spec, shipments));
-    const load = shipments[0]?.bundle;
-    return { manifest, specs, lines, told, load, paths: load?.entries.map(({ path }) => path) };
+    const specs = manifest.services.map((spec) => withSyncMounts(spec, syncMounts));
+    const load = syncMounts[0]?.bundle;
+    return { manifest, specs, lines, printed, load, paths: load?.entries.map(({ path }) => path) };
   }
   return { project, up };
 }
@@ -61,7 +61,7 @@ function projectOf(t: Test, files: Files) {
 t.test(
   "a path that may be configuration can move between nodes, and one that is data cannot",
   async (t) => {
-    const { up } = projectOf(t, {
+    const { up } = createProject(t, {
       "a.conf": "x",
       "html/i": "x",
       "acme.json": "",
@@ -83,10 +83,10 @@ t.test(
 );
 
 t.test("a missing read-only path gets a warning", async (t) => {
-  const { told } = projectOf(t, { "html/i": "x" }).up({
+  const { printed } = createProject(t, { "html/i": "x" }).up({
     a: ["./html:/0:ro", "./htlm:/1:ro", "./data:/2"],
   });
-  t.strictSame(told.map((line) => line.replace(/ \(.*/, "")).sort(), [
+  t.strictSame(printed.map((line) => line.replace(/ \(.*/, "")).sort(), [
     "files: ./data",
     "files: ./html",
     "warning: ./htlm",
@@ -94,7 +94,7 @@ t.test("a missing read-only path gets a warning", async (t) => {
 });
 
 t.test("mounts inside or around a writable directory share its volume", async (t) => {
-  const { up } = projectOf(t, { "www/css/a": "x", "www2/a": "x" });
+  const { up } = createProject(t, { "www/css/a": "x", "www2/a": "x" });
   const { lines, paths, specs, manifest } = up({
     a: [".:/all:ro"],
     b: ["./www:/www"],
@@ -112,7 +112,7 @@ t.test("mounts inside or around a writable directory share its volume", async (t
 });
 
 t.test("data stays in its volume when mounts around it come and go", async (t) => {
-  const { up } = projectOf(t, {});
+  const { up } = createProject(t, {});
   const db = ["./data/db:/db"];
   up({ db });
   t.strictSame(up({ all: ["./data:/d"], db }).lines, [
@@ -127,7 +127,11 @@ t.test("data stays in its volume when mounts around it come and go", async (t) =
 });
 
 t.test("hidden paths, .git and pipes are not uploaded", async (t) => {
-  const { up, project } = projectOf(t, { "node_modules/a/b": "x", ".git/index": "x", main: "x" });
+  const { up, project } = createProject(t, {
+    "node_modules/a/b": "x",
+    ".git/index": "x",
+    main: "x",
+  });
   execFileSync("mkfifo", [join(project, "pipe")]);
   const a = [".:/app", "/app/node_modules", "/app/var/cache"];
   t.strictSame(up({ a }).paths, ["", "main", "node_modules", "var", "var/cache"]);
@@ -140,7 +144,7 @@ t.test("hidden paths, .git and pipes are not uploaded", async (t) => {
 });
 
 t.test("a checkout that lacks a path changes nothing", async (t) => {
-  const { up, project } = projectOf(t, { "data/a": "x", "acme.json": "{}", "certs/a": "x" });
+  const { up, project } = createProject(t, { "data/a": "x", "acme.json": "{}", "certs/a": "x" });
   const a = ["./data:/d", "./acme.json:/a", "./certs:/c:ro"];
   const { specs } = up({ a });
   writeFiles(project, { data: null, "acme.json": null, certs: null });
@@ -151,7 +155,7 @@ t.test(
   "many files are packed into few blobs, and a change replaces one pack and the listing",
   async (t) => {
     const small = Array.from({ length: 300 }, (_, i) => [`f${i}`, `${i}`.repeat(200)]);
-    const { up, project } = projectOf(t, {
+    const { up, project } = createProject(t, {
       ...Object.fromEntries(small),
       large: "x".repeat(2 ** 20),
     });
@@ -164,7 +168,7 @@ t.test(
 );
 
 t.test("a path that cannot be synced is rejected with its name and a remedy", async (t) => {
-  const { up, project } = projectOf(t, { "big/dump": "", "odd/a": "" });
+  const { up, project } = createProject(t, { "big/dump": "", "odd/a": "" });
   truncateSync(join(project, "big/dump"), maxSyncBytes + 1);
   t.throws(() => up({ a: ["./big:/a"] }), /limit of 100 MiB.*big\/dump.*skein volume import/s);
   writeFileSync(Buffer.from(`${project}/odd/caf\xe9`, "latin1"), "");
@@ -192,7 +196,7 @@ t.test("paths in included and extended files are relative to those files", async
 });
 
 t.test("a writable folder with only placeholders keeps the files of the last sync", async (t) => {
-  const { project, up } = projectOf(t, { "uploads/.gitignore": "*" });
+  const { project, up } = createProject(t, { "uploads/.gitignore": "*" });
   const mounts = { a: ["./uploads:/uploads"] };
   up(mounts);
   t.ok(up(mounts).load, "one that never had more is still synced, for its owner and mode");

@@ -38,7 +38,7 @@ const witness = `table inet witness {
  * Port 1 is allowed and refuses connections. Probing it before and after ensures that no packet is
  * in flight.
  */
-const knock = `
+const probeScript = `
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -52,14 +52,14 @@ for (const [host, type, dhcp, client] of [["10.9.0.1", "udp4", 67, 68], ["fe80::
 process.exit();`;
 
 t.test("the kernel enforces the generated rules", { skip }, async (t) => {
-  const [machine, outside] = [await networkNamespace(t), await networkNamespace(t)];
-  machine.sh(`ip link add eth0 type veth peer name eth0 netns ${outside.pid}`);
-  for (const [i, { sh }] of [machine, outside].entries()) {
+  const [host, outside] = [await networkNamespace(t), await networkNamespace(t)];
+  host.sh(`ip link add eth0 type veth peer name eth0 netns ${outside.pid}`);
+  for (const [i, { sh }] of [host, outside].entries()) {
     sh(
       `ip addr add 10.9.0.${i + 1}/24 dev eth0; ip addr add fe80::${i + 1}/64 dev eth0 nodad; ip link set eth0 up`,
     );
   }
-  const nft = (script: string) => machine.sh("cat | nft -f -", `${script}\n`);
+  const nft = (script: string) => host.sh("cat | nft -f -", `${script}\n`);
   nft(witness);
   const ports = [
     tcpPort(1, "cluster"),
@@ -67,17 +67,17 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
     tcpPort(80, "shop/web"),
     { ...tcpPort(81, "shop/db"), address: "10.9.0.1" },
   ];
-  function passing(rules: Pick<FirewallRules, "confirmed" | "tried">, trialLeftMs: number) {
+  function passing(rules: Pick<FirewallRules, "confirmed" | "tried">, confirmWithinMs: number) {
     nft(
       diffNftTables(
         undefined,
-        buildFirewallTable({ ports, bridges: ["docker0"], ...rules }, trialLeftMs),
+        buildFirewallTable({ ports, bridges: ["docker0"], ...rules }, confirmWithinMs),
       ).join("\n"),
     );
-    if (trialLeftMs === 0)
-      machine.sh("while nft list set inet skein_firewall trial | grep -q expires; do :; done");
+    if (confirmWithinMs === 0)
+      host.sh("while nft list set inet skein_firewall trial | grep -q expires; do :; done");
     nft("flush set inet witness seen");
-    outside.sh(`'${process.execPath}' --input-type=module`, knock);
+    outside.sh(`'${process.execPath}' --input-type=module`, probeScript);
     const seen = nft("list set inet witness seen").matchAll(/ipv(\d) \. (\w+) \. (\d{2,})/g);
     return [...seen]
       .map(([, family, protocol, port]) => `${port}/${protocol}${family}`)
@@ -88,21 +88,21 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
     allow: ["90"],
     trust: ["wg0", "10.8.0.0/24", "fd00::/8"],
   });
-  const tried = parseFirewallExceptions({ allow: ["91-95"], trust: [] });
+  const unconfirmed = parseFirewallExceptions({ allow: ["91-95"], trust: [] });
   const always = "546/udp6 68/udp4 80/tcp4 80/tcp6 81/tcp4";
   t.equal(
-    passing({ confirmed, tried }, 600_000),
+    passing({ confirmed, tried: unconfirmed }, 600_000),
     `${always} 91/tcp4 91/tcp6`,
     "pending rules apply, and DHCP passes",
   );
   t.equal(
-    passing({ confirmed, tried }, 0),
+    passing({ confirmed, tried: unconfirmed }, 0),
     `${always} 90/tcp4 90/tcp6`,
     "expired rules revert to the confirmed ones",
   );
   t.match(outside.sh("busybox ping -c1 10.9.0.1"), "1 packets received");
   t.equal(
-    passing({ confirmed: undefined, tried }, 0).split(" ").length,
+    passing({ confirmed: undefined, tried: unconfirmed }, 0).split(" ").length,
     12,
     "without confirmed rules, expiry opens all ports",
   );

@@ -129,7 +129,7 @@ t.test(
     const script = '#!/bin/sh\ntee "$0.in" | grep -q broken || exit 0\necho no quota >&2; exit 3\n';
     writeFileSync(program, script, { mode: 0o755 });
     const start = () => new FirewallHook(program, `${program}.json`);
-    async function tell(hook: FirewallHook, numbers: readonly number[], node = "n1") {
+    async function notify(hook: FirewallHook, numbers: readonly number[], node = "n1") {
       writeFileSync(`${program}.in`, "{}");
       const ports = numbers.map((number) => tcpPort(number, "shop/web"));
       await hook.notify({ node, nodes: [], ports }, new AbortController().signal);
@@ -137,10 +137,10 @@ t.test(
       return [open, close].map((list?: typeof ports) => list?.map(({ first }) => first));
     }
     const hook = start();
-    t.strictSame(await tell(hook, [1, 2]), [[1, 2], []]);
-    t.strictSame(await tell(hook, [1, 2]), [undefined, undefined], "no change, no call");
-    t.strictSame(await tell(hook, [2, 3]), [[3], [1]]);
-    await t.rejects(tell(hook, [2, 4], "broken"), /hook failed \(3\): no quota/);
-    t.strictSame(await tell(start(), [2]), [[2], [4, 3]]);
+    t.strictSame(await notify(hook, [1, 2]), [[1, 2], []]);
+    t.strictSame(await notify(hook, [1, 2]), [undefined, undefined], "no change, no call");
+    t.strictSame(await notify(hook, [2, 3]), [[3], [1]]);
+    await t.rejects(notify(hook, [2, 4], "broken"), /hook failed \(3\): no quota/);
+    t.strictSame(await notify(start(), [2]), [[2], [4, 3]]);
   },
 );

@@ -26,7 +26,7 @@ const built = (id: string) => `web:1@content:${id.repeat(64)}`;
 const served = (id: string) => `web:1@sha256:${id.repeat(64)}`;
 
 /** A fake engine whose image ids are digits. A higher one is newer. */
-function storeOf(names: Map<string, string>): ImageStore {
+function fakeImageStore(names: Map<string, string>): ImageStore {
   const noArchives = () => Promise.reject(new Error("this test transfers no images"));
   return {
     find: async (name) => {
@@ -42,17 +42,17 @@ function storeOf(names: Map<string, string>): ImageStore {
   };
 }
 
-async function machine(t: Test, rules = 3) {
+async function createNode(t: Test, clusterVersion = 3) {
   const { a, root, signal } = await threeMembers(t);
   const { network, content } = a;
   const names = new Map<string, string>();
   const world = { nowMs: 0, latest: "" };
-  const state = new Cell(applyAll([], { ...clusterOf("a"), rules }));
+  const state = new Cell(applyAll([], { ...clusterOf("a"), rules: clusterVersion }));
   const openLedger = () => new ImageLedger(join(root, "images.json"), logger);
   const ledger = openLedger();
-  const parts: ImageDeps = {
+  const deps: ImageDeps = {
     ...{ self: a.id, state, ledger, content, logger, signal },
-    localImages: new LocalImages({ store: storeOf(names), content, ledger, signal }),
+    localImages: new LocalImages({ store: fakeImageStore(names), content, ledger, signal }),
     peers: new ImagePeers({
       clock: systemClock,
       network,
@@ -68,16 +68,16 @@ async function machine(t: Test, rules = 3) {
     clock: { ...systemClock, now: () => world.nowMs },
   };
   return {
-    ...{ names, world, parts, signal },
+    ...{ names, world, deps, signal },
     pin: (more: Partial<PinOptions> = {}) =>
-      pinImage(parts, "web:1", { namespace: "shop", isDryRun: false, signal, ...more }),
-    bring: (image: string, more: Partial<ImageDeps> = {}) =>
-      new ImageFetcher({ ...parts, ...more }).ensure(image, { signal }),
+      pinImage(deps, "web:1", { namespace: "shop", isDryRun: false, signal, ...more }),
+    ensure: (image: string, more: Partial<ImageDeps> = {}) =>
+      new ImageFetcher({ ...deps, ...more }).ensure(image, { signal }),
     /** Reopens the ledger, as after a daemon restart. */
     clean: async (more: Partial<ImageDeps> = {}) =>
       (
         await pruneLocalImages(
-          { ...parts, ledger: openLedger(), ...more },
+          { ...deps, ledger: openLedger(), ...more },
           { which: "expired", signal },
         )
       ).map(({ image }) => image),
@@ -89,24 +89,24 @@ async function machine(t: Test, rules = 3) {
 }
 
 t.test("listImages names the nodes that are down", async (t) => {
-  const { parts, signal } = await machine(t);
-  const [id = parts.self] = parts.state.get().nodes.keys();
+  const { deps, signal } = await createNode(t);
+  const [id = deps.self] = deps.state.get().nodes.keys();
   const members = new Map([[id, { status: "failed" as const, sinceMs: 0, incarnation: 0 }]]);
   const observations = new Cell({ ...noObservations, members });
   const peers = new ImagePeers({
     clock: systemClock,
     network: { self: id } as never,
-    state: parts.state,
+    state: deps.state,
     observations,
   });
-  const { failures } = await bindHandlers(imageHandlers, { ...parts, peers }).listImages.handle({
+  const { failures } = await bindHandlers(imageHandlers, { ...deps, peers }).listImages.handle({
     signal,
   } as never);
   matchWhole(t, failures, [{ node: "a", message: /is down/ }]);
 });
 
 t.test("the pull policy determines when a tag is resolved again", async (t) => {
-  const { world, pin } = await machine(t);
+  const { world, pin } = await createNode(t);
   const running = served("1");
   world.latest = running;
   t.equal(await pin({ policy: "daily" }), running);
@@ -123,27 +123,27 @@ t.test("the pull policy determines when a tag is resolved again", async (t) => {
 });
 
 t.test("a pin follows a local rebuild, but not back to an older pushed image", async (t) => {
-  const { names, pin, parts, signal } = await machine(t);
+  const { names, pin, deps, signal } = await createNode(t);
   names.set("web:1", "1");
   t.equal(await pin({ isDryRun: true }), built("1"));
   t.equal(names.size, 1, "a dry run tags nothing");
   await pin();
   names.set("web:1", "2");
   t.equal(await pin({ running: built("1") }), built("2"));
-  await parts.localImages.name(built("1"), { signal });
+  await deps.localImages.name(built("1"), { signal });
   t.equal(await pin({ running: built("2") }), built("2"));
 });
 
 t.test("pinImage warns if the engine cannot be checked for a newer build", async (t) => {
-  const { pin, parts } = await machine(t);
-  parts.localImages.store.find = () => Promise.reject(new Error("It is busy."));
+  const { pin, deps } = await createNode(t);
+  deps.localImages.store.find = () => Promise.reject(new Error("It is busy."));
   const warnings: string[] = [];
   t.equal(await pin({ running: built("1"), warn: (text) => warnings.push(text) }), built("1"));
   t.match(warnings.join(), /newer web:1.*It is busy/);
 });
 
 t.test("nothing is pinned by content before all nodes are upgraded", async (t) => {
-  const { names, pin } = await machine(t, 2);
+  const { names, pin } = await createNode(t, 2);
   names.set("web:1", "1");
   t.equal(await pin(), undefined);
 });
@@ -151,23 +151,23 @@ t.test("nothing is pinned by content before all nodes are upgraded", async (t) =
 t.test(
   "the fetcher substitutes no other image for a build, and respects pull_policy never",
   async (t) => {
-    const { names, bring, run } = await machine(t);
+    const { names, ensure, run } = await createNode(t);
     names.set("web:1", "1");
-    await t.rejects(bring(built("2")), /No machine that answers has this build/);
+    await t.rejects(ensure(built("2")), /No machine that answers has this build/);
     await t.rejects(
-      bring(built("1"), { platform: async () => "linux/arm64" }),
+      ensure(built("1"), { platform: async () => "linux/arm64" }),
       /is for linux\/amd64, but this node is linux\/arm64/,
     );
     run(served("3"), { pullPolicy: "never" });
-    await t.rejects(bring(served("3")), { code: "image_not_found" });
+    await t.rejects(ensure(served("3")), { code: "image_not_found" });
   },
 );
 
 t.test("garbage collection keeps running images, rollback images and the user's own", async (t) => {
-  const { names, world, bring, run, clean } = await machine(t);
+  const { names, world, ensure, run, clean } = await createNode(t);
   names.set(served("5"), "5").set("web:1", "6");
   for (const image of [...["1", "2", "3", "4", "5"].map(served), built("6"), "moved:7"])
-    await bring(image);
+    await ensure(image);
   names.set("mine:1", "4").set("web:1", "8").set("moved:7", "9");
   run(served("1"));
   run(served("2"));
@@ -189,7 +189,7 @@ async function twoEngines(t: Test) {
     const context = await cluster.open(name);
     const names = new Map<string, string>();
     const exports: string[] = [];
-    const store = storeOf(names);
+    const store = fakeImageStore(names);
     const save: ImageStore["save"] = (id, options) => {
       exports.push(id);
       return store.save(id, options);

@@ -16,13 +16,13 @@ import { readImageArchive, writeImageArchive } from "../../../src/features/image
 import { openFileBlobStore } from "../../../src/transport/blobs/io/file-store.ts";
 import { matchWhole } from "../../match-whole.ts";
 
-const wanted = { signal: new AbortController().signal };
+const options = { signal: new AbortController().signal };
 
 t.test(
   "a fingerprint is stable across engines and releases, and changes with the image's content",
   async (t) => {
     const config = { Cmd: ["a", "b"], Labels: { x: "1", y: "2" } };
-    const of = (more: object) =>
+    const fingerprint = (more: object) =>
       parseImageInspection({
         Id: "1",
         Os: "linux",
@@ -32,8 +32,8 @@ t.test(
         ...more,
       }).fingerprint;
     const stored = "1e22170e76a81589f20cb4e9070af586405db348730474a5a2365ff85db9d24a";
-    t.equal(of({}), stored);
-    const wordy = {
+    t.equal(fingerprint({}), stored);
+    const verbose = {
       ...config,
       Labels: { y: "2", x: "1" },
       User: "",
@@ -41,7 +41,7 @@ t.test(
       Volumes: null,
       Image: "0",
     };
-    t.equal(of({ Id: "2", Config: wordy }), stored);
+    t.equal(fingerprint({ Id: "2", Config: verbose }), stored);
     t.equal(
       parseImageIdentity({
         os: "linux",
@@ -51,22 +51,22 @@ t.test(
       }).fingerprint,
       stored,
     );
-    t.not(of({ Architecture: "arm64" }), stored);
-    t.not(of({ RootFS: { Layers: ["m"] } }), stored);
-    t.not(of({ Config: { ...config, Cmd: ["b", "a"] } }), stored);
-    t.not(of({ Config: { ...config, Healthcheck: { Test: ["NONE"] } } }), stored);
+    t.not(fingerprint({ Architecture: "arm64" }), stored);
+    t.not(fingerprint({ RootFS: { Layers: ["m"] } }), stored);
+    t.not(fingerprint({ Config: { ...config, Cmd: ["b", "a"] } }), stored);
+    t.not(fingerprint({ Config: { ...config, Healthcheck: { Test: ["NONE"] } } }), stored);
   },
 );
 
 t.test("planLayers skips layers that the node has, or copies them from local images", async (t) => {
   // Upper-case layers are large.
-  const plan = (image: string, reusesLayers: boolean, pieces = "") =>
+  const plan = (image: string, reusesLayers: boolean, blobs = "") =>
     planLayers(
       [...image].map((id) => ({ diffId: id, digest: id, size: id < "a" ? 2 ** 24 : 1 })),
       {
         images: ["A", "ABc", "XY"].map((id) => ({ id, layers: [...id] })),
         reusesLayers,
-        hasBlob: (digest) => pieces.includes(digest),
+        hasBlob: (digest) => blobs.includes(digest),
       },
     );
   t.strictSame(plan("ABD", true), { reused: 2, donors: [] });
@@ -80,7 +80,7 @@ t.test("planLayers skips layers that the node has, or copies them from local ima
 t.test(
   "an image archive round-trips through blobs, with linked and compressed layers",
   async (t) => {
-    const pieces = await openFileBlobStore(t.testdir());
+    const blobs = await openFileBlobStore(t.testdir());
     const saved = pack();
     saved.entry({ name: "2/layer.tar", type: "symlink", linkname: "../1/layer.tar" });
     saved.entry({ name: "1/layer.tar" }, "lowest");
@@ -90,21 +90,21 @@ t.test(
     saved.entry({ name: "manifest.json" }, JSON.stringify([{ Config: "c.json", Layers }]));
     saved.finalize();
     const bytes = await buffer(saved);
-    const parcel = await readImageArchive(Readable.from([bytes]), pieces, wanted);
-    matchWhole(t, parcel.layers, [
+    const manifest = await readImageArchive(Readable.from([bytes]), blobs, options);
+    matchWhole(t, manifest.layers, [
       { size: 6 },
       { size: 6 },
       { diffId: "b", size: gzipSync("top").length },
     ]);
-    const written = (reused: number) => writeImageArchive(parcel, pieces, { tag: "a:1", reused });
-    t.strictSame(await readImageArchive(written(0), pieces, wanted), parcel);
+    const written = (reused: number) => writeImageArchive(manifest, blobs, { tag: "a:1", reused });
+    t.strictSame(await readImageArchive(written(0), blobs, options), manifest);
     t.ok((await buffer(written(1))).includes("lowest"));
     t.notOk((await buffer(written(2))).includes("lowest"));
     await t.rejects(
-      readImageArchive(Readable.from([bytes.subarray(0, 1_027)]), pieces, wanted),
+      readImageArchive(Readable.from([bytes.subarray(0, 1_027)]), blobs, options),
       "a truncated archive",
     );
-    await pieces.remove(parcel.config.digest);
+    await blobs.remove(manifest.config.digest);
     await t.rejects(buffer(written(0)), "an archive with a missing blob");
   },
 );

@@ -7,16 +7,16 @@ import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from ".
 const old = `hub/web:1@sha256:${"a".repeat(64)}`;
 const now = `hub/web:1@sha256:${"b".repeat(64)}`;
 
-type Said = {
+type Scenario = {
   /** The running image; `named` is the one in the Compose file. */
   readonly runs: string;
   readonly named: string;
-  readonly isMadeOf?: boolean;
+  readonly isCreatedFrom?: boolean;
   readonly hasTask?: boolean;
 };
 
 /** Returns the notices for redeploying a service whose container `c1` runs on this node. */
-async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said) {
+async function noticesOf({ runs, named, isCreatedFrom = false, hasTask = true }: Scenario) {
   const spec = (image: string) => serviceSpec({ template: template({ image }) });
   const state = applyAll(
     [
@@ -31,7 +31,7 @@ async function noticesOf({ runs, named, isMadeOf = false, hasTask = true }: Said
   return await findMovedTagNotices([spec(named)], [spec(kept)], {
     facts: { self: nodeId("n1"), state, observations: { ...noObservations, reports } },
     pin: async (image) => (image === "hub/web:1" ? now : undefined),
-    isCreatedFrom: async (containerId) => containerId !== "c1" || isMadeOf,
+    isCreatedFrom: async (containerId) => containerId !== "c1" || isCreatedFrom,
     signal: new AbortController().signal,
   });
 }
@@ -57,8 +57,8 @@ t.test(
 t.test(
   "there is no notice if the tag is unchanged, a digest is given, or new containers start anyway",
   async (t) => {
-    t.strictSame(await noticesOf({ runs: "app:1", named: "app:1", isMadeOf: true }), []);
-    t.strictSame(await noticesOf({ runs: old, named: "hub/web:1", isMadeOf: true }), []);
+    t.strictSame(await noticesOf({ runs: "app:1", named: "app:1", isCreatedFrom: true }), []);
+    t.strictSame(await noticesOf({ runs: old, named: "hub/web:1", isCreatedFrom: true }), []);
     t.strictSame(await noticesOf({ runs: old, named: old }), []);
     t.strictSame(await noticesOf({ runs: "app:1", named: "app:2" }), []);
     t.strictSame(await noticesOf({ runs: "app:1", named: "app:1", hasTask: false }), []);

@@ -7,7 +7,7 @@ import { type StoredValue, storedValueKey } from "../../../src/model/state/index
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
 
 const image = "a.test/web:1";
-const wanted = { signal: new AbortController().signal };
+const options = { signal: new AbortController().signal };
 
 /**
  * n1 runs the image for `shop`. Each credential's token is its name, and the registry accepts one.
@@ -18,7 +18,7 @@ function accessWhere(accepted: string, refusal = "denied") {
     (name): StoredValue => ({ kind: "login", name, labels: {}, current: 1, versions: [] }),
   );
   const tried: string[] = [];
-  const ask = ({ login }: PullOptions) => {
+  const authenticate = ({ login }: PullOptions) => {
     tried.push(Object.values(login ?? ["none"]).join());
     return tried.at(-1) === accepted;
   };
@@ -32,10 +32,10 @@ function accessWhere(accepted: string, refusal = "denied") {
     open: async ({ name }) => Buffer.from(JSON.stringify({ identitytoken: name })),
     runtime: {
       ensureImage: async (_, options) => {
-        if (!ask(options))
+        if (!authenticate(options))
           throw imageNotFoundError(image, `${refusal}: ${tried.at(-1)}`, undefined);
       },
-      pinImage: async (_, options) => (ask(options) ? "pinned" : undefined),
+      pinImage: async (_, options) => (authenticate(options) ? "pinned" : undefined),
     },
   });
   return { access, tried };
@@ -43,9 +43,9 @@ function accessWhere(accepted: string, refusal = "denied") {
 
 t.test("a pull tries the namespace's credential, the cluster-wide one, then none", async (t) => {
   const { access, tried } = accessWhere("none");
-  await access.pull(image, wanted);
+  await access.pull(image, options);
   t.strictSame(tried, ["shop@a.test", "a.test", "none"]);
-  await t.rejects(accessWhere("blog@a.test").access.pull(image, wanted), {
+  await t.rejects(accessWhere("blog@a.test").access.pull(image, options), {
     code: "image_not_found",
     message: /denied: shop@a\.test/,
   });
@@ -53,12 +53,12 @@ t.test("a pull tries the namespace's credential, the cluster-wide one, then none
 
 t.test("a pull that times out is not retried with other credentials", async (t) => {
   const { access, tried } = accessWhere("none", "i/o timeout");
-  await t.rejects(access.pull(image, wanted));
+  await t.rejects(access.pull(image, options));
   t.strictSame(tried, ["shop@a.test"]);
 });
 
 t.test("a tag is resolved with the credentials of the submitting namespace", async (t) => {
   const { access, tried } = accessWhere("a.test");
-  t.equal(await access.pin(image, { ...wanted, namespace: "blog" }), "pinned");
+  t.equal(await access.pin(image, { ...options, namespace: "blog" }), "pinned");
   t.strictSame(tried, ["blog@a.test", "a.test"]);
 });

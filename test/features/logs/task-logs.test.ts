@@ -14,8 +14,8 @@ function startNode({
   self = nodeId("n1"),
   hub = createMemoryNetwork(),
 } = {}) {
-  const machine = new MemoryHost({ clock });
-  const runtime = new MemoryRuntime({ host: machine, nodeId: self, clusterId: "c1" });
+  const host = new MemoryHost({ clock });
+  const runtime = new MemoryRuntime({ host, nodeId: self, clusterId: "c1" });
   const network = hub.join(self);
   const state = new Cell<ClusterState>(clusterOf("n1"));
   const logs = new TaskLogs({ self, network, runtime, state, clock, logger });
@@ -24,7 +24,7 @@ function startNode({
     const labels = { [containerLabels.taskId]: id, [containerLabels.restarts]: String(restarts) };
     const request = { taskId: id, name: `${id}-${restarts}`, template: template(), labels };
     const containerId = await runtime.run(request, { signal: new AbortController().signal });
-    for (const line of lines) machine.print(containerId, "stdout", line);
+    for (const line of lines) host.print(containerId, "stdout", line);
     return containerId;
   };
   const setTasks = (...tasks: readonly Task[]) => {
@@ -32,10 +32,13 @@ function startNode({
     const known = new Map(tasks.map((each) => [each.id, each]));
     state.set({ ...state.get(), index: index + 1, tasks: known });
   };
-  return { logs, runtime, machine, run, setTasks };
+  return { logs, runtime, host, run, setTasks };
 }
 
-async function textsOf(lines: AsyncIterator<LogEntry>, count: number): Promise<readonly string[]> {
+async function readTexts(
+  lines: AsyncIterator<LogEntry>,
+  count: number,
+): Promise<readonly string[]> {
   const texts: string[] = [];
   while (texts.length < count) {
     const next = await lines.next();
@@ -46,7 +49,7 @@ async function textsOf(lines: AsyncIterator<LogEntry>, count: number): Promise<r
 }
 
 t.test("follow yields the tail, then every new line", async (t) => {
-  const { logs, machine, run, setTasks } = startNode();
+  const { logs, host, run, setTasks } = startNode();
   const first = task();
   const second = task({ id: taskId("t2"), slot: 2 });
   const containerId = await run(first.id, 0, "one", "two", "three");
@@ -54,15 +57,15 @@ t.test("follow yields the tail, then every new line", async (t) => {
   const ending = new AbortController();
   const { signal } = ending;
   const lines = logs.read(() => true, { follow: true, tail: 1, signal })[Symbol.asyncIterator]();
-  t.strictSame(await textsOf(lines, 1), ["three"]);
+  t.strictSame(await readTexts(lines, 1), ["three"]);
 
-  machine.crash(await run(second.id, 0, "starting", "no database"), 7);
+  host.crash(await run(second.id, 0, "starting", "no database"), 7);
   setTasks(first, second);
-  t.strictSame(await textsOf(lines, 2), ["starting", "no database"], "all lines of a new task");
+  t.strictSame(await readTexts(lines, 2), ["starting", "no database"], "all lines of a new task");
 
-  machine.crash(containerId, 1);
+  host.crash(containerId, 1);
   await run(first.id, 1, "four", "five");
-  t.strictSame(await textsOf(lines, 2), ["four", "five"], "all lines of the next container");
+  t.strictSame(await readTexts(lines, 2), ["four", "five"], "all lines of the next container");
   ending.abort();
 });
 
@@ -73,7 +76,7 @@ t.test("the runs of a job are read in order", async (t) => {
   setTasks(...runs);
   const { signal } = new AbortController();
   const lines = logs.read(() => true, { follow: false, signal })[Symbol.asyncIterator]();
-  t.strictSame(await textsOf(lines, 5), ["t1 begins", "t1 ends", "t2 begins", "t2 ends"]);
+  t.strictSame(await readTexts(lines, 5), ["t1 begins", "t1 ends", "t2 begins", "t2 ends"]);
 });
 
 t.test("an unreachable node is reported once while following", async (t) => {
@@ -85,36 +88,36 @@ t.test("an unreachable node is reported once while following", async (t) => {
     if (failures === 4) ending.abort();
   };
   const { logs, run, setTasks } = startNode({ logger: { ...silentLogger, debug } });
-  const here = task();
-  const there = task({ id: taskId("t2"), slot: 2, nodeId: nodeId("n2") });
-  await run(here.id, 0, "one");
-  setTasks(here, there);
+  const localTask = task();
+  const remoteTask = task({ id: taskId("t2"), slot: 2, nodeId: nodeId("n2") });
+  await run(localTask.id, 0, "one");
+  setTasks(localTask, remoteTask);
   const { signal } = new AbortController();
   const entries = await Array.fromAsync(logs.read(() => true, { follow: false, signal }));
   const seen = entries.map(({ task, stream }) => `${task} ${stream}`).sort();
   t.strictSame(seen, ["web.1 stdout", "web.2 missing"]);
 
   const options = { follow: true, tail: 0, signal: ending.signal };
-  const lines = logs.read(({ id }) => id === there.id, options)[Symbol.asyncIterator]();
+  const lines = logs.read(({ id }) => id === remoteTask.id, options)[Symbol.asyncIterator]();
   t.match(await lines.next(), { value: { stream: "missing" } });
   t.match(await lines.next(), { done: true }, "retries add no entry");
   t.equal(failures, 4);
 });
 
 t.test("with tail 0, a quiet task's next container is read in full", async (t) => {
-  const { logs, machine, run, setTasks } = startNode();
+  const { logs, host, run, setTasks } = startNode();
   const containerId = await run(taskId("t1"), 0, "old");
   setTasks(task());
   const ending = new AbortController();
   const { signal } = ending;
   const lines = logs.read(() => true, { follow: true, tail: 0, signal })[Symbol.asyncIterator]();
-  const next = textsOf(lines, 2);
+  const next = readTexts(lines, 2);
   // Wait until the log is being followed.
-  while (machine.find(containerId)?.waiters.size === 0) {
+  while (host.find(containerId)?.waiters.size === 0) {
     await new Promise((resolve) => setImmediate(resolve));
   }
-  machine.crash(containerId, 1);
-  machine.crash(await run(taskId("t1"), 1, "starting", "no database"), 7);
+  host.crash(containerId, 1);
+  host.crash(await run(taskId("t1"), 1, "starting", "no database"), 7);
   t.strictSame(await next, ["starting", "no database"]);
   ending.abort();
 });
@@ -123,15 +126,15 @@ const printed = ["Error one", "fine", "an ERROR two", "error.*three", "fine"];
 
 t.test("each node searches its own logs, and tail counts the matches", async (t) => {
   const hub = createMemoryNetwork();
-  const asked = startNode({ hub });
+  const local = startNode({ hub });
   const other = startNode({ hub, self: nodeId("n2") });
-  const there = task({ nodeId: nodeId("n2") });
-  const containerId = await other.run(there.id, 0, ...printed);
-  for (const node of [asked, other]) node.setTasks(there);
+  const remoteTask = task({ nodeId: nodeId("n2") });
+  const containerId = await other.run(remoteTask.id, 0, ...printed);
+  for (const node of [local, other]) node.setTasks(remoteTask);
   const ending = new AbortController();
   const { signal } = ending;
   const found = async (search: { match?: string; tail?: number; untilMs?: number }) => {
-    const entries = asked.logs.read(() => true, { follow: false, signal, ...search });
+    const entries = local.logs.read(() => true, { follow: false, signal, ...search });
     return (await Array.fromAsync(entries)).map(({ text }) => text);
   };
   t.strictSame(await found({ match: "error" }), ["Error one", "an ERROR two", "error.*three"]);
@@ -140,10 +143,10 @@ t.test("each node searches its own logs, and tail counts the matches", async (t)
   t.strictSame(await found({ untilMs: 1 }), []);
 
   const following = { follow: true, match: "error", tail: 1, signal };
-  const lines = asked.logs.read(() => true, following)[Symbol.asyncIterator]();
-  t.strictSame(await textsOf(lines, 1), ["error.*three"]);
-  for (const line of ["fine", "error four"]) other.machine.print(containerId, "stderr", line);
-  t.strictSame(await textsOf(lines, 1), ["error four"]);
+  const lines = local.logs.read(() => true, following)[Symbol.asyncIterator]();
+  t.strictSame(await readTexts(lines, 1), ["error.*three"]);
+  for (const line of ["fine", "error four"]) other.host.print(containerId, "stderr", line);
+  t.strictSame(await readTexts(lines, 1), ["error four"]);
   ending.abort();
 });
 
@@ -170,17 +173,17 @@ t.test("the logs of a node that is too old to search are filtered locally", asyn
 
 t.test("a read that fails on another node is reported after its lines", async (t) => {
   const hub = createMemoryNetwork();
-  const there = task({ nodeId: nodeId("n2") });
-  const [asked, other] = [startNode({ hub }), startNode({ hub, self: there.nodeId })];
-  await other.run(there.id, 0);
-  asked.setTasks(there);
+  const remoteTask = task({ nodeId: nodeId("n2") });
+  const [local, other] = [startNode({ hub }), startNode({ hub, self: remoteTask.nodeId })];
+  await other.run(remoteTask.id, 0);
+  local.setTasks(remoteTask);
   const line = { stream: "stdout", timeMs: 1, text: "one" } as const;
   other.runtime.logs = async function* () {
     yield line;
     throw new Error("It broke off.");
   };
   const { signal } = new AbortController();
-  const entries = await Array.fromAsync(asked.logs.read(() => true, { follow: false, signal }));
+  const entries = await Array.fromAsync(local.logs.read(() => true, { follow: false, signal }));
   t.strictSame(
     entries.map(({ text, reason }) => [text, reason]),
     [
@@ -192,8 +195,8 @@ t.test("a read that fails on another node is reported after its lines", async (t
   const codec = new PeerCodec();
   const stream = await hub
     .join(nodeId("old"))
-    .openStream(there.nodeId, "/skein/logs/1", { signal });
-  await stream.send(codec.pack({ taskId: there.id, follow: false }), { signal });
+    .openStream(remoteTask.nodeId, "/skein/logs/1", { signal });
+  await stream.send(codec.pack({ taskId: remoteTask.id, follow: false }), { signal });
   const frames = await Array.fromAsync(stream.frames(), (frame) => codec.unpack(frame));
   t.strictSame(frames, [line], "release 0.2 gets no frame that it cannot decode");
 });

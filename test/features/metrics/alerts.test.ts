@@ -14,24 +14,24 @@ type Rule = { readonly alert: string; readonly expr: string };
 const { groups } = parse(readFileSync(file, "utf8")) as { groups: { rules: Rule[] }[] };
 const rules = groups.flatMap((group) => group.rules);
 
-const of = (node: string) => `job="skein",instance="${node}",node="${node}"`;
-const web = `${of("n1")},namespace="shop",service="web"`;
+const nodeLabels = (node: string) => `job="skein",instance="${node}",node="${node}"`;
+const web = `${nodeLabels("n1")},namespace="shop",service="web"`;
 const day = 86_400;
 
 /** Healthy series, close to the thresholds: each with its first value and its gain per minute. */
-const well = {
-  up: [`up{${of("n1")}}`, 1],
-  quorum: [`skein_node_has_quorum{${of("n1")}}`, 1],
-  otherQuorum: [`skein_node_has_quorum{${of("n2")}}`, 1],
-  voters: [`skein_cluster_voters{${of("n1")}}`, 3],
-  votersAlive: [`skein_cluster_voters_alive{${of("n1")}}`, 3],
-  engine: [`skein_node_engine_up{${of("n1")}}`, 1],
-  proxy: [`skein_node_proxy_up{${of("n1")}}`, 1],
-  memory: [`skein_node_memory_used_bytes{${of("n1")}}`, 89],
-  allMemory: [`skein_node_memory_capacity_bytes{${of("n1")}}`, 100],
-  disk: [`skein_node_disk_used_bytes{${of("n1")}}`, 89],
-  allDisk: [`skein_node_disk_capacity_bytes{${of("n1")}}`, 100],
-  membership: [`skein_node_certificate_expiry_timestamp_seconds{${of("n1")}}`, 15 * day],
+const healthy = {
+  up: [`up{${nodeLabels("n1")}}`, 1],
+  quorum: [`skein_node_has_quorum{${nodeLabels("n1")}}`, 1],
+  otherQuorum: [`skein_node_has_quorum{${nodeLabels("n2")}}`, 1],
+  voters: [`skein_cluster_voters{${nodeLabels("n1")}}`, 3],
+  votersAlive: [`skein_cluster_voters_alive{${nodeLabels("n1")}}`, 3],
+  engine: [`skein_node_engine_up{${nodeLabels("n1")}}`, 1],
+  proxy: [`skein_node_proxy_up{${nodeLabels("n1")}}`, 1],
+  memory: [`skein_node_memory_used_bytes{${nodeLabels("n1")}}`, 89],
+  allMemory: [`skein_node_memory_capacity_bytes{${nodeLabels("n1")}}`, 100],
+  disk: [`skein_node_disk_used_bytes{${nodeLabels("n1")}}`, 89],
+  allDisk: [`skein_node_disk_capacity_bytes{${nodeLabels("n1")}}`, 100],
+  membership: [`skein_node_certificate_expiry_timestamp_seconds{${nodeLabels("n1")}}`, 15 * day],
   running: [`skein_service_replicas_running{${web}}`, 2],
   desired: [`skein_service_replicas_desired{${web}}`, 2],
   failed: [`skein_service_update_failed{${web}}`, 0],
@@ -45,10 +45,13 @@ const well = {
   quick: [`skein_http_request_duration_seconds_bucket{${web},le="2.5"}`, 0, 96],
   slow: [`skein_http_request_duration_seconds_bucket{${web},le="5"}`, 0, 100],
   timed: [`skein_http_request_duration_seconds_bucket{${web},le="+Inf"}`, 0, 100],
-  certificate: [`skein_certificate_expiry_timestamp_seconds{${of("n1")},host="a.test"}`, 8 * day],
+  certificate: [
+    `skein_certificate_expiry_timestamp_seconds{${nodeLabels("n1")},host="a.test"}`,
+    8 * day,
+  ],
 } as const;
 
-type Change = { readonly [Name in keyof typeof well]?: readonly [first: number, gain?: number] };
+type Change = { readonly [Name in keyof typeof healthy]?: readonly [first: number, gain?: number] };
 
 /** A deviation that lasts over an hour, and the single alert that it fires, if any. */
 const cases: readonly (readonly [Change, string?])[] = [
@@ -76,7 +79,7 @@ const cases: readonly (readonly [Change, string?])[] = [
   [{ certificate: [6 * day] }, "SkeinCertificateEnding"],
 ];
 
-function testOf([change, alert]: (typeof cases)[number]) {
+function toPromtoolTest([change, alert]: (typeof cases)[number]) {
   const firing = (time: string, name: string | undefined) => ({
     expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
     eval_time: time,
@@ -85,7 +88,7 @@ function testOf([change, alert]: (typeof cases)[number]) {
   return {
     name: JSON.stringify(change),
     interval: "1m",
-    input_series: Object.entries(well).map(([name, [series, ...usual]]) => {
+    input_series: Object.entries(healthy).map(([name, [series, ...usual]]) => {
       const [first, gain = 0] = change[name as keyof Change] ?? usual;
       return { series, values: `${first}+${gain}x65` };
     }),
@@ -99,14 +102,14 @@ t.test(
   { skip },
   async (t) => {
     const tests = join(t.testdir(), "tests.json");
-    const all = { rule_files: [file], evaluation_interval: "5m", tests: cases.map(testOf) };
+    const all = { rule_files: [file], evaluation_interval: "5m", tests: cases.map(toPromtoolTest) };
     writeFileSync(tests, JSON.stringify(all));
     for (const args of [
       ["check", "rules", file],
       ["test", "rules", tests],
     ]) {
       const { status, stdout, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
-      t.equal(status, 0, `promtool ${args[0]}`, { said: stdout + stderr });
+      t.equal(status, 0, `promtool ${args[0]}`, { output: stdout + stderr });
     }
     const tried = new Set(cases.flatMap(([, alert]) => alert ?? []));
     t.strictSame(tried, new Set(rules.map(({ alert }) => alert)));

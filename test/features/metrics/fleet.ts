@@ -19,24 +19,24 @@ import { RequestHistogram, TaskMeter } from "../../../src/lib/stats/index.ts";
 import type { Observations } from "../../../src/model/state/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec, task } from "../../builders.ts";
-import { reportOf, taskStatus } from "../../model/state/reports.ts";
+import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 
 const web = serviceKey("shop", "web");
 
 type Running = { readonly id: TaskId; readonly cpuMillis: number; readonly sinceMs: number };
 
 /** One node with a real recorder, and a fake kernel and proxy. */
-class Machine {
-  readonly tally = new RequestHistogram();
+class FakeNode {
+  readonly histogram = new RequestHistogram();
   readonly recorder: MetricsRecorder;
   readonly traffic: TrafficAccumulator;
   running: Running[] = [];
   /** How its daemon responds to requests. */
-  answers: "normally" | "never" | "unsupported" = "normally";
+  responds: "normally" | "never" | "unsupported" = "normally";
   isCounting = true;
-  asked = 0;
+  requestCount = 0;
 
-  constructor(clock: Clock, state: Fleet["state"]) {
+  constructor(clock: Clock, state: MetricsCluster["state"]) {
     const containers = () =>
       this.running.map(({ id, sinceMs }) => ({
         ...{ id, taskId: id, pid: 1 },
@@ -59,7 +59,7 @@ class Machine {
     let takenAtMs = 0;
     const takeTraffic = async () => {
       if (!this.isCounting) throw new Error("The proxy does not understand this request.");
-      const [spanMs, row] = [clock.monotonic() - takenAtMs, this.tally.take()];
+      const [spanMs, row] = [clock.monotonic() - takenAtMs, this.histogram.take()];
       takenAtMs += spanMs;
       return { spanMs, routes: row ? [{ service: web, name: "shop.test/", row }] : [] };
     };
@@ -73,20 +73,20 @@ class Machine {
 }
 
 /** Nodes on a virtual clock, with `shop/web` at `shop.test`. Queries go to the first node. */
-export class Fleet {
+export class MetricsCluster {
   readonly clock = new VirtualClock();
   readonly state;
   readonly #observations = new Cell<Observations>({ members: new Map(), reports: new Map() });
-  readonly #machines = new Map<NodeId, Machine>();
+  readonly #nodes = new Map<NodeId, FakeNode>();
   readonly #queries;
   readonly #signal: AbortSignal;
 
   /** @param aheadMs each node's clock offset, by name */
   constructor(t: Test, aheadMs: Readonly<Record<string, number>>) {
     const { clock } = this;
-    const over = new AbortController();
-    const { signal } = over;
-    t.teardown(() => over.abort());
+    const controller = new AbortController();
+    const { signal } = controller;
+    t.teardown(() => controller.abort());
     this.#signal = signal;
     const spec = serviceSpec({ ingress: [{ host: "shop.test", path: "/", port: 80 }] });
     const specs = [spec, serviceSpec({ namespace: "blog" })];
@@ -100,17 +100,17 @@ export class Fleet {
         monotonic: () => clock.monotonic(),
         sleep: (wait, options) => clock.sleep(wait, options),
       };
-      const machine = new Machine(own, this.state);
-      machine.recorder.run({ signal }).catch(() => undefined);
-      this.#machines.set(nodeId(name), machine);
+      const fake = new FakeNode(own, this.state);
+      fake.recorder.run({ signal }).catch(() => undefined);
+      this.#nodes.set(nodeId(name), fake);
     }
-    const ask = async (node: NodeId, question: UsageRequest, wanted: { signal: AbortSignal }) => {
-      const machine = this.machine(node);
-      machine.asked += 1;
-      if (machine.answers === "unsupported") throw new Error("not_served");
-      if (machine.answers === "never") await clock.sleep(Number.MAX_SAFE_INTEGER, wanted);
-      return encodeUsageResponse(question, {
-        recorder: machine.recorder,
+    const call = async (node: NodeId, request: UsageRequest, options: { signal: AbortSignal }) => {
+      const fake = this.node(node);
+      fake.requestCount += 1;
+      if (fake.responds === "unsupported") throw new Error("not_served");
+      if (fake.responds === "never") await clock.sleep(Number.MAX_SAFE_INTEGER, options);
+      return encodeUsageResponse(request, {
+        recorder: fake.recorder,
         monotonicMs: clock.monotonic(),
       });
     };
@@ -118,15 +118,15 @@ export class Fleet {
       self: nodeId(names[0] ?? ""),
       state: this.state,
       observations: this.#observations,
-      collector: new MetricsCollector({ call: ask, clock, signal }),
+      collector: new MetricsCollector({ call, clock, signal }),
     });
     this.#report();
   }
 
-  machine(name: string): Machine {
-    const machine = this.#machines.get(nodeId(name));
-    if (machine === undefined) throw new Error(`there is no ${name}`);
-    return machine;
+  node(name: string): FakeNode {
+    const fake = this.#nodes.get(nodeId(name));
+    if (fake === undefined) throw new Error(`there is no ${name}`);
+    return fake;
   }
 
   /** Starts a task of `shop/web`, replacing the one in its slot. */
@@ -135,32 +135,32 @@ export class Fleet {
     const tasks = new Map(state.tasks.entries().filter(([, each]) => each.slot !== slot));
     tasks.set(taskId(id), task({ id: taskId(id), nodeId: nodeId(on), slot }));
     this.state.set({ ...state, tasks });
-    this.machine(on).running.push({ id: taskId(id), cpuMillis, sinceMs: this.clock.monotonic() });
-    for (const each of this.#machines.values())
+    this.node(on).running.push({ id: taskId(id), cpuMillis, sinceMs: this.clock.monotonic() });
+    for (const each of this.#nodes.values())
       each.running = each.running.filter((running) => tasks.has(running.id));
     this.#report();
   }
 
   async list(query: { of: string; namespace?: string; node?: string }, signal = this.#signal) {
-    return await this.#queries.listFigures({ query, signal, ...asking });
+    return await this.#queries.listFigures({ query, signal, ...requestDefaults });
   }
 
   async history(object: string, namespace?: string) {
     const query = { object, namespace };
-    return await this.#queries.figureHistory({ query, signal: this.#signal, ...asking });
+    return await this.#queries.figureHistory({ query, signal: this.#signal, ...requestDefaults });
   }
 
   #report(): void {
-    const all = [...this.#machines];
+    const all = [...this.#nodes];
     this.#observations.set({
       members: new Map(all.map(([node]) => [node, { status: "alive", sinceMs: 0 }])),
       reports: new Map(
         all.map(([node, { running }]) =>
-          reportOf(node, { tasks: running.map(({ id }) => taskStatus({ taskId: id })) }),
+          reportEntry(node, { tasks: running.map(({ id }) => taskStatus({ taskId: id })) }),
         ),
       ),
     });
   }
 }
 
-const asking = { params: {}, body: undefined, author: "local" };
+const requestDefaults = { params: {}, body: undefined, author: "local" };

@@ -20,7 +20,7 @@ type Case = {
   readonly refusal?: RegExp;
 };
 
-function factsOf(given: Case): ClusterFacts {
+function createFacts(given: Case): ClusterFacts {
   const names = given.nodes ?? ["n1", "n2", "n3", "n4"];
   const target = clusterNode(given.node ?? "n4", {
     eligibility: given.isDrained ? "drain" : "active",
@@ -158,20 +158,20 @@ const cases: readonly Case[] = [
 for (const each of cases) {
   t.test(`node rm: ${each.name}`, async (t) => {
     const remove = () =>
-      findRemovableNode(factsOf(each), each.node ?? "n4", { isForced: each.isForced ?? false });
+      findRemovableNode(createFacts(each), each.node ?? "n4", { isForced: each.isForced ?? false });
     if (each.refusal !== undefined) t.throws(remove, { code: "conflict", message: each.refusal });
     else t.equal(remove().id, each.node ?? "n4");
   });
 }
 
 t.test("node rm: an unknown node is not_found", async (t) => {
-  const facts = factsOf({ name: "" });
+  const facts = createFacts({ name: "" });
   t.throws(() => findRemovableNode(facts, "n9", { isForced: true }), { code: "not_found" });
 });
 
 t.test("node rm: a node that is being uninstalled may remove itself", async (t) => {
-  const how = { isForced: true, mayBeSelf: true };
-  t.equal(findRemovableNode(factsOf({ name: "" }), "n1", how).name, "n1");
+  const options = { isForced: true, mayBeSelf: true };
+  t.equal(findRemovableNode(createFacts({ name: "" }), "n1", options).name, "n1");
 });
 
 t.test("node rm: a node with data that a service needs requires force", async (t) => {
@@ -180,13 +180,13 @@ t.test("node rm: a node with data that a service needs requires force", async (t
   ];
   const db = (overrides: Partial<ServiceSpec> = {}) =>
     serviceSpec({ name: "db", template: template({ mounts }), ...overrides });
-  const stateWith = (spec: ServiceSpec, home: string) => ({
-    ...applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], factsOf(drained).state),
-    volumeHomes: new Map([[home, nodeId("n4")]]),
+  const stateWith = (spec: ServiceSpec, volumeKey: string) => ({
+    ...applyAll([{ kind: "put_services", specs: [spec], nowMs: 0 }], createFacts(drained).state),
+    volumeHomes: new Map([[volumeKey, nodeId("n4")]]),
   });
   const drained: Case = { name: "", isDrained: true };
   const remove = (state: ClusterState, isForced = false) =>
-    findRemovableNode({ ...factsOf(drained), state }, "n4", { isForced }).name;
+    findRemovableNode({ ...createFacts(drained), state }, "n4", { isForced }).name;
 
   const state = stateWith(db({ isStopped: true }), "shop_data#3");
   t.throws(() => remove(state), {

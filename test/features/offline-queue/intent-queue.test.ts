@@ -35,79 +35,79 @@ function open(t: Test) {
 }
 
 t.test("queued, refused and cancelled changes keep their state across a restart", (t) => {
-  const on = open(t);
-  const queue = on.open();
+  const fixture = open(t);
+  const queue = fixture.open();
   const [first, second, third] = [1, 2, 3].map((n) => queue.enqueue(change(`web:${n}`)));
   if (first === undefined || second === undefined || third === undefined) throw new Error("taken");
   queue.markRefused(second, { code: "conflict", message: "changed" });
   queue.cancel(third.number);
-  const again = on.open();
+  const again = fixture.open();
   t.strictSame(again.changes.get(), [
     first,
     { ...second, refusal: { code: "conflict", message: "changed" } },
   ]);
   again.cancel(1);
   again.cancel(2);
-  t.equal(on.open().enqueue(change()).number, 4, "numbers are not reused");
+  t.equal(fixture.open().enqueue(change()).number, 4, "numbers are not reused");
   t.end();
 });
 
 t.test("a write interrupted by a crash leaves the previous queue", (t) => {
-  const on = open(t);
-  on.open().enqueue(change());
-  writeFileSync(`${on.file}.new`, readFileSync(on.file).subarray(0, 20));
-  t.equal(on.open().changes.get().length, 1);
-  t.strictSame(on.damaged, []);
+  const fixture = open(t);
+  fixture.open().enqueue(change());
+  writeFileSync(`${fixture.file}.new`, readFileSync(fixture.file).subarray(0, 20));
+  t.equal(fixture.open().changes.get().length, 1);
+  t.strictSame(fixture.damaged, []);
   t.end();
 });
 
 t.test("a corrupt file is moved aside and reported, and the queue opens empty", (t) => {
-  const on = open(t);
-  on.open().enqueue(change());
-  const bytes = readFileSync(on.file);
+  const fixture = open(t);
+  fixture.open().enqueue(change());
+  const bytes = readFileSync(fixture.file);
   for (const damage of [
     bytes.subarray(0, 30),
     Buffer.concat([bytes.subarray(0, -1), Buffer.from([(bytes.at(-1) ?? 0) ^ 1])]),
     Buffer.from("x"),
   ]) {
-    writeFileSync(on.file, damage);
-    t.strictSame(on.open().changes.get(), []);
-    t.ok(readFileSync(`${on.file}.damaged`).equals(damage), "the corrupt file is preserved");
-    t.notOk(existsSync(on.file));
+    writeFileSync(fixture.file, damage);
+    t.strictSame(fixture.open().changes.get(), []);
+    t.ok(readFileSync(`${fixture.file}.damaged`).equals(damage), "the corrupt file is preserved");
+    t.notOk(existsSync(fixture.file));
   }
-  t.equal(on.damaged.length, 3);
+  t.equal(fixture.damaged.length, 3);
   t.end();
 });
 
 t.test("a failed write is fatal, and queues nothing", (t) => {
-  const on = open(t);
-  const directory = join(on.file, "..");
-  const queue = on.open();
+  const fixture = open(t);
+  const directory = join(fixture.file, "..");
+  const queue = fixture.open();
   rmSync(directory, { recursive: true });
   t.throws(() => queue.enqueue(change()), { code: "ENOENT" });
-  t.equal(on.fatal.length, 1);
+  t.equal(fixture.fatal.length, 1);
   t.strictSame(queue.changes.get(), []);
   mkdirSync(directory);
   t.end();
 });
 
 t.test("a full disk rejects a change, and the queue stays usable", (t) => {
-  const on = open(t);
-  const queue = on.open();
+  const fixture = open(t);
+  const queue = fixture.open();
   const kept = queue.enqueue(change());
   // Each write to this device fails as on a full disk.
   const write = fs.writeFileSync;
   mock.method(fs, "writeFileSync", () => write("/dev/full", "x"), { times: 1 });
   syncBuiltinESMExports();
-  const message = `No space left in ${dirname(on.file)} on this node. Free some space there.`;
+  const message = `No space left in ${dirname(fixture.file)} on this node. Free some space there.`;
   t.throws(() => queue.enqueue(change("web:2")), { code: "disk_full", message });
   syncBuiltinESMExports();
-  t.strictSame(on.fatal, []);
+  t.strictSame(fixture.fatal, []);
   t.strictSame(queue.changes.get(), [kept]);
-  t.strictSame(readdirSync(dirname(on.file)), ["intents"], "no temporary file remains");
-  t.strictSame(on.open().changes.get(), [kept]);
+  t.strictSame(readdirSync(dirname(fixture.file)), ["intents"], "no temporary file remains");
+  t.strictSame(fixture.open().changes.get(), [kept]);
   const next = queue.enqueue(change("web:3"));
-  t.strictSame(on.open().changes.get(), [kept, next], "it works again once there is space");
+  t.strictSame(fixture.open().changes.get(), [kept, next], "it works again once there is space");
   t.end();
 });
 
@@ -128,11 +128,11 @@ t.test("the queue is limited in count and size", (t) => {
 
 t.test("a change that is being committed cannot be cancelled", (t) => {
   const queue = new ChangeQueue(emptyQueue, () => undefined);
-  const intent = queue.enqueue(change());
-  const end = queue.begin(intent);
-  t.throws(() => queue.cancel(intent.number), { code: "in_flight" });
+  const queued = queue.enqueue(change());
+  const end = queue.begin(queued);
+  t.throws(() => queue.cancel(queued.number), { code: "in_flight" });
   end();
-  queue.cancel(intent.number);
+  queue.cancel(queued.number);
   t.strictSame(queue.changes.get(), []);
   t.end();
 });

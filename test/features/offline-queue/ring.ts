@@ -14,29 +14,29 @@ import {
 } from "../../../src/model/state/index.ts";
 import { createSubmit } from "../../../src/node/consensus/submit.ts";
 import type { RaftRunner } from "../../../src/raft/index.ts";
-import { MemoryNetwork, soon, startNode } from "../../raft/runners.ts";
+import { MemoryRaftNetwork, soon, startNode } from "../../raft/runners.ts";
 
 /** A node with real Raft, the real state machine and an offline queue. */
-export type RingNode = {
+export type RaftClusterNode = {
   readonly id: NodeId;
   readonly runner: RaftRunner;
   readonly store: ClusterStore;
-  readonly desk: ChangeSubmitter;
+  readonly changeSubmitter: ChangeSubmitter;
   readonly queue: ChangeQueue;
   /** The content of the queue file after each write. */
   readonly disk: readonly Uint8Array[];
 };
 
 /** Starts a submitter from the stored bytes of a queue, as after a restart. */
-export function startDesk(
-  { runner, store }: Pick<RingNode, "runner" | "store">,
+export function startSubmitter(
+  { runner, store }: Pick<RaftClusterNode, "runner" | "store">,
   from?: Uint8Array,
-): Pick<RingNode, "desk" | "queue" | "disk"> {
+): Pick<RaftClusterNode, "changeSubmitter" | "queue" | "disk"> {
   const disk: Uint8Array[] = [];
   const stored = from === undefined ? emptyQueue : decodeQueue(from);
   if (stored === undefined) throw new Error("the stored changes are readable");
   const queue = new ChangeQueue(stored, (bytes) => disk.push(bytes));
-  const desk = new ChangeSubmitter({
+  const changeSubmitter = new ChangeSubmitter({
     queue,
     state: store.state,
     log: runner.status,
@@ -49,81 +49,81 @@ export function startDesk(
     random: systemRandom,
     logger: silentLogger,
   });
-  return { desk, queue, disk };
+  return { changeSubmitter, queue, disk };
 }
 
 /** Three voters in memory. */
-export class Ring implements AsyncDisposable {
-  readonly network = new MemoryNetwork();
-  readonly nodes: RingNode[] = [];
+export class RaftCluster implements AsyncDisposable {
+  readonly network = new MemoryRaftNetwork();
+  readonly nodes: RaftClusterNode[] = [];
 
-  static async start(): Promise<Ring> {
-    const ring = new Ring();
+  static async start(): Promise<RaftCluster> {
+    const cluster = new RaftCluster();
     for (const name of ["a", "b", "c"]) {
       const store = new ClusterStore();
       const options = { stateMachine: store, bootstrap: name === "a", proposalTimeoutMs: 1_000 };
-      const { id, runner } = await startNode(ring.network, name, options);
-      ring.nodes.push({ id, runner, store, ...startDesk({ runner, store }) });
+      const { id, runner } = await startNode(cluster.network, name, options);
+      cluster.nodes.push({ id, runner, store, ...startSubmitter({ runner, store }) });
     }
-    const voters = ring.nodes.map(({ id }) => id);
-    const [first] = ring.nodes;
+    const voters = cluster.nodes.map(({ id }) => id);
+    const [first] = cluster.nodes;
     await first?.runner.barrier(soon());
     await first?.runner.changeConfiguration({ voters, learners: [] }, soon());
-    for (const { runner } of ring.nodes) {
+    for (const { runner } of cluster.nodes) {
       const isMember = (status: { readonly voters: readonly NodeId[] }) =>
         status.voters.length === voters.length;
       await whenCell(runner.status, isMember, soon());
     }
-    return ring;
+    return cluster;
   }
 
-  leader(): RingNode {
+  leader(): RaftClusterNode {
     const found = this.nodes.find(({ runner, id }) => runner.status.get().leader === id);
     if (found === undefined) throw new Error("there is no leader");
     return found;
   }
 
   /** Any other node. */
-  other(than: RingNode): RingNode {
+  other(than: RaftClusterNode): RaftClusterNode {
     const found = this.nodes.find((node) => node !== than);
     if (found === undefined) throw new Error("there are others");
     return found;
   }
 
   /** Any node but the leader. */
-  follower(): RingNode {
+  follower(): RaftClusterNode {
     return this.other(this.leader());
   }
 
   /** Takes all other nodes down. */
-  cutOthers(node: RingNode): void {
+  cutOthers(node: RaftClusterNode): void {
     for (const { id } of this.nodes) if (id !== node.id) this.network.down.add(id);
   }
 
   /** Partitions one node, and waits until it has noticed the loss of quorum. */
-  async isolate(node: RingNode): Promise<void> {
+  async isolate(node: RaftClusterNode): Promise<void> {
     this.network.down.add(node.id);
     await whenCell(node.runner.status, ({ hasQuorum }) => !hasQuorum, soon());
   }
 
-  async heal(node: RingNode): Promise<void> {
+  async heal(node: RaftClusterNode): Promise<void> {
     this.network.down.clear();
     await whenCell(node.runner.status, ({ hasQuorum }) => hasQuorum, soon());
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const { desk, runner } of this.nodes) {
-      await desk[Symbol.asyncDispose]();
+    for (const { changeSubmitter, runner } of this.nodes) {
+      await changeSubmitter[Symbol.asyncDispose]();
       await runner[Symbol.asyncDispose]();
     }
   }
 }
 
-export async function submit(node: RingNode, command: Command): Promise<Outcome> {
+export async function submit(node: RaftClusterNode, command: Command): Promise<Outcome> {
   return await node.store.submit(node.runner, command, soon());
 }
 
 /** Waits until every remaining change is refused or blocked. */
-export async function settled({ queue }: Pick<RingNode, "queue">): Promise<void> {
+export async function settled({ queue }: Pick<RaftClusterNode, "queue">): Promise<void> {
   await whenCell(queue.changes, () => queue.next() === undefined, soon());
 }

@@ -6,7 +6,7 @@ import { taskId } from "../../../src/lib/index.ts";
 import { buildTemplateContext } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 
-function filled(kind: "config" | "secret", text: string | Uint8Array): string {
+function render(kind: "config" | "secret", text: string | Uint8Array): string {
   const uses = [
     { kind, name: "a", target: "/a", bytes: Buffer.from(text), isTemplate: true },
     { kind: "config", name: "b", target: "/b", bytes: Buffer.from("{{b}}"), isTemplate: false },
@@ -20,12 +20,12 @@ function filled(kind: "config" | "secret", text: string | Uint8Array): string {
 }
 
 t.test("a template embeds its container's files, and its errors leak no secret", async (t) => {
-  t.equal(filled("config", '{{config "b"}}{{env "constructor"}} {{.Task.Slot}}'), "{{b}} 2");
-  t.throws(() => filled("config", '{{secret "b"}}'), /refers to none of this container's targets/);
-  t.throws(() => filled("config", Uint8Array.of(0xff)), /not valid UTF-8/);
-  t.throws(() => filled("config", "\n{{hunter2}}"), /line 2.*hunter2/);
+  t.equal(render("config", '{{config "b"}}{{env "constructor"}} {{.Task.Slot}}'), "{{b}} 2");
+  t.throws(() => render("config", '{{secret "b"}}'), /refers to none of this container's targets/);
+  t.throws(() => render("config", Uint8Array.of(0xff)), /not valid UTF-8/);
+  t.throws(() => render("config", "\n{{hunter2}}"), /line 2.*hunter2/);
   t.throws(
-    () => filled("secret", "\n{{hunter2}}"),
+    () => render("secret", "\n{{hunter2}}"),
     /Cannot render secret a: syntax error in line 2\.$/,
   );
 });

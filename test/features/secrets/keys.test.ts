@@ -14,7 +14,7 @@ import { put, stateAfter, web } from "../../model/state/states.ts";
 
 const db = { kind: "secret", name: "db" } as const;
 const plain = Buffer.from("hunter2");
-const wanted = { signal: new AbortController().signal };
+const options = { signal: new AbortController().signal };
 
 function keyPair() {
   const { d = "", x = "" } = generateKeyPairSync("ed25519").privateKey.export({ format: "jwk" });
@@ -25,13 +25,13 @@ const keys = { n1: keyPair(), n2: keyPair(), n3: keyPair() };
 const envelope = sealEnvelope(db, plain, cluster.publicKey);
 
 /** A state with one task on n2 that uses the secret. */
-function agreed(desired: Task["desired"]): ClusterState {
+function stateWithTask(desired: Task["desired"]): ClusterState {
   const state = stateAfter(
     { kind: "put_value", value: db, version: 1, body: { kind: "sealed", ...envelope }, nowMs: 1 },
     put({ template: template({ values: [{ ...db, version: 1, target: "/db" }] }) }),
   );
-  const place = { service: web, slot: 1, revision: 1, nodeId: nodeId("n2") };
-  const task = { id: taskId("t"), ...place, desired, reason: "", createdAtMs: 1 };
+  const placement = { service: web, slot: 1, revision: 1, nodeId: nodeId("n2") };
+  const task = { id: taskId("t"), ...placement, desired, reason: "", createdAtMs: 1 };
   return { ...state, tasks: new Map([[task.id, task]]) };
 }
 
@@ -39,9 +39,9 @@ function agreed(desired: Task["desired"]): ClusterState {
 function members(t: Test, directory = shortDirectory(t)) {
   const hub = createMemoryNetwork();
   return (name: keyof typeof keys) => {
-    const state = new Cell(agreed("running"));
+    const state = new Cell(stateWithTask("running"));
     const grants = new GrantedKeys(join(directory, name), silentLogger);
-    const desk = new KeyService({
+    const keyService = new KeyService({
       clock: systemClock,
       network: hub.join(nodeId(name)),
       state,
@@ -52,7 +52,7 @@ function members(t: Test, directory = shortDirectory(t)) {
       clusterPublicKey: cluster.publicKey,
       clusterSeed: () => (name === "n1" ? cluster.seed : undefined),
     });
-    return { state, grants, desk, open: () => desk.open(db, envelope, wanted) };
+    return { state, grants, keyService, open: () => keyService.open(db, envelope, options) };
   };
 }
 
@@ -72,12 +72,12 @@ t.test("a voter grants a key only to a node whose task uses the secret", async (
   const start = members(t);
   const [voter, user, other] = [start("n1"), start("n2"), start("n3")];
   await t.rejects(other.open(), { message: /No task on n3 uses it/ });
-  t.throws(() => other.desk.sealFor(keys.n3.publicKey, db, envelope), { code: "forbidden" });
-  t.ok(await other.desk.matches(db, { envelope, plain }, wanted));
-  t.notOk(await other.desk.matches(db, { envelope, plain: Buffer.from("hunter3") }, wanted));
-  voter.state.set(agreed("stopped"));
+  t.throws(() => other.keyService.sealFor(keys.n3.publicKey, db, envelope), { code: "forbidden" });
+  t.ok(await other.keyService.matches(db, { envelope, plain }, options));
+  t.notOk(await other.keyService.matches(db, { envelope, plain: Buffer.from("hunter3") }, options));
+  voter.state.set(stateWithTask("stopped"));
   await t.rejects(user.open(), { message: /No task on n2/ }, "the voter's own state decides");
-  voter.state.set(agreed("running"));
+  voter.state.set(stateWithTask("running"));
   t.same(await user.open(), plain);
 });
 
@@ -87,8 +87,9 @@ t.test("a node keeps a granted key across restarts, until its task is stopped", 
   start("n1");
   await start("n2").open();
   const alone = () => members(t, directory)("n2");
-  for (const state of [stateAfter(), agreed("running")]) alone().grants.prune(state, nodeId("n2"));
+  for (const state of [stateAfter(), stateWithTask("running")])
+    alone().grants.prune(state, nodeId("n2"));
   t.same(await alone().open(), plain);
-  alone().grants.prune(agreed("stopped"), nodeId("n2"));
+  alone().grants.prune(stateWithTask("stopped"), nodeId("n2"));
   await t.rejects(alone().open(), { code: "no_quorum" });
 });

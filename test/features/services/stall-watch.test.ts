@@ -34,13 +34,13 @@ function watching(tasks: readonly TaskView[]) {
 }
 
 t.test("crash-looping tasks fail the rollout, with their messages", async (t) => {
-  const look = watching([
+  const advance = watching([
     taskView({ restarts: 5, message: "The container exited (exit code 1)." }),
     taskView({ name: "web.2", node: "n2", status: "failed", message: "no such image" }),
   ]);
   // Briefly running now and then is not progress.
   await t.rejects(
-    look(120, (second) => serviceView({ running: second % 2, updated: second % 2 })),
+    advance(120, (second) => serviceView({ running: second % 2, updated: second % 2 })),
     {
       code: "failed",
       message:
@@ -63,16 +63,16 @@ t.test("failed tasks that are never restarted fail the rollout at once", async (
   );
   const oneMayStillCome = watching(failed.slice(1));
   await oneMayStillCome(20, () => serviceView({ spec }));
-  const ofBefore = watching(failed);
-  await ofBefore(20, () => serviceView({ spec, revision: 7 }));
+  const earlierRevision = watching(failed);
+  await earlierRevision(20, () => serviceView({ spec, revision: 7 }));
 });
 
 t.test("a hook failure does not refer the user to the logs", async (t) => {
-  const told = (message: string) =>
+  const failWith = (message: string) =>
     watching([taskView({ restarts: 3, message })])(60, () => serviceView());
   const hook = "The container was stopped: Its post_start hook 1 (a) failed: no";
-  await t.rejects(told(hook), { message: /See: skein ps/ });
-  await t.rejects(told("The container exited."), { message: /See: skein logs/ });
+  await t.rejects(failWith(hook), { message: /See: skein ps/ });
+  await t.rejects(failWith("The container exited."), { message: /See: skein logs/ });
 });
 
 t.test("a task that never becomes ready times out, but not within its start period", async (t) => {
@@ -98,10 +98,10 @@ t.test("a task that never becomes ready times out, but not within its start peri
 });
 
 t.test("an image's own health check extends the deadline", async (t) => {
-  const look = watching([taskView({ status: "running", health: "starting" })]);
-  await look(240, () => serviceView());
+  const advance = watching([taskView({ status: "running", health: "starting" })]);
+  await advance(240, () => serviceView());
   await t.rejects(
-    look(100, () => serviceView()),
+    advance(100, () => serviceView()),
     { code: "timed_out" },
   );
 });
@@ -120,17 +120,17 @@ t.test(
   "waiting for a dependency or an image does not count against the start deadline",
   async (t) => {
     const tasks: TaskView[] = [];
-    const look = watching(tasks);
-    await look(900, () => serviceView());
+    const advance = watching(tasks);
+    await advance(900, () => serviceView());
     tasks[0] = taskView({ status: "preparing" });
-    await look(500, () => serviceView());
+    await advance(500, () => serviceView());
     tasks[0] = taskView();
-    await t.resolves(look(55, () => serviceView()));
+    await t.resolves(advance(55, () => serviceView()));
     tasks[0] = taskView({ status: "preparing" });
-    await look(20, () => serviceView());
+    await advance(20, () => serviceView());
     tasks[0] = taskView();
     await t.rejects(
-      look(6, () => serviceView()),
+      advance(6, () => serviceView()),
       { code: "timed_out" },
       "returning to an earlier stage is not progress",
     );

@@ -23,7 +23,7 @@ import { type Command, serviceKeyOf } from "../../../src/model/state/index.ts";
 import { serviceView } from "../../cli/views.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { World } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/world.ts";
 import { writeFiles } from "../file-sync/files.ts";
 
 const volumes = {
@@ -42,7 +42,7 @@ const three = { deploy: { replicas: 3 } };
 const on = (node: string) => ({ "x-machines": [node] });
 
 function setUp(t: Test, nodes = ["a", "b", "c"]) {
-  const world = new World(nodes);
+  const world = new FakeCluster(nodes);
   world.state = { ...world.state, storage: new Map() };
   const home = shortDirectory(t);
   const project = writeFiles(join(home, "shop"), { "state.json": "{}" });
@@ -54,14 +54,14 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
     };
     const parsed = parseManifest(files);
     assert(parsed.kind === "valid", JSON.stringify(parsed));
-    const shipments = planSyncMounts(
+    const syncMounts = planSyncMounts(
       parsed.manifest,
       { project, home },
       { mounts: [], volumes: [] },
     );
     return {
       files,
-      specs: parsed.manifest.services.map((spec) => withSyncMounts(spec, shipments)),
+      specs: parsed.manifest.services.map((spec) => withSyncMounts(spec, syncMounts)),
     };
   };
   const put = (specs: readonly ServiceSpec[]) => {

@@ -20,16 +20,16 @@ import { silentLogger } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";
 import { quietSession, serviceView, statusWith } from "../../cli/views.ts";
-import { valid, web, webFile } from "../../compose/parse.ts";
-import { reportOf } from "../../model/state/reports.ts";
+import { parseValid, web, webFile } from "../../compose/parse.ts";
+import { reportEntry } from "../../model/state/reports.ts";
 
 function servicesOf(lines: string) {
   const networks = "networks: {proxy: {external: true}, back: {internal: true}}";
-  return valid(`${webFile(lines)}  db: {image: db}\n${networks}`).services;
+  return parseValid(`${webFile(lines)}  db: {image: db}\n${networks}`).services;
 }
 
-const named = servicesOf("container_name: front\nnetworks: [default, proxy]");
-const beyondNames = [
+const withDiscovery = servicesOf("container_name: front\nnetworks: [default, proxy]");
+const withNewerSettings = [
   "networks: [proxy]",
   "networks: [default, back]",
   "x-network: {allow: []}",
@@ -43,21 +43,21 @@ t.test(
   "a partly upgraded cluster drops service discovery settings, and rejects other new ones",
   async (t) => {
     const reports = new Map([
-      reportOf("n1", { rules: 3 }),
-      reportOf("n2", { skeinVersion: "0.1.0" }),
+      reportEntry("n1", { rules: 3 }),
+      reportEntry("n2", { skeinVersion: "0.1.0" }),
     ]);
-    const under = (rules: number) => ({
-      state: { ...clusterOf("n1", "n2"), rules },
+    const atVersion = (clusterVersion: number) => ({
+      state: { ...clusterOf("n1", "n2"), rules: clusterVersion },
       observations: { ...noObservations, reports },
     });
     const message = /Upgrade first: n2 \(0\.1\.0\)\.$/;
-    const { specs, notices } = adaptToClusterVersion(named, under(1));
+    const { specs, notices } = adaptToClusterVersion(withDiscovery, atVersion(1));
     t.strictSame(specs, servicesOf(""));
     t.match(notices[0], message);
-    t.strictSame(adaptToClusterVersion(specs, under(1)).notices, []);
-    for (const each of beyondNames) {
-      t.throws(() => adaptToClusterVersion(each, under(2)), { code: "conflict", message });
-      t.strictSame(adaptToClusterVersion(each, under(3)), { specs: each, notices: [] });
+    t.strictSame(adaptToClusterVersion(specs, atVersion(1)).notices, []);
+    for (const each of withNewerSettings) {
+      t.throws(() => adaptToClusterVersion(each, atVersion(2)), { code: "conflict", message });
+      t.strictSame(adaptToClusterVersion(each, atVersion(3)), { specs: each, notices: [] });
     }
   },
 );
@@ -67,17 +67,17 @@ t.test(
   async (t) => {
     const notes: string[] = [];
     const sessionWith = (version: string) => {
-      const answer = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
-      const send = async () => ({ status: 200, lines: Readable.from([answer]) });
+      const body = JSON.stringify({ ...statusWith({ hasQuorum: true }), version });
+      const send = async () => ({ status: 200, lines: Readable.from([body]) });
       return quietSession(createApiClient({ send }), { note: (line) => notes.push(line) });
     };
-    t.strictSame(await adaptToDaemon(sessionWith("0.10.0"), named), named);
-    t.strictSame(await adaptToDaemon(sessionWith("0.1.0"), named), servicesOf(""));
+    t.strictSame(await adaptToDaemon(sessionWith("0.10.0"), withDiscovery), withDiscovery);
+    t.strictSame(await adaptToDaemon(sessionWith("0.1.0"), withDiscovery), servicesOf(""));
     t.match(
       notes.join(""),
       /^warning: .* runs Skein 0\.1\.0, so networks and service discovery are ignored.*\n$/,
     );
-    for (const each of beyondNames) {
+    for (const each of withNewerSettings) {
       await t.rejects(adaptToDaemon(sessionWith("0.1.0"), each), {
         message: /Upgrade all nodes/,
       });
@@ -100,17 +100,17 @@ t.test("a 0.1 client receives no field that it would reject", async (t) => {
   const socketPath = join(directory, "api.sock");
   await using _server = await startApiServer({ handlers, socketPath, logger: silentLogger });
   const known = web("x-healthcheck: {http: ':80/'}\ndeploy: {update_config: {order: stop-first}}");
-  const ask = async (route: RouteName) => {
+  const request = async (route: RouteName) => {
     const path = endpoints[route].path.replaceAll(":", "");
     const [response] = await once(get({ socketPath, path }), "response");
     return JSON.parse(await text(response));
   };
   for (const route of ["listServices", "getService", "watchServices"] as const) {
-    t.strictSame([await ask(route)].flat()[0].spec, known, route);
+    t.strictSame([await request(route)].flat()[0].spec, known, route);
   }
-  t.strictSame(await ask("backup"), { services });
+  t.strictSame(await request("backup"), { services });
   services.push(spec);
-  t.match(await ask("backup"), { detail: /default\/web .* Upgrade this client/ });
+  t.match(await request("backup"), { detail: /default\/web .* Upgrade this client/ });
   const client = createApiClient(socketTransport(socketPath));
   const [whole] = await client.call("listServices", { signal: new AbortController().signal });
   t.strictSame(whole?.spec, spec);

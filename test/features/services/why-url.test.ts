@@ -35,10 +35,10 @@ t.test("explainUrl describes how a URL is routed, with a remedy", async (t) => {
     ["https://shop.test/old", false, /--https-port/],
     ["http://a.bücher.test/", false, /no ready replica.* skein why default\/web/],
   ];
-  for (const [url, wanted, explanation] of cases) {
+  for (const [url, expected, explanation] of cases) {
     const { isServed, routes, notes } = explain(url);
     t.match([...routes.map(({ outcome }) => outcome), ...notes].join("\n"), explanation, url);
-    t.equal(isServed, wanted);
+    t.equal(isServed, expected);
   }
 });
 

@@ -2,14 +2,14 @@ import t from "tap";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { planHandlers } from "../../../src/features/services/plan-handlers.ts";
 import { nothingToTakeOver, quietSession } from "../../cli/views.ts";
-import { volumeRig } from "../volumes/volume-rig.ts";
+import { createVolumeFixture } from "../volumes/volume-rig.ts";
 
 t.test("a plan places a service on the node whose data it would adopt", async (t) => {
   const workingDirectory = t.testdir({
     "compose.yaml":
       '{name: blog, services: {db: {image: x, volumes: ["db:/db"]}}, volumes: {db: {}}}',
   });
-  const { world } = await volumeRig(t);
+  const { world } = await createVolumeFixture(t);
   const deps = {
     facts: () => ({
       state: world.state,

@@ -18,9 +18,9 @@ import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { apply, type Command, type Observations } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
-import { valid } from "../../compose/parse.ts";
+import { parseValid } from "../../compose/parse.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
-import { put, stateAfter, verdict, web } from "../../model/state/states.ts";
+import { describeOutcome, put, stateAfter, web } from "../../model/state/states.ts";
 import { writeFiles } from "../file-sync/files.ts";
 
 type Container = Inventory["containers"][number];
@@ -53,9 +53,9 @@ function container(
 }
 
 /** The deploy step, the handlers and the state machine, on two nodes with given inventories. The client is on n1. */
-function setUp(t: Test, engines: Record<string, Partial<Inventory>> = {}, rules = 7) {
+function setUp(t: Test, engines: Record<string, Partial<Inventory>> = {}, clusterVersion = 7) {
   const folder = shortDirectory(t);
-  const state = new Cell(stateAfter({ kind: "raise_rules", rules }));
+  const state = new Cell(stateAfter({ kind: "raise_rules", rules: clusterVersion }));
   const probed: string[] = [];
   const stopped: string[] = [];
   const submit = async (command: Command) => {
@@ -112,7 +112,7 @@ function setUp(t: Test, engines: Record<string, Partial<Inventory>> = {}, rules 
       now: Date.now,
       signal: new AbortController().signal,
     };
-    const { manifest, steps } = await prepareTakeover(context, valid("", files), {
+    const { manifest, steps } = await prepareTakeover(context, parseValid("", files), {
       files,
       isDryRun: false,
       ...flags,
@@ -307,7 +307,7 @@ t.test("a directory in place is kept for other clones until another is chosen", 
   t.strictSame(cloned.specs, specs);
   t.match(cloned.notes, /\.\/data stays \S+ on n1; the files here are not used/);
   t.match(
-    verdict(state.get(), { kind: "alias_storage", namespace: "shop", path: "./data" }),
+    describeOutcome(state.get(), { kind: "alias_storage", namespace: "shop", path: "./data" }),
     /^stale/,
   );
   await t.rejects(up(withData, { from, role: "deploy" }), /Only an admin/);

@@ -4,60 +4,60 @@ import { upgrade } from "../../../src/cli/commands/cluster/upgrade.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { nodeDetail, quietSession, statusWith } from "../../cli/views.ts";
 
-const back = { rollback: true, watch: "0s" };
+const rollbackFlags = { rollback: true, watch: "0s" };
 const installed = (name: string) => ({ name, rules: 3, isInstalled: true });
 
 /** `a` was upgraded from 0.2.0 to 0.3.0; `b` runs its installed version. */
 function cluster(onB: string, overrides: Partial<Session> = {}) {
-  const usual = { staged: [], node: "26", arch: "x64" };
+  const defaults = { staged: [], node: "26", arch: "x64" };
   const current = { name: "0.3.0+1a2b3c4d", rules: 3 };
-  const standings = new Map<string, UpgradeStatus>([
-    ["a", { ...usual, current, previous: installed("0.2.0"), round: 1 }],
-    ["b", { ...usual, current: installed(onB), round: 0 }],
+  const statuses = new Map<string, UpgradeStatus>([
+    ["a", { ...defaults, current, previous: installed("0.2.0"), round: 1 }],
+    ["b", { ...defaults, current: installed(onB), round: 0 }],
   ]);
-  const asked = new Set<string>();
+  const requested = new Set<string>();
   const call = async (
     route: string,
     request: { params: { node: string }; body: UpgradeRequest },
   ) => {
     if (route === "status") return statusWith({ hasQuorum: true });
     if (route === "listNodes") {
-      return [...standings].map(([name, { current }]) =>
+      return [...statuses].map(([name, { current }]) =>
         nodeDetail({ name, version: current.name, status: "ready", role: "leader" }),
       );
     }
-    asked.add(request.body.kind);
+    requested.add(request.body.kind);
     if (request.body.kind === "back")
-      standings.set("a", { ...usual, current: installed("0.2.0"), round: 1 });
-    return standings.get(request.params.node);
+      statuses.set("a", { ...defaults, current: installed("0.2.0"), round: 1 });
+    return statuses.get(request.params.node);
   };
   const notes: string[] = [];
   const client = { call } as unknown as Session["client"];
   const session = quietSession(client, { note: (text) => notes.push(text), ...overrides });
-  return { session, asked, notes };
+  return { session, requested, notes };
 }
 
 t.test(
   "upgrade lists the cluster and its nodes, and changes nothing if the user declines",
   async (t) => {
-    const { session, asked, notes } = cluster("0.2.0", { ask: async () => "n" });
-    await t.rejects(upgrade(session, undefined, back), { code: "interrupted" });
+    const { session, requested, notes } = cluster("0.2.0", { ask: async () => "n" });
+    await t.rejects(upgrade(session, undefined, rollbackFlags), { code: "interrupted" });
     t.match(notes.join(""), /^In cluster .*\nNAME.*\na +0\.3\.0\S+ +0\.2\.0/);
-    t.strictSame([...asked], ["look"]);
-    await upgrade(session, undefined, { ...back, yes: true });
-    t.ok(asked.has("back"));
+    t.strictSame([...requested], ["look"]);
+    await upgrade(session, undefined, { ...rollbackFlags, yes: true });
+    t.ok(requested.has("back"));
   },
 );
 
 t.test("without a terminal, upgrade prints the cluster and does not prompt", async (t) => {
-  const { session, asked, notes } = cluster("0.2.0");
-  await upgrade(session, undefined, back);
+  const { session, requested, notes } = cluster("0.2.0");
+  await upgrade(session, undefined, rollbackFlags);
   t.match(notes[0], /^In cluster /);
-  t.ok(asked.has("back"));
+  t.ok(requested.has("back"));
 });
 
 t.test("a rollback fails if a node cannot be rolled back", async (t) => {
-  const { session, asked } = cluster("0.3.0", { ask: async () => "y" });
-  await t.rejects(upgrade(session, undefined, back), /Cannot roll back b \(0\.3\.0\)/);
-  t.ok(asked.has("back"), "the other nodes are rolled back");
+  const { session, requested } = cluster("0.3.0", { ask: async () => "y" });
+  await t.rejects(upgrade(session, undefined, rollbackFlags), /Cannot roll back b \(0\.3\.0\)/);
+  t.ok(requested.has("back"), "the other nodes are rolled back");
 });

@@ -24,9 +24,9 @@ import { VersionStore } from "../../../src/features/upgrade/io/versions.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
-const manifest = (version: string, rules = 3) =>
-  JSON.stringify({ name: "skein", version, skein: { rules } });
-const saysWell = `echo '{"kind":"well","rulesInForce":3}' >&3; exec sleep 600`;
+const manifest = (version: string, maxSupported = 3) =>
+  JSON.stringify({ name: "skein", version, skein: { rules: maxSupported } });
+const reportsHealthy = `echo '{"kind":"well","rulesInForce":3}' >&3; exec sleep 600`;
 
 async function tarball(files: Readonly<Record<string, string>>): Promise<Buffer> {
   const archive = pack();
@@ -37,14 +37,14 @@ async function tarball(files: Readonly<Record<string, string>>): Promise<Buffer>
 }
 
 /** A node with version 1 installed. Offered versions bring a shell script as their "Node.js". */
-function machine(t: Test, clusterVersion = () => 2) {
+function createNode(t: Test, clusterVersion = () => 2) {
   const home = shortDirectory(t);
   const [installed, data] = [join(home, "1"), join(home, ".local/share/skein")];
   cpSync(join(root, "bin"), join(installed, "bin"), { recursive: true });
   writeFileSync(join(installed, "package.json"), manifest("1"));
   const versions = new VersionStore(data, installed);
   let tarballs: Record<string, Buffer> = {};
-  const desk = new NodeUpgrader({
+  const upgrader = new NodeUpgrader({
     versions,
     read: ({ digest }) => [tarballs[digest] ?? Buffer.of()],
     clusterVersion,
@@ -60,74 +60,74 @@ function machine(t: Test, clusterVersion = () => 2) {
         "bin/node": `#!/bin/sh\n[ "$1" = daemon ] || exec echo ${name}\n${daemon}`,
       }),
     };
-    await desk.handle({
+    await upgrader.handle({
       kind: "stage",
       parcel: { name, package: { digest: "skein", size: 0 }, node: { digest: "node", size: 0 } },
     });
-    await desk.handle({ kind: "switch", name, round: 1, watchMs });
+    await upgrader.handle({ kind: "switch", name, round: 1, watchMs });
   };
-  return { home, data, installed, versions, desk, clock, launch, offer };
+  return { home, data, installed, versions, upgrader, clock, launch, offer };
 }
 
 t.test(
   "a verified version is selected until it is rolled back or another is installed",
   async (t) => {
-    const { installed, versions, desk, launch, offer } = machine(t);
+    const { installed, versions, upgrader, launch, offer } = createNode(t);
     const names = ["2", "3", "4", "5"].map((name) => `${name}+1a2b3c4d`);
     for (const name of names) {
-      await offer(name, saysWell);
+      await offer(name, reportsHealthy);
       t.equal(await launch(), join(versions.directory, name));
     }
     t.strictSame(versions.staged(), names.slice(1));
-    await desk.handle({ kind: "back", watchMs: 0 });
+    await upgrader.handle({ kind: "back", watchMs: 0 });
     t.equal(await launch(), join(versions.directory, "4+1a2b3c4d"));
-    await t.rejects(desk.handle({ kind: "back", watchMs: 0 }), /no upgrade to roll back/);
+    await t.rejects(upgrader.handle({ kind: "back", watchMs: 0 }), /no upgrade to roll back/);
     writeFileSync(join(installed, "package.json"), manifest("9"));
     t.equal(await launch(), installed);
   },
 );
 
 t.test("a crash, a hang and a power loss each revert to the previous version", async (t) => {
-  const { installed, versions, desk, clock, launch, offer } = machine(t);
+  const { installed, versions, upgrader, clock, launch, offer } = createNode(t);
   await offer("2", "exit 3");
   t.equal(await launch(), installed);
-  t.equal(desk.status().failure, "it exited with status 3");
+  t.equal(upgrader.status().failure, "it exited with status 3");
 
   await offer("3", "trap '' TERM; exec sleep 600");
   const launching = launch();
   const midway = versions.read();
   await clock.advance(40_000);
   t.equal(await launching, installed);
-  t.match(desk.status().failure, /did not rejoin the cluster within 30 s/);
+  t.match(upgrader.status().failure, /did not rejoin the cluster within 30 s/);
 
   versions.write(midway);
   t.equal(await launch(), installed);
-  t.match(desk.status().failure, /went down during verification/);
+  t.match(upgrader.status().failure, /went down during verification/);
 });
 
 t.test(
   "a hang after startup fails verification in 20 s, however long the watch period",
   async (t) => {
-    const { home, installed, desk, clock, launch, offer } = machine(t);
-    const words = `printf '{"kind":"started"}\\n{"kind":"alive"}\\n' >&3`;
-    await offer("2", `${words}; touch ${home}/ready; exec sleep 600`, {}, 3_600_000);
+    const { home, installed, upgrader, clock, launch, offer } = createNode(t);
+    const messages = `printf '{"kind":"started"}\\n{"kind":"alive"}\\n' >&3`;
+    await offer("2", `${messages}; touch ${home}/ready; exec sleep 600`, {}, 3_600_000);
     const launching = launch();
     while (!existsSync(join(home, "ready"))) await sleep(5);
     // Two event loop turns drain the pipe.
     await sleep(1).then(() => sleep(1));
     await clock.advance(27_000);
     t.equal(await launching, installed);
-    t.equal(desk.status().failure, "it stopped responding");
+    t.equal(upgrader.status().failure, "it stopped responding");
   },
 );
 
 t.test("pruning keeps directories that no upgrade created", async (t) => {
-  const { versions, offer } = machine(t);
+  const { versions, offer } = createNode(t);
   const others = ["0.3.0", "1+1a2b3c4d", "draft-letter", "photos"];
   for (const name of [...others, "skein-draft-a1B2c3"])
     mkdirSync(join(versions.directory, name), { recursive: true, mode: 0o700 });
   writeFileSync(join(versions.directory, "0.3.0/package.json"), manifest("0.3.0"));
-  await offer("2", saysWell);
+  await offer("2", reportsHealthy);
   t.strictSame(readdirSync(versions.directory).sort(), [...others, "2", "state.json"].sort());
 });
 
@@ -137,19 +137,19 @@ t.test(
   "a directory that other users can modify is rejected before any change",
   { ...asRoot },
   async (t) => {
-    const { home, data, versions, desk, offer } = machine(t);
+    const { home, data, versions, upgrader, offer } = createNode(t);
     mkdirSync(data, { recursive: true, mode: 0o700 });
     chownSync(data, 4711, 4711);
-    await t.rejects(offer("2", saysWell), /skein belongs to user 4711/);
+    await t.rejects(offer("2", reportsHealthy), /skein belongs to user 4711/);
     t.strictSame(readdirSync(data), []);
     chownSync(data, 0, 0);
-    await offer("2", saysWell);
+    await offer("2", reportsHealthy);
     const inside = ["", "state.json", "2"].map((name) => join(versions.directory, name));
     for (const path of [home, data, ...inside]) {
       const { mode } = statSync(path);
       for (const bit of [0o020, 0o002]) {
         chmodSync(path, mode | bit);
-        await t.rejects(desk.handle({ kind: "switch", name: "2", round: 1, watchMs: 0 }), {
+        await t.rejects(upgrader.handle({ kind: "switch", name: "2", round: 1, watchMs: 0 }), {
           message: new RegExp(`: ${RegExp.escape(path)} is writable by other users`),
         });
       }
@@ -159,8 +159,8 @@ t.test(
 );
 
 t.test("no daemon is launched from such a directory until its permissions are fixed", async (t) => {
-  const { data, installed, versions, launch, offer } = machine(t);
-  await offer("2", `[ -z "$SKEIN_TRIAL_1" ] && exec echo upgraded\n${saysWell}`);
+  const { data, installed, versions, launch, offer } = createNode(t);
+  await offer("2", `[ -z "$SKEIN_TRIAL_1" ] && exec echo upgraded\n${reportsHealthy}`);
   await launch();
   const module = JSON.stringify(join(root, "src/features/upgrade/io/launch-daemon.ts"));
   const code = `await (await import(${module})).launchDaemon(process.argv[1], ["daemon"])`;
@@ -183,7 +183,7 @@ t.test("no daemon is launched from such a directory until its permissions are fi
 });
 
 t.test("an unusable package leaves no files behind", async (t) => {
-  const { versions, offer } = machine(t);
+  const { versions, offer } = createNode(t);
   await t.rejects(
     offer("2", "", { "bin/skein": "#!/bin/sh\necho boom >&2; exit 1" }),
     /--version failed \(boom\)/,
@@ -194,12 +194,12 @@ t.test("an unusable package leaves no files behind", async (t) => {
 });
 
 t.test("the upgrade lock excludes others until it is released or expires", async (t) => {
-  const { versions, desk } = machine(t);
-  const claim = (run: string) => desk.handle({ kind: "claim", run, by: run });
+  const { versions, upgrader } = createNode(t);
+  const claim = (run: string) => upgrader.handle({ kind: "claim", run, by: run });
   await claim("ann");
-  await desk.handle({ kind: "release", run: "bob" });
+  await upgrader.handle({ kind: "release", run: "bob" });
   await t.rejects(claim("bob"), /in progress, started by ann/);
-  await desk.handle({ kind: "release", run: "ann" });
+  await upgrader.handle({ kind: "release", run: "ann" });
   await claim("bob");
   utimesSync(join(versions.directory, "claim"), 0, 0);
   await t.resolves(claim("ann"));
@@ -209,23 +209,23 @@ t.test(
   "the CLI delegates to the upgraded version, unless another user can modify its directory",
   { ...asRoot },
   async (t) => {
-    const { home, data, installed, versions, launch, offer } = machine(t);
-    await offer("2", saysWell);
+    const { home, data, installed, versions, launch, offer } = createNode(t);
+    await offer("2", reportsHealthy);
     await launch();
     versions.finalize();
     let env: NodeJS.ProcessEnv = { ...process.env, HOME: home };
-    const ask = () =>
+    const cliVersion = () =>
       execFileSync(join(installed, "bin/skein"), ["-V"], { env, stdio: "pipe" }).toString();
-    t.equal(ask(), "2\n");
+    t.equal(cliVersion(), "2\n");
     env = { ...process.env, HOME: installed, SKEIN_DATA_DIR: data };
-    t.equal(ask(), "2\n", "also with a custom data directory");
+    t.equal(cliVersion(), "2\n", "also with a custom data directory");
     for (const path of [data, versions.directory, join(versions.directory, "2")]) {
       chmodSync(path, 0o770);
-      t.throws(ask, /installed without being built/);
+      t.throws(cliVersion, /installed without being built/);
       chmodSync(path, 0o700);
     }
     chownSync(data, 4711, 4711);
-    t.throws(ask, /installed without being built/);
+    t.throws(cliVersion, /installed without being built/);
   },
 );
 
@@ -236,7 +236,7 @@ t.test(
       [2, 3],
       [5, 5],
     ]) {
-      const { home, desk, launch, offer } = machine(t);
+      const { home, upgrader, launch, offer } = createNode(t);
       const daemon = `echo "$SKEIN_TRIAL_1" >${home}/terms; echo '${JSON.stringify({ kind: "well", rulesInForce })}' >&3; exec sleep 600`;
       await offer("2", daemon, { "package.json": manifest("2", 8) }, 1_234);
       await launch();
@@ -244,7 +244,7 @@ t.test(
         watchMs: 1_234,
         rules: 3,
       });
-      t.has(desk.status(), {
+      t.has(upgrader.status(), {
         current: { name: "2", rules: 8 },
         previous: { name: "1", rules: previous },
       });
@@ -255,9 +255,12 @@ t.test(
 t.test(
   "a node does not roll back to a package that lacks the current cluster version",
   async (t) => {
-    const { desk, launch, offer } = machine(t, () => 4);
-    await offer("2", saysWell, { "package.json": manifest("2", 8) });
+    const { upgrader, launch, offer } = createNode(t, () => 4);
+    await offer("2", reportsHealthy, { "package.json": manifest("2", 8) });
     await launch();
-    await t.rejects(desk.handle({ kind: "back", watchMs: 0 }), /versions up to 3.*in version 4/);
+    await t.rejects(
+      upgrader.handle({ kind: "back", watchMs: 0 }),
+      /versions up to 3.*in version 4/,
+    );
   },
 );

@@ -12,13 +12,13 @@ import {
 import { readPackageVersion } from "../../../src/features/upgrade/io/versions.ts";
 import { maxClusterVersion } from "../../../src/model/state/index.ts";
 
-const version = (name: string, rules = 3) => ({ name, rules });
-const told = (moves: readonly VersionChange<UpgradeCandidate>[]) =>
-  moves.map(({ node: machine, to }) => `${machine.name} ${to.name}`);
+const version = (name: string, maxSupported = 3) => ({ name, rules: maxSupported });
+const describe = (changes: readonly VersionChange<UpgradeCandidate>[]) =>
+  changes.map(({ node: candidate, to }) => `${candidate.name} ${to.name}`);
 
-function machine(name: string, more: Partial<UpgradeStatus> = {}): UpgradeCandidate {
-  const usual = { current: version("2"), previous: version("1"), round: 1, rulesInForce: 3 };
-  return { name, status: { ...usual, staged: [], node: "26", arch: "x64", ...more } };
+function candidate(name: string, more: Partial<UpgradeStatus> = {}): UpgradeCandidate {
+  const defaults = { current: version("2"), previous: version("1"), round: 1, rulesInForce: 3 };
+  return { name, status: { ...defaults, staged: [], node: "26", arch: "x64", ...more } };
 }
 
 t.test("package.json declares the highest supported cluster version", async (t) => {
@@ -29,14 +29,17 @@ t.test(
   "an interrupted upgrade can be resumed, or rolled back on the nodes that it reached",
   async (t) => {
     const halfway = [
-      machine("a", { current: version("3"), previous: version("2"), round: 2 }),
-      machine("b"),
+      candidate("a", { current: version("3"), previous: version("2"), round: 2 }),
+      candidate("b"),
     ];
-    const { changes: moves, round } = planUpgrade(halfway, version("3"));
-    t.strictSame([told(moves), round], [["b 3"], 2]);
+    const { changes, round } = planUpgrade(halfway, version("3"));
+    t.strictSame([describe(changes), round], [["b 3"], 2]);
     t.equal(planUpgrade(halfway, version("4")).round, 3);
-    t.strictSame(told(planRollback(halfway)), ["a 2"]);
-    t.strictSame(planRollback([machine("a", { previous: undefined, round: 2 }), machine("b")]), []);
+    t.strictSame(describe(planRollback(halfway)), ["a 2"]);
+    t.strictSame(
+      planRollback([candidate("a", { previous: undefined, round: 2 }), candidate("b")]),
+      [],
+    );
   },
 );
 
@@ -44,10 +47,10 @@ t.test(
   "neither an upgrade nor a rollback targets a package that lacks the cluster version",
   async (t) => {
     t.throws(
-      () => planRollback([machine("a", { rulesInForce: 4 })]),
+      () => planRollback([candidate("a", { rulesInForce: 4 })]),
       /Cannot downgrade to 1.*version 4/,
     );
-    t.throws(() => planUpgrade([machine("a")], version("9", 2)), /Cannot downgrade to 9/);
+    t.throws(() => planUpgrade([candidate("a")], version("9", 2)), /Cannot downgrade to 9/);
   },
 );
 
@@ -60,11 +63,11 @@ t.test(
       status: "ready",
       isSelf: false,
     }));
-    const { changes: moves } = planUpgrade(
-      members.map(({ name }) => machine(name)),
+    const { changes } = planUpgrade(
+      members.map(({ name }) => candidate(name)),
       version("3"),
     );
-    t.strictSame(told(sortForUpgrade(moves, members)), ["follower 3", "voter 3", "leader 3"]);
+    t.strictSame(describe(sortForUpgrade(changes, members)), ["follower 3", "voter 3", "leader 3"]);
     t.equal(findUpgradeBlocker(members), undefined);
     t.match(findUpgradeBlocker(members.slice(1)), /no leader/);
     t.match(

@@ -5,11 +5,16 @@ import { nodeDetail, quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
 
 /** `b` is down for the first two polls. */
-function cluster(ofB: { isUpgrading?: boolean }) {
-  let looks = 0;
+function cluster(overrides: { isUpgrading?: boolean }) {
+  let polls = 0;
   const call = async () => [
     nodeDetail({ name: "a", status: "ready", role: "leader" }),
-    nodeDetail({ name: "b", status: ++looks > 2 ? "ready" : "failed", role: "voter", ...ofB }),
+    nodeDetail({
+      name: "b",
+      status: ++polls > 2 ? "ready" : "failed",
+      role: "voter",
+      ...overrides,
+    }),
   ];
   const notes: string[] = [];
   const client = { call } as unknown as Session["client"];

@@ -4,30 +4,30 @@ import { planPrune } from "../../../src/features/volumes/deletion.ts";
 import { codeOf, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { template } from "../../builders.ts";
 import { web } from "../../scheduler/world.ts";
-import { mount, one, operationsOn, type Rig } from "./operations.ts";
-import { archiveOf, volumeRig } from "./volume-rig.ts";
+import { mount, one, operationsOn, type VolumeFixture } from "./operations.ts";
+import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
 
 t.setTimeout(120_000);
 
 const backup = await archiveOf("backup");
 
-const operations: Readonly<Record<string, (rig: Rig) => Promise<unknown>>> = {
-  export: (rig) => operationsOn(rig).export({ stop: true }),
-  "copy from a to b": (rig) => operationsOn(rig).copy({ from: "a", replace: true }),
-  import: (rig) => operationsOn(rig).import(backup),
-  "rm on a": (rig) => operationsOn(rig).remove("a"),
-  prune: async (rig) => {
-    const { deleted } = planPrune(await operationsOn(rig).list(), { isUnattended: false });
+const operations: Readonly<Record<string, (fixture: VolumeFixture) => Promise<unknown>>> = {
+  export: (fixture) => operationsOn(fixture).export({ stop: true }),
+  "copy from a to b": (fixture) => operationsOn(fixture).copy({ from: "a", replace: true }),
+  import: (fixture) => operationsOn(fixture).import(backup),
+  "rm on a": (fixture) => operationsOn(fixture).remove("a"),
+  prune: async (fixture) => {
+    const { deleted } = planPrune(await operationsOn(fixture).list(), { isUnattended: false });
     if (deleted.length === 0) throw Object.assign(new Error("nothing to remove"), { code: "none" });
-    for (const { name, node } of deleted) await operationsOn(rig, name).remove(node);
+    for (const { name, node } of deleted) await operationsOn(fixture, name).remove(node);
   },
 };
 
 /** Each changes the fixture, in which `shop/web` starts out on `a`. */
-const faults: Readonly<Record<string, (rig: Rig) => unknown>> = {
+const faults: Readonly<Record<string, (fixture: VolumeFixture) => unknown>> = {
   healthy: () => undefined,
   down: ({ world }) => world.submit({ kind: "remove_services", services: [web] }),
-  moved: (rig) => operationsOn(rig).copy(),
+  moved: (fixture) => operationsOn(fixture).copy(),
   reset: ({ world, b }) => world.submit({ kind: "reset_storage", name: "data", nodes: [b.id] }),
   stopped: ({ world }) => world.scale(0),
   locked: ({ world, a, b }) => {
@@ -41,11 +41,16 @@ const faults: Readonly<Record<string, (rig: Rig) => unknown>> = {
     world.setMember("d", "alive");
     world.submit({ kind: "lock_volumes", lock });
   },
-  missing: async (rig) => {
-    await rig.a.store.remove("data", rig);
-    rig.world.submit({ kind: "mark_storage", name: "data", nodeId: rig.a.id, isMissing: true });
+  missing: async (fixture) => {
+    await fixture.a.store.remove("data", fixture);
+    fixture.world.submit({
+      kind: "mark_storage",
+      name: "data",
+      nodeId: fixture.a.id,
+      isMissing: true,
+    });
   },
-  recreated: (rig) => rig.a.store.create({ name: "data" }, rig),
+  recreated: (fixture) => fixture.a.store.create({ name: "data" }, fixture),
   "foreign container": ({ a }) => {
     a.store.users = async () => [
       {
@@ -115,11 +120,11 @@ const other = serviceKey("shop", "other");
 for (const [state = "", ...expected] of rows) {
   t.test(`volume operations: ${state}`, async (t) => {
     for (const [i, operation] of columns.entries()) {
-      const rig = await volumeRig(t);
-      const { a, b, c, world, settle } = rig;
+      const fixture = await createVolumeFixture(t);
+      const { a, b, c, world, settle } = fixture;
       const nodes = [a, b, c];
       for (const { store, files } of nodes) {
-        await store.create({ name: "data2" }, rig);
+        await store.create({ name: "data2" }, fixture);
         files.set("data2", await archiveOf("bystander"));
       }
       world.put({
@@ -129,7 +134,7 @@ for (const [state = "", ...expected] of rows) {
       });
       settle();
       for (const fault of state.split(", ")) {
-        await faults[fault]?.(rig);
+        await faults[fault]?.(fixture);
         settle();
       }
       const bystander = () => [
@@ -138,12 +143,12 @@ for (const [state = "", ...expected] of rows) {
         world.state.volumeLocks,
       ];
       const data = async () => [
-        await operationsOn(rig).list(),
+        await operationsOn(fixture).list(),
         nodes.map(({ files }) => [...files]),
       ];
       const before = { bystander: bystander(), data: await data() };
 
-      const outcome = await operations[operation]?.(rig).then(
+      const outcome = await operations[operation]?.(fixture).then(
         () => `ok:${Object.keys(world.perNode())}`,
         codeOf,
       );

@@ -9,7 +9,7 @@ import { findReplacedNode } from "../../../src/features/volumes/import-effect.ts
 import { ArchiveInventory } from "../../../src/features/volumes/io/inventory.ts";
 import { storageLeftOn } from "../../../src/model/state/index.ts";
 import { operationsOn, tarOf } from "./operations.ts";
-import { archiveOf, volumeRig } from "./volume-rig.ts";
+import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
 
 const backup = await archiveOf("backup");
 
@@ -17,17 +17,17 @@ for (const to of ["b", "c"]) {
   t.test(
     `a backup imported on ${to} while the data's node is down is used once that node is removed`,
     async (t) => {
-      const rig = await volumeRig(t);
-      const { a, world, settle } = rig;
+      const fixture = await createVolumeFixture(t);
+      const { a, world, settle } = fixture;
       // A failed node's daemon does not report that it still has the data.
       await a[Symbol.asyncDispose]();
       world.setMember("a", "failed");
       settle();
       t.match(
-        await operationsOn(rig).import(backup, { node: to }),
+        await operationsOn(fixture).import(backup, { node: to }),
         /not used yet.*node rm --force a$/,
       );
-      const views = await operationsOn(rig).list();
+      const views = await operationsOn(fixture).list();
       t.match(planPrune(views, { isUnattended: false }).spared[0]?.why, /imported backup/);
       t.match(removalRefusal(views, { hasNode: false }), `add --node ${to}`);
       const storage = storageLeftOn(world.state, [a.id]);
@@ -43,7 +43,7 @@ for (const to of ["b", "c"]) {
 }
 
 t.test("no import stands in for a node before the cluster has storage records", async (t) => {
-  const { a, b, world } = await volumeRig(t);
+  const { a, b, world } = await createVolumeFixture(t);
   world.setMember("a", "failed");
   t.equal(findReplacedNode(world, "data", b.id), a.id);
   const { storage: _, ...rest } = world.state;
@@ -52,7 +52,7 @@ t.test("no import stands in for a node before the cluster has storage records", 
 });
 
 t.test("an import that no service will use says so", async (t) => {
-  const api = operationsOn(await volumeRig(t));
+  const api = operationsOn(await createVolumeFixture(t));
   t.match(
     await api.import(backup, { node: "b" }),
     /no service will use.*adopt data --node b --from a$/,
@@ -61,32 +61,32 @@ t.test("an import that no service will use says so", async (t) => {
 });
 
 t.test("an empty or wrong archive does not replace data silently", async (t) => {
-  const rig = await volumeRig(t);
-  const api = operationsOn(rig);
+  const fixture = await createVolumeFixture(t);
+  const api = operationsOn(fixture);
   await t.rejects(api.import(await tarOf({})), /has no files.*--force/);
   await t.rejects(api.import(await tarOf({}), { node: "b" }), /has no files/);
   await t.rejects(api.import(await tarOf({ "data/file": "x" })), /one level too deep, in data\//);
-  t.match(String(rig.a.files.get("data")), "original");
+  t.match(String(fixture.a.files.get("data")), "original");
   t.match(await api.import(await tarOf({ unrelated: "x" })), /none of the files/);
   await api.import(await tarOf({}), { force: true });
-  t.notMatch(String(rig.a.files.get("data")), "unrelated");
+  t.notMatch(String(fixture.a.files.get("data")), "unrelated");
 });
 
 t.test("an import into a new volume is read back", async (t) => {
-  const rig = await volumeRig(t);
-  rig.c.hooks.onWrite = () => archiveOf("backuq");
-  await t.rejects(operationsOn(rig, "new").import(backup), /did not store "file"/);
-  t.strictSame(await rig.c.store.list(rig), []);
+  const fixture = await createVolumeFixture(t);
+  fixture.c.hooks.onWrite = () => archiveOf("backuq");
+  await t.rejects(operationsOn(fixture, "new").import(backup), /did not store "file"/);
+  t.strictSame(await fixture.c.store.list(fixture), []);
 });
 
 t.test("a volume stays incomplete if its removal failed after it had deleted files", async (t) => {
-  const rig = await volumeRig(t);
-  rig.a.store.remove = async (name) => {
-    rig.a.files.delete(name);
+  const fixture = await createVolumeFixture(t);
+  fixture.a.store.remove = async (name) => {
+    fixture.a.files.delete(name);
     if (name === "data") throw new Error("input/output error");
   };
-  await t.rejects(operationsOn(rig).import(backup), /input\/output/);
-  t.equal((await operationsOn(rig).list())[0]?.status, "incomplete");
+  await t.rejects(operationsOn(fixture).import(backup), /input\/output/);
+  t.equal((await operationsOn(fixture).list())[0]?.status, "incomplete");
 });
 
 t.test("an inventory ignores order, path spelling and the direction of hard links", async (t) => {

@@ -1,9 +1,9 @@
 import { buffer } from "node:stream/consumers";
 import { pack } from "tar-stream";
 import type { MountSpec } from "../../../src/model/spec/index.ts";
-import type { volumeRig } from "./volume-rig.ts";
+import type { createVolumeFixture } from "./volume-rig.ts";
 
-export type Rig = Awaited<ReturnType<typeof volumeRig>>;
+export type VolumeFixture = Awaited<ReturnType<typeof createVolumeFixture>>;
 
 export const one = { kind: "replicated", replicas: 1 } as const;
 
@@ -24,7 +24,7 @@ export function tarOf(files: Readonly<Record<string, string>>): Promise<Buffer> 
 }
 
 /** The volume API as node `c` serves it. */
-export function operationsOn({ c: { handlers }, members, signal }: Rig, volume = "data") {
+export function operationsOn({ c: { handlers }, members, signal }: VolumeFixture, volume = "data") {
   const request = { params: { volume }, query: {}, body: undefined, author: "test", signal };
   return {
     list: async () => {

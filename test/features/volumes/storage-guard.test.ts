@@ -5,14 +5,14 @@ import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
 import { task, template } from "../../builders.ts";
-import { World } from "../../scheduler/world.ts";
-import { archiveOf, volumeRig } from "./volume-rig.ts";
+import { FakeCluster } from "../../scheduler/world.ts";
+import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
 
 const self = nodeId("a");
 
 /** `shop/web` mounts `data` and has no task. `reconcile` runs the guard of `a` on a probe result. */
 function setUp() {
-  const world = new World(["a"]);
+  const world = new FakeCluster(["a"]);
   const mounts = [{ kind: "volume", source: "data", target: "/a", readOnly: false } as const];
   world.put({ mode: { kind: "replicated", replicas: 1 }, template: template({ mounts }) });
   const reconcile = (found: StorageState) =>
@@ -65,7 +65,7 @@ t.test("a node does not take another replica's new volume for its former data", 
 });
 
 t.test("after a reset, anonymous volumes get new names", async (t) => {
-  const { a, world, settle, signal } = await volumeRig(t);
+  const { a, world, settle, signal } = await createVolumeFixture(t);
   const owner = async () => {
     const [{ id: taskId } = task()] = world.running();
     const request = { taskId, name: "web", labels: {}, template: template(), volumeOwner: "web.1" };
@@ -78,7 +78,7 @@ t.test("after a reset, anonymous volumes get new names", async (t) => {
 });
 
 t.test("a copy does not replace data that was moved to its target while it planned", async (t) => {
-  const { a, b, c, world, settle, signal } = await volumeRig(t);
+  const { a, b, c, world, settle, signal } = await createVolumeFixture(t);
   await b.store.create({ name: "data" }, { signal });
   b.files.set("data", await archiveOf("newer"));
   const submit = world.submit.bind(world);
@@ -98,7 +98,7 @@ t.test("a copy does not replace data that was moved to its target while it plann
 t.test(
   "a copy does not leave a volume behind that its service has just begun to use",
   async (t) => {
-    const { a, c, world, settle, signal } = await volumeRig(t);
+    const { a, c, world, settle, signal } = await createVolumeFixture(t);
     const request = { params: { volume: "data" }, query: {}, author: "test", signal };
     const copy = async () => {
       for await (const { step } of c.handlers.copyVolume.handle({

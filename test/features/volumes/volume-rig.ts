@@ -9,7 +9,7 @@ import type { MountSpec, ServiceSpec } from "../../../src/model/spec/index.ts";
 import { apply } from "../../../src/model/state/index.ts";
 import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
 import { template } from "../../builders.ts";
-import { World } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/world.ts";
 import { threeMembers } from "../../transport/blobs/members.ts";
 
 export function archiveOf(text: string): Promise<Buffer> {
@@ -22,15 +22,15 @@ export function archiveOf(text: string): Promise<Buffer> {
 /**
  * Three nodes under the real scheduler. `shop/web` runs on the leader `a`, with the volume `data`.
  */
-export async function volumeRig(
+export async function createVolumeFixture(
   t: Test,
   spec: Partial<ServiceSpec> = {},
   clock: Clock = systemClock,
-  madeAtMs?: number,
+  createdAtMs?: number,
 ) {
   const { hub, signal, ...members } = await threeMembers(t);
-  const world = new World(["a", "b", "c"]);
-  world.now = madeAtMs ?? world.now;
+  const world = new FakeCluster(["a", "b", "c"]);
+  world.now = createdAtMs ?? world.now;
   const mounts: MountSpec[] = [
     { kind: "volume", source: "data", target: "/data", readOnly: false },
   ];
@@ -75,6 +75,7 @@ export async function volumeRig(
     return { id, filled, ...engine, ...running };
   }
   const [a, b, c] = [start(members.a), start(members.b), start(members.c)];
-  const told = (count: number) => whenCell(events, (all) => all.length >= count, { signal });
-  return { a, b, c, members, hub, world, settle, told, signal };
+  const waitForEvents = (count: number) =>
+    whenCell(events, (all) => all.length >= count, { signal });
+  return { a, b, c, members, hub, world, settle, waitForEvents, signal };
 }

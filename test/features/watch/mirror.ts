@@ -1,20 +1,20 @@
 import type { WatchDocument } from "../../../src/api/contract/index.ts";
 
-const listed = ["attention", "services", "tasks", "nodes", "intents", "events"] as const;
-type Listed = (typeof listed)[number];
-type Row<Topic extends Listed> = NonNullable<WatchDocument[Topic]>["put"][number];
+const listTopics = ["attention", "services", "tasks", "nodes", "intents", "events"] as const;
+type ListTopic = (typeof listTopics)[number];
+type Row<Topic extends ListTopic> = NonNullable<WatchDocument[Topic]>["put"][number];
 
 /** A minimal watch client, which applies documents to its rows. */
 export class Mirror {
   index: string | undefined;
   #cluster: WatchDocument["cluster"];
-  readonly #rows = new Map<Listed, Map<string, { readonly id: string }>>();
+  readonly #rows = new Map<ListTopic, Map<string, { readonly id: string }>>();
 
-  take(document: WatchDocument): this {
+  apply(document: WatchDocument): this {
     if (document.kind === "snapshot") this.#rows.clear();
     this.index = document.index;
     this.#cluster = document.cluster ?? this.#cluster;
-    for (const topic of listed) {
+    for (const topic of listTopics) {
       const rows = this.#rows.getOrInsert(topic, new Map());
       for (const id of document[topic]?.gone ?? []) rows.delete(id);
       for (const row of document[topic]?.put ?? []) rows.set(row.id, row);
@@ -23,13 +23,13 @@ export class Mirror {
   }
 
   /** Sorted by id. */
-  rows<Topic extends Listed>(topic: Topic): readonly Row<Topic>[] {
+  rows<Topic extends ListTopic>(topic: Topic): readonly Row<Topic>[] {
     const rows = [...(this.#rows.get(topic)?.values() ?? [])];
     return rows.sort((a, b) => (a.id < b.id ? -1 : 1)) as Row<Topic>[];
   }
 
   get all(): object {
-    const topics = listed.map((topic) => [topic, this.rows(topic)]);
+    const topics = listTopics.map((topic) => [topic, this.rows(topic)]);
     return { cluster: this.#cluster, ...Object.fromEntries(topics) };
   }
 }

@@ -14,44 +14,44 @@ import { listServiceChanges } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
-import { World } from "../../scheduler/world.ts";
-import { leading } from "../alerts/looking.ts";
+import { FakeCluster } from "../../scheduler/world.ts";
+import { leaderStatus } from "../alerts/looking.ts";
 import { Mirror } from "./mirror.ts";
 
-type Asking = Partial<Omit<Parameters<WatchService["watch"]>[0], "signal">>;
+type Request = Partial<Omit<Parameters<WatchService["watch"]>[0], "signal">>;
 
 /** A node's watch service over the scheduler's cluster model. */
-class Rig {
-  readonly world: World;
+class WatchHarness {
+  readonly world: FakeCluster;
   readonly clock: VirtualClock;
-  readonly live: WatchService;
+  readonly service: WatchService;
   readonly events = new Cell<readonly EventView[]>([]);
   warnings: readonly string[] = [];
-  looks = 0;
+  refreshes = 0;
   followers = 0;
   readonly #observations: Cell<Observations>;
   readonly #seed: number;
 
   constructor(seed = 1, backlog?: number) {
     const behaviourOf = (image: string) => (image === "bad" ? "fails" : "serves");
-    this.world = new World(["n1", "n2", "n3"], { seed, behaviourOf });
+    this.world = new FakeCluster(["n1", "n2", "n3"], { seed, behaviourOf });
     this.clock = new VirtualClock(this.world.now);
     this.#observations = new Cell(this.world.observations);
     this.#seed = seed;
-    this.live = this.newLive(backlog);
+    this.service = this.createService(backlog);
   }
 
   get facts(): ClusterFacts {
     const known = { state: this.world.state, observations: this.#observations.get() };
-    const own = { self: nodeId("n1"), version: "1", log: leading, pending: new Map() };
+    const own = { self: nodeId("n1"), version: "1", log: leaderStatus, pending: new Map() };
     return { ...known, ...own, nowMs: this.clock.now() };
   }
 
-  newLive(backlog?: number): WatchService {
+  createService(backlog?: number): WatchService {
     return new WatchService({
       backend: {
         facts: () => {
-          this.looks += 1;
+          this.refreshes += 1;
           return this.facts;
         },
         intents: { views: () => [] },
@@ -66,7 +66,7 @@ class Rig {
       }),
       ...(backlog !== undefined && { backlog }),
       clock: this.clock,
-      random: seededRandom(this.#seed + this.looks),
+      random: seededRandom(this.#seed + this.refreshes),
       logger: silentLogger,
       signal: new AbortController().signal,
     });
@@ -84,24 +84,30 @@ class Rig {
     await this.clock.advance(ms);
   }
 
-  happen(namespace: string | null, reason = "Placed"): void {
+  emitEvent(namespace: string | null, reason = "Placed"): void {
     const id = String(this.events.get().length).padStart(4, "0");
-    const place = { object: "cluster", objectId: null, service: null, node: null, revision: null };
+    const subject = {
+      object: "cluster",
+      objectId: null,
+      service: null,
+      node: null,
+      revision: null,
+    };
     const fields = { type: "Normal", reason, message: "", index: 1, isAgreed: true } as const;
-    const event = { id, time: formatIsoTime(this.clock.now()), namespace, ...place, ...fields };
+    const event = { id, time: formatIsoTime(this.clock.now()), namespace, ...subject, ...fields };
     this.events.set([...this.events.get(), event]);
   }
 
   /** Opens a subscriber that can be paused and closed. */
-  open(asking: Asking = {}, mirror = new Mirror(), live = this.live) {
+  open(request: Request = {}, mirror = new Mirror(), service = this.service) {
     const closing = new AbortController();
     const documents: WatchDocument[] = [];
     let held: PromiseWithResolvers<void> | undefined;
-    const query = { ...asking.query, after: mirror.index };
+    const query = { ...request.query, after: mirror.index };
     const reading = (async () => {
-      for await (const each of live.watch({ ...asking, query, signal: closing.signal })) {
+      for await (const each of service.watch({ ...request, query, signal: closing.signal })) {
         documents.push(watchDocumentSchema.parse(JSON.parse(JSON.stringify(each))));
-        mirror.take(each);
+        mirror.apply(each);
         await held?.promise;
       }
     })();
@@ -122,11 +128,11 @@ class Rig {
 
   async *#follow(signal: AbortSignal) {
     this.followers += 1;
-    let news = Promise.withResolvers<void>();
-    const stop = this.events.subscribe(() => news.resolve());
-    signal.addEventListener("abort", () => news.resolve());
-    for (; !signal.aborted; await news.promise) {
-      news = Promise.withResolvers();
+    let changed = Promise.withResolvers<void>();
+    const stop = this.events.subscribe(() => changed.resolve());
+    signal.addEventListener("abort", () => changed.resolve());
+    for (; !signal.aborted; await changed.promise) {
+      changed = Promise.withResolvers();
       yield { events: [...this.events.get()], unreachable: [], isCut: false };
     }
     stop();
@@ -135,52 +141,53 @@ class Rig {
 }
 
 t.test("the watch sends a snapshot, then only changed and removed rows", async (t) => {
-  const rig = new Rig();
-  rig.world.put({ template: template({ environment: { PASSWORD: "hunter2" } }) });
-  await rig.pass(10_000);
-  const { documents, close } = rig.open();
-  await rig.pass(250);
+  const harness = new WatchHarness();
+  harness.world.put({ template: template({ environment: { PASSWORD: "hunter2" } }) });
+  await harness.pass(10_000);
+  const { documents, close } = harness.open();
+  await harness.pass(250);
   const [snapshot] = documents;
   t.equal(snapshot?.kind, "snapshot");
   t.strictSame([snapshot?.tasks?.put.length, snapshot?.intents], [3, { put: [], gone: [] }]);
   t.notMatch(JSON.stringify(snapshot), /hunter2|"spec"/);
-  const id = rig.world.running()[0]?.id;
-  if (id !== undefined) rig.world.setStatus(id, { restarts: 1 });
-  await rig.pass(500);
+  const id = harness.world.running()[0]?.id;
+  if (id !== undefined) harness.world.setStatus(id, { restarts: 1 });
+  await harness.pass(500);
   const { kind, index: _, time: __, ...parts } = documents[1] ?? {};
   const row = snapshot?.tasks?.put.find((each) => each.id === id);
   t.strictSame([kind, parts], ["changes", { tasks: { put: [{ ...row, restarts: 1 }], gone: [] } }]);
-  rig.world.scale(2);
-  await rig.pass(5_000);
+  harness.world.scale(2);
+  await harness.pass(5_000);
   t.equal(documents.flatMap(({ tasks }) => tasks?.gone ?? []).length, 1);
   await close();
 });
 
 t.test("an event shares a document with the change that caused it", async (t) => {
-  const rig = new Rig();
-  rig.world.put();
-  await rig.pass(10_000);
-  const { documents, close } = rig.open();
-  await rig.clock.advance(10);
-  rig.happen("default", "Restarted");
-  await rig.clock.advance(10);
-  for (const { id } of rig.world.running()) rig.world.setStatus(id, { restarts: 1 });
-  await rig.pass(250);
-  const told = () => documents.map(({ tasks, events }) => [tasks?.put.length, events?.put.length]);
-  t.strictSame(told().slice(1), [[3, 1]]);
-  rig.happen(null, "TokenCreated");
-  await rig.clock.advance(250);
-  t.strictSame(told().slice(2), [[undefined, 1]], "an event alone is sent too");
+  const harness = new WatchHarness();
+  harness.world.put();
+  await harness.pass(10_000);
+  const { documents, close } = harness.open();
+  await harness.clock.advance(10);
+  harness.emitEvent("default", "Restarted");
+  await harness.clock.advance(10);
+  for (const { id } of harness.world.running()) harness.world.setStatus(id, { restarts: 1 });
+  await harness.pass(250);
+  const counts = () =>
+    documents.map(({ tasks, events }) => [tasks?.put.length, events?.put.length]);
+  t.strictSame(counts().slice(1), [[3, 1]]);
+  harness.emitEvent(null, "TokenCreated");
+  await harness.clock.advance(250);
+  t.strictSame(counts().slice(2), [[undefined, 1]], "an event alone is sent too");
   await close();
 });
 
 t.test("a rollback is offered only if there is a revision to restore", async (t) => {
-  const rig = new Rig();
-  const { mirror, close } = rig.open();
+  const harness = new WatchHarness();
+  const { mirror, close } = harness.open();
   const update = { ...serviceSpec().update, failureAction: "rollback" } as const;
   const isOfferedAfter = async (image: string) => {
-    rig.world.put({ template: template({ image }), update });
-    await rig.pass(60_000);
+    harness.world.put({ template: template({ image }), update });
+    await harness.pass(60_000);
     return mirror
       .rows("services")
       .flatMap(listServiceChanges)
@@ -193,12 +200,12 @@ t.test("a rollback is offered only if there is a revision to restore", async (t)
 });
 
 t.test("heartbeats come every ten seconds, even while filtered rows change", async (t) => {
-  const rig = new Rig();
-  const { documents, close } = rig.open({ query: { topics: "services", namespace: "other" } });
-  await rig.pass(250);
+  const harness = new WatchHarness();
+  const { documents, close } = harness.open({ query: { topics: "services", namespace: "other" } });
+  await harness.pass(250);
   for (let replicas = 1; replicas <= 4; replicas += 1) {
-    rig.world.put({ mode: { kind: "replicated", replicas } });
-    await rig.pass(watchHeartbeatMs / 2);
+    harness.world.put({ mode: { kind: "replicated", replicas } });
+    await harness.pass(watchHeartbeatMs / 2);
   }
   t.strictSame(
     documents.map(({ kind, time }) => [kind, Date.parse(time) - 1_000_000]),
@@ -212,92 +219,100 @@ t.test("heartbeats come every ten seconds, even while filtered rows change", asy
 });
 
 t.test("subscribers share one refresh, and none runs without subscribers", async (t) => {
-  const rig = new Rig();
-  rig.world.put();
-  const looksIn = async (ms: number) => {
-    const before = rig.looks;
-    for (let passed = 0; passed < ms; passed += 250) await rig.pass(250);
-    return rig.looks - before;
+  const harness = new WatchHarness();
+  harness.world.put();
+  const countRefreshes = async (ms: number) => {
+    const before = harness.refreshes;
+    for (let passed = 0; passed < ms; passed += 250) await harness.pass(250);
+    return harness.refreshes - before;
   };
-  t.equal(await looksIn(2_000), 0);
-  const readers = [rig.open()];
-  await looksIn(1_000);
-  const forOne = await looksIn(2_000);
-  readers.push(...Array.from({ length: 9 }, () => rig.open()));
-  await looksIn(1_000);
+  t.equal(await countRefreshes(2_000), 0);
+  const subscribers = [harness.open()];
+  await countRefreshes(1_000);
+  const forOne = await countRefreshes(2_000);
+  subscribers.push(...Array.from({ length: 9 }, () => harness.open()));
+  await countRefreshes(1_000);
   t.ok(forOne > 0);
-  t.strictSame([await looksIn(2_000), rig.followers], [forOne, 1]);
-  await Promise.all(readers.map(({ close }) => close()));
-  t.strictSame([await looksIn(2_000), rig.followers], [0, 0]);
+  t.strictSame([await countRefreshes(2_000), harness.followers], [forOne, 1]);
+  await Promise.all(subscribers.map(({ close }) => close()));
+  t.strictSame([await countRefreshes(2_000), harness.followers], [0, 0]);
 });
 
 t.test(
   "the watch resumes from an index in the backlog, and otherwise sends a snapshot",
   async (t) => {
-    const rig = new Rig(1, 10);
-    const visit = async (mirror: Mirror, live = rig.live) => {
-      const { documents, close } = rig.open({}, mirror, live);
-      await rig.pass(250);
+    const harness = new WatchHarness(1, 10);
+    const firstDocumentKind = async (mirror: Mirror, service = harness.service) => {
+      const { documents, close } = harness.open({}, mirror, service);
+      await harness.pass(250);
       await close();
       return documents[0]?.kind;
     };
     const mirror = new Mirror();
-    t.equal(await visit(mirror), "snapshot");
-    t.equal(await visit(mirror), "changes", "responds at once, even without changes");
-    rig.world.put();
-    await rig.pass(5_000);
+    t.equal(await firstDocumentKind(mirror), "snapshot");
+    t.equal(await firstDocumentKind(mirror), "changes", "responds at once, even without changes");
+    harness.world.put();
+    await harness.pass(5_000);
     t.equal(
-      await visit(mirror),
+      await firstDocumentKind(mirror),
       "changes",
       "includes changes made while no subscriber was connected",
     );
     t.equal(mirror.rows("tasks").length, 3);
-    rig.world.scale(20);
-    await rig.pass(5_000);
-    t.equal(await visit(mirror), "snapshot", "more changes than the backlog holds");
-    await rig.clock.advance(feedLingerMs);
-    t.equal(await visit(mirror), "snapshot", "the feed was dropped after its linger time");
-    t.equal(await visit(mirror, rig.newLive()), "snapshot", "another daemon");
+    harness.world.scale(20);
+    await harness.pass(5_000);
+    t.equal(await firstDocumentKind(mirror), "snapshot", "more changes than the backlog holds");
+    await harness.clock.advance(feedLingerMs);
+    t.equal(
+      await firstDocumentKind(mirror),
+      "snapshot",
+      "the feed was dropped after its linger time",
+    );
+    t.equal(await firstDocumentKind(mirror, harness.createService()), "snapshot", "another daemon");
     for (const index of ["", "x", "x.1", `${mirror.index}000`, ".-1"]) {
-      t.equal(await visit(Object.assign(new Mirror(), { index })), "snapshot", `"${index}"`);
+      t.equal(
+        await firstDocumentKind(Object.assign(new Mirror(), { index })),
+        "snapshot",
+        `"${index}"`,
+      );
     }
   },
 );
 
 t.test("a scoped token sees its namespaces, and the node rows that affect them", async (t) => {
-  const rig = new Rig();
+  const harness = new WatchHarness();
   const big = template({ reservations: { cpuMillis: 99_000 } });
   for (const namespace of ["shop", "bank"]) {
-    rig.world.put({ namespace });
-    rig.world.put({ namespace, name: "big", template: big });
+    harness.world.put({ namespace });
+    harness.world.put({ namespace, name: "big", template: big });
   }
-  rig.warnings = ["the separation of bank/web is not enforced"];
-  const kept = rig.open({ within: ["shop"] });
-  const all = rig.open();
-  await rig.pass(5_000);
-  for (const namespace of ["shop", "bank"]) rig.happen(namespace);
-  for (const reason of ["NodeFailed", "TokenCreated"]) rig.happen(null, reason);
-  rig.world.setMember("n3", "failed");
-  await rig.pass(1_000);
+  harness.warnings = ["the separation of bank/web is not enforced"];
+  const scoped = harness.open({ within: ["shop"] });
+  const all = harness.open();
+  await harness.pass(5_000);
+  for (const namespace of ["shop", "bank"]) harness.emitEvent(namespace);
+  for (const reason of ["NodeFailed", "TokenCreated"]) harness.emitEvent(null, reason);
+  harness.world.setMember("n3", "failed");
+  await harness.pass(1_000);
   const ids = ["node/n3:node_lost", "service/shop/big:no_place"];
   const { signal } = new AbortController();
-  const listed = await rig.live.listAlerts({ query: {}, within: ["shop"], signal });
-  t.strictSame(listed, kept.mirror.rows("attention"));
+  const listed = await harness.service.listAlerts({ query: {}, within: ["shop"], signal });
+  t.strictSame(listed, scoped.mirror.rows("attention"));
   t.strictSame(
     listed.map(({ id }) => id),
     ids,
   );
   const banks = all.mirror.rows("tasks").filter(({ namespace }) => namespace === "bank");
-  rig.world.submit({ kind: "remove_namespace", namespace: "bank" });
-  await rig.pass(5_000);
+  harness.world.submit({ kind: "remove_namespace", namespace: "bank" });
+  await harness.pass(5_000);
   const hidden = new RegExp(["bank", "TokenCreated", ...banks.map(({ id }) => id)].join("|"));
   t.match(JSON.stringify(all.documents), hidden);
-  t.notMatch(JSON.stringify(kept.documents), hidden);
+  t.notMatch(JSON.stringify(scoped.documents), hidden);
   t.strictSame(
-    kept.mirror.rows("events").map(({ reason }) => reason),
+    scoped.mirror.rows("events").map(({ reason }) => reason),
     ["Placed", "NodeFailed"],
   );
-  await Promise.all([kept.close(), all.close()]);
+  await Promise.all([scoped.close(), all.close()]);
 });
 
 t.test("subscribers that stall, disconnect and resume converge on the true state", async (t) => {
@@ -305,10 +320,10 @@ t.test("subscribers that stall, disconnect and resume converge on the true state
   for (let seed = 1; seed <= 8; seed += 1) {
     const random = seededRandom(seed);
     const pick = <Item>(...items: readonly Item[]) => items[randomBelow(random, items.length)];
-    const rig = new Rig(seed, 40);
-    const { world } = rig;
-    const askings: readonly Asking[] = [{}, { query: { namespace: "a" } }, { within: ["b"] }];
-    const readers = askings.map((asking) => rig.open(asking));
+    const harness = new WatchHarness(seed, 40);
+    const { world } = harness;
+    const requests: readonly Request[] = [{}, { query: { namespace: "a" } }, { within: ["b"] }];
+    const subscribers = requests.map((request) => harness.open(request));
     for (let step = 0; step < 60; step += 1) {
       const [namespace = "", name = ""] = [pick("a", "b"), pick("web", "db")];
       const node = pick("n2", "n3") ?? "";
@@ -333,35 +348,35 @@ t.test("subscribers that stall, disconnect and resume converge on the true state
           if (task !== undefined) world.setStatus(task.id, { restarts: step });
         },
         () => {
-          for (let i = 0; i < 30; i += 1) rig.happen(pick("a", "b", null) ?? null);
+          for (let i = 0; i < 30; i += 1) harness.emitEvent(pick("a", "b", null) ?? null);
         },
       )?.();
-      const which = randomBelow(random, readers.length);
-      const reader = readers[which];
-      if (reader === undefined) continue;
+      const which = randomBelow(random, subscribers.length);
+      const subscriber = subscribers[which];
+      if (subscriber === undefined) continue;
       const what = pick("hold", "release", "leave", "return");
-      if (what === "hold" || what === "release") reader[what]();
-      else await reader.close();
-      await rig.pass(pick(250, 1_000, 3_000) ?? 0);
+      if (what === "hold" || what === "release") subscriber[what]();
+      else await subscriber.close();
+      await harness.pass(pick(250, 1_000, 3_000) ?? 0);
       if (what !== "return") continue;
-      readers[which] = rig.open(askings[which], reader.mirror);
-      for (const { kind } of reader.documents.slice(1)) kinds.add(kind);
+      subscribers[which] = harness.open(requests[which], subscriber.mirror);
+      for (const { kind } of subscriber.documents.slice(1)) kinds.add(kind);
     }
-    for (const [i, reader] of readers.entries()) {
-      await reader.close();
-      const again = rig.open(askings[i], reader.mirror);
+    for (const [i, subscriber] of subscribers.entries()) {
+      await subscriber.close();
+      const again = harness.open(requests[i], subscriber.mirror);
       // A new service, which cannot have cached a stale row.
-      const fresh = rig.open(askings[i], new Mirror(), rig.newLive());
-      await rig.clock.advance(6_000);
+      const fresh = harness.open(requests[i], new Mirror(), harness.createService());
+      await harness.clock.advance(6_000);
       const comparable = ({ mirror }: typeof fresh) => ({
         ...mirror.all,
         // An alert without a recorded start time dates from when each evaluator first saw it.
         attention: mirror.rows("attention").map(({ since: _, ...rest }) => rest),
       });
-      await rig.clock.advance(i === 0 ? 20_000 : 0);
+      await harness.clock.advance(i === 0 ? 20_000 : 0);
       t.strictSame(comparable(again), comparable(fresh), `seed ${seed}, subscriber ${i}`);
       if (i === 0) {
-        const truth = taskViews(rig.facts, {}).map((view) => liveTaskSchema.parse(view));
+        const truth = taskViews(harness.facts, {}).map((view) => liveTaskSchema.parse(view));
         t.strictSame(new Set(again.mirror.rows("tasks")), new Set(truth));
       }
       await Promise.all([again.close(), fresh.close()]);

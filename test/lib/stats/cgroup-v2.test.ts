@@ -23,7 +23,7 @@ type Line = { readonly name: string; readonly atMs: number } & (
 
 async function replay(lines: readonly Line[]) {
   const clock = new VirtualClock();
-  const told: string[] = [];
+  const incidents: string[] = [];
   const seen = { files: {} as Files, percent: 0, isOomKilled: false };
   using limits = new LimitMonitor({
     counters: {
@@ -32,7 +32,7 @@ async function replay(lines: readonly Line[]) {
     },
     templateOf: () => template({ limits: { memoryBytes: 16 * 2 ** 20, cpuMillis: 250 } }),
     ...{ runCounters: new Map(), clock, onChange: () => undefined },
-    onIncident: ({ message }) => told.push(message),
+    onIncident: ({ message }) => incidents.push(message),
   });
   for (const [index, line] of lines.entries()) {
     // Files were recorded only with inspections, so an event uses those of the next one.
@@ -51,7 +51,7 @@ async function replay(lines: readonly Line[]) {
     }
     await clock.advance((lines[index + 1]?.atMs ?? line.atMs + 20_000) - line.atMs);
   }
-  return { ...seen, told };
+  return { ...seen, incidents };
 }
 
 for (const driver of ["systemd", "cgroupfs"]) {
@@ -60,22 +60,22 @@ for (const driver of ["systemd", "cgroupfs"]) {
     .trim()
     .split("\n")
     .map((line) => JSON.parse(line));
-  const of = (name: string) =>
+  const linesOf = (name: string) =>
     lines.filter((each) => each.name === name).sort((a, b) => a.atMs - b.atMs);
 
   t.test(`${driver}: an OOM-killed container causes one incident`, async (t) => {
-    const { told, isOomKilled } = await replay(of("hog"));
-    matchWhole(t, told, [/was killed .*exit code 137.* 16 MiB/]);
+    const { incidents, isOomKilled } = await replay(linesOf("hog"));
+    matchWhole(t, incidents, [/was killed .*exit code 137.* 16 MiB/]);
     t.ok(isOomKilled);
   });
 
   t.test(
     `${driver}: three killed workers cause three incidents, and a later kill -9 none`,
     async (t) => {
-      const { told, isOomKilled } = await replay(of("parent"));
+      const { incidents, isOomKilled } = await replay(linesOf("parent"));
       matchWhole(
         t,
-        told,
+        incidents,
         [1, 2, 3].map((number) => new RegExp(`lost a process .*kill ${number} `)),
       );
       t.notOk(isOomKilled);
@@ -85,9 +85,9 @@ for (const driver of ["systemd", "cgroupfs"]) {
   t.test(
     `${driver}: a busy loop limited to a quarter of a CPU is throttled 75 % of the time`,
     async (t) => {
-      const { told, percent } = await replay(of("busy"));
+      const { incidents, percent } = await replay(linesOf("busy"));
       t.ok(Math.abs(percent - 75) <= 7.5, `${percent} %`);
-      t.strictSame(told, []);
+      t.strictSame(incidents, []);
     },
   );
 }

@@ -31,18 +31,18 @@ function sample(tasks: number, routes: number, name = "web"): Sample {
 t.test("percentiles of merged histograms are within a bucket of the true ones", async (t) => {
   const random = seededRandom(7);
   for (let round = 0; round < 30; round += 1) {
-    const tallies = [new RequestHistogram(), new RequestHistogram(), new RequestHistogram()];
+    const histograms = [new RequestHistogram(), new RequestHistogram(), new RequestHistogram()];
     const scaleMs = 10 ** (4 * random.next() - 1);
     const times = Array.from(
       { length: 300 },
       () => Math.ceil(scaleMs * 8 * 30 ** random.next()) / 8,
     );
-    for (const [at, ms] of times.entries()) tallies[at % 3]?.observe(200, tickAt(ms));
-    const figures = summarizeTraffic(sumTraffic(tallies.map((each) => each.take() ?? [])));
+    for (const [at, ms] of times.entries()) histograms[at % 3]?.observe(200, tickAt(ms));
+    const summary = summarizeTraffic(sumTraffic(histograms.map((each) => each.take() ?? [])));
     times.sort((a, b) => a - b);
     const bucketOf = (ms: number | null = 0) => latencyBoundsMs.findIndex((to) => (ms ?? 0) <= to);
     t.strictSame(
-      [figures.p50Ms, figures.p95Ms, figures.p99Ms].map(bucketOf),
+      [summary.p50Ms, summary.p95Ms, summary.p99Ms].map(bucketOf),
       [times[149], times[284], times[296]].map(bucketOf),
     );
   }
@@ -50,9 +50,9 @@ t.test("percentiles of merged histograms are within a bucket of the true ones", 
 
 t.test("latency is null without requests, and capped at the last bucket's bound", async (t) => {
   t.match(summarizeTraffic([]), { requestsPerSecond: 0, p50Ms: null });
-  const tally = new RequestHistogram();
-  tally.observe(999, tickAt(3_600_000));
-  t.match(summarizeTraffic(tally.take()), { failuresPerSecond: 1, p50Ms: 60_000 });
+  const histogram = new RequestHistogram();
+  histogram.observe(999, tickAt(3_600_000));
+  t.match(summarizeTraffic(histogram.take()), { failuresPerSecond: 1, p50Ms: 60_000 });
 });
 
 t.test("a point sums the selected series, and a missed step is unknown", async (t) => {
@@ -94,12 +94,12 @@ t.test(
   async (t) => {
     const maxBytes = 100_000;
     const history = new MetricsHistory(maxBytes);
-    let most = 0;
+    let peak = 0;
     for (let step = 1; step <= 2 * historySteps; step += 1) {
       history.add(sample(10, 10, `job${step}`), step * stepMs);
-      most = Math.max(most, history.bytes);
+      peak = Math.max(peak, history.bytes);
     }
-    t.ok(most <= maxBytes && most > maxBytes / 2, `${most} bytes`);
+    t.ok(peak <= maxBytes && peak > maxBytes / 2, `${peak} bytes`);
     const points = history.select({ task: ({ name }) => name === `job${2 * historySteps}.1` });
     t.ok(points.length < 30 && points.at(-1)?.usage, "the newest steps are kept");
   },

@@ -6,7 +6,7 @@ import { measureProcessTree, readNetworkBytes } from "../../../src/lib/stats/pro
 export type Files = Readonly<Record<string, string>>;
 
 /** Creates a meter for these containers on a fake /proc and /sys. */
-export function meterOf(containers: readonly Container[], files: () => Files): TaskMeter {
+export function createFakeMeter(containers: readonly Container[], files: () => Files): TaskMeter {
   const read = (path: string) => files()[path];
   const list = (folder: string) => [
     ...new Set(

@@ -6,14 +6,14 @@ import { assert, taskId } from "../../../src/lib/index.ts";
 import { summarizeUsage, TaskMeter, usageBetween } from "../../../src/lib/stats/index.ts";
 import { kernelCounters } from "../../../src/lib/stats/io/control-groups.ts";
 import { readHostNetworkBytes } from "../../../src/lib/stats/processes.ts";
-import { type Files, meterOf } from "./kernel.ts";
+import { createFakeMeter, type Files } from "./kernel.ts";
 
 const task = taskId("t1");
 const declared = { tcp: [], udp: [] };
 
-function container(id: string, pid: number, more: Partial<Container> = {}): Container {
+function container(id: string, pid: number, overrides: Partial<Container> = {}): Container {
   const state = { kind: "running", startedAtMs: 5 } as const;
-  return { id, pid, taskId: task, labels: {}, state, endpoints: [], hostPorts: [], ...more };
+  return { id, pid, taskId: task, labels: {}, state, endpoints: [], hostPorts: [], ...overrides };
 }
 
 function devices(bytes: Readonly<Record<string, number>>): string {
@@ -48,7 +48,7 @@ const versions: Readonly<Record<string, (id: string, pid: number, ms: number) =>
 for (const [version, filesOf] of Object.entries(versions)) {
   t.test(`cgroup ${version}: a pod sums its containers, and counts its network once`, async (t) => {
     let seconds = 1;
-    const meter = meterOf(
+    const meter = createFakeMeter(
       [container("aaa", 7, { network: { address: "10.1.0.2", declared } }), container("bbb", 8)],
       () => ({
         ...filesOf("aaa", 7, 200 * seconds),
@@ -75,7 +75,7 @@ for (const [version, filesOf] of Object.entries(versions)) {
     async (t) => {
       const containers = [container("aaa", 7), container("bbb", 8)];
       let files = { ...filesOf("aaa", 7, 100), ...filesOf("bbb", 8, 500) };
-      const meter = meterOf(containers, () => files);
+      const meter = createFakeMeter(containers, () => files);
       t.match(meter.read().get(task), { cpuMs: 600, receivedBytes: undefined });
       containers[1] = container("bbb", 9);
       files = { ...filesOf("aaa", 7, 110), ...filesOf("bbb", 9, 20) };
@@ -87,9 +87,9 @@ for (const [version, filesOf] of Object.entries(versions)) {
 }
 
 t.test("a process is measured with its running and reaped children", async (t) => {
-  const stat = (own: number, ofChildren: number) =>
-    `7 (a) b) S 1 7 7 0 -1 4194304 90 0 0 0 ${own} ${own} ${ofChildren} ${ofChildren} 20 0 1 0\n`;
-  const meter = meterOf([container("abc", 7)], () => ({
+  const stat = (own: number, children: number) =>
+    `7 (a) b) S 1 7 7 0 -1 4194304 90 0 0 0 ${own} ${own} ${children} ${children} 20 0 1 0\n`;
+  const meter = createFakeMeter([container("abc", 7)], () => ({
     "/proc/7/cgroup": "0::/system.slice/skein.service\n",
     "/proc/7/stat": stat(10, 5),
     "/proc/7/status": "VmHWM:\t 9 kB\nVmRSS:\t     2 kB\n",
@@ -125,7 +125,7 @@ t.test("host traffic counts only physical interfaces", async (t) => {
 t.test("an idle container's network counters are read every sixth time", async (t) => {
   const kernel = { ms: 1, bytes: 1 };
   const containers = [container("aaa", 7, { network: { address: "10.1.0.2", declared } })];
-  const meter = meterOf(containers, () => ({
+  const meter = createFakeMeter(containers, () => ({
     ...versions["v2"]?.("aaa", 7, kernel.ms),
     "/proc/7/net/dev": devices({ eth0: kernel.bytes }),
   }));

@@ -41,13 +41,13 @@ import {
 import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 import { linkWarnings } from "../../../src/node/report/link-warning.ts";
 import { template } from "../../builders.ts";
-import { Looking } from "../../features/alerts/looking.ts";
-import { World, web } from "../../scheduler/world.ts";
-import { reportOf } from "../state/reports.ts";
+import { AlertHarness } from "../../features/alerts/looking.ts";
+import { FakeCluster, web } from "../../scheduler/world.ts";
+import { reportEntry } from "../state/reports.ts";
 import { uncodedProblem } from "./uncoded.ts";
 
 function exited(state: object): TaskFailure {
-  const usual = {
+  const defaults = {
     kind: "exited",
     exitCode: 1,
     isOomKilled: false,
@@ -55,7 +55,8 @@ function exited(state: object): TaskFailure {
     finishedAtMs: 0,
     lastOutput: "Bye",
   } as const;
-  return describeExit(emptyTaskRecord, { name: "", role: "main" }, { ...usual, ...state }).failure;
+  return describeExit(emptyTaskRecord, { name: "", role: "main" }, { ...defaults, ...state })
+    .failure;
 }
 
 const hook = describeHook("post_start", 0, { command: ["migrate"], environment: {} });
@@ -87,33 +88,33 @@ const cases: readonly (readonly [TaskFailure, alert: string])[] = [
 const rewordings = ["Something else happened.", "Stopped here: for no reason."];
 
 function running() {
-  const world = new World(["n1"]);
-  const looking = new Looking(world);
-  world.put({ mode: { kind: "replicated", replicas: 1 } });
-  looking.run(10_000);
-  return { world, looking };
+  const cluster = new FakeCluster(["n1"]);
+  const harness = new AlertHarness(cluster);
+  cluster.put({ mode: { kind: "replicated", replicas: 1 } });
+  harness.run(10_000);
+  return { cluster, harness };
 }
 
 /** The alerts while the node retries, and after the scheduler has stored the failure. */
 function alertsFor(status: Partial<TaskStatus>): readonly string[] {
-  const { world, looking } = running();
+  const { cluster, harness } = running();
   const alerts = () =>
-    looking
-      .concerns()
+    harness
+      .alerts()
       .map(({ reason }) => reason)
       .join();
-  const tasks = world.running();
+  const tasks = cluster.running();
   for (const { id } of tasks)
-    world.setStatus(id, {
+    cluster.setStatus(id, {
       phase: "preparing",
       restarts: 3,
       startFailures: 1,
-      sinceMs: world.now,
+      sinceMs: cluster.now,
       ...status,
     });
   const retrying = alerts();
-  for (const { id } of tasks) world.fail(id, status.message);
-  world.run(500);
+  for (const { id } of tasks) cluster.fail(id, status.message);
+  cluster.run(500);
   return [retrying, alerts()];
 }
 
@@ -155,17 +156,19 @@ t.test("a reworded failure keeps its code in the replicated state", async (t) =>
 });
 
 t.test("rewording a warning does not change its alert", async (t) => {
-  const { world, looking } = running();
-  const warnings = [...clockWarnings(60_000), ...linkWarnings(world.state, [nodeId("n1")])];
-  looking.own = { warnings: warnings.map((warning) => ({ ...warning, message: "Reworded." })) };
+  const { cluster, harness } = running();
+  const warnings = [...clockWarnings(60_000), ...linkWarnings(cluster.state, [nodeId("n1")])];
+  harness.inputOverrides = {
+    warnings: warnings.map((warning) => ({ ...warning, message: "Reworded." })),
+  };
   t.strictSame(
-    looking.concerns().map(({ reason, severity }) => `${reason} ${severity}`),
+    harness.alerts().map(({ reason, severity }) => `${reason} ${severity}`),
     ["link_broken broken", "clock_wrong warning"],
   );
 });
 
 t.test("a reworded API error reaches the client with its reason", async (t) => {
-  const { state } = running().world;
+  const { state } = running().cluster;
   const { outcome } = apply(state, state.index + 1, {
     kind: "roll_back_service",
     service: web,
@@ -181,8 +184,8 @@ t.test("a reworded API error reaches the client with its reason", async (t) => {
 });
 
 function reportWith(failure: TaskFailure) {
-  const [, report] = reportOf("n1", {
-    tasks: [...running().world.observations.reports.values()]
+  const [, report] = reportEntry("n1", {
+    tasks: [...running().cluster.observations.reports.values()]
       .flatMap(({ tasks }) => tasks)
       .map((status) => ({ ...status, ...failure })),
     warnings: [nodeWarning("proxy_down", "Reworded.")],
@@ -215,13 +218,13 @@ t.test("a report over the size limit drops the reason fields, and decodes the sa
 });
 
 t.test("an alert names the node of a reworded warning, and of one from 0.2", async (t) => {
-  const { looking } = running();
+  const { harness } = running();
   const reworded = nodeWarning("clock_wrong", (node = "the local host") => `${node} is late`);
   t.equal(reworded.message, "the local host is late");
-  looking.own = { warnings: [reworded] };
-  t.equal(looking.concerns()[0]?.cause, "n1 is late.");
-  looking.own = { warnings: [parseLegacyWarning("the clock of this machine is late")] };
-  t.equal(looking.concerns()[0]?.cause, "The clock of n1 is late.");
+  harness.inputOverrides = { warnings: [reworded] };
+  t.equal(harness.alerts()[0]?.cause, "n1 is late.");
+  harness.inputOverrides = { warnings: [parseLegacyWarning("the clock of this machine is late")] };
+  t.equal(harness.alerts()[0]?.cause, "The clock of n1 is late.");
 });
 
 t.test("a token refusal has its summary, reworded or from 0.2", async (t) => {
@@ -268,7 +271,7 @@ t.test("a validation issue omits its path only if it is marked", async (t) => {
 });
 
 t.test("a stop is recognized in a spec diff, reworded or from 0.2", async (t) => {
-  const service = running().world.state.services.get(web);
+  const service = running().cluster.state.services.get(web);
   if (service === undefined) throw new Error("The service is missing.");
   const change = diffService(service, { ...service.spec, isStopped: true });
   for (const each of [

@@ -5,7 +5,7 @@ import {
   specRevisionFingerprint,
 } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { valid, web } from "../../compose/parse.ts";
+import { parseValid, web } from "../../compose/parse.ts";
 
 const cases: readonly {
   readonly name: string;
@@ -116,8 +116,8 @@ t.test("the spec diff lists changes to", async (t) => {
       const [left, right] = [web(before), web(after)];
       t.strictSame(formatSpecDiff(left, right), lines);
       t.equal(sameTemplate(left.template, right.template), isSame);
-      const prints = [left, right].map(({ template }) => specRevisionFingerprint(template));
-      t.equal(prints[0] === prints[1], isSame);
+      const fingerprints = [left, right].map(({ template }) => specRevisionFingerprint(template));
+      t.equal(fingerprints[0] === fingerprints[1], isSame);
     });
   }
 
@@ -180,24 +180,24 @@ t.test("the spec diff hides possibly secret values, whatever their keys", async 
     ...formatSpecDiff(before, without),
   ];
   t.notMatch(differences.join("\n"), /hunter/);
-  for (const fact of [
+  for (const field of [
     "environment DATABASE_URL",
     "command",
     "label traefik.auth",
     "service label a",
   ]) {
-    t.ok(differences.includes(`${fact} changed`), fact);
-    t.ok(differences.includes(`${fact} added`), fact);
-    t.ok(differences.includes(`${fact} removed`), fact);
+    t.ok(differences.includes(`${field} changed`), field);
+    t.ok(differences.includes(`${field} added`), field);
+    t.ok(differences.includes(`${field} removed`), field);
   }
-  const asked = formatSpecDiff(before, after, { hasValues: true });
-  t.ok(asked.includes("environment MYSQL_PWD hunter1 -> hunter2"));
-  t.equal(asked.filter((line) => line.includes("hunter2")).length, asked.length);
+  const withValues = formatSpecDiff(before, after, { hasValues: true });
+  t.ok(withValues.includes("environment MYSQL_PWD hunter1 -> hunter2"));
+  t.equal(withValues.filter((line) => line.includes("hunter2")).length, withValues.length);
 });
 
 t.test("the spec diff compares each container of a pod and hides its secrets", async (t) => {
   const pod = (image: string, password: string) =>
-    valid(`
+    parseValid(`
 services:
   web: {image: "web:1", depends_on: [db]}
   tool: {image: "${image}", network_mode: "service:web", environment: {PASSWORD: "${password}"}}
@@ -209,10 +209,10 @@ services:
 });
 
 t.test("the spec diff shortens image digests unless that hides the difference", async (t) => {
-  const of = (digits: string) =>
+  const specWithDigest = (digits: string) =>
     serviceSpec({ template: template({ image: `web:1@content:${digits.padStart(64, "a")}` }) });
-  t.strictSame(formatSpecDiff(of(""), of("b".repeat(64))), [
+  t.strictSame(formatSpecDiff(specWithDigest(""), specWithDigest("b".repeat(64))), [
     "image web:1@content:aaaaaaaaaaaa -> web:1@content:bbbbbbbbbbbb",
   ]);
-  t.match(formatSpecDiff(of("1"), of("2"))[0], /a1 -> .*a2$/);
+  t.match(formatSpecDiff(specWithDigest("1"), specWithDigest("2"))[0], /a1 -> .*a2$/);
 });

@@ -2,18 +2,18 @@ import t from "tap";
 import { parseCron } from "../../../src/model/spec/cron.ts";
 import { isTimeZone, lastDueMs, nextDueMs } from "../../../src/model/spec/cron-time.ts";
 
-function cronOf(text: string) {
+function mustParse(text: string) {
   const parsed = parseCron(text);
   if (parsed.kind === "invalid") throw new Error(parsed.message);
   return parsed.cron;
 }
 
 /** The next due times after a given time, in UTC. */
-function dues(text: string, after: string, zone = "UTC", count = 1): readonly string[] {
+function nextDueTimes(text: string, after: string, zone = "UTC", count = 1): readonly string[] {
   const times: string[] = [];
   let timeMs = Date.parse(after);
   for (let i = 0; i < count; i += 1) {
-    const next = nextDueMs(cronOf(text), zone, timeMs);
+    const next = nextDueMs(mustParse(text), zone, timeMs);
     if (next === undefined) break;
     times.push(new Date(next).toISOString().replace(":00.000Z", "Z"));
     timeMs = next;
@@ -99,13 +99,13 @@ const cases: readonly {
 t.test("the next due time", async (t) => {
   for (const { cron, after, zone, due } of cases) {
     t.test(`of ${cron} after ${after}${zone === undefined ? "" : ` in ${zone}`}`, async (t) => {
-      t.strictSame(dues(cron, after, zone, Math.max(1, due.length)), due);
+      t.strictSame(nextDueTimes(cron, after, zone, Math.max(1, due.length)), due);
     });
   }
 });
 
 t.test("parseCron rejects an invalid schedule and names the field", async (t) => {
-  const wrong: readonly (readonly [string, RegExp])[] = [
+  const invalid: readonly (readonly [string, RegExp])[] = [
     ["* * * *", /five fields .* not 4/],
     ["0 0 3 * * *", /five fields .* not 6/],
     ["60 * * * *", /`60` is not a valid minute/],
@@ -121,14 +121,14 @@ t.test("parseCron rejects an invalid schedule and names the field", async (t) =>
     ["0 0 31 apr,jun,sep *", /never due/],
     ["1".repeat(500), /at most 200 characters/],
   ];
-  for (const [text, message] of wrong) {
+  for (const [text, message] of invalid) {
     t.match(parseCron(text), { kind: "invalid", message }, text.slice(0, 20));
   }
 });
 
 t.test("lastDueMs returns the latest due time and counts the missed ones", async (t) => {
   const at = (text: string) => Date.parse(text);
-  const cron = cronOf("*/10 * * * *");
+  const cron = mustParse("*/10 * * * *");
   t.strictSame(
     lastDueMs(cron, "UTC", {
       afterMs: at("2026-01-01T00:00:00Z"),
@@ -139,7 +139,7 @@ t.test("lastDueMs returns the latest due time and counts the missed ones", async
   const range = { afterMs: at("2026-01-01T00:30:00Z"), untilMs: at("2026-01-01T00:39:59Z") };
   t.equal(lastDueMs(cron, "UTC", range), undefined);
   const years = { afterMs: at("2020-01-01T00:00:00Z"), untilMs: at("2026-05-01T00:00:00Z") };
-  t.match(lastDueMs(cronOf("0 0 1 1 *"), "UTC", years), { dueMs: at("2026-01-01T00:00:00Z") });
+  t.match(lastDueMs(mustParse("0 0 1 1 *"), "UTC", years), { dueMs: at("2026-01-01T00:00:00Z") });
 });
 
 t.test("isTimeZone accepts only zones that the host knows", async (t) => {

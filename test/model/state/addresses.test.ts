@@ -14,7 +14,7 @@ import {
   validateAddressRange,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, task, updateTasks } from "../../builders.ts";
-import { put, putImage, stateAfter, verdict, web } from "./states.ts";
+import { describeOutcome, put, putImage, stateAfter, web } from "./states.ts";
 
 const raise: Command = { kind: "raise_rules", rules: 3 };
 const small: Command = { ...raise, addressRange: "10.9.0.0/22" };
@@ -28,10 +28,10 @@ const scale = (count: number): Command => ({
   nowMs: 9,
 });
 const remove: Command = { kind: "remove_services", services: [web] };
-const ofSlot = (state: ClusterState, slot: number) => taskAddress(state, task({ slot }));
+const slotAddress = (state: ClusterState, slot: number) => taskAddress(state, task({ slot }));
 const all = (state: ClusterState) => [
   serviceAddress(state, web),
-  ...[1, 2, 3].map((slot) => ofSlot(state, slot)),
+  ...[1, 2, 3].map((slot) => slotAddress(state, slot)),
 ];
 const first = ["198.18.1.0", "198.18.1.1", "198.18.1.2", "198.18.1.3"];
 
@@ -43,7 +43,7 @@ t.test(
     const later = applyAll([putImage("web:2"), scale(0), replicas(1, "db"), scale(4)], state);
     t.strictSame(all(later), first);
     t.equal(serviceAddress(later, db), "198.18.1.4");
-    t.equal(ofSlot(later, 4), "198.18.1.6");
+    t.equal(slotAddress(later, 4), "198.18.1.6");
     t.strictSame(decodeState(encodeState(later)).state, later);
   },
 );
@@ -61,14 +61,14 @@ t.test(
 );
 
 t.test("a new cluster uses the address range of its bootstrap", async (t) => {
-  const found: Command = {
+  const bootstrap: Command = {
     kind: "bootstrap",
     clusterId: "c",
     node: clusterNode("n1"),
     rules: 3,
     addressRange: "10.9.0.0/22",
   };
-  t.equal(serviceAddress(applyAll([found, put()], emptyClusterState), web), "10.9.1.0");
+  t.equal(serviceAddress(applyAll([bootstrap, put()], emptyClusterState), web), "10.9.1.0");
 });
 
 t.test(
@@ -121,19 +121,19 @@ t.test("only the active slots of a job have an address", async (t) => {
   t.strictSame(all(state), ["10.9.1.0", "10.9.1.1", undefined, undefined]);
   const result = { outcome: "succeeded", message: "", atMs: 1 } as const;
   t.equal(
-    ofSlot(applyAll([updateTasks({ results: [{ id: taskId("t1"), result }] })], state), 1),
+    slotAddress(applyAll([updateTasks({ results: [{ id: taskId("t1"), result }] })], state), 1),
     undefined,
   );
 });
 
 t.test("an exhausted range rejects requests, and wraps once addresses are free", async (t) => {
   const full = stateAfter(small, replicas(0, "db"), replicas(766));
-  t.equal(ofSlot(full, 766), "10.9.3.255");
+  t.equal(slotAddress(full, 766), "10.9.3.255");
   t.match(
-    verdict(full, scale(767)),
+    describeOutcome(full, scale(767)),
     /^quota_exceeded: Address range 10.9.0.0\/22 has too few free addresses for shop\/web/,
   );
-  t.match(verdict(full, replicas(0, "more")), /addresses for shop\/more/);
+  t.match(describeOutcome(full, replicas(0, "more")), /addresses for shop\/more/);
   t.strictSame(apply(full, 99, scale(767)).state, { ...full, index: 99 });
   t.equal(
     serviceAddress(applyAll([remove, put()], full), web),
@@ -144,8 +144,8 @@ t.test("an exhausted range rejects requests, and wraps once addresses are free",
 
 t.test("an upgrade that exhausts the range succeeds and blocks no other service", async (t) => {
   const state = stateAfter(replicas(1, "db"), replicas(800), small);
-  t.strictSame([ofSlot(state, 765), ofSlot(state, 766)], ["10.9.3.255", undefined]);
-  t.equal(verdict(state, replicas(0, "db")), "accepted");
+  t.strictSame([slotAddress(state, 765), slotAddress(state, 766)], ["10.9.3.255", undefined]);
+  t.equal(describeOutcome(state, replicas(0, "db")), "accepted");
 });
 
 t.test("an invalid range is rejected with a correction", async (t) => {

@@ -17,7 +17,7 @@ import {
   updateTasks,
 } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { stateAfter, verdict } from "./states.ts";
+import { describeOutcome, stateAfter } from "./states.ts";
 
 const web = serviceKey("shop", "web");
 
@@ -287,9 +287,12 @@ t.test("a plan removes a service with its tasks, and ignores a missing service",
 });
 
 t.test("a second bootstrap is rejected", async (t) => {
-  const found: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
-  t.strictSame(applyAll([found]), clusterOf("n1"));
-  t.equal(verdict(clusterOf("n1"), found), "conflict: Cluster c1 is already initialized.");
+  const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
+  t.strictSame(applyAll([bootstrap]), clusterOf("n1"));
+  t.equal(
+    describeOutcome(clusterOf("n1"), bootstrap),
+    "conflict: Cluster c1 is already initialized.",
+  );
 });
 
 t.test("a rejoining node gets its new address and stays drained", async (t) => {
@@ -321,7 +324,7 @@ t.test("commands on a missing node or service are rejected as not_found", async 
     ],
     [{ kind: "remove_services", services: [web] }, "Service shop/web not found. See: skein ls"],
   ] as const) {
-    t.equal(verdict(stateAfter(), command), `not_found: ${what}`, command.kind);
+    t.equal(describeOutcome(stateAfter(), command), `not_found: ${what}`, command.kind);
   }
   t.equal(stateAfter({ kind: "recover", lost: [n9] }).removedNodes.size, 0);
 });
@@ -329,9 +332,9 @@ t.test("commands on a missing node or service are rejected as not_found", async 
 t.test("scaling a job or global service is rejected with the reason", async (t) => {
   const scale: Command = { kind: "scale_service", service: web, replicas: 1, nowMs: 9 };
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
-  t.match(verdict(stateAfter(put({ mode })), scale), /^invalid: shop\/web is a job/);
+  t.match(describeOutcome(stateAfter(put({ mode })), scale), /^invalid: shop\/web is a job/);
   t.match(
-    verdict(stateAfter(put({ mode: { kind: "global" } })), scale),
+    describeOutcome(stateAfter(put({ mode: { kind: "global" } })), scale),
     /^invalid: shop\/web cannot be scaled: it runs one task on every node/,
   );
 });
@@ -340,7 +343,7 @@ t.test("ports conflict by number and protocol; within one file the first name wi
   const any = { target: 53, protocol: "tcp", mode: "ingress", appProtocol: "auto" } as const;
   const fixed = { ...any, published: 53 };
   const together = (first: PortSpec, second: PortSpec) =>
-    verdict(stateAfter(), put({ ports: [first] }, { name: "api", ports: [second] }));
+    describeOutcome(stateAfter(), put({ ports: [first] }, { name: "api", ports: [second] }));
   t.equal(together(any, any), "accepted");
   t.equal(together(fixed, { ...fixed, protocol: "udp" }), "accepted");
   t.match(together(fixed, fixed), /^port_taken: Service shop\/web .* shop\/api has it/);

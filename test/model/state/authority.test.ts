@@ -28,11 +28,11 @@ function votersAfter(before: Parameters<typeof encodeCommand>[0][], nowMs = 5): 
 }
 
 t.test("a change is applied only if its token is valid at that point in the log", async (t) => {
-  const rules = { kind: "raise_rules", rules: 2 } as const;
+  const raise = { kind: "raise_rules", rules: 2 } as const;
   const revocation = { kind: "revoke_token", tokenId: token.id } as const;
-  t.equal(votersAfter([rules]), 7);
-  t.equal(votersAfter([rules, revocation]), undefined, "revoked");
-  t.equal(votersAfter([rules], 10), undefined, "expired");
+  t.equal(votersAfter([raise]), 7);
+  t.equal(votersAfter([raise, revocation]), undefined, "revoked");
+  t.equal(votersAfter([raise], 10), undefined, "expired");
   t.equal(votersAfter([revocation]), 7, "cluster version 1 does not check, like older members");
 });
 

@@ -15,18 +15,18 @@ const refused: Command = { kind: "revoke_token", tokenId: "none" };
 
 t.test("an observer is notified of accepted entries and snapshots", async (t) => {
   const store = new ClusterStore();
-  const told: unknown[] = [];
+  const events: unknown[] = [];
   store.setObservers({
     applied: ({ before, after, command, atMs }) =>
-      told.push([command.kind, before.index, after.index, atMs]),
-    restored: (before, after) => told.push(["restored", before.index, after.index]),
-    snapshotTaken: (index) => told.push(["snapshot", index]),
+      events.push([command.kind, before.index, after.index, atMs]),
+    restored: (before, after) => events.push(["restored", before.index, after.index]),
+    snapshotTaken: (index) => events.push(["snapshot", index]),
   });
   store.apply({ index: 1, data: encodeCommand(refused) });
   store.apply({ index: 2, data: Uint8Array.of(1) });
   store.apply({ index: 3, data: encodeCommand(put(), 70) });
   store.restore(store.snapshot(), 9);
-  t.strictSame(told, [
+  t.strictSame(events, [
     ["put_services", 2, 3, 70],
     ["snapshot", 3],
     ["restored", 3, 9],

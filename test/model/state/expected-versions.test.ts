@@ -2,7 +2,7 @@ import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { apply, type Command, type ExpectedVersions } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
-import { verdict } from "./states.ts";
+import { describeOutcome } from "./states.ts";
 
 const web = serviceKey("shop", "web");
 const nowMs = 1_000;
@@ -28,7 +28,7 @@ const remove = (expected: ExpectedVersions): Command => ({
   services: [web],
   expected,
 });
-const back = (expected: ExpectedVersions): Command => ({
+const rollBack = (expected: ExpectedVersions): Command => ({
   kind: "roll_back_service",
   service: web,
   nowMs,
@@ -59,8 +59,8 @@ for (const [what, state, command, outcome] of [
   ["remove at the expected version", present, remove(seen), "accepted"],
   ["remove based on an older version", present, remove(old), "conflict"],
   ["remove when the service is already gone", absent, remove(seen), "accepted"],
-  ["rollback at the expected version", present, back(seen), "accepted"],
-  ["rollback based on an older version", present, back(old), "conflict"],
+  ["rollback at the expected version", present, rollBack(seen), "accepted"],
+  ["rollback based on an older version", present, rollBack(old), "conflict"],
 ] as const) {
   t.test(`${what}: ${outcome}`, async (t) => {
     const applied = apply(state, state.index + 1, command);
@@ -79,13 +79,16 @@ t.test("a conflict message says how the service changed", async (t) => {
     expected: old,
   };
   t.equal(
-    verdict(present, stop),
+    describeOutcome(present, stop),
     "conflict: shop/web was changed in the meantime: it is now at revision 2 (log index 3). Changes: image web:1 -> web:2. Now: replicas 3.",
   );
-  t.equal(verdict(absent, up("web:3", seen)), "conflict: shop/web was removed in the meantime.");
+  t.equal(
+    describeOutcome(absent, up("web:3", seen)),
+    "conflict: shop/web was removed in the meantime.",
+  );
 });
 
 t.test("a service without an expected version must not exist", async (t) => {
-  t.equal(verdict(absent, up("web:3", {})), "accepted");
-  t.match(verdict(present, up("web:3", {})), /^conflict/);
+  t.equal(describeOutcome(absent, up("web:3", {})), "accepted");
+  t.match(describeOutcome(present, up("web:3", {})), /^conflict/);
 });

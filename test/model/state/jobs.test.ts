@@ -8,20 +8,20 @@ import {
 } from "../../../src/model/state/index.ts";
 import { applyRunChange } from "../../../src/model/state/job-run.ts";
 import { template, updateTasks } from "../../builders.ts";
-import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
+import { describeOutcome, put, stateAfter, web, webAfter } from "./states.ts";
 
 const mode = { kind: "replicated-job", completions: 2, parallelism: 1, retries: 0 } as const;
 const job = put({ mode });
 const trigger: Command = { kind: "trigger_job", service: web, nowMs: 9 };
 
 function scheduled(other: Partial<ScheduleSpec> = {}, nowMs = 5, completions = 2): Command {
-  const usual = {
+  const defaults = {
     cron: "* * * * *",
     timezone: "UTC",
     overlap: "forbid",
     isSuspended: false,
   } as const;
-  return put({ mode: { ...mode, completions }, schedule: { ...usual, ...other } }, nowMs);
+  return put({ mode: { ...mode, completions }, schedule: { ...defaults, ...other } }, nowMs);
 }
 
 function run(number: number, other: Partial<JobRun> = {}): JobRun {
@@ -57,11 +57,17 @@ t.test("triggering a job starts a run with the next number", async (t) => {
 });
 
 t.test("from cluster version 5, a job rollback skips revisions whose run failed", async (t) => {
-  const of = (image: string) => put({ mode, template: template({ image }) });
-  const back: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
-  const imageAfter = (rules: number, ...runs: readonly RunChange[]) =>
-    webAfter({ kind: "raise_rules", rules }, of("v1"), of("v2"), plan(...runs), of("v3"), back).spec
-      .template.image;
+  const putJob = (image: string) => put({ mode, template: template({ image }) });
+  const rollBack: Command = { kind: "roll_back_service", service: web, nowMs: 30 };
+  const imageAfter = (version: number, ...runs: readonly RunChange[]) =>
+    webAfter(
+      { kind: "raise_rules", rules: version },
+      putJob("v1"),
+      putJob("v2"),
+      plan(...runs),
+      putJob("v3"),
+      rollBack,
+    ).spec.template.image;
   const second = start(1, { revision: 2 });
   t.equal(imageAfter(5, second, end(1)), "v1");
   t.equal(imageAfter(5, second, { ...end(1), state: "succeeded" }), "v2");
@@ -72,8 +78,11 @@ t.test(
   "triggering during an active run is accepted only if the schedule allows overlap",
   async (t) => {
     const refusal = "conflict: Run 1 of shop/web is still active. See: skein ps";
-    t.equal(verdict(stateAfter(job, trigger), trigger), refusal);
-    t.equal(verdict(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger), refusal);
+    t.equal(describeOutcome(stateAfter(job, trigger), trigger), refusal);
+    t.equal(
+      describeOutcome(stateAfter(scheduled({ overlap: "replace" }), trigger), trigger),
+      refusal,
+    );
     t.strictSame(webAfter(scheduled({ overlap: "allow" }), trigger, trigger).runs, [
       run(1),
       run(2),
@@ -83,10 +92,13 @@ t.test(
 
 t.test("trigger requires a job, and suspend requires a schedule", async (t) => {
   for (const command of [trigger, suspend(true, 9)]) {
-    t.equal(verdict(stateAfter(), command), "not_found: Service shop/web not found. See: skein ls");
+    t.equal(
+      describeOutcome(stateAfter(), command),
+      "not_found: Service shop/web not found. See: skein ls",
+    );
   }
-  t.match(verdict(stateAfter(put()), trigger), /^invalid: .*, not a job/);
-  t.match(verdict(stateAfter(job), suspend(true, 9)), /^invalid: .* has no schedule/);
+  t.match(describeOutcome(stateAfter(put()), trigger), /^invalid: .*, not a job/);
+  t.match(describeOutcome(stateAfter(job), suspend(true, 9)), /^invalid: .* has no schedule/);
 });
 
 t.test("resuming a schedule skips the runs missed while it was suspended", async (t) => {
@@ -128,7 +140,7 @@ t.test("a run number or due time starts at most one run, whichever leader plans 
   const state = stateAfter(scheduled(), plan(start(1), start(3)));
   t.strictSame(
     [start(2), start(3), start(4), start(4, { dueAtMs: 5 }), start(4, { dueAtMs: 6 })].map(
-      (change) => verdict(state, plan(change)),
+      (change) => describeOutcome(state, plan(change)),
     ),
     [stale, stale, "accepted", stale, "accepted"],
   );
@@ -138,16 +150,16 @@ t.test("a run number or due time starts at most one run, whichever leader plans 
 });
 
 t.test("a run change for a removed job is ignored", async (t) => {
-  t.equal(verdict(stateAfter(), plan(start(1))), "accepted");
+  t.equal(describeOutcome(stateAfter(), plan(start(1))), "accepted");
 });
 
 t.test("a run ends only once, and keeps its message unless given a new one", async (t) => {
   const started = plan(start(1, { message: "late" }), start(2, { message: "late" }), start(3));
-  const told = { message: "exit code 1", counts: { succeeded: 1, failed: 2 } };
-  const ended = plan(end(1), { ...end(2), ...told }, { ...end(1), state: "succeeded" });
+  const details = { message: "exit code 1", counts: { succeeded: 1, failed: 2 } };
+  const ended = plan(end(1), { ...end(2), ...details }, { ...end(1), state: "succeeded" });
   t.strictSame(webAfter(job, started, ended).runs, [
     run(1, { state: "failed", endedAtMs: 20, message: "late" }),
-    run(2, { state: "failed", endedAtMs: 20, ...told }),
+    run(2, { state: "failed", endedAtMs: 20, ...details }),
     run(3),
   ]);
 });

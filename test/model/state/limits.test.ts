@@ -19,20 +19,20 @@ import {
   unknownOutcome,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, updateTasks } from "../../builders.ts";
-import { valid } from "../../compose/parse.ts";
+import { parseValid } from "../../compose/parse.ts";
 import { uncoded } from "../reasons/uncoded.ts";
-import { reportOf } from "./reports.ts";
+import { reportEntry } from "./reports.ts";
 import { web } from "./states.ts";
 
 /** Tests each size limit at its maximum and one above. */
 
-function last(state: ClusterState, command: Command): Outcome {
+function applyNext(state: ClusterState, command: Command): Outcome {
   return apply(state, state.index + 1, command).outcome;
 }
 
 t.test("a report at all its limits decodes", (t) => {
   const manifest = 'services: { turn: { image: turn, ports: ["10000-10999:10000-10999"] } }';
-  const ports = valid(manifest).services[0]?.template.exposedPorts ?? [];
+  const ports = parseValid(manifest).services[0]?.template.exposedPorts ?? [];
   t.equal(ports.length, 1_000, "a manifest can publish this many");
   const status: TaskStatus = {
     taskId: taskId("t1"),
@@ -44,7 +44,7 @@ t.test("a report at all its limits decodes", (t) => {
     ...uncoded("m".repeat(2_000)),
     sinceMs: 0,
   };
-  const [id, report] = reportOf("n1", {
+  const [id, report] = reportEntry("n1", {
     tasks: [status],
     awaited: Array.from({ length: maxAwaitedTasks }, (_, index) => taskId(`t${index}`)),
     pending: Array.from({ length: maxPendingServices }, (_, index) => ({
@@ -78,8 +78,8 @@ t.test("tokens are limited to 1,000, and long-expired ones are pruned", (t) => {
     clusterOf("n1"),
   );
   t.equal(full.tokens.size, 1_000);
-  t.match(last(full, put("more", 1)), { kind: "rejected", code: "conflict" });
-  t.match(last(full, put("t5", 1)), { kind: "accepted" }, "an existing token can be replaced");
+  t.match(applyNext(full, put("more", 1)), { kind: "rejected", code: "conflict" });
+  t.match(applyNext(full, put("t5", 1)), { kind: "accepted" }, "an existing token can be replaced");
   const later = applyAll([put("later", 8 * dayMs + 1)], full);
   t.strictSame([...later.tokens.keys()], ["later"]);
   t.end();
@@ -93,8 +93,8 @@ t.test("a node may have 128 assigned labels", (t) => {
     nodeId: nodeId("n1"),
     labels: labels(count),
   });
-  t.match(last(clusterOf("n1"), command(128)), { kind: "accepted" });
-  t.match(last(clusterOf("n1"), command(129)), { kind: "rejected", code: "invalid" });
+  t.match(applyNext(clusterOf("n1"), command(128)), { kind: "accepted" });
+  t.match(applyNext(clusterOf("n1"), command(129)), { kind: "rejected", code: "invalid" });
   t.end();
 });
 
@@ -175,8 +175,8 @@ t.test("command fields decode up to their limits and no further", async (t) => {
       (replicas) => ({ kind: "scale_service", service: web, replicas, nowMs: 1 }),
     ],
   ];
-  for (const [name, most, commandOf] of limits) {
-    t.strictSame(decodeCommand(encodeCommand(commandOf(most))), commandOf(most), name);
-    t.equal(decodeCommand(encodeCommand(commandOf(most + 1))), undefined, name);
+  for (const [name, limit, buildCommand] of limits) {
+    t.strictSame(decodeCommand(encodeCommand(buildCommand(limit))), buildCommand(limit), name);
+    t.equal(decodeCommand(encodeCommand(buildCommand(limit + 1))), undefined, name);
   }
 });

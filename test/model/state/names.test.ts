@@ -50,8 +50,8 @@ t.test(
   "an invalid name committed by an earlier version still applies, and can be removed",
   async (t) => {
     const { store, log } = storeWithLog();
-    const agreed = encodeCommand(put({ namespace: "prod/eu" }));
-    await log.propose(agreed);
+    const committed = encodeCommand(put({ namespace: "prod/eu" }));
+    await log.propose(committed);
     const { state } = apply(clusterOf(), 1, put({ namespace: "prod/eu" }));
     t.strictSame(store.state.get().services, state.services);
     const removal: Command = { kind: "remove_namespace", namespace: "prod/eu" };
@@ -61,13 +61,13 @@ t.test(
 );
 
 t.test("names are limited to 63 characters, and an error quotes at most 80", async (t) => {
-  for (const problemOf of [validateNamespaceName, validateServiceName]) {
+  for (const validate of [validateNamespaceName, validateServiceName]) {
     const good = ["a", "0_a-b", "a".repeat(63)];
     t.strictSame(
-      [...good, "-a", "a!", "a".repeat(64)].filter((name) => problemOf(name) === undefined),
+      [...good, "-a", "a!", "a".repeat(64)].filter((name) => validate(name) === undefined),
       good,
     );
-    t.match(problemOf("a".repeat(81)), /^Invalid \w+ name "a{80}": /);
+    t.match(validate("a".repeat(81)), /^Invalid \w+ name "a{80}": /);
   }
 });
 

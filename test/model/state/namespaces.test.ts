@@ -10,7 +10,7 @@ import {
   servicesIn,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
-import { verdict } from "./states.ts";
+import { describeOutcome } from "./states.ts";
 
 const nowMs = 1_000;
 const GiB = 2 ** 30;
@@ -81,7 +81,7 @@ for (const [what, before, command, result] of [
   ["growing after the quota is removed", [quota({ tasks: 0 }), quota({})], put(web), "accepted"],
 ] as const satisfies readonly (readonly [string, readonly Command[], Command, string | RegExp])[]) {
   t.test(`[L3] under a quota: ${what}`, async (t) => {
-    t.match(verdict(applyAll(before, three), command), result);
+    t.match(describeOutcome(applyAll(before, three), command), result);
   });
 }
 
@@ -107,7 +107,7 @@ t.test("[L2] removing a namespace removes its services and quota, and nothing el
   t.match(state.tasks.get(taskId("t1")), { desired: "stopped" });
   t.match(state.tasks.get(taskId("t2")), { desired: "running" });
   const again: Command = { kind: "remove_namespace", namespace: "shop" };
-  t.match(verdict(state, again), /^not_found/);
+  t.match(describeOutcome(state, again), /^not_found/);
 });
 
 t.test("removing a namespace conflicts if it has an unexpected service", async (t) => {
@@ -118,7 +118,7 @@ t.test("removing a namespace conflicts if it has an unexpected service", async (
     namespace: "shop",
     expected: { "shop/web": [version] },
   };
-  t.match(verdict(state, seen), /^conflict: shop\/db was changed in the meantime/);
+  t.match(describeOutcome(state, seen), /^conflict: shop\/db was changed in the meantime/);
 });
 
 t.test("a snapshot keeps quotas, and decodes without any", async (t) => {
@@ -131,8 +131,8 @@ t.test(
   "an empty namespace can be removed if it has a quota or versions are expected",
   async (t) => {
     const remove: Command = { kind: "remove_namespace", namespace: "shop" };
-    t.equal(verdict(applyAll([quota({ tasks: 1 })], three), remove), "accepted");
-    t.equal(verdict(three, { ...remove, expected: {} }), "accepted");
+    t.equal(describeOutcome(applyAll([quota({ tasks: 1 })], three), remove), "accepted");
+    t.equal(describeOutcome(three, { ...remove, expected: {} }), "accepted");
   },
 );
 
@@ -160,15 +160,15 @@ t.test("usage counts replicas, a job's parallelism, and nodes for a global servi
 
 t.test("under a quota, only new or changed services must declare reservations", async (t) => {
   const state = applyAll([put({ name: "old" }), quota({ cpuMillis: 3_000 })], three);
-  t.equal(verdict(state, put(web, { name: "old" }, { namespace: "other" })), "accepted");
-  t.match(verdict(state, put({})), /a quota of 3 CPUs, so shop\/web .*reservations\.cpus`/);
+  t.equal(describeOutcome(state, put(web, { name: "old" }, { namespace: "other" })), "accepted");
+  t.match(describeOutcome(state, put({})), /a quota of 3 CPUs, so shop\/web .*reservations\.cpus`/);
 });
 
 t.test("a namespace over its quota may be updated, but not grow", async (t) => {
   const state = applyAll([put({}), quota({ tasks: 1 }), quota({ tasks: 9 }, "other")], three);
-  t.equal(verdict(state, put(web)), "accepted");
+  t.equal(describeOutcome(state, put(web)), "accepted");
   t.match(
-    verdict(state, put({ namespace: "other" }, { name: "db" })),
+    describeOutcome(state, put({ namespace: "other" }, { name: "db" })),
     /^quota_exceeded: .* shop: the limit is 1 task,/,
   );
 });
@@ -177,14 +177,17 @@ t.test("at most 10,000 namespaces may have a quota", async (t) => {
   const quotas = new Map(Array.from({ length: 9_999 }, (_, i) => [`n${i}`, { tasks: 1 }]));
   const full = applyAll([quota({ tasks: 1 })], { ...three, quotas });
   t.equal(full.quotas.size, 10_000);
-  t.equal(verdict(full, quota({ tasks: 2 })), "accepted");
-  t.match(verdict(full, quota({ tasks: 1 }, "more")), /^invalid: .* at most 10000 namespaces/);
+  t.equal(describeOutcome(full, quota({ tasks: 2 })), "accepted");
+  t.match(
+    describeOutcome(full, quota({ tasks: 1 }, "more")),
+    /^invalid: .* at most 10000 namespaces/,
+  );
   t.equal(applyAll([quota({})], full).quotas.size, 9_999);
 });
 
 t.test("a service that predates a quota may scale down without reservations", async (t) => {
   const before = [put({}), quota({ cpuMillis: 1_000 })];
-  const rules: Command = { kind: "raise_rules", rules: 2 };
+  const raise: Command = { kind: "raise_rules", rules: 2 };
   const last = (command: Command, ...first: Command[]) => {
     const state = applyAll([...before, ...first], three);
     return apply(state, state.index + 1, command).outcome.kind;
@@ -193,8 +196,8 @@ t.test("a service that predates a quota may scale down without reservations", as
     template: template({ image: "other:1" }),
     mode: { kind: "replicated", replicas: 1 },
   });
-  t.equal(last(scale(2), rules), "accepted");
-  t.equal(last(scale(4), rules), "rejected");
-  t.equal(last(other, rules), "rejected", "a new revision must declare them");
+  t.equal(last(scale(2), raise), "accepted");
+  t.equal(last(scale(4), raise), "rejected");
+  t.equal(last(other, raise), "rejected", "a new revision must declare them");
   t.equal(last(scale(2)), "rejected", "cluster version 1 rejects it");
 });

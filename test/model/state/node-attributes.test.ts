@@ -5,7 +5,7 @@ import {
   getNodeAttribute,
 } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec } from "../../builders.ts";
-import { reportOf } from "./reports.ts";
+import { reportEntry } from "./reports.ts";
 
 t.test("constraint values are case-insensitive, as in Swarm", async (t) => {
   const node = clusterNode("N1", { labels: { disk: "SSD" } });
@@ -24,9 +24,9 @@ t.test("constraint values are case-insensitive, as in Swarm", async (t) => {
 
 const known = {
   node: clusterNode("n1", { name: "alpha", labels: { disk: "hdd" } }),
-  report: reportOf("n1")[1],
+  report: reportEntry("n1")[1],
 };
-const unheard = { ...known, report: undefined };
+const unreported = { ...known, report: undefined };
 
 t.test("a node's attributes are its id, name, labels and reported platform", async (t) => {
   const keys = ["id", "hostname", "labels.disk", "platform.os", "platform.arch", "role"];
@@ -35,7 +35,7 @@ t.test("a node's attributes are its id, name, labels and reported platform", asy
     ["n1", "alpha", "hdd", "linux", "amd64", undefined],
   );
   t.strictSame(
-    keys.map((key) => getNodeAttribute(unheard, `node.${key}`)),
+    keys.map((key) => getNodeAttribute(unreported, `node.${key}`)),
     ["n1", "alpha", "hdd", undefined, undefined, undefined],
   );
 });
@@ -46,7 +46,7 @@ t.test("the first unmet constraint is returned, and an unreported platform passe
   const zone = { key: "node.labels.zone", operator: "in", value: "a,b" } as const;
   const spec = serviceSpec({ placement: { constraints: [met, os, zone] } });
   t.equal(findUnmetConstraint(spec, known), os);
-  t.equal(findUnmetConstraint(spec, unheard), zone);
+  t.equal(findUnmetConstraint(spec, unreported), zone);
   t.equal(
     describeUnmetConstraint(os, known),
     "constraint node.platform.os == windows is not met (it is linux)",

@@ -8,7 +8,7 @@ import {
   statusOf,
 } from "../../../src/model/state/index.ts";
 import { task } from "../../builders.ts";
-import { reportOf, taskStatus } from "./reports.ts";
+import { reportEntry, taskStatus } from "./reports.ts";
 
 const phases = ["preparing", "starting", "running", "stopping", "completed", "failed"] as const;
 
@@ -27,7 +27,7 @@ t.test("completed and failed are the terminal phases", async (t) => {
 
 t.test("a task's status comes only from its own node's report", async (t) => {
   const tasks = [taskStatus({ taskId: taskId("t0") }), taskStatus()];
-  const observations = { ...noObservations, reports: new Map([reportOf("n1", { tasks })]) };
+  const observations = { ...noObservations, reports: new Map([reportEntry("n1", { tasks })]) };
   t.equal(statusOf(observations, task()), tasks[1]);
   t.equal(statusOf(observations, task({ nodeId: nodeId("n2") })), undefined);
 });

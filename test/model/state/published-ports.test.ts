@@ -2,7 +2,7 @@ import t from "tap";
 import { type Command, findPortHolders } from "../../../src/model/state/index.ts";
 import { serviceSpec } from "../../builders.ts";
 import { web } from "../../compose/parse.ts";
-import { stateAfter, verdict } from "./states.ts";
+import { describeOutcome, stateAfter } from "./states.ts";
 
 function up(services: Readonly<Record<string, string>>): Command {
   const specs = Object.entries(services).map(([name, port]) =>
@@ -30,10 +30,10 @@ t.test(
     t.strictSame(portsAfter(first, up({ a: "85-86:80" })), { a: 85, b: 81 });
     t.strictSame(stateAfter(first, first).services, stateAfter(first).services);
     t.match(
-      verdict(stateAfter(first), up({ c: any, d: any })),
+      describeOutcome(stateAfter(first), up({ c: any, d: any })),
       "shop/d has no free port for 81-83",
     );
-    t.match(verdict(stateAfter(first), up({ c: "82:80" })), "service shop/a has it");
+    t.match(describeOutcome(stateAfter(first), up({ c: "82:80" })), "service shop/a has it");
   },
 );
 
@@ -41,9 +41,9 @@ t.test(
   "two services may share a port on different addresses, but not with a wildcard",
   async (t) => {
     const state = stateAfter(up({ a: "127.0.0.1:81:80" }));
-    t.equal(verdict(state, up({ b: "10.0.0.1:81:80" })), "accepted");
+    t.equal(describeOutcome(state, up({ b: "10.0.0.1:81:80" })), "accepted");
     for (const port of ["81:80", "127.0.0.1:81:80", "1-2000:1-2000"]) {
-      t.match(verdict(state, up({ b: port })), "service shop/a has it");
+      t.match(describeOutcome(state, up({ b: port })), "service shop/a has it");
     }
   },
 );

@@ -12,7 +12,7 @@ import {
   maxClusterVersion,
 } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, template } from "../../builders.ts";
-import { World } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/world.ts";
 import { everyCommand } from "./every-command.ts";
 
 /**
@@ -27,24 +27,24 @@ const nodes = ["n1", "n2", "n3"];
 const commands: Command[] = [];
 
 /** Records every command of users and the scheduler, including rejected ones. */
-class RecordedWorld extends World {
+class RecordingCluster extends FakeCluster {
   override submit(command: Command): void {
     commands.push(command);
     this.state = apply(this.state, this.state.index + 1, command).state;
   }
 }
 
-const world = new RecordedWorld(nodes, {
+const cluster = new RecordingCluster(nodes, {
   behaviourOf: (image, { run }) =>
     run !== undefined ? "completes" : image === "web:bad" ? "fails" : "serves",
 });
-world.state = emptyClusterState;
+cluster.state = emptyClusterState;
 const token = (id: string, usesLeft?: number) => ({
   ...{ id, role: "node", secretHash: id.padEnd(64, "0"), expiresAtMs: 2_000_000, createdAtMs: 0 },
   ...(usesLeft === undefined ? {} : { usesLeft }),
 });
 const submit = (...more: readonly object[]) => {
-  for (const command of more) world.submit({ nowMs: world.now, ...command } as Command);
+  for (const command of more) cluster.submit({ nowMs: cluster.now, ...command } as Command);
 };
 const update = { ...serviceSpec().update, monitorMs: 2_000, failureAction: "rollback" } as const;
 const put = (image: string, more: Partial<ServiceSpec> = {}) =>
@@ -71,25 +71,25 @@ submit({ kind: "label_node", nodeId: nodeId("n2"), labels: { disk: "ssd", zone: 
 submit({ kind: "set_quota", namespace: "shop", quota: { tasks: 20 } });
 const port = { target: 80, published: 8080, protocol: "tcp", appProtocol: "auto" } as const;
 put("web:1", { ports: [{ ...port, mode: "ingress" }] });
-world.run(4_000);
+cluster.run(4_000);
 submit({ kind: "scale_service", service: web, replicas: 21 });
 submit({ kind: "scale_service", service: web, replicas: 5, expected: { [web]: [1] } });
 submit({ kind: "scale_service", service: web, replicas: 5 });
-world.run(3_000);
+cluster.run(3_000);
 for (const [image, action] of [
   ["web:2", "pause"],
   ["web:bad", "resume"],
   ["web:3", "restart"],
 ] as const) {
   put(image);
-  world.run(3_000);
+  cluster.run(3_000);
   const kind = action === "restart" ? "steer_service" : "steer_rollout";
   submit({ kind, service: web, action });
-  world.run(15_000);
+  cluster.run(15_000);
 }
 submit({ kind: "roll_back_service", service: web });
 submit({ kind: "steer_service", service: web, action: "stop" });
-world.run(3_000);
+cluster.run(3_000);
 submit({ kind: "steer_service", service: web, action: "start" });
 
 const once = template({ restart: { condition: "none", delayMs: 0, windowMs: 0 } });
@@ -97,7 +97,7 @@ const mode = { kind: "replicated-job", completions: 2, parallelism: 1, retries: 
 const schedule = { cron: "* * * * *", timezone: "UTC", overlap: "forbid", isSuspended: false };
 put("", { name: "job", mode, template: once, schedule } as Partial<ServiceSpec>);
 submit({ kind: "trigger_job", service: job });
-world.run(70_000);
+cluster.run(70_000);
 submit({ kind: "suspend_schedule", service: job, isSuspended: true });
 
 const keepMs = 5_000;
@@ -107,17 +107,17 @@ for (const [name, strategy] of [
 ] as const) {
   const spec = { name, update: { ...update, strategy }, mode: { kind: "replicated", replicas: 2 } };
   put("web:1", spec as Partial<ServiceSpec>);
-  world.run(4_000);
+  cluster.run(4_000);
   put("web:2", spec as Partial<ServiceSpec>);
-  world.run(12_000);
+  cluster.run(12_000);
 }
 const reservations = { cpuMillis: 100 };
 const mounts = [{ kind: "volume", source: "data", target: "/data", readOnly: false }] as never;
 put("", { namespace: "old", name: "db", template: template({ mounts, reservations }) });
-world.run(3_000);
-for (const command of everyCommand(() => world.state)) world.submit(command);
+cluster.run(3_000);
+for (const command of everyCommand(() => cluster.state)) cluster.submit(command);
 submit({ kind: "set_eligibility", nodeId: nodeId("n2"), eligibility: "drain" });
-world.run(5_000);
+cluster.run(5_000);
 submit({ kind: "remove_node", nodeId: nodeId("n1"), onlyIfUnused: true });
 submit({ kind: "remove_node", nodeId: nodeId("n2") });
 submit(
@@ -125,7 +125,7 @@ submit(
   { kind: "remove_services", services: [job] },
 );
 submit({ kind: "recover", lost: [nodeId("n3"), nodeId("n4")] });
-world.run(5_000);
+cluster.run(5_000);
 
 const store = new ClusterStore();
 const random = seededRandom(1);

@@ -14,7 +14,7 @@ import { commandKinds } from "./every-command.ts";
  */
 const directory = join(import.meta.dirname, "logs");
 
-function linesOf(file: string): readonly string[] {
+function readLines(file: string): readonly string[] {
   return gunzipSync(readFileSync(join(directory, file)))
     .toString()
     .trim()
@@ -23,7 +23,7 @@ function linesOf(file: string): readonly string[] {
 
 t.test("every kind of command occurs in a recorded log", async (t) => {
   const entries = readdirSync(directory)
-    .flatMap(linesOf)
+    .flatMap(readLines)
     .map((line) => Buffer.from(line.split(" ")[1] ?? "", "base64"));
   const recorded = new Set<string | undefined>(entries.map((data) => decodeCommand(data)?.kind));
   t.strictSame(
@@ -38,16 +38,16 @@ for (const file of readdirSync(directory)) {
     `replaying the log of version ${file.replace(".gz", "")} gives the recorded states`,
     (t) => {
       const store = new ClusterStore();
-      const lines = linesOf(file);
+      const lines = readLines(file);
       t.ok(lines.length > 50);
-      const others = lines.flatMap((line, i) => {
+      const mismatches = lines.flatMap((line, i) => {
         const [digest, data = ""] = line.split(" ");
         store.apply({ index: i + 1, data: Buffer.from(data, "base64") });
         const bytes = encodeState(store.state.get());
-        const own = createHash("sha256").update(bytes).digest("hex").slice(0, digest?.length);
-        return own === digest ? [] : [i + 1];
+        const actual = createHash("sha256").update(bytes).digest("hex").slice(0, digest?.length);
+        return actual === digest ? [] : [i + 1];
       });
-      t.equal(others[0], undefined, "the first entry after which the state differs");
+      t.equal(mismatches[0], undefined, "the first entry after which the state differs");
       const snapshot = Buffer.from(encodeState(store.state.get()));
       t.ok(snapshot.equals(encodeState(decodeState(snapshot).state)), "the snapshot round-trips");
       t.end();

@@ -2,7 +2,10 @@ import { type NodeId, nodeId, taskId } from "../../../src/lib/index.ts";
 import type { NodeReport, TaskStatus } from "../../../src/model/state/index.ts";
 
 /** Builds a node's report as an entry of `Observations.reports`. */
-export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId, NodeReport] {
+export function reportEntry(
+  name: string,
+  overrides: Partial<NodeReport> = {},
+): [NodeId, NodeReport] {
   const id = nodeId(name);
   return [
     id,
@@ -17,13 +20,13 @@ export function reportOf(name: string, said: Partial<NodeReport> = {}): [NodeId,
       routesIndex: 0,
       appliedIndex: 0,
       tasks: [],
-      ...said,
+      ...overrides,
     },
   ];
 }
 
 /** Builds a status. By default, task t1 is running without a health check. */
-export function taskStatus(said: Partial<TaskStatus> = {}): TaskStatus {
+export function taskStatus(overrides: Partial<TaskStatus> = {}): TaskStatus {
   return {
     taskId: taskId("t1"),
     phase: "running",
@@ -33,6 +36,6 @@ export function taskStatus(said: Partial<TaskStatus> = {}): TaskStatus {
     hostPorts: [],
     message: "",
     sinceMs: 0,
-    ...said,
+    ...overrides,
   };
 }

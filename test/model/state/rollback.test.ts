@@ -21,7 +21,7 @@ function rollBack(revision?: number): Command {
   return { kind: "roll_back_service", service: web, ...chosen, nowMs: 9 };
 }
 
-const tidy = updateTasks();
+const emptyPlan = updateTasks();
 
 const failure = updateTasks({ rollouts: [{ service: web, state: "rolled_back" }] });
 
@@ -50,9 +50,9 @@ t.test("a rollback skips a revision that was rolled back automatically", async (
 
 t.test("from cluster version 5, a rollback skips a revision that never had a task", async (t) => {
   const restart: Command = { kind: "steer_service", service: web, action: "restart", nowMs: 7 };
-  const imageAfter = (rules: number, ...more: readonly Command[]) => {
+  const imageAfter = (version: number, ...more: readonly Command[]) => {
     const held = [put("web:1"), updateTasks({ create: [task()] }), put("web:held")];
-    const state = applyAll([...held, ...more], { ...clusterOf("n1"), rules });
+    const state = applyAll([...held, ...more], { ...clusterOf("n1"), rules: version });
     return state.services.get(web)?.spec.template.image;
   };
   t.equal(imageAfter(5, put("web:bad"), failure), "web:1");
@@ -76,9 +76,12 @@ t.test("from cluster version 6, a rollback skips a job revision that never ran",
     specs: [serviceSpec({ mode, template: template({ image }) })],
     nowMs: 1,
   });
-  const outcome = (rules: number) =>
-    apply(applyAll([job("bad"), job("good")], { ...clusterOf("n1"), rules }), 9, rollBack())
-      .outcome;
+  const outcome = (version: number) =>
+    apply(
+      applyAll([job("bad"), job("good")], { ...clusterOf("n1"), rules: version }),
+      9,
+      rollBack(),
+    ).outcome;
   t.match(outcome(6), { kind: "rejected", message: /^Nothing to roll back to/ });
   t.match(outcome(5), { kind: "accepted" });
 });
@@ -94,21 +97,28 @@ t.test(
       specs: [serviceSpec({ dependsOn, template: template({ image }) })],
       nowMs: 1,
     });
-    const steer = (action: "stop" | "start"): Command => ({
+    const control = (action: "stop" | "start"): Command => ({
       kind: "steer_service",
       service: web,
       action,
       nowMs: 7,
     });
-    const unrun = (rules: number, ...commands: readonly Command[]) =>
-      applyAll([waiting("web:1"), ...commands, waiting("web:3")], { ...clusterOf("n1"), rules })
+    const neverRan = (version: number, ...commands: readonly Command[]) =>
+      applyAll([waiting("web:1"), ...commands, waiting("web:3")], {
+        ...clusterOf("n1"),
+        rules: version,
+      })
         .services.get(web)
         ?.revisions?.flatMap(({ revision, hasNotRun }) => (hasNotRun ? revision : []));
-    t.strictSame(unrun(6, waiting("web:2")), [1, 2]);
-    t.strictSame(unrun(6, updateTasks({ create: [task()] })), []);
-    t.strictSame(unrun(6, steer("stop")), [], "a stopped service's tasks may have been deleted");
-    t.strictSame(unrun(6, steer("stop"), steer("start")), []);
-    t.strictSame(unrun(5), []);
+    t.strictSame(neverRan(6, waiting("web:2")), [1, 2]);
+    t.strictSame(neverRan(6, updateTasks({ create: [task()] })), []);
+    t.strictSame(
+      neverRan(6, control("stop")),
+      [],
+      "a stopped service's tasks may have been deleted",
+    );
+    t.strictSame(neverRan(6, control("stop"), control("start")), []);
+    t.strictSame(neverRan(5), []);
   },
 );
 
@@ -130,8 +140,8 @@ t.test("an automatic rollback skips a revision that was paused for failures", as
   const resumed: Command = { kind: "steer_rollout", service: web, action: "resume", nowMs: 7 };
   const commands = [put("web:1"), put("web:bad"), paused];
   t.equal(webAfter(...commands, put("web:worse"), failure).spec.template.image, "web:1");
-  const cured = webAfter(...commands, resumed, put("web:worse"), failure);
-  t.equal(cured.spec.template.image, "web:bad", "unless a user resumed it");
+  const afterResume = webAfter(...commands, resumed, put("web:worse"), failure);
+  t.equal(afterResume.spec.template.image, "web:bad", "unless a user resumed it");
   t.match(webAfter(put("web:bad"), paused, put("web:worse"), failure), {
     spec: { template: { image: "web:worse" } },
     rollout: "paused",
@@ -159,7 +169,7 @@ t.test("a rollback without a valid target is rejected", async (t) => {
 
 t.test("revision records and templates are bounded", async (t) => {
   const images = Array.from({ length: 40 }, (_, i) => put(`web:${i}`));
-  const service = webAfter(...images, tidy);
+  const service = webAfter(...images, emptyPlan);
   t.equal(service.revisions?.length, 20);
   t.strictSame([...service.templates.keys()], [35, 36, 37, 38, 39, 40]);
 });

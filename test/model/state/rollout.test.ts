@@ -11,7 +11,7 @@ import {
   type RolloutChange,
 } from "../../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, updateTasks } from "../../builders.ts";
-import { put, putImage, stateAfter, verdict, web, webAfter } from "./states.ts";
+import { describeOutcome, put, putImage, stateAfter, web, webAfter } from "./states.ts";
 
 const canary = {
   kind: "canary",
@@ -23,11 +23,12 @@ const blueGreen = { kind: "blue-green", keepMs: 0 } as const;
 const pause: Command = { kind: "steer_rollout", service: web, action: "pause", nowMs: 9 };
 const resume: Command = { ...pause, action: "resume" };
 const restart: Command = { kind: "steer_service", service: web, action: "restart", nowMs: 9 };
-const back: Command = { kind: "roll_back_service", service: web, nowMs: 9 };
+const rollBack: Command = { kind: "roll_back_service", service: web, nowMs: 9 };
 
 const decide = (change: Omit<RolloutChange, "service">) =>
   updateTasks({ rollouts: [{ service: web, ...change }] });
-const move = (revision: number) => updateTasks({ traffic: [{ service: web, revision, atMs: 8 }] });
+const switchTo = (revision: number) =>
+  updateTasks({ traffic: [{ service: web, revision, atMs: 8 }] });
 const blue = (image: string) => putImage(image, { strategy: blueGreen });
 
 /** Up to index 4: a task of revision 1 beside one of revision 2. */
@@ -54,33 +55,49 @@ t.test("a user can pause and resume a rollout", async (t) => {
 });
 
 t.test("pausing a paused rollout or resuming a running one is rejected", async (t) => {
-  t.equal(verdict(stateAfter(), pause), "not_found: Service shop/web not found. See: skein ls");
-  t.match(verdict(stateAfter(...halfway(), pause), pause), /^conflict: .* is already paused/);
-  t.match(verdict(stateAfter(...halfway()), resume), /^conflict: .* is not paused/);
-  t.match(verdict(stateAfter(...halfway({ strategy: blueGreen })), resume), /is not paused/);
+  t.equal(
+    describeOutcome(stateAfter(), pause),
+    "not_found: Service shop/web not found. See: skein ls",
+  );
+  t.match(
+    describeOutcome(stateAfter(...halfway(), pause), pause),
+    /^conflict: .* is already paused/,
+  );
+  t.match(describeOutcome(stateAfter(...halfway()), resume), /^conflict: .* is not paused/);
+  t.match(
+    describeOutcome(stateAfter(...halfway({ strategy: blueGreen })), resume),
+    /is not paused/,
+  );
 });
 
 t.test("resuming promotes a canary, unless it was paused for another reason", async (t) => {
-  const tried = halfway({ strategy: canary });
+  const inCanary = halfway({ strategy: canary });
   const promoted = (...more: readonly Command[]) =>
-    webAfter(...tried, ...more, resume).promotedRevision;
+    webAfter(...inCanary, ...more, resume).promotedRevision;
   t.equal(promoted(), 2);
   t.equal(promoted(decide({ state: "paused", cause: "canary" })), 2);
   t.equal(promoted(pause), undefined);
   t.equal(promoted(decide({ state: "paused" })), undefined);
-  t.match(verdict(stateAfter(...tried, resume), resume), /is not paused/, "and only once");
+  t.match(
+    describeOutcome(stateAfter(...inCanary, resume), resume),
+    /is not paused/,
+    "and only once",
+  );
 });
 
 t.test("a promotion and forgiven restarts survive the next plan", async (t) => {
   const forgivenRestarts = { t1: 2 };
-  const goOn = decide({ state: "normal" });
+  const proceed = decide({ state: "normal" });
   const before = webAfter(put());
-  t.strictSame(webAfter(put(), decide({ state: "paused", cause: "canary" }), goOn), before);
-  t.strictSame(webAfter(put(), decide({ state: "normal", promoted: 1, forgivenRestarts }), goOn), {
-    ...before,
-    promotedRevision: 1,
-    forgivenRestarts,
-  });
+  t.strictSame(webAfter(put(), decide({ state: "paused", cause: "canary" }), proceed), before);
+  t.strictSame(
+    webAfter(put(), decide({ state: "normal", promoted: 1, forgivenRestarts }), proceed),
+    {
+      ...before,
+      promotedRevision: 1,
+      forgivenRestarts,
+    },
+  );
 });
 
 t.test("the history records the failed revision and the time of the rollback", async (t) => {
@@ -116,9 +133,9 @@ t.test("a rollback uses its own settings, skips the canary and keeps blue-green"
   const updated = [putImage("web:0"), put({ rollback })];
   t.strictSame(activeRolloutSpec(webAfter(...updated)), update);
   t.strictSame(activeRolloutSpec(webAfter(...updated, restart)), update);
-  t.strictSame(activeRolloutSpec(webAfter(...updated, back)), rollback);
-  t.strictSame(activeRolloutSpec(webAfter(...halfway({ strategy: canary }), back)), update);
-  t.strictSame(activeRolloutSpec(webAfter(blue("a"), blue("b"), back)), {
+  t.strictSame(activeRolloutSpec(webAfter(...updated, rollBack)), rollback);
+  t.strictSame(activeRolloutSpec(webAfter(...halfway({ strategy: canary }), rollBack)), update);
+  t.strictSame(activeRolloutSpec(webAfter(blue("a"), blue("b"), rollBack)), {
     ...update,
     strategy: blueGreen,
   });
@@ -140,29 +157,33 @@ t.test(
 
 t.test("blue-green traffic stays on the old revisions until a plan switches it", async (t) => {
   const two = [blue("a"), blue("b")];
-  for (const [name, commands, gets, had, isThere] of [
+  for (const [name, commands, gets, had, isSwitched] of [
     ["a first revision", [blue("a")], [1, 2, 3], [], true],
     ["only the strategy is new", [putImage("a"), blue("a")], [1, 2, 3], [], true],
     ["an update", two, [1], [], false],
     ["two updates", [...two, blue("c")], [1], [], false],
     ["after mixed revisions", [putImage("a"), putImage("b"), blue("c")], [1, 2], [], false],
-    ["moved", [...two, move(2)], [2], [1], true],
-    ["switched to a missing revision", [...two, move(3)], [1], [], false],
-    ["during a rollback", [...two, move(2), back], [2], [1, 3], false],
+    ["moved", [...two, switchTo(2)], [2], [1], true],
+    ["switched to a missing revision", [...two, switchTo(3)], [1], [], false],
+    ["during a rollback", [...two, switchTo(2), rollBack], [2], [1, 3], false],
     ["without the strategy again", [...two, putImage("b")], [1, 2, 3], [], true],
   ] as const) {
     const service = webAfter(...commands);
-    const those = (has: typeof getsTraffic) => [1, 2, 3].filter((each) => has(service, each));
+    const matching = (has: typeof getsTraffic) => [1, 2, 3].filter((each) => has(service, each));
     t.strictSame(
-      [those(getsTraffic), those(hadTraffic), hasSwitchedTraffic(service)],
-      [gets, had, isThere],
+      [matching(getsTraffic), matching(hadTraffic), hasSwitchedTraffic(service)],
+      [gets, had, isSwitched],
       name,
     );
   }
   t.strictSame(webAfter(...two).traffic, { revisions: [1], before: [], sinceMs: 5 });
-  t.strictSame(webAfter(blue("a"), move(1)).traffic, { revisions: [1], before: [], sinceMs: 8 });
+  t.strictSame(webAfter(blue("a"), switchTo(1)).traffic, {
+    revisions: [1],
+    before: [],
+    sinceMs: 8,
+  });
 });
 
 t.test("rollout decisions about a removed service change nothing", async (t) => {
-  t.strictSame(stateAfter(decide({ state: "paused" }), move(1)), { ...stateAfter(), index: 3 });
+  t.strictSame(stateAfter(decide({ state: "paused" }), switchTo(1)), { ...stateAfter(), index: 3 });
 });

@@ -15,7 +15,7 @@ import {
   type Observations,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, clusterOf, serviceSpec, template } from "../../builders.ts";
-import { reportOf } from "./reports.ts";
+import { reportEntry } from "./reports.ts";
 
 const bootstrap: Command = { kind: "bootstrap", clusterId: "c1", node: clusterNode("n1") };
 
@@ -24,8 +24,11 @@ t.test("the cluster version starts at 1 and can only be raised", (t) => {
   t.equal(clusterVersionOf(first), 1, "the start of every 0.1 log");
   const raised = applyAll([{ kind: "raise_rules", rules: 2 }], first);
   t.equal(clusterVersionOf(raised), 2);
-  for (const rules of [1, 2]) {
-    const { state, outcome } = apply(raised, raised.index + 1, { kind: "raise_rules", rules });
+  for (const version of [1, 2]) {
+    const { state, outcome } = apply(raised, raised.index + 1, {
+      kind: "raise_rules",
+      rules: version,
+    });
     t.match(outcome, { kind: "rejected", code: "conflict" });
     t.equal(clusterVersionOf(state), 2);
   }
@@ -61,8 +64,8 @@ t.test("a daemon stops before applying an unsupported cluster version", (t) => {
 t.test("a gated feature is refused with the names of the nodes to upgrade", (t) => {
   const state = clusterOf("n1", "n2", "n3");
   const reports = new Map([
-    reportOf("n1", { rules: 2, skeinVersion: "0.2.0" }),
-    reportOf("n2", { skeinVersion: "0.1.0" }),
+    reportEntry("n1", { rules: 2, skeinVersion: "0.2.0" }),
+    reportEntry("n2", { skeinVersion: "0.1.0" }),
   ]);
   const observations: Observations = { ...noObservations, reports };
   const put = (host?: string): Command => {
@@ -93,8 +96,8 @@ t.test("a gated feature is refused with the names of the nodes to upgrade", (t) 
 t.test(
   "a public-key token waits for the version raise, even if all nodes are upgraded",
   async (t) => {
-    const reports = new Map([reportOf("n1", { rules: 2 })]);
-    const facts = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
+    const reports = new Map([reportEntry("n1", { rules: 2 })]);
+    const inputs = { state: clusterOf("n1"), observations: { ...noObservations, reports } };
     const token = {
       id: "k",
       role: "node",
@@ -102,9 +105,9 @@ t.test(
       createdAtMs: 0,
       expiresAtMs: 1,
     } as const;
-    t.equal(checkVersionGates({ kind: "put_token", token }, facts), undefined);
+    t.equal(checkVersionGates({ kind: "put_token", token }, inputs), undefined);
     t.match(
-      checkVersionGates({ kind: "put_token", token: { ...token, publicKey: "k" } }, facts),
+      checkVersionGates({ kind: "put_token", token: { ...token, publicKey: "k" } }, inputs),
       /^A public-key token .* All nodes have just been upgraded: try again\.$/,
     );
   },
@@ -117,8 +120,8 @@ t.test("a gated feature is detected in any container of a pod", async (t) => {
     { ...template({ healthCheck: { test, ...times } }), name: "side", role: "companion" as const },
   ];
   const specs = [serviceSpec({ template: template({ pod: { main: "web", others } }) })];
-  const facts = { state: clusterOf("n1"), observations: noObservations };
-  t.match(checkVersionGates({ kind: "put_services", specs, nowMs: 1 }, facts), /^The host name/);
+  const inputs = { state: clusterOf("n1"), observations: noObservations };
+  t.match(checkVersionGates({ kind: "put_services", specs, nowMs: 1 }, inputs), /^The host name/);
 });
 
 t.test("a snapshot omits unset keys, since older members hash these bytes", async (t) => {
@@ -139,8 +142,8 @@ t.test(
   "a token that an older daemon would over-privilege requires cluster version 4",
   async (t) => {
     const reports = new Map([
-      reportOf("n1", { rules: maxClusterVersion }),
-      reportOf("n2", { rules: 3 }),
+      reportEntry("n1", { rules: maxClusterVersion }),
+      reportEntry("n2", { rules: 3 }),
     ]);
     const state = { ...clusterOf("n1", "n2"), rules: 3 };
     const observations = { ...noObservations, reports };

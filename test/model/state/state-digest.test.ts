@@ -36,7 +36,7 @@ const log = [...first, ...Array.from({ length: 200 }, (_, number) => tokenComman
 );
 
 /** Applies entries and collects every digest taken. */
-function digestsOf(store: ClusterStore, entries: typeof log) {
+function collectDigests(store: ClusterStore, entries: typeof log) {
   const digests: ClusterStore["digest"][] = [];
   for (const entry of entries) {
     store.apply(entry);
@@ -46,30 +46,30 @@ function digestsOf(store: ClusterStore, entries: typeof log) {
 }
 
 t.test("the same log gives the same digests, even across a snapshot", async (t) => {
-  const all = digestsOf(new ClusterStore(), log);
+  const all = collectDigests(new ClusterStore(), log);
   t.ok(all.length >= 3, `${all.length} digests`);
   t.ok(all.length < 12, "and far fewer than entries");
-  t.strictSame(digestsOf(new ClusterStore(), log), all);
+  t.strictSame(collectDigests(new ClusterStore(), log), all);
   for (const cut of [10, 77, 130]) {
     const before = new ClusterStore();
-    const early = digestsOf(before, log.slice(0, cut));
+    const early = collectDigests(before, log.slice(0, cut));
     const after = new ClusterStore();
     after.restore(before.snapshot(), cut);
     t.strictSame(after.digest, before.digest);
-    const late = digestsOf(after, log.slice(cut)).filter((digest) => digest !== early.at(-1));
+    const late = collectDigests(after, log.slice(cut)).filter((digest) => digest !== early.at(-1));
     const seen = [...early, ...late.filter((digest) => digest?.index !== early.at(-1)?.index)];
     t.strictSame(seen, all, `restored at ${cut}`);
   }
 });
 
 t.test("one different byte in one entry shows in every later digest", async (t) => {
-  const all = digestsOf(new ClusterStore(), log);
+  const all = collectDigests(new ClusterStore(), log);
   const changed = log.map((entry) =>
     entry.index === 40
       ? { ...entry, data: encodeCommand(tokenCommand(36, `${"x".repeat(63)}y`)) }
       : entry,
   );
-  const other = digestsOf(new ClusterStore(), changed);
+  const other = collectDigests(new ClusterStore(), changed);
   t.equal(other.length > 0, true);
   for (const digest of all) {
     const same = other.find(
@@ -81,43 +81,43 @@ t.test("one different byte in one entry shows in every later digest", async (t) 
 
 t.test("digestAt returns recent digests, and nothing for other indexes", async (t) => {
   const store = new ClusterStore();
-  const digests = digestsOf(store, log);
+  const digests = collectDigests(store, log);
   for (const digest of digests) t.equal(store.digestAt(digest?.index ?? 0), digest?.value);
   t.equal(store.digestAt(2), undefined);
 });
 
 /** A chain after entries of these sizes, starting at index 1, over a constant state. */
-function trailAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestChain {
-  const trail = new DigestChain();
-  for (const [i, bytes] of sizes.entries()) trail.recordEntry({ index: i + 1, bytes }, () => state);
-  return trail;
+function chainAfter(sizes: readonly number[], state = Buffer.from("skein")): DigestChain {
+  const chain = new DigestChain();
+  for (const [i, bytes] of sizes.entries()) chain.recordEntry({ index: i + 1, bytes }, () => state);
+  return chain;
 }
 
 t.test(
   "a digest is due after 4 KiB of entries, or the state's size if that is larger",
   async (t) => {
-    const trail = trailAfter([4_095, 1, 4_999, 1, 7], Buffer.alloc(5_000));
+    const chain = chainAfter([4_095, 1, 4_999, 1, 7], Buffer.alloc(5_000));
     t.strictSame(
-      [1, 2, 3, 4, 5].filter((index) => trail.at(index) !== undefined),
+      [1, 2, 3, 4, 5].filter((index) => chain.at(index) !== undefined),
       [2, 4],
     );
   },
 );
 
 t.test("digest values are stable, since other releases compare them", async (t) => {
-  const trail = trailAfter([4_096, 4_096]);
-  t.strictSame([trail.at(1), trail.at(2)], [2_339_059_537_017_239, 8_016_421_461_927_770]);
+  const chain = chainAfter([4_096, 4_096]);
+  t.strictSame([chain.at(1), chain.at(2)], [2_339_059_537_017_239, 8_016_421_461_927_770]);
 });
 
 t.test("the last 64 digests are kept", async (t) => {
-  const trail = trailAfter(Array.from({ length: 65 }, () => 4_096));
-  t.equal(trail.at(1), undefined);
-  t.type(trail.at(2), "number");
+  const chain = chainAfter(Array.from({ length: 65 }, () => 4_096));
+  t.equal(chain.at(1), undefined);
+  t.type(chain.at(2), "number");
 });
 
 t.test("a snapshot without a digest starts a new chain", async (t) => {
-  const trail = trailAfter([4_096, 7]);
-  trail.restore(undefined);
-  t.strictSame(trail.store(), { bytesSince: 0, stateBytes: 0, last: undefined });
-  t.equal(trail.at(1), undefined);
+  const chain = chainAfter([4_096, 7]);
+  chain.restore(undefined);
+  t.strictSame(chain.store(), { bytesSince: 0, stateBytes: 0, last: undefined });
+  t.equal(chain.at(1), undefined);
 });

@@ -30,7 +30,7 @@ export function webAfter(...commands: readonly Command[]): Service {
 }
 
 /** `accepted`, or the code and the message of the rejection. */
-export function verdict(state: ClusterState, command: Command): string {
+export function describeOutcome(state: ClusterState, command: Command): string {
   const { outcome } = apply(state, state.index + 1, command);
   return outcome.kind === "accepted" ? "accepted" : `${outcome.code}: ${outcome.message}`;
 }

@@ -7,23 +7,23 @@ import { webAfter } from "./states.ts";
 const web = serviceKey("shop", "web");
 const put: Command = { kind: "put_services", specs: [serviceSpec()], nowMs: 5 };
 
-function steer(action: "restart" | "stop" | "start"): Command {
+function control(action: "restart" | "stop" | "start"): Command {
   return { kind: "steer_service", service: web, action, nowMs: 9 };
 }
 
 t.test("a restart creates an identical revision, which redeploying does not undo", (t) => {
-  const service = webAfter(put, steer("restart"));
+  const service = webAfter(put, control("restart"));
   t.match(service, { revision: 2, restartedAtRevision: 2, rollout: "normal", updatedAtMs: 9 });
   t.match(service.revisions?.at(-1), { revision: 2, cause: "restart" });
   t.strictSame(service.spec, serviceSpec());
-  t.equal(webAfter(put, steer("restart"), put).revision, 2, "nothing to do");
+  t.equal(webAfter(put, control("restart"), put).revision, 2, "nothing to do");
   t.end();
 });
 
 t.test("a changed spec after a restart is a normal update", (t) => {
   const next = serviceSpec({ template: template({ image: "web:2" }) });
   const updated: Command = { kind: "put_services", specs: [next], nowMs: 10 };
-  const service = webAfter(put, steer("restart"), updated);
+  const service = webAfter(put, control("restart"), updated);
   t.match(service, { revision: 3, spec: { template: { image: "web:2" } } });
   t.notOk("restartedAtRevision" in service);
   t.end();
@@ -33,21 +33,21 @@ t.test("only a rollout in progress can be paused", (t) => {
   const pause: Command = { kind: "steer_rollout", service: web, action: "pause", nowMs: 9 };
   const running = applyAll([put, updateTasks({ create: [task()] })], clusterOf("n1"));
   t.match(apply(running, 9, pause).outcome, { code: "conflict", message: /No rollout/ });
-  t.match(apply(applyAll([steer("restart")], running), 9, pause).outcome, { kind: "accepted" });
+  t.match(apply(applyAll([control("restart")], running), 9, pause).outcome, { kind: "accepted" });
   t.end();
 });
 
 t.test("a stopped service stays stopped until it is started, scaled or deployed", (t) => {
-  t.equal(webAfter(put, steer("stop")).spec.isStopped, true);
+  t.equal(webAfter(put, control("stop")).spec.isStopped, true);
   const scale: Command = { kind: "scale_service", service: web, replicas: 5, nowMs: 10 };
-  for (const back of [steer("start"), put, scale]) {
-    const service = webAfter(put, steer("stop"), back);
-    t.notOk(service.spec.isStopped, back.kind);
+  for (const command of [control("start"), put, scale]) {
+    const service = webAfter(put, control("stop"), command);
+    t.notOk(service.spec.isStopped, command.kind);
     t.equal(service.revision, 1, "the revision is unchanged");
   }
-  const stopped = webAfter(put, steer("stop"));
+  const stopped = webAfter(put, control("stop"));
   t.equal(
-    webAfter(put, steer("stop"), steer("stop")).version,
+    webAfter(put, control("stop"), control("stop")).version,
     stopped.version,
     "stop is idempotent",
   );
@@ -63,11 +63,11 @@ t.test("an invalid action is rejected with the command to use instead", (t) => {
     { before: [], action: "stop", message: /^Service .* not found/ },
     { before: [putJob], action: "restart", message: /is a job.*skein job run \S+$/ },
     { before: [putJob], action: "stop", message: /is a job.*runs to completion.*skein rm \S+$/ },
-    { before: [put, steer("stop")], action: "restart", message: /is stopped.*skein start/ },
+    { before: [put, control("stop")], action: "restart", message: /is stopped.*skein start/ },
   ] as const;
   for (const { before, action, message } of cases) {
     const state = applyAll(before, clusterOf("n1"));
-    const { outcome } = apply(state, state.index + 1, steer(action));
+    const { outcome } = apply(state, state.index + 1, control(action));
     t.match(outcome, { kind: "rejected", message });
   }
   t.end();

@@ -10,7 +10,7 @@ import {
   tasksOf,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterNode, task, template, updateTasks } from "../../builders.ts";
-import { put, putImage, stateAfter, verdict, web, webAfter } from "./states.ts";
+import { describeOutcome, put, putImage, stateAfter, web, webAfter } from "./states.ts";
 
 const [t1, t2, n2] = [taskId("t1"), taskId("t2"), nodeId("n2")];
 const create = (...tasks: readonly Partial<Task>[]) => updateTasks({ create: tasks.map(task) });
@@ -22,13 +22,13 @@ const taken = "stale: Slot 1 of shop/web already has a task.";
 t.test("a new task needs a unique id and an existing service, revision and node", async (t) => {
   const state = stateAfter(put(), create({}));
   t.strictSame([...state.tasks.values()], [task({ createdAtIndex: 3 })]);
-  for (const [wrong, message] of [
+  for (const [invalid, message] of [
     [{ id: t1 }, "Task t1 already exists."],
     [{ service: serviceKey("shop", "db") }, "Service shop/db does not exist."],
     [{ nodeId: nodeId("n9") }, "Node n9 does not exist."],
     [{ revision: 2 }, "Revision 2 does not exist."],
   ] as const) {
-    t.equal(verdict(state, create({ id: t2, slot: 2, ...wrong })), `stale: ${message}`);
+    t.equal(describeOutcome(state, create({ id: t2, slot: 2, ...invalid })), `stale: ${message}`);
   }
 });
 
@@ -50,16 +50,16 @@ t.test(
       ["it succeeded and was stopped", [result("succeeded"), stop], {}, "accepted"],
     ] as const) {
       const state = stateAfter(put(), create({}), ...since);
-      t.equal(verdict(state, create({ id: t2, nodeId: n2, ...second })), expected, name);
+      t.equal(describeOutcome(state, create({ id: t2, nodeId: n2, ...second })), expected, name);
     }
-    t.equal(verdict(stateAfter(put()), create({}, { id: t2 })), taken, "both in one plan");
+    t.equal(describeOutcome(stateAfter(put()), create({}, { id: t2 })), taken, "both in one plan");
   },
 );
 
 t.test("a global service has one slot per node", async (t) => {
   const state = stateAfter(put({ mode: { kind: "global" } }), create({}));
-  t.equal(verdict(state, create({ id: t2 })), taken);
-  t.equal(verdict(state, create({ id: t2, nodeId: n2 })), "accepted");
+  t.equal(describeOutcome(state, create({ id: t2 })), taken);
+  t.equal(describeOutcome(state, create({ id: t2, nodeId: n2 })), "accepted");
 });
 
 t.test("a stop or result does not recreate a deleted task", async (t) => {
@@ -75,8 +75,8 @@ t.test("a stop or result does not recreate a deleted task", async (t) => {
 
 t.test("a plan based on version 0 is stale once the service exists", async (t) => {
   const plan = updateTasks({ basedOn: { [web]: 0 } });
-  t.equal(verdict(stateAfter(), plan), "accepted");
-  t.match(verdict(stateAfter(put()), plan), /^stale/);
+  t.equal(describeOutcome(stateAfter(), plan), "accepted");
+  t.match(describeOutcome(stateAfter(put()), plan), /^stale/);
 });
 
 t.test("a plan preserves the identity of services that it does not change", async (t) => {
@@ -93,7 +93,7 @@ t.test("a template is kept while a task uses it", async (t) => {
 t.test("a node is in use only while it has an active task", async (t) => {
   const remove: Command = { kind: "remove_node", nodeId: nodeId("n1"), onlyIfUnused: true };
   const both = [put(), create({}, { id: t2, slot: 2, nodeId: n2 })];
-  t.match(verdict(stateAfter(...both), remove), /^conflict/);
+  t.match(describeOutcome(stateAfter(...both), remove), /^conflict/);
   for (const end of [stop, result("succeeded")]) {
     t.strictSame([...stateAfter(...both, end, remove).tasks.keys()], [t2]);
   }
@@ -107,7 +107,7 @@ t.test("from cluster version 2, a removed service's task records its resources",
       hostPorts: [port, { ...port, published: 53 }],
     }),
   });
-  const rules: Command = { kind: "raise_rules", rules: 2 };
+  const raise: Command = { kind: "raise_rules", rules: 2 };
   const remove: Command = { kind: "remove_services", services: [web] };
   const heldAfter = (...commands: readonly Command[]) => {
     const state = stateAfter(...commands);
@@ -117,12 +117,12 @@ t.test("from cluster version 2, a removed service's task records its resources",
   t.strictSame(heldAfter(large, create({})), [held]);
   t.strictSame(heldAfter(large, create({}), remove), [{}], "not in cluster version 1");
   t.strictSame(
-    heldAfter(rules, large, create({}), remove, put()),
+    heldAfter(raise, large, create({}), remove, put()),
     [held],
     "even if the name is reused",
   );
   t.strictSame(
-    heldAfter(rules, put(), create({}), remove, large),
+    heldAfter(raise, put(), create({}), remove, large),
     [{}],
     "even if it holds nothing",
   );

@@ -17,15 +17,15 @@ import {
   placeholderValueCommands,
 } from "../../../src/model/state/index.ts";
 import { applyAll, serviceSpec, template } from "../../builders.ts";
-import { put, stateAfter, verdict, web, webAfter } from "./states.ts";
+import { describeOutcome, put, stateAfter, web, webAfter } from "./states.ts";
 
 const db = { kind: "secret", name: "shop_db" } as const;
 const declared = { isStaged: true, goesWithUsers: true } as const;
 const remove: Command = { kind: "remove_value", value: db };
 const down: Command = { kind: "remove_services", services: [web] };
-const back: Command = { kind: "roll_back_service", service: web, nowMs: 9 };
+const rollBack: Command = { kind: "roll_back_service", service: web, nowMs: 9 };
 /** Any plan prunes old revisions. */
-const tidy: Command = {
+const emptyPlan: Command = {
   kind: "update_tasks",
   basedOn: {},
   create: [],
@@ -38,9 +38,9 @@ function set(version: number, more: object = {}): Command {
   const body = { kind: "sealed", key: `key ${version}`, box: "box" } as const;
   return { kind: "put_value", value: db, version, body, nowMs: 7, ...more };
 }
-const userOf = (version: number, name = "web") =>
+const specUsing = (version: number, name = "web") =>
   serviceSpec({ name, template: template({ values: [{ ...db, version, target: "/db" }] }) });
-const use = (version: number, name?: string) => put(userOf(version, name));
+const use = (version: number, name?: string) => put(specUsing(version, name));
 const used = ({ services }: ClusterState) =>
   [...services.values()].map(({ spec }) => spec.template.values?.[0]?.version);
 const kept = (state: ClusterState) =>
@@ -53,8 +53,12 @@ t.test("a new secret version gives exactly its users a new revision, in one entr
     [...state.services.values()].map(({ revision }) => revision),
     [2, 2, 1],
   );
-  t.match(verdict(state, set(2)), /^conflict/, "the second of two concurrent writes conflicts");
-  t.match(verdict(state, set(1, { body: undefined })), /^conflict/);
+  t.match(
+    describeOutcome(state, set(2)),
+    /^conflict/,
+    "the second of two concurrent writes conflicts",
+  );
+  t.match(describeOutcome(state, set(1, { body: undefined })), /^conflict/);
 });
 
 t.test("a staged version changes nothing until a service refers to it", async (t) => {
@@ -67,12 +71,12 @@ t.test("no service can refer to a missing secret or version", async (t) => {
   const { state, outcome } = apply(stateAfter(set(1)), 9, use(2));
   t.match(outcome, { code: "not_found", message: "Version 2 of secret shop_db" });
   t.strictSame([state.services.size, state.index], [0, 9]);
-  t.match(verdict(stateAfter(set(1), use(1)), remove), "is in use by shop/web");
-  t.match(verdict(stateAfter(set(1), use(1), put(), remove), back), /^not_found/);
-  const specs = [userOf(1), userOf(3, "api")];
+  t.match(describeOutcome(stateAfter(set(1), use(1)), remove), "is in use by shop/web");
+  t.match(describeOutcome(stateAfter(set(1), use(1), put(), remove), rollBack), /^not_found/);
+  const specs = [specUsing(1), specUsing(3, "api")];
   const supposed = stateAfter(...placeholderValueCommands(stateAfter(), specs));
   t.equal(
-    verdict(supposed, { kind: "put_services", specs, nowMs: 1 }),
+    describeOutcome(supposed, { kind: "put_services", specs, nowMs: 1 }),
     "accepted",
     "except in a dry run",
   );
@@ -91,7 +95,7 @@ t.test(
 t.test("after random commands, exactly the needed versions are kept", async (t) => {
   const random = seededRandom(20);
   let state = stateAfter(set(1));
-  const wrong: number[] = [];
+  const failedSteps: number[] = [];
   for (let step = 0; step < 1_000; step += 1) {
     const last = lastVersion(findStoredValue(state, db));
     const choices = [
@@ -99,16 +103,16 @@ t.test("after random commands, exactly the needed versions are kept", async (t) 
       set(last + 1, declared),
       use(last),
       use(last, "api"),
-      back,
+      rollBack,
       down,
     ];
-    ({ state } = apply(state, state.index + 1, choices[randomBelow(random, 8)] ?? tidy));
+    ({ state } = apply(state, state.index + 1, choices[randomBelow(random, 8)] ?? emptyPlan));
     const templates = [...state.services.values()].flatMap((each) => [...each.templates.values()]);
     const needed = new Set(templates.flatMap(valueMountsOf).map(({ version }) => version));
     needed.add(findValueVersion(state, db)?.version).add(lastVersion(findStoredValue(state, db)));
-    if (needed.symmetricDifference(new Set(kept(state))).size > 0) wrong.push(step);
+    if (needed.symmetricDifference(new Set(kept(state))).size > 0) failedSteps.push(step);
   }
-  t.strictSame(wrong, []);
+  t.strictSame(failedSteps, []);
   t.ok((findStoredValue(state, db)?.versions.length ?? 0) < 40);
   t.strictSame(decodeState(encodeState(state)).state.values, state.values);
 });
@@ -116,14 +120,14 @@ t.test("after random commands, exactly the needed versions are kept", async (t) 
 t.test("the total size of sealed values is limited", async (t) => {
   const body = { kind: "sealed", key: "", box: "x".repeat(9 * 2 ** 20) };
   const other = set(1, { body, value: { ...db, name: "other" } });
-  t.match(verdict(stateAfter(set(1, { body })), other), "more than 16 MiB");
+  t.match(describeOutcome(stateAfter(set(1, { body })), other), "more than 16 MiB");
 });
 
 t.test("stored value commands round-trip and require cluster version 3", async (t) => {
-  const facts = { state: { ...stateAfter(), rules: 2 }, observations: noObservations };
+  const inputs = { state: { ...stateAfter(), rules: 2 }, observations: noObservations };
   for (const command of [set(1, { ...declared, isTemplate: true, labels: { a: "b" } }), remove]) {
     t.strictSame(decodeCommand(encodeCommand(command)), command);
-    t.match(checkVersionGates(command, facts), "Upgrade first");
+    t.match(checkVersionGates(command, inputs), "Upgrade first");
   }
 });
 

@@ -13,7 +13,7 @@ const [n1, n2] = [nodeId("n1"), nodeId("n2")];
 const volume = (source: string) =>
   ({ kind: "volume", source, target: `/${source}`, readOnly: false }) as const;
 const withData = template({ mounts: [volume("data")] });
-const place = (slot: number, node = n1) =>
+const createTask = (slot: number, node = n1) =>
   updateTasks({ create: [task({ id: taskId(`t${slot}`), slot, nodeId: node })] });
 const forget = (slot: number) => updateTasks({ forget: [taskId(`t${slot}`)] });
 
@@ -36,10 +36,10 @@ t.test("only named volumes pin a task, and never in a global service", async (t)
 t.test("a volume is located where its slot first ran, while that node is a member", async (t) => {
   const state = stateAfter(
     put({ template: withData }),
-    place(1),
-    place(2, n2),
+    createTask(1),
+    createTask(2, n2),
     forget(1),
-    place(1, n2),
+    createTask(1, n2),
   );
   t.strictSame(Object.fromEntries(state.volumeHomes), { "data#1": n1, "data#2": n2 });
   const { volumeHomes } = applyAll([{ kind: "remove_node", nodeId: n1 }], state);
@@ -53,8 +53,8 @@ t.test("the newest 20,000 legacy volume locations are kept", async (t) => {
     const keys = [...applyAll(plans, state).volumeHomes.keys()];
     return [keys[0], keys.at(-1)];
   };
-  t.strictSame(ends(place(1)), ["old#0", "data#1"]);
-  t.strictSame(ends(place(1), place(2)), ["old#1", "data#2"]);
+  t.strictSame(ends(createTask(1)), ["old#0", "data#1"]);
+  t.strictSame(ends(createTask(1), createTask(2)), ["old#1", "data#2"]);
 });
 
 t.test("neededVolumesOn lists volumes in order, with the services that need them", async (t) => {
@@ -63,7 +63,7 @@ t.test("neededVolumesOn lists volumes in order, with the services that need them
     put({ template: both }),
     put({ name: "api", template: withData }),
     put({ name: "plain" }),
-    place(1),
+    createTask(1),
   );
   t.strictSame(neededVolumesOn(state, [n2, n1]), [
     { volume: "data", services: ["shop/api", web] },
@@ -81,9 +81,9 @@ t.test("data is needed for each slot that a service has or would start with", as
     const isNeeded = (...plans: readonly Command[]) =>
       neededVolumesOn(stateAfter(put({ mode, template: withData }), ...plans), [n1]).length > 0;
     t.strictSame(
-      [1, 2, 3, 4].filter((slot) => isNeeded(place(slot), forget(slot))),
+      [1, 2, 3, 4].filter((slot) => isNeeded(createTask(slot), forget(slot))),
       slots,
     );
-    t.equal(isNeeded(place(4)), true, "a task that is left after scaling down");
+    t.equal(isNeeded(createTask(4)), true, "a task that is left after scaling down");
   }
 });

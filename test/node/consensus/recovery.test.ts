@@ -14,16 +14,16 @@ type Case = {
   readonly votersOutgoing?: string;
   readonly self: string;
   /** The last log index of each responding node. */
-  readonly answers: Readonly<Record<string, number>>;
+  readonly responding: Readonly<Record<string, number>>;
   readonly own?: number;
   readonly leader?: string;
-  readonly agreed?: Partial<ClusterState>;
+  readonly stateOverrides?: Partial<ClusterState>;
 };
 
 const idsOf = (names: string): readonly NodeId[] => [...names].map(nodeId);
 
-function recoveryOf(given: Case) {
-  const { voters, votersOutgoing = "", self, answers, own = 9, leader, agreed } = given;
+function createRecovery(given: Case) {
+  const { voters, votersOutgoing = "", self, responding, own = 9, leader, stateOverrides } = given;
   const status: RaftStatus = {
     ...{ leader: leader === undefined ? undefined : nodeId(leader), term: 3, commitIndex: 5 },
     ...{ appliedIndex: 5, voters: idsOf(voters), votersOutgoing: idsOf(votersOutgoing) },
@@ -37,7 +37,7 @@ function recoveryOf(given: Case) {
     ]),
   );
   const positions = new Map<NodeId, EntryId>(
-    Object.entries(answers).map(([node, index]) => [nodeId(node), { index, term: 3 }]),
+    Object.entries(responding).map(([node, index]) => [nodeId(node), { index, term: 3 }]),
   );
   const recovered: (readonly NodeId[])[] = [];
   const recovery = new QuorumRecovery({
@@ -51,7 +51,7 @@ function recoveryOf(given: Case) {
         return 10;
       },
     },
-    state: new Cell({ ...emptyClusterState, clusterId: "shop", nodes, ...agreed }),
+    state: new Cell({ ...emptyClusterState, clusterId: "shop", nodes, ...stateOverrides }),
     clock: new VirtualClock(),
   });
   const signal = AbortSignal.timeout(5_000);
@@ -60,27 +60,27 @@ function recoveryOf(given: Case) {
 }
 
 t.test("recovery is refused while a quorum responds", async (t) => {
-  const there: Case = { voters: "abc", self: "a", answers: { b: 9 } };
-  t.match(await recoveryOf(there).refusal(), /^2 of 3 voters respond, which is a quorum/);
-  t.equal(await recoveryOf({ ...there, answers: { d: 9 } }).refusal(), null);
-  t.match(await recoveryOf({ ...there, leader: "b" }).refusal(), /has a leader \(m-b\)/);
+  const base: Case = { voters: "abc", self: "a", responding: { b: 9 } };
+  t.match(await createRecovery(base).refusal(), /^2 of 3 voters respond, which is a quorum/);
+  t.equal(await createRecovery({ ...base, responding: { d: 9 } }).refusal(), null);
+  t.match(await createRecovery({ ...base, leader: "b" }).refusal(), /has a leader \(m-b\)/);
 });
 
 t.test(
   "recovery is allowed if the outgoing voters of a joint configuration have no quorum",
   async (t) => {
     // d was replacing the failed c when b was lost too, so only a is left of a, b and c.
-    const change: Case = { voters: "abd", votersOutgoing: "abc", self: "a", answers: { d: 9 } };
-    t.equal(await recoveryOf(change).refusal(), null, "the new voters alone are no quorum");
-    const both = { ...change, answers: { b: 9, d: 9 } };
-    t.match(await recoveryOf(both).refusal(), /voters respond, which is a quorum/);
+    const change: Case = { voters: "abd", votersOutgoing: "abc", self: "a", responding: { d: 9 } };
+    t.equal(await createRecovery(change).refusal(), null, "the new voters alone are no quorum");
+    const both = { ...change, responding: { b: 9, d: 9 } };
+    t.match(await createRecovery(both).refusal(), /voters respond, which is a quorum/);
   },
 );
 
 t.test("recovery must run on the node with the most recent log", async (t) => {
-  const ahead: Case = { voters: "abcde", self: "a", answers: { b: 12 } };
-  t.match(await recoveryOf(ahead).refusal(), /^m-b has a more recent Raft log than this node/);
-  const { recovery, recovered, signal } = recoveryOf({ ...ahead, own: 13 });
+  const ahead: Case = { voters: "abcde", self: "a", responding: { b: 12 } };
+  t.match(await createRecovery(ahead).refusal(), /^m-b has a more recent Raft log than this node/);
+  const { recovery, recovered, signal } = createRecovery({ ...ahead, own: 13 });
   const lost = ["c", "d", "e"];
   await t.rejects(recovery.recover(["c", "d"], { signal }), { code: "conflict" });
   t.strictSame(await recovery.recover(lost, { signal }), { index: 10 });
@@ -98,8 +98,13 @@ t.test("recovery lists the volumes whose data is on lost nodes", async (t) => {
     ["shop_db#1", nodeId("b")],
     ["shop_files#1", nodeId("a")],
   ]);
-  const there: Case = { voters: "abc", self: "a", answers: {}, agreed: { services, volumeHomes } };
-  const { recovery, signal } = recoveryOf(there);
+  const base: Case = {
+    voters: "abc",
+    self: "a",
+    responding: {},
+    stateOverrides: { services, volumeHomes },
+  };
+  const { recovery, signal } = createRecovery(base);
   const view = await recovery.view({ signal });
   t.strictSame(view.volumes, [{ volume: "shop_db", services: ["shop/db"] }]);
 

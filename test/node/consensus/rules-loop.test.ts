@@ -11,20 +11,20 @@ import {
 import { startClusterVersionLoop } from "../../../src/node/consensus/rules-loop.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterOf } from "../../builders.ts";
-import { reportOf } from "../../model/state/reports.ts";
+import { reportEntry } from "../../model/state/reports.ts";
 
 t.test("the leader raises the cluster version once every member supports it", async (t) => {
   const clock = new VirtualClock();
   const state = new Cell(clusterOf("n1", "n2", "n3"));
   const isLeader = new Cell(true);
   const observations = new Cell<Observations>(noObservations);
-  const asked: Command[] = [];
+  const submitted: Command[] = [];
   const loop = startClusterVersionLoop({
     isLeader,
     state,
     observations,
     submit: async (command) => {
-      asked.push(command);
+      submitted.push(command);
       const { state: next, outcome } = apply(state.get(), state.get().index + 1, command);
       state.set(next);
       return outcome;
@@ -33,21 +33,21 @@ t.test("the leader raises the cluster version once every member supports it", as
     logger: silentLogger,
   });
   t.teardown(() => loop[Symbol.asyncDispose]());
-  const known = { rules: maxClusterVersion };
+  const upgraded = { rules: maxClusterVersion };
 
-  const two = [reportOf("n1", known), reportOf("n2", known)];
+  const two = [reportEntry("n1", upgraded), reportEntry("n2", upgraded)];
   observations.set({ ...noObservations, reports: new Map(two) });
   await clock.advance(10_000);
-  t.same(asked, [], "the third node has no report");
-  observations.set({ ...noObservations, reports: new Map([...two, reportOf("n3")]) });
+  t.same(submitted, [], "the third node has no report");
+  observations.set({ ...noObservations, reports: new Map([...two, reportEntry("n3")]) });
   await clock.advance(10_000);
-  t.same(asked, [], "the third node is too old to report a version");
+  t.same(submitted, [], "the third node is too old to report a version");
   isLeader.set(false);
-  observations.set({ ...noObservations, reports: new Map([...two, reportOf("n3", known)]) });
+  observations.set({ ...noObservations, reports: new Map([...two, reportEntry("n3", upgraded)]) });
   await clock.advance(10_000);
-  t.same(asked, [], "only the leader proposes it");
+  t.same(submitted, [], "only the leader proposes it");
   isLeader.set(true);
   await clock.advance(10_000);
-  t.same(asked, [{ kind: "raise_rules", rules: maxClusterVersion }], "once");
+  t.same(submitted, [{ kind: "raise_rules", rules: maxClusterVersion }], "once");
   t.equal(clusterVersionOf(state.get()), maxClusterVersion);
 });

@@ -5,18 +5,24 @@ import { emptyClusterState, type Member, noObservations } from "../../../src/mod
 import { startVoterLoop } from "../../../src/node/consensus/voter-loop.ts";
 import { clusterNode } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { MemoryNetwork, soon, startNode, type TestNode, whenStatus } from "../../raft/runners.ts";
+import {
+  MemoryRaftNetwork,
+  soon,
+  startNode,
+  type TestNode,
+  whenStatus,
+} from "../../raft/runners.ts";
 
 /** Runs the loop's monotonic time 120 times faster. Everything else uses real time. */
-const hurried: Clock = {
+const fastClock: Clock = {
   ...systemClock,
   now: () => systemClock.now(),
   monotonic: () => 120 * systemClock.monotonic(),
 };
 
 /** Starts real Raft nodes, each with a voter loop. The test controls the observed state. */
-async function startWorld(t: Test, names: readonly string[], down: readonly string[] = []) {
-  const network = new MemoryNetwork();
+async function startCluster(t: Test, names: readonly string[], down: readonly string[] = []) {
+  const network = new MemoryRaftNetwork();
   const all = names.map(nodeId);
   for (const name of down) network.down.add(nodeId(name));
   const state = new Cell({
@@ -24,9 +30,9 @@ async function startWorld(t: Test, names: readonly string[], down: readonly stri
     maxVoters: 3,
     nodes: new Map(all.map((id) => [id, clusterNode(id)])),
   });
-  const statuses = (of: (id: NodeId) => Member["status"], sinceMs: number) => ({
+  const statuses = (statusOf: (id: NodeId) => Member["status"], sinceMs: number) => ({
     ...noObservations,
-    members: new Map(all.map((id) => [id, { status: of(id), sinceMs }])),
+    members: new Map(all.map((id) => [id, { status: statusOf(id), sinceMs }])),
   });
   const observations = new Cell(statuses(() => "alive", Date.now()));
   const nodes: TestNode[] = [];
@@ -51,7 +57,7 @@ async function startWorld(t: Test, names: readonly string[], down: readonly stri
       state,
       observations,
       mayVote: async (nodes) => !nodes.some((each) => keyless.has(each)),
-      clock: hurried,
+      clock: fastClock,
       logger: silentLogger,
     });
     t.teardown(() => loop[Symbol.asyncDispose]());
@@ -70,7 +76,7 @@ const isSettledAs =
     isSettled && present.join("") === voters && learners.length === 0;
 
 t.test("a learner is promoted only once it holds the cluster key", async (t) => {
-  const { node, keyless, learnersSeen } = await startWorld(t, ["a", "b", "c"]);
+  const { node, keyless, learnersSeen } = await startCluster(t, ["a", "b", "c"]);
   keyless.add(nodeId("c"));
   await whenStatus(node("a"), ({ learners }) => learners.length === 2);
   // Long enough for the promotion, had it been allowed.
@@ -82,7 +88,7 @@ t.test("a learner is promoted only once it holds the cluster key", async (t) => 
 });
 
 t.test("three of five nodes become voters, the others stay followers", async (t) => {
-  const { node } = await startWorld(t, ["a", "b", "c", "d", "e"]);
+  const { node } = await startCluster(t, ["a", "b", "c", "d", "e"]);
   await whenStatus(node("a"), isSettledAs("abc"));
   for (const name of ["d", "e"]) {
     await whenStatus(
@@ -94,7 +100,7 @@ t.test("three of five nodes become voters, the others stay followers", async (t)
 });
 
 t.test("the number of voters follows maxVoters up and down", async (t) => {
-  const { node, state } = await startWorld(t, ["a", "b", "c", "d", "e"]);
+  const { node, state } = await startCluster(t, ["a", "b", "c", "d", "e"]);
   await whenStatus(node("a"), isSettledAs("abc"));
   state.set({ ...state.get(), maxVoters: 5 });
   await whenStatus(node("a"), isSettledAs("abcde"));
@@ -103,7 +109,7 @@ t.test("the number of voters follows maxVoters up and down", async (t) => {
 });
 
 t.test("a two-node cluster has one voter and no learner", async (t) => {
-  const { node } = await startWorld(t, ["a", "b"]);
+  const { node } = await startCluster(t, ["a", "b"]);
   await whenStatus(node("b"), ({ feeder }) => feeder !== undefined);
   await node("b").runner.barrier(soon());
   matchWhole(t, node("a").runner.status.get(), { voters: ["a"], learners: { length: 0 } });
@@ -111,13 +117,13 @@ t.test("a two-node cluster has one voter and no learner", async (t) => {
 
 t.test("a learner that never catches up is replaced", async (t) => {
   // Gossip sees b as alive, but Raft cannot reach it.
-  const { node, learnersSeen } = await startWorld(t, ["a", "b", "c", "d"], ["b"]);
+  const { node, learnersSeen } = await startCluster(t, ["a", "b", "c", "d"], ["b"]);
   await whenStatus(node("a"), isSettledAs("acd"));
   t.ok(learnersSeen.has(nodeId("b")), "it was tried");
 });
 
 t.test("a failed voter is replaced, and returns as a follower", async (t) => {
-  const { network, node, observations, statuses } = await startWorld(t, ["a", "b", "c", "d"]);
+  const { network, node, observations, statuses } = await startCluster(t, ["a", "b", "c", "d"]);
   await whenStatus(node("a"), isSettledAs("abc"));
   const lost = node("a").runner.status.get().leader === "c" ? node("b") : node("c");
   network.down.add(lost.id);

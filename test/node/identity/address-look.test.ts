@@ -2,20 +2,20 @@ import { spawnSync } from "node:child_process";
 import t from "tap";
 import { createAddressCache } from "../../../src/node/identity/address-look.ts";
 
-function machine() {
+function createHost() {
   const kernel = {
     addresses: ["10.0.0.1"],
-    sign: "a" as string | undefined,
+    fingerprint: "a" as string | undefined,
     links: "up" as string | undefined,
     lists: 0,
   };
   let nowMs = 0;
-  const look = createAddressCache({
+  const poll = createAddressCache({
     list: () => {
       kernel.lists += 1;
       return kernel.addresses;
     },
-    fingerprint: () => kernel.sign,
+    fingerprint: () => kernel.fingerprint,
     links: () => kernel.links,
     clock: { monotonic: () => nowMs },
   });
@@ -23,7 +23,7 @@ function machine() {
   const after = (seconds: number) =>
     Array.from({ length: seconds }, () => {
       nowMs += 1_000;
-      return look();
+      return poll();
     }).at(-1);
   after(5);
   kernel.lists = 0;
@@ -31,7 +31,7 @@ function machine() {
 }
 
 t.test("lists addresses every five minutes while the fingerprints are unchanged", async (t) => {
-  const { kernel, after } = machine();
+  const { kernel, after } = createHost();
   t.strictSame(after(600), ["10.0.0.1"]);
   t.equal(kernel.lists, 2);
   kernel.addresses = [];
@@ -39,7 +39,7 @@ t.test("lists addresses every five minutes while the fingerprints are unchanged"
 });
 
 t.test("detects a carrier change within 15 s, even if links are unreadable", async (t) => {
-  const { kernel, after } = machine();
+  const { kernel, after } = createHost();
   for (const [i, links] of ["down", undefined, undefined].entries()) {
     Object.assign(kernel, { addresses: [`10.0.1.${i}`], links });
     t.strictSame(after(15), kernel.addresses);
@@ -47,8 +47,8 @@ t.test("detects a carrier change within 15 s, even if links are unreadable", asy
 });
 
 t.test("detects a change at the next poll, even if it lags behind its fingerprint", async (t) => {
-  const { kernel, after } = machine();
-  Object.assign(kernel, { addresses: ["10.0.0.2"], sign: "b" });
+  const { kernel, after } = createHost();
+  Object.assign(kernel, { addresses: ["10.0.0.2"], fingerprint: "b" });
   t.strictSame(after(1), ["10.0.0.2"]);
   after(2);
   kernel.addresses = ["10.0.0.3"];
@@ -56,8 +56,8 @@ t.test("detects a change at the next poll, even if it lags behind its fingerprin
 });
 
 t.test("lists on every poll if there is no fingerprint", async (t) => {
-  const { kernel, after } = machine();
-  kernel.sign = undefined;
+  const { kernel, after } = createHost();
+  kernel.fingerprint = undefined;
   after(20);
   t.equal(kernel.lists, 20);
 });
@@ -76,8 +76,8 @@ t.test(
     const steps = ["mount -t sysfs none /sys; ip link add eth0 up type veth peer name veth0", "ip link add veth1 type veth peer name veth2", "ip link set veth0 up"];
     console.log(JSON.stringify(steps.map((step) => (execSync(step), linkStates().match(/\\d+/g).join()))));`;
     const argv = ["--net", "--mount", process.execPath, "--input-type=module", "-e", script];
-    const [pulled, crowded, plugged] = JSON.parse(`${spawnSync("unshare", argv).stdout}`);
-    t.equal(crowded, pulled);
+    const [pulled, withContainers, plugged] = JSON.parse(`${spawnSync("unshare", argv).stdout}`);
+    t.equal(withContainers, pulled);
     t.not(plugged, pulled);
   },
 );

@@ -8,7 +8,7 @@ import { readSettings } from "../../../src/node/settings.ts";
 const settingsOf = (flags: Readonly<Record<string, string>> = {}) =>
   readSettings({ name: "n1", dataDir: "/d", ...flags }, {});
 
-function card(
+function interfaceInfo(
   address: string,
   rest: { readonly internal?: boolean; readonly scopeid?: number } = {},
 ) {
@@ -20,10 +20,14 @@ function card(
 
 t.test("loopback, link-local and engine addresses are excluded", async (t) => {
   const found = listHostAddresses({
-    lo: [card("127.0.0.1", { internal: true })],
-    docker0: [card("172.17.0.1")],
-    eth0: [card("fe80::1", { scopeid: 2 }), card("2001:db8::1"), card("10.0.0.1")],
-    wlan0: [card("192.168.1.7")],
+    lo: [interfaceInfo("127.0.0.1", { internal: true })],
+    docker0: [interfaceInfo("172.17.0.1")],
+    eth0: [
+      interfaceInfo("fe80::1", { scopeid: 2 }),
+      interfaceInfo("2001:db8::1"),
+      interfaceInfo("10.0.0.1"),
+    ],
+    wlan0: [interfaceInfo("192.168.1.7")],
   });
   t.strictSame(found, ["10.0.0.1", "192.168.1.7", "2001:db8::1"]);
 });
@@ -31,14 +35,14 @@ t.test("loopback, link-local and engine addresses are excluded", async (t) => {
 t.test("the known address is kept while the host has it", async (t) => {
   const present = ["10.0.0.1", "192.168.1.7"];
   const others: readonly string[] = [];
-  const of = (known: string | undefined, flags = {}) =>
+  const choose = (known: string | undefined, flags = {}) =>
     chooseAdvertiseAddress(settingsOf(flags), { known, others, present });
-  t.equal(await of("192.168.1.7:7946"), "192.168.1.7:7946", "even if it is not the first");
-  t.equal(await of("192.168.1.7:7946", { listen: "0.0.0.0:8000" }), "192.168.1.7:8000");
-  t.equal(await of("192.168.1.6:7946"), "10.0.0.1:7946", "it is gone");
-  t.equal(await of(undefined), "10.0.0.1:7946");
-  t.equal(await of("10.0.0.1:7946", { advertise: "example.com:1" }), "example.com:1");
-  t.equal(await of("10.0.0.1:7946", { listen: "10.9.9.9:1" }), "10.9.9.9:1");
+  t.equal(await choose("192.168.1.7:7946"), "192.168.1.7:7946", "even if it is not the first");
+  t.equal(await choose("192.168.1.7:7946", { listen: "0.0.0.0:8000" }), "192.168.1.7:8000");
+  t.equal(await choose("192.168.1.6:7946"), "10.0.0.1:7946", "it is gone");
+  t.equal(await choose(undefined), "10.0.0.1:7946");
+  t.equal(await choose("10.0.0.1:7946", { advertise: "example.com:1" }), "example.com:1");
+  t.equal(await choose("10.0.0.1:7946", { listen: "10.9.9.9:1" }), "10.9.9.9:1");
 });
 
 t.test("without a known address, the source address towards the peers is used", async (t) => {

@@ -22,7 +22,7 @@ const isRoot = process.getuid?.() === 0;
 const asRoot = isRoot ? {} : { skip: "needs root for chown" };
 
 /** Creates a directory with exactly this mode, regardless of umask. */
-function made(name: string, mode: number): string {
+function createDirectory(name: string, mode: number): string {
   const directory = join(parent, name);
   mkdirSync(directory);
   chmodSync(directory, mode);
@@ -51,20 +51,20 @@ t.test("removes write access for other users, and rejects a shared directory", a
     [0o755, 0o755],
     [0o700, 0o700],
   ] as const) {
-    const directory = made(`from-${before.toString(8)}`, before);
+    const directory = createDirectory(`from-${before.toString(8)}`, before);
     t.equal(ensureSecureDirectory(directory), undefined);
     t.equal(modeOf(directory), after);
   }
-  const shared = made("shared", 0o1777);
+  const shared = createDirectory("shared", 0o1777);
   t.match(ensureSecureDirectory(shared), /shared is shared by all users.*choose a directory/);
   t.equal(modeOf(shared), 0o1777, "a shared directory is not changed");
 });
 
 t.test("rejects a directory that another user owns or has written to", asRoot, async (t) => {
-  const theirs = made("theirs", 0o755);
+  const theirs = createDirectory("theirs", 0o755);
   chownSync(theirs, 1_234, 1_234);
   t.match(ensureSecureDirectory(theirs), /theirs belongs to user 1234.*chown 0 .*theirs$/);
-  const open = made("open", 0o777);
+  const open = createDirectory("open", 0o777);
   writeFileSync(join(open, "identity.key"), "");
   chownSync(join(open, "identity.key"), 1_234, 1_234);
   t.match(

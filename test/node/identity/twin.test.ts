@@ -10,28 +10,28 @@ import { clusterNode } from "../../builders.ts";
 
 t.test("the warning expires ten minutes after a copy's last start", async (t) => {
   const clock = new VirtualClock();
-  const watch = new DuplicateNodeTracker(clock, new Cell(emptyClusterState));
-  t.strictSame(watch.warnings(), []);
-  watch.record({ directory: "/copy", host: "n2" });
+  const tracker = new DuplicateNodeTracker(clock, new Cell(emptyClusterState));
+  t.strictSame(tracker.warnings(), []);
+  tracker.record({ directory: "/copy", host: "n2" });
   await clock.advance(300_000);
-  watch.record({ directory: "/copy", host: "n2" });
+  tracker.record({ directory: "/copy", host: "n2" });
   await clock.advance(500_000);
-  t.match(watch.warnings()[0]?.message, /copy of this node's data.*\/copy on n2/);
-  t.equal(watch.warnings().length, 1);
+  t.match(tracker.warnings()[0]?.message, /copy of this node's data.*\/copy on n2/);
+  t.equal(tracker.warnings().length, 1);
   await clock.advance(200_000);
-  t.strictSame(watch.warnings(), []);
+  t.strictSame(tracker.warnings(), []);
 });
 
 t.test("the warning for a local copy ends when it is deleted", async (t) => {
   const copy = join(t.testdir({ "put on hold": {} }), "put on hold");
-  const watch = new DuplicateNodeTracker(new VirtualClock(), new Cell(emptyClusterState));
-  watch.record({ directory: copy, host: hostname() });
-  t.equal(watch.warnings().length, 1);
+  const tracker = new DuplicateNodeTracker(new VirtualClock(), new Cell(emptyClusterState));
+  tracker.record({ directory: copy, host: hostname() });
+  t.equal(tracker.warnings().length, 1);
   rmSync(copy, { recursive: true });
-  t.strictSame(watch.warnings(), []);
-  watch.record({ directory: copy, host: hostname() });
+  t.strictSame(tracker.warnings(), []);
+  tracker.record({ directory: copy, host: hostname() });
   t.equal(
-    watch.warnings().length,
+    tracker.warnings().length,
     1,
     "a copy that never existed here is on another host with the same name",
   );
@@ -43,12 +43,12 @@ t.test("the warning for a remote copy ends when its host joins as a new node", a
     const node = clusterNode(name);
     state.set({ ...state.get(), nodes: new Map(state.get().nodes).set(node.id, node) });
   };
-  const watch = new DuplicateNodeTracker(new VirtualClock(), state);
-  watch.record({ directory: "/var/lib/skein", host: "Spare.example" });
+  const tracker = new DuplicateNodeTracker(new VirtualClock(), state);
+  tracker.record({ directory: "/var/lib/skein", host: "Spare.example" });
   admit("n2");
-  t.equal(watch.warnings().length, 1);
+  t.equal(tracker.warnings().length, 1);
   admit("spare");
-  t.strictSame(watch.warnings(), []);
-  watch.record({ directory: "/copy", host: "spare" });
-  t.equal(watch.warnings().length, 1, "an existing member can start a copy too");
+  t.strictSame(tracker.warnings(), []);
+  tracker.record({ directory: "/copy", host: "spare" });
+  t.equal(tracker.warnings().length, 1, "an existing member can start a copy too");
 });

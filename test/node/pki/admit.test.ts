@@ -22,7 +22,7 @@ t.test("an older node can join only until the cluster version is raised", async 
     },
     now: () => clock.now(),
   });
-  const join = (name: string, rules?: number) =>
+  const join = (name: string, clusterVersion?: number) =>
     admit(
       {
         nodeId: nodeId(name),
@@ -31,7 +31,7 @@ t.test("an older node can join only until the cluster version is raised", async 
         labels: {},
         tokenId: "t1",
         secret: "s",
-        rules,
+        rules: clusterVersion,
       },
       { signal: new AbortController().signal },
     );

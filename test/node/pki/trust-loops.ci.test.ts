@@ -30,20 +30,20 @@ function statusOf(voters: readonly NodeId[], learners: readonly NodeId[] = []): 
 function startKeyLoop(options: {
   readonly holds?: ClusterKey;
   readonly status: RaftStatus;
-  readonly isKeyThere?: boolean;
+  readonly isKeyAvailable?: boolean;
 }) {
   const clock = new VirtualClock();
   const status = new Cell(options.status);
   const clusterKey = new Cell(options.holds);
   const events: string[] = [];
-  const others = { isKeyThere: options.isKeyThere ?? true, holders: [n2, n3] };
+  const others = { isKeyAvailable: options.isKeyAvailable ?? true, holders: [n2, n3] };
   const loop = startClusterKeyLoop({
     self: n1,
     status,
     clusterKey,
     joinService: {
       fetchClusterKey: async () => {
-        if (!others.isKeyThere) throw new CodedError("no_quorum", "Nobody has it.");
+        if (!others.isKeyAvailable) throw new CodedError("no_quorum", "Nobody has it.");
         return key;
       },
       findKeyHolders: async (nodes) => others.holders.filter((node) => nodes.includes(node)),
@@ -62,11 +62,11 @@ t.test("a learner fetches the cluster key and saves it", async (t) => {
   });
   await clock.advance(20_000);
   t.strictSame(events, [], "a follower does not fetch it");
-  others.isKeyThere = false;
+  others.isKeyAvailable = false;
   status.set(statusOf([n2], [n1]));
   await clock.advance(5_000);
   t.strictSame(events, []);
-  others.isKeyThere = true;
+  others.isKeyAvailable = true;
   await clock.advance(10_000);
   t.strictSame(events, ["saved"]);
   t.equal(clusterKey.get(), key);
@@ -76,7 +76,7 @@ t.test("a learner fetches the cluster key and saves it", async (t) => {
 t.test("a voter that cannot get the key raises a warning", async (t) => {
   const { clock, others, loop } = startKeyLoop({
     status: statusOf([n1, n2, n3]),
-    isKeyThere: false,
+    isKeyAvailable: false,
   });
   t.strictSame(loop.warnings(), []);
   await clock.advance(5_000);
@@ -84,7 +84,7 @@ t.test("a voter that cannot get the key raises a warning", async (t) => {
   // Long enough for a new voter to have fetched it.
   await clock.advance(60_000);
   matchWhole(t, loop.warnings(), [{ message: /gives it the cluster key/ }]);
-  others.isKeyThere = true;
+  others.isKeyAvailable = true;
   await clock.advance(10_000);
   t.strictSame(loop.warnings(), []);
   await loop[Symbol.asyncDispose]();
@@ -124,7 +124,7 @@ t.test("a briefly demoted voter keeps the key", async (t) => {
 const hourMs = 3_600_000;
 const lifetimeMs = 90 * hourMs;
 
-async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
+async function startCertificates(aheadMs = 0, overrides: Partial<Credentials> = {}) {
   const real = new VirtualClock(Date.UTC(2026, 0, 1));
   /** How far the node's wall clock is ahead. */
   const wall = { aheadMs };
@@ -140,22 +140,22 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
     nowMs: clock.now(),
     lifetimeMs,
   });
-  const credentials = new Cell<Credentials>({ ...cluster, ...own });
+  const credentials = new Cell<Credentials>({ ...cluster, ...overrides });
   const voters = {
-    answer: true,
-    asked: 0,
+    isReachable: true,
+    requests: 0,
     aheadMs: undefined as number | undefined,
-    underWay: Promise.resolve<unknown>(undefined),
+    inFlight: Promise.resolve<unknown>(undefined),
   };
   const saved: Credentials[] = [];
   const inProxy: Credentials[] = [];
-  const proxy = { isThere: true };
+  const proxy = { isAvailable: true };
   const loop = startCertificateLoop({
     credentials,
     joinService: {
       renew: async (publicKeyPem) => {
-        voters.asked += 1;
-        if (!voters.answer) throw new CodedError("no_quorum", "No voter answers.");
+        voters.requests += 1;
+        if (!voters.isReachable) throw new CodedError("no_quorum", "No voter answers.");
         const nowMs = real.now() + (voters.aheadMs ?? wall.aheadMs);
         const issued = issueNodeCertificates(cluster, {
           nodeId: n1,
@@ -163,13 +163,13 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
           nowMs,
           lifetimeMs,
         });
-        voters.underWay = issued;
+        voters.inFlight = issued;
         return await issued;
       },
     },
     save: (renewed) => saved.push(renewed),
     configureProxy: async (latest) => {
-      if (!proxy.isThere) throw new Error("The proxy process is starting. Try again shortly.");
+      if (!proxy.isAvailable) throw new Error("The proxy process is starting. Try again shortly.");
       inProxy.push(latest);
     },
     clock,
@@ -179,17 +179,17 @@ async function startCertificates(aheadMs = 0, own: Partial<Credentials> = {}) {
     for (let hour = 0; hour < count; hour += 1) {
       await clock.advance(hourMs);
       // Signing takes real time.
-      await voters.underWay;
+      await voters.inFlight;
       await clock.advance(0);
     }
   };
   /** Advances past the loop's next poll. */
-  const moment = async () => {
+  const nextPoll = async () => {
     await clock.advance(10_000);
-    await voters.underWay;
+    await voters.inFlight;
     await clock.advance(0);
   };
-  return { clock, wall, credentials, voters, saved, inProxy, proxy, loop, hours, moment };
+  return { clock, wall, credentials, voters, saved, inProxy, proxy, loop, hours, nextPoll };
 }
 
 t.test("a certificate without the name for Prometheus is renewed after a minute", async (t) => {
@@ -199,15 +199,15 @@ t.test("a certificate without the name for Prometheus is renewed after a minute"
     hostName: "other.invalid",
     untilMs: Date.UTC(2027, 0, 1),
   });
-  const { credentials, voters, loop, hours, moment } = await startCertificates(0, {
+  const { credentials, voters, loop, hours, nextPoll } = await startCertificates(0, {
     tlsCertificatePem,
   });
-  await moment();
-  t.equal(voters.asked, 0);
-  for (let look = 0; look < 6; look += 1) await moment();
+  await nextPoll();
+  t.equal(voters.requests, 0);
+  for (let poll = 0; poll < 6; poll += 1) await nextPoll();
   t.ok(hasAnyNodeName(credentials.get()));
   await hours(2);
-  t.equal(voters.asked, 1, "once");
+  t.equal(voters.requests, 1, "once");
   await loop[Symbol.asyncDispose]();
 });
 
@@ -215,9 +215,9 @@ t.test("certificates and the TLS key are renewed after a third of their lifetime
   const { clock, credentials, voters, saved, inProxy, loop, hours } = await startCertificates();
   const first = credentials.get();
   await hours(29);
-  t.equal(voters.asked, 0);
+  t.equal(voters.requests, 0);
   await hours(2);
-  t.equal(voters.asked, 1, "once");
+  t.equal(voters.requests, 1, "once");
   t.equal(saved.length, 1);
   t.strictSame(inProxy, saved);
   t.equal(credentials.get(), saved[0]);
@@ -230,9 +230,9 @@ t.test("certificates and the TLS key are renewed after a third of their lifetime
 
 t.test("a failed renewal is retried, and raises a warning before expiry", async (t) => {
   const { credentials, voters, loop, hours } = await startCertificates();
-  voters.answer = false;
+  voters.isReachable = false;
   await hours(40);
-  t.ok(voters.asked > 5, `${voters.asked} requests`);
+  t.ok(voters.requests > 5, `${voters.requests} requests`);
   t.strictSame(loop.warnings(), [], "no warning yet");
   await hours(25);
   matchWhole(t, loop.warnings(), [
@@ -240,7 +240,7 @@ t.test("a failed renewal is retried, and raises a warning before expiry", async 
   ]);
   await hours(30);
   matchWhole(t, loop.warnings(), [{ message: /ended at/ }]);
-  voters.answer = true;
+  voters.isReachable = true;
   await hours(1);
   t.strictSame(loop.warnings(), [], "renewal also works after expiry");
   t.ok(readCredentialValidity(credentials.get()));
@@ -249,46 +249,46 @@ t.test("a failed renewal is retried, and raises a warning before expiry", async 
 
 t.test("an unavailable proxy gets the new certificates later", async (t) => {
   const { credentials, voters, saved, inProxy, proxy, loop, hours } = await startCertificates();
-  proxy.isThere = false;
+  proxy.isAvailable = false;
   await hours(31);
   t.equal(saved.length, 1);
   t.equal(inProxy.length, 0);
-  proxy.isThere = true;
+  proxy.isAvailable = true;
   await hours(1);
   t.strictSame(inProxy, [credentials.get()]);
-  t.equal(voters.asked, 1, "without another renewal");
+  t.equal(voters.requests, 1, "without another renewal");
   await loop[Symbol.asyncDispose]();
 });
 
 t.test("certificates issued under a wrong clock are renewed once it is corrected", async (t) => {
   for (const aheadMs of [8 * hourMs, 3 * 8_760 * hourMs, -95 * hourMs]) {
-    const { clock, wall, credentials, voters, inProxy, loop, moment } =
+    const { clock, wall, credentials, voters, inProxy, loop, nextPoll } =
       await startCertificates(aheadMs);
-    await moment();
-    t.equal(voters.asked, 0, "they are fresh by the wrong clock");
+    await nextPoll();
+    t.equal(voters.requests, 0, "they are fresh by the wrong clock");
     wall.aheadMs = 0;
-    await moment();
-    t.equal(voters.asked, 1, `${aheadMs / hourMs} h ahead`);
+    await nextPoll();
+    t.equal(voters.requests, 1, `${aheadMs / hourMs} h ahead`);
     const { fromMs, untilMs } = readCredentialValidity(credentials.get());
     t.ok(fromMs <= clock.now() && untilMs > clock.now());
     t.strictSame(inProxy, [credentials.get()]);
-    await moment();
-    t.equal(voters.asked, 1, "once");
+    await nextPoll();
+    t.equal(voters.requests, 1, "once");
     await loop[Symbol.asyncDispose]();
   }
 });
 
 t.test("renewals are rate-limited while the voters' clock differs", async (t) => {
-  const { voters, wall, loop, hours, moment } = await startCertificates();
+  const { voters, wall, loop, hours, nextPoll } = await startCertificates();
   voters.aheadMs = 0;
   wall.aheadMs = -48 * hourMs;
-  await moment();
-  t.equal(voters.asked, 1);
+  await nextPoll();
+  t.equal(voters.requests, 1);
   await hours(10);
-  t.ok(voters.asked <= 11, `${voters.asked} requests`);
+  t.ok(voters.requests <= 11, `${voters.requests} requests`);
   wall.aheadMs = 0;
-  const before = voters.asked;
+  const before = voters.requests;
   await hours(2);
-  t.equal(voters.asked, before, "the last certificates are now fresh");
+  t.equal(voters.requests, before, "the last certificates are now fresh");
   await loop[Symbol.asyncDispose]();
 });

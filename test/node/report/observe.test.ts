@@ -38,16 +38,16 @@ t.test("a report with unchanged tasks reuses the previous task list", async (t) 
   const records = new Cell<Records>(new Map());
   const members = new Cell<ReadonlyMap<NodeId, Member>>(new Map());
   const { cell } = decodeObservations({ members, records }, (body) => bodies[body[0] ?? 0]);
-  const hear = (report: NodeReport) => {
+  const receive = (report: NodeReport) => {
     bodies.push(report);
     records.set(new Map([[n1, { body: new Uint8Array([bodies.length - 1]) }]]));
     return cell.get().reports.get(n1);
   };
-  const first = hear(reportOf(1, "running"));
-  const second = hear(reportOf(2, "running"));
+  const first = receive(reportOf(1, "running"));
+  const second = receive(reportOf(2, "running"));
   t.equal(second?.appliedIndex, 2);
   t.equal(second?.tasks, first?.tasks);
-  t.strictSame(hear(reportOf(3, "stopping")), reportOf(3, "stopping"));
+  t.strictSame(receive(reportOf(3, "stopping")), reportOf(3, "stopping"));
 });
 
 t.test("a changed task status is cloned, and unchanged ones are reused", async (t) => {

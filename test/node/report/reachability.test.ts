@@ -47,7 +47,7 @@ t.test("a node whose port is closed is dial-out only", async (t) => {
   await new Promise((resolve) => closed.close(resolve));
   const cell = watch(t, `127.0.0.1:${port}`);
   const signal = AbortSignal.timeout(20_000);
-  t.equal(await whenCell(cell.isDialOutOnly, (isShut) => isShut, { signal }), true);
+  t.equal(await whenCell(cell.isDialOutOnly, (isDialOutOnly) => isDialOutOnly, { signal }), true);
 });
 
 t.test("a node that accepts the dial-back is not dial-out only", async (t) => {

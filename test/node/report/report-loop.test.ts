@@ -33,7 +33,7 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
   const clock = new VirtualClock();
   const state = new Cell({ ...emptyClusterState, index: 7 });
   const statuses = new Cell<readonly TaskStatus[]>([]);
-  const hasLooked = new Cell(false);
+  const hasListed = new Cell(false);
   const isEngineSilent = new Cell(false);
   const portProblems = new Cell<readonly PortProblem[]>([]);
   const warnings: string[] = [];
@@ -50,7 +50,7 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
     },
     state,
     statuses,
-    hasListed: hasLooked,
+    hasListed,
     isEngineSilent,
     routesIndex: new Cell(0),
     awaited: new Cell([]),
@@ -68,12 +68,12 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
     clock,
   });
   const last = () => decodeReport(published.at(-1) ?? new Uint8Array(), "n1");
-  const alarms = { portProblems, warnings };
-  return { clock, state, statuses, hasLooked, isEngineSilent, alarms, published, last, loop };
+  const problems = { portProblems, warnings };
+  return { clock, state, statuses, hasListed, isEngineSilent, problems, published, last, loop };
 }
 
 t.test("publishes nothing before the first container listing", async (t) => {
-  const { clock, state, statuses, hasLooked, isEngineSilent, published, last, loop } =
+  const { clock, state, statuses, hasListed, isEngineSilent, published, last, loop } =
     startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
   await clock.advance(20_000);
@@ -81,7 +81,7 @@ t.test("publishes nothing before the first container listing", async (t) => {
   await clock.advance(100);
   t.equal(published.length, 0, "an empty task list would mean that they have exited");
   statuses.set([status]);
-  hasLooked.set(true);
+  hasListed.set(true);
   await clock.advance(100);
   t.equal(published.length, 1);
   matchWhole(t, last(), { appliedIndex: 8, tasks: [{ taskId: "t1", phase: "running" }] });
@@ -103,9 +103,9 @@ t.test("reports an engine that is down from the start, without a listing", async
 });
 
 t.test("delays start progress, but publishes a running task immediately", async (t) => {
-  const { clock, statuses, hasLooked, published, last, loop } = startDaemon();
+  const { clock, statuses, hasListed, published, last, loop } = startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
-  hasLooked.set(true);
+  hasListed.set(true);
   await clock.advance(100);
   const before = published.length;
   statuses.set([{ ...status, phase: "preparing" }]);
@@ -136,19 +136,19 @@ t.test("delays start progress, but publishes a running task immediately", async 
 });
 
 t.test("publishes warnings and port problems, and clears them when resolved", async (t) => {
-  const { clock, hasLooked, alarms, last, loop } = startDaemon();
+  const { clock, hasListed, problems, last, loop } = startDaemon();
   t.teardown(() => loop[Symbol.dispose]());
-  hasLooked.set(true);
+  hasListed.set(true);
   await clock.advance(100);
   const taken = { port: 8080, ...uncoded("Port 8080 is taken.") };
-  alarms.portProblems.set([taken]);
+  problems.portProblems.set([taken]);
   await clock.advance(100);
   t.strictSame(last()?.portProblems, [taken], "a port problem is published immediately");
-  alarms.warnings.push("x".repeat(3_000));
+  problems.warnings.push("x".repeat(3_000));
   await clock.advance(6_000);
   t.strictSame(last()?.warnings, [uncoded("x".repeat(500))]);
-  alarms.warnings.pop();
-  alarms.portProblems.set([]);
+  problems.warnings.pop();
+  problems.portProblems.set([]);
   await clock.advance(6_000);
   t.equal(last()?.portProblems, undefined);
   t.equal(last()?.warnings, undefined);
@@ -159,11 +159,11 @@ t.test("the first replica after scaling from zero is published without delay", a
     [1, 1],
     [2, 0],
   ] as const) {
-    const { clock, state, statuses, hasLooked, published, loop } = startDaemon();
+    const { clock, state, statuses, hasListed, published, loop } = startDaemon();
     t.teardown(() => loop[Symbol.dispose]());
     const only = task({ id: status.taskId });
     state.set({ ...scaledTo(replicas), tasks: new Map([[only.id, only]]) });
-    hasLooked.set(true);
+    hasListed.set(true);
     await clock.advance(100);
     published.length = 0;
     statuses.set([status]);
@@ -182,7 +182,7 @@ for (const [tasks, reports] of [
     `with ${tasks} tasks, usage changes alone are published ${reports} times in 2 minutes`,
     async (t) => {
       const usage = new Cell<HostUsage | undefined>(undefined);
-      const { clock, statuses, hasLooked, alarms, published, last, loop } = startDaemon(usage);
+      const { clock, statuses, hasListed, problems, published, last, loop } = startDaemon(usage);
       using _ = loop;
       const use = async (cpuMillis: number) => {
         usage.set({ cpuMillis, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 2 });
@@ -191,18 +191,18 @@ for (const [tasks, reports] of [
       statuses.set(
         Array.from({ length: tasks }, (_, i) => ({ ...status, taskId: taskId(`t${i}`) })),
       );
-      hasLooked.set(true);
+      hasListed.set(true);
       await clock.advance(100);
       await use(99);
       t.equal(last()?.usage?.cpuMillis, 99, "the first measurement is not delayed");
       published.length = 0;
       for (let round = 0; round < 24; round += 1) await use(round);
       t.equal(published.length, reports);
-      alarms.warnings.push("The disk is full.");
+      problems.warnings.push("The disk is full.");
       await use(77);
       t.match(
         last(),
-        { warnings: alarms.warnings.map(uncoded), usage: { cpuMillis: 77 } },
+        { warnings: problems.warnings.map(uncoded), usage: { cpuMillis: 77 } },
         "nor is a report with other changes",
       );
     },
@@ -212,12 +212,12 @@ for (const [tasks, reports] of [
 t.test("warnings and disk alerts are published within a second", async (t) => {
   const disk = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 100 };
   const usage = new Cell<HostUsage | undefined>(disk);
-  const { clock, hasLooked, alarms, published, last, loop } = startDaemon(usage);
+  const { clock, hasListed, problems, published, last, loop } = startDaemon(usage);
   using _ = loop;
-  hasLooked.set(true);
+  hasListed.set(true);
   await clock.advance(100);
   for (const warnings of [["it does not reach n2"], ["it does not reach n3"], []]) {
-    alarms.warnings.splice(0, 1, ...warnings);
+    problems.warnings.splice(0, 1, ...warnings);
     await clock.advance(1_000);
     t.strictSame(last()?.warnings ?? [], warnings.map(uncoded));
   }

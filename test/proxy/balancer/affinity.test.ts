@@ -2,18 +2,18 @@ import { Agent } from "node:http";
 import t, { type Test } from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import type { Balancing, Endpoint, HostRoute } from "../../../src/proxy/route-table.ts";
-import { askOver, openSession } from "../fixtures/http2.ts";
+import { http2Request, openSession } from "../fixtures/http2.ts";
 import {
-  type AskOptions,
-  ask,
   backend,
   freePort,
   type HttpBackend,
+  type HttpRequestOptions,
   local,
+  sendRequest,
   startBackend,
-  startRig,
+  startProxyHarness,
 } from "../fixtures/rig.ts";
-import { hostRoute, startSecureRig } from "../fixtures/secure-rig.ts";
+import { hostRoute, startTlsHarness } from "../fixtures/secure-rig.ts";
 
 const names = ["a", "b", "c"];
 const replicas = (t: Test) =>
@@ -24,20 +24,24 @@ function route(endpoints: readonly Endpoint[], balancing?: Balancing): HostRoute
 }
 
 async function proxyWith(t: Test, ...hostRoutes: readonly HostRoute[]) {
-  const rig = await startRig(t);
-  await rig.route({ hostRoutes });
-  return { ...rig, port: rig.configuration.httpPort };
+  const harness = await startProxyHarness(t);
+  await harness.route({ hostRoutes });
+  return { ...harness, port: harness.configuration.httpPort };
 }
 
 /** Sends requests in sequence and concatenates the responders' names. */
-async function answers(port: number, count: number, options?: AskOptions): Promise<string> {
+async function collectResponders(
+  port: number,
+  count: number,
+  options?: HttpRequestOptions,
+): Promise<string> {
   let all = "";
-  for (let i = 0; i < count; i += 1) all += (await ask(port, options)).body;
+  for (let i = 0; i < count; i += 1) all += (await sendRequest(port, options)).body;
   return all;
 }
 
-async function session(port: number, options?: AskOptions) {
-  const { body, headers } = await ask(port, options);
+async function session(port: number, options?: HttpRequestOptions) {
+  const { body, headers } = await sendRequest(port, options);
   return { name: `${body}`, headers: { cookie: headers["set-cookie"]?.[0]?.split(";")[0] ?? "" } };
 }
 
@@ -49,7 +53,7 @@ t.test(
     const one = await proxyWith(t, route(all, sticky));
     const other = await proxyWith(t, route(all.toReversed(), sticky));
     const first = await session(one.port);
-    t.equal(await answers(other.port, 4, first), first.name.repeat(4));
+    t.equal(await collectResponders(other.port, 4, first), first.name.repeat(4));
     t.equal((await session(other.port, first)).headers.cookie, "", "the cookie is set only once");
     await other.route({
       hostRoutes: [
@@ -61,18 +65,18 @@ t.test(
     });
     const second = await session(other.port, first);
     t.not(second.name, first.name);
-    t.equal(await answers(one.port, 4, second), second.name.repeat(4));
+    t.equal(await collectResponders(one.port, 4, second), second.name.repeat(4));
   },
 );
 
 t.test("address affinity picks the same replica on tcp, http and auto ports", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const sticky = route(await replicas(t), { affinity: "address" }).backend;
   let all = "";
   for (const appProtocol of ["tcp", "http", "auto"] as const) {
     const port = await freePort();
-    await rig.route({ publishedPorts: [{ port, appProtocol, backend: sticky }] });
-    all += await answers(port, 3);
+    await harness.route({ publishedPorts: [{ port, appProtocol, backend: sticky }] });
+    all += await collectResponders(port, 3);
   }
   t.match(all, /^(.)\1{8}$/);
 });
@@ -96,11 +100,14 @@ t.test(
     const proxy = await proxyWith(t, ...routes("abc"));
     const agent = new Agent({ keepAlive: true });
     t.teardown(() => agent.destroy());
-    t.match([...(await answers(proxy.port, 40, { agent }))].sort().join(""), /^a+b{9,11}$/);
+    t.match(
+      [...(await collectResponders(proxy.port, 40, { agent }))].sort().join(""),
+      /^a+b{9,11}$/,
+    );
     await proxy.route({ hostRoutes: routes("c") });
     const late = await session(proxy.port);
     await proxy.route({ hostRoutes: routes("abc") });
-    t.equal(await answers(proxy.port, 3, late), "ccc");
+    t.equal(await collectResponders(proxy.port, 3, late), "ccc");
   },
 );
 
@@ -122,16 +129,16 @@ t.test(
         return local(name, server.port);
       });
       const { port } = await proxyWith(t, route(await Promise.all(endpoints), { retryBudget: 0 }));
-      t.strictSame([(await ask(port)).status, count], [status, attempts]);
+      t.strictSame([(await sendRequest(port)).status, count], [status, attempts]);
     }
   },
 );
 
 t.test("an HTTP/2 connection stays on one replica, and excess streams are balanced", async (t) => {
-  const { port } = await startSecureRig(t, [hostRoute("a.test", ...(await replicas(t)))]);
+  const { port } = await startTlsHarness(t, [hostRoute("a.test", ...(await replicas(t)))]);
   const connection = await openSession(t, port);
   const reached = async (length: number) => {
-    const all = await Promise.all(Array.from({ length }, () => askOver(connection, {})));
+    const all = await Promise.all(Array.from({ length }, () => http2Request(connection, {})));
     return new Set(all.map(({ body }) => body)).size;
   };
   t.strictSame([await reached(6), await reached(40)], [1, 3]);

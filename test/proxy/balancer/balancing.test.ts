@@ -20,9 +20,9 @@ const times = <T>(length: number, make: (i: number) => T) =>
   Array.from({ length }, (_, i) => make(i));
 const share = (all: readonly unknown[], one: Fake) =>
   all.filter((each) => each === one).length / all.length;
-const isNear = (value: number, wanted: number) => Math.abs(value - wanted) <= 0.02;
+const isNear = (value: number, expected: number) => Math.abs(value - expected) <= 0.02;
 
-function balancerOf(replicas: readonly Fake[], balancing: Balancing = {}, start = 0) {
+function createBalancer(replicas: readonly Fake[], balancing: Balancing = {}, start = 0) {
   const balancer = new Balancer<Fake>([], start);
   balancer.replace(replicas, { service: serviceKey("shop", "web"), balancing });
   return balancer;
@@ -32,7 +32,7 @@ const picks = (balancer: Balancer<Fake>, nowMs = now) => times(3_000, () => bala
 
 /** Returns each replica's load after `count` requests that never finish. */
 function pileUp(replicas: readonly Fake[], count: number, balancing?: Balancing) {
-  const balancer = balancerOf(replicas, balancing);
+  const balancer = createBalancer(replicas, balancing);
   for (let i = 0; i < count; i += 1) (balancer.next(now) ?? replica("")).load += 1;
   return replicas.map(({ load }) => load);
 }
@@ -40,14 +40,14 @@ function pileUp(replicas: readonly Fake[], count: number, balancing?: Balancing)
 t.test("a loaded replica is avoided, except with the round-robin strategy", async (t) => {
   const all = three();
   all[1].load = 3;
-  t.equal(share(picks(balancerOf(all)), all[1]), 0);
-  t.equal(share(picks(balancerOf(all, { strategy: "round-robin" })), all[1]), 1 / 3);
+  t.equal(share(picks(createBalancer(all)), all[1]), 0);
+  t.equal(share(picks(createBalancer(all, { strategy: "round-robin" })), all[1]), 1 / 3);
 });
 
 t.test("local replicas are preferred only under load, by a limited factor", async (t) => {
   const pair = () => [{ ...replica("near"), isLocal: true }, replica("far")] as const;
   const idle = pair();
-  t.equal(share(picks(balancerOf(idle)), idle[0]), 0.5);
+  t.equal(share(picks(createBalancer(idle)), idle[0]), 0.5);
   t.strictSame(pileUp(pair(), 90), [50, 40]);
   t.strictSame(pileUp(pair(), 90, { preferLocal: 1 }), [60, 30]);
 });
@@ -58,36 +58,36 @@ t.test("slow start applies under load, and to an idle pool only if configured", 
   t.strictSame(pileUp(pair(5_000), 90), [60, 30]);
   t.strictSame(pileUp(pair(0), 90, { slowStartMs: 0 }), [45, 45]);
   const idle = pair(0);
-  t.equal(share(picks(balancerOf(idle)), idle[1]), 0.5);
-  const slow = balancerOf(idle, { slowStartMs: 60_000 });
+  t.equal(share(picks(createBalancer(idle)), idle[1]), 0.5);
+  const slow = createBalancer(idle, { slowStartMs: 60_000 });
   t.ok(isNear(share(picks(slow), idle[1]), 0.05));
   t.equal(share(picks(slow, now + 60_000), idle[1]), 0.5);
 });
 
 t.test("five consecutive errors eject a replica, but never a majority", async (t) => {
   const [a, b, c] = three();
-  const balancer = balancerOf([a, b, c]);
-  const answer = (from: Fake, statuses: readonly number[], atMs = now) => {
+  const balancer = createBalancer([a, b, c]);
+  const respond = (from: Fake, statuses: readonly number[], atMs = now) => {
     for (const status of statuses) balancer.recordResponse(from, status, { nowMs: () => atMs });
     return picks(balancer, atMs).includes(from);
   };
-  t.ok(answer(a, [500, 502, 503, 504, 404, 500, 502, 503, 504]));
-  t.notOk(answer(a, [500]));
+  t.ok(respond(a, [500, 502, 503, 504, 404, 500, 502, 503, 504]));
+  t.notOk(respond(a, [500]));
   t.ok(
-    answer(
+    respond(
       b,
       times(9, () => 500),
     ),
     "a second of three replicas is not ejected",
   );
-  t.ok(answer(a, [], now + 1_000));
-  t.notOk(answer(a, [500], now + 1_000), "one more error ejects it again");
-  t.notOk(answer(a, [], now + 2_999), "the ejection time doubles");
-  t.ok(answer(a, [200, 500], now + 3_000));
+  t.ok(respond(a, [], now + 1_000));
+  t.notOk(respond(a, [500], now + 1_000), "one more error ejects it again");
+  t.notOk(respond(a, [], now + 2_999), "the ejection time doubles");
+  t.ok(respond(a, [200, 500], now + 3_000));
 });
 
 t.test("requests refill the retry budget up to its cap", async (t) => {
-  const balancer = balancerOf(three());
+  const balancer = createBalancer(three());
   const retriesAfter = (requests: number) => {
     times(requests, () => balancer.first(now, connection()));
     return times(99, () => balancer.spendRetry()).filter(Boolean).length;
@@ -99,7 +99,7 @@ t.test(
   "a keep-alive connection stays pinned to one replica per service, regardless of load",
   async (t) => {
     const all = three();
-    const [web, api, client] = [balancerOf(all), balancerOf(three()), connection()];
+    const [web, api, client] = [createBalancer(all), createBalancer(three()), connection()];
     const seen = times(1_000, (i) => {
       all[0].load = i;
       return (i % 2 === 0 ? web : api).first(now + i * 50, client);
@@ -109,7 +109,7 @@ t.test(
     t.equal(web.first(now, client), all[0], "a single failure keeps the pin");
     all[0].health.recordFailure(now);
     t.not(web.first(now, client), all[0]);
-    const each = balancerOf(three(), { isPerRequest: true });
+    const each = createBalancer(three(), { isPerRequest: true });
     t.equal(new Set(times(3, () => each.first(now, client))).size, 3);
   },
 );
@@ -118,20 +118,20 @@ t.test(
   "busy connections rebalance onto new replicas and settle, and a quiet one never moves",
   async (t) => {
     const all = [replica("a"), replica("b", now + 1), replica("c", now + 1)] as const;
-    const balancer = balancerOf([all[0]]);
+    const balancer = createBalancer([all[0]]);
     const quiet = connection();
     balancer.first(now, quiet);
     const clients = times(60, () => ({ ...connection(), at: replica("") }));
-    const askAll = (second: number) =>
+    const requestAll = (second: number) =>
       clients.map((client) => {
         client.at.load -= 1;
         client.at = balancer.first(now + second * 1_000, client) ?? client.at;
         client.at.load += 1;
         return client.at.taskId;
       });
-    askAll(0);
+    requestAll(0);
     balancer.replace(all);
-    const rounds = times(30, (i) => askAll(i + 1));
+    const rounds = times(30, (i) => requestAll(i + 1));
     for (const { load } of all) t.ok(Math.abs(load - 20) <= 2, `${load} of 60`);
     t.strictSame(rounds[29], rounds[11]);
     for (const each of all) each.load = 0;
@@ -150,7 +150,7 @@ t.test(
   async (t) => {
     const [a, b, c] = three();
     [a.load, b.load] = [9, 9];
-    const balancer = balancerOf([a, b, c], { canary: { taskIds: ["c"], share: 0.05 } });
+    const balancer = createBalancer([a, b, c], { canary: { taskIds: ["c"], share: 0.05 } });
     const client = connection();
     t.ok(
       isNear(
@@ -170,7 +170,7 @@ t.test(
   async (t) => {
     const [a, b, c] = three();
     const choices = (replicas: readonly Fake[], start: number) => {
-      const balancer = balancerOf(replicas, { affinity: "address" }, start);
+      const balancer = createBalancer(replicas, { affinity: "address" }, start);
       return times(6_000, (i) => balancer.first(now, connection(`10.0.${i >> 8}.${i & 255}`)));
     };
     const before = choices([a, b, c], 0);

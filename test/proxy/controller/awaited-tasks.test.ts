@@ -11,7 +11,7 @@ import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders
 const n1 = nodeId("n1");
 
 /** `web` at revision 2, with old and new tasks on n1. */
-function rolling(
+function rolloutState(
   tasks: readonly { readonly id: string; readonly revision: number }[],
 ): ClusterState {
   const put = (image: string) =>
@@ -27,7 +27,7 @@ function rolling(
   return { ...state, tasks: new Map(made.map((each) => [each.id, each])) };
 }
 
-function seen(serving: readonly string[], status: "alive" | "failed" = "alive"): Observations {
+function observe(serving: readonly string[], status: "alive" | "failed" = "alive"): Observations {
   const tasks = serving.map(
     (id): TaskStatus => ({
       taskId: taskId(id),
@@ -70,11 +70,11 @@ t.test("the tasks that a rollout awaits", async (t) => {
     observations: Observations,
     expected: readonly string[],
   ])[] = [
-    ["include a new task that is not serving", rolling(both), seen(["old"]), ["new"]],
-    ["exclude a new task once it serves", rolling(both), seen(["old", "new"]), []],
-    ["include a task on a failed node", rolling(both), seen(["new"], "failed"), ["new"]],
-    ["are empty if all tasks are new", rolling([{ id: "new", revision: 2 }]), seen([]), []],
-    ["exclude old tasks", rolling(both), seen(["new"]), []],
+    ["include a new task that is not serving", rolloutState(both), observe(["old"]), ["new"]],
+    ["exclude a new task once it serves", rolloutState(both), observe(["old", "new"]), []],
+    ["include a task on a failed node", rolloutState(both), observe(["new"], "failed"), ["new"]],
+    ["are empty if all tasks are new", rolloutState([{ id: "new", revision: 2 }]), observe([]), []],
+    ["exclude old tasks", rolloutState(both), observe(["new"]), []],
   ];
   for (const [name, state, observations, expected] of cases) {
     t.test(name, async (t) => {
@@ -84,13 +84,13 @@ t.test("the tasks that a rollout awaits", async (t) => {
 
   t.test("are capped", async (t) => {
     const many = Array.from({ length: 200 }, (_, i) => ({ id: `t${i}`, revision: 2 }));
-    const state = rolling([{ id: "old", revision: 1 }, ...many]);
-    t.equal(listAwaitedTasks(state, seen([])).length, maxAwaitedTasks);
+    const state = rolloutState([{ id: "old", revision: 1 }, ...many]);
+    t.equal(listAwaitedTasks(state, observe([])).length, maxAwaitedTasks);
   });
 
   t.test("are unacknowledged until the routes include the new task's index", async (t) => {
-    t.equal(hasUnacknowledgedTasks(rolling(both), 10), true);
-    t.equal(hasUnacknowledgedTasks(rolling(both), 11), false);
-    t.equal(hasUnacknowledgedTasks(rolling([{ id: "new", revision: 2 }]), 0), false);
+    t.equal(hasUnacknowledgedTasks(rolloutState(both), 10), true);
+    t.equal(hasUnacknowledgedTasks(rolloutState(both), 11), false);
+    t.equal(hasUnacknowledgedTasks(rolloutState([{ id: "new", revision: 2 }]), 0), false);
   });
 });

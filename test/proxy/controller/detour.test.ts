@@ -23,7 +23,7 @@ async function twoNodes(t: Test, serve: (socket: Socket) => void) {
     network: hub.join(id),
     path: join(directory, `${id}.sock`),
   }));
-  const detours = await Promise.all(
+  const relays = await Promise.all(
     parts.map(({ network, path }) =>
       startPeerRelay({
         network,
@@ -34,7 +34,7 @@ async function twoNodes(t: Test, serve: (socket: Socket) => void) {
     ),
   );
   t.teardown(async () => {
-    for (const each of detours) await each[Symbol.asyncDispose]();
+    for (const each of relays) await each[Symbol.asyncDispose]();
     for (const { network } of parts) await network[Symbol.asyncDispose]();
     edge.close();
     rmSync(directory, { recursive: true });
@@ -91,10 +91,10 @@ t.test("a relay closes with its peer connection", async (t) => {
   });
   const socket = dial("n2\n");
   await once(socket, "data");
-  const far = await arrived.promise;
-  const closed = Promise.all([once(socket, "end"), once(far.resume(), "end")]);
+  const remote = await arrived.promise;
+  const closed = Promise.all([once(socket, "end"), once(remote.resume(), "end")]);
   cut();
   await closed;
   socket.destroy();
-  far.destroy();
+  remote.destroy();
 });

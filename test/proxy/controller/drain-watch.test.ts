@@ -4,10 +4,10 @@ import type { Observations, TaskNetwork } from "../../../src/model/state/index.t
 import { startDrainWatch } from "../../../src/proxy/controller/drain-watch.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterOf, task } from "../../builders.ts";
-import { reportOf, taskStatus } from "../../model/state/reports.ts";
+import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 
-const unseen: TaskNetwork = { address: "172.17.0.2", tcp: [80], udp: [] };
-const ofProgram: TaskNetwork = {
+const withoutPid: TaskNetwork = { address: "172.17.0.2", tcp: [80], udp: [] };
+const processNetwork: TaskNetwork = {
   pid: 7,
   tcp: [80],
   udp: [],
@@ -17,7 +17,7 @@ const closedAtMs = 3_000;
 
 /** Returns when a task counts as drained, if its one connection and its requests end after 3 s. */
 async function drainedAtMs({
-  network = { ...unseen, pid: 7 } as TaskNetwork,
+  network = { ...withoutPid, pid: 7 } as TaskNetwork,
   peer = "198.18.1.1",
   port = 80,
   proxied = 0,
@@ -40,7 +40,7 @@ async function drainedAtMs({
     }),
     observations: new Cell<Observations>({
       members: new Map([[self, { status: "alive", sinceMs: 0 }]]),
-      reports: new Map([reportOf("n1", { tasks })]),
+      reports: new Map([reportEntry("n1", { tasks })]),
     }),
     inUse: async () => new Map([[old.id, isOpen() ? proxied : 0]]),
     readConnections: async () => (isOpen() ? [{ peer, port }] : []),
@@ -60,12 +60,12 @@ t.test("draining waits for service connections that bypass the proxy", async (t)
     "the proxy's idle connections do not count",
   );
   t.equal(
-    await drainedAtMs({ network: ofProgram }),
+    await drainedAtMs({ network: processNetwork }),
     0,
     "another process's connections do not count",
   );
   t.equal(
-    await drainedAtMs({ network: unseen }),
+    await drainedAtMs({ network: withoutPid }),
     1_000,
     "unobservable connections get a short grace period",
   );
@@ -76,7 +76,7 @@ t.test(
   async (t) => {
     t.equal(await drainedAtMs({ isAlone: true }), 1_000);
     t.equal(await drainedAtMs({ isAlone: true, proxied: 1 }), closedAtMs);
-    const program = { isAlone: true, network: ofProgram, port: 20_080 };
+    const program = { isAlone: true, network: processNetwork, port: 20_080 };
     t.equal(await drainedAtMs({ ...program, proxied: 1 }), 1_000);
     t.equal(await drainedAtMs({ ...program, proxied: 2 }), closedAtMs);
   },

@@ -5,17 +5,17 @@ import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { StartGate } from "../../../src/proxy/controller/start-gate.ts";
 import type { DiscoveryStatus } from "../../../src/proxy/discovery/index.ts";
 import { template } from "../../builders.ts";
-import { Town } from "../discovery/town.ts";
+import { DiscoveryFixture } from "../discovery/town.ts";
 
 const request = { taskId: taskId("web1"), name: "web", template: template(), labels: {} };
 
-function starting(status: DiscoveryStatus) {
-  const town = new Town().add("web");
-  const observations = new Cell(town.observations);
+function startContainer(status: DiscoveryStatus) {
+  const cluster = new DiscoveryFixture().add("web");
+  const observations = new Cell(cluster.observations);
   const controller = new AbortController();
   const { signal } = controller;
   const gate = new StartGate({
-    state: new Cell(town.state),
+    state: new Cell(cluster.state),
     observations,
     status: new Cell(status),
     clock,
@@ -30,7 +30,7 @@ function starting(status: DiscoveryStatus) {
   };
   const started = gate.run({ run }, request, { signal });
   return {
-    town,
+    cluster,
     observations,
     controller,
     gate,
@@ -46,7 +46,7 @@ const working = { way: "nftables", resolver: "198.18.0.1", problems: [] } as con
 t.test(
   "a container starts once the proxy confirms, and counts as starting until it is reported",
   async (t) => {
-    const { town, observations, gate, launched, started, confirm } = starting(working);
+    const { cluster, observations, gate, launched, started, confirm } = startContainer(working);
     await new Promise(setImmediate);
     t.strictSame(launched, []);
     confirm();
@@ -58,13 +58,13 @@ t.test(
     });
     await new Promise(setImmediate);
     t.equal(gate.starting.get().size, 1, "the previous container's report does not count");
-    observations.set(town.listen("web1", { pid: 9 }).observations);
+    observations.set(cluster.setNetwork("web1", { pid: 9 }).observations);
     t.equal(gate.starting.get().size, 0, "the gate releases synchronously with the report");
   },
 );
 
 t.test("a container is created before confirmation only if the resolver is known", async (t) => {
-  const both = [starting(working), starting({ way: "off", problems: [] })];
+  const both = [startContainer(working), startContainer({ way: "off", problems: [] })];
   await new Promise(setImmediate);
   t.strictSame(
     both.map(({ created }) => created.length),
@@ -77,14 +77,14 @@ t.test("a container is created before confirmation only if the resolver is known
 });
 
 t.test("with discovery off, a container keeps the engine's resolvers", async (t) => {
-  const { gate, launched, started, confirm } = starting({ way: "off", problems: [] });
+  const { gate, launched, started, confirm } = startContainer({ way: "off", problems: [] });
   confirm();
   await started;
   t.strictSame([launched, gate.starting.get().size], [[request], 0]);
 });
 
 t.test("an aborted start no longer counts as starting", async (t) => {
-  const { gate, launched, started, controller } = starting(working);
+  const { gate, launched, started, controller } = startContainer(working);
   controller.abort();
   await t.rejects(started);
   t.strictSame([launched, gate.starting.get().size], [[], 0]);

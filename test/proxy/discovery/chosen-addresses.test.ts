@@ -1,8 +1,8 @@
 import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { substituteClusterAddresses } from "../../../src/model/state/index.ts";
-import { problemsOf, valid } from "../../compose/parse.ts";
-import { known, Town } from "./town.ts";
+import { findProblems, parseValid } from "../../compose/parse.ts";
+import { DiscoveryFixture, defined } from "./town.ts";
 
 const file = `name: shop
 services:
@@ -19,24 +19,25 @@ networks:
 `;
 
 t.test("static Compose addresses in settings are replaced by cluster addresses", async (t) => {
-  const manifest = valid(file);
+  const manifest = parseValid(file);
   const [filter, resolver] = manifest.services;
-  const town = new Town()
+  const cluster = new DiscoveryFixture()
     .add("blog/resolver", ["n1"], { ...resolver, namespace: "blog" })
     .add("filter", ["n1"], filter)
     .add("resolver", ["n2"], resolver);
-  const { address } = town.entry("resolver.1");
+  const { address } = cluster.entry("resolver.1");
   t.strictSame(
-    substituteClusterAddresses(town.state, known(filter), known(filter).template).environment,
+    substituteClusterAddresses(cluster.state, defined(filter), defined(filter).template)
+      .environment,
     {
       UP: `${address}#53;10.5.0.20;110.5.0.2`,
-      TRUSTED: town.state.addresses?.range,
+      TRUSTED: cluster.state.addresses?.range,
     },
   );
-  t.strictSame(town.entry("filter").service.dnsServers, [address]);
-  t.strictSame(valid(renderManifestText(manifest)).services, manifest.services);
+  t.strictSame(cluster.entry("filter").service.dnsServers, [address]);
+  t.strictSame(parseValid(renderManifestText(manifest)).services, manifest.services);
 });
 
 t.test("a trusted subnet is rejected if it would widen to another network", async (t) => {
-  t.match(problemsOf(file.replace("[inner]", "[inner, default]")).join(), "relies on `10.5.0.0`");
+  t.match(findProblems(file.replace("[inner]", "[inner, default]")).join(), "relies on `10.5.0.0`");
 });

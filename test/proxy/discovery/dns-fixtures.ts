@@ -28,14 +28,17 @@ export function addresses(count: number): readonly string[] {
   return Array.from({ length: count }, (_, at) => `192.0.2.${at + 1}`);
 }
 
-function decoded(bytes: Buffer): Reply {
+function decode(bytes: Buffer): Reply {
   return { ...packet.decode(bytes), size: bytes.length } as Reply;
 }
 
 /** Binds the same port for UDP and TCP. */
-async function listen(t: Test, host: string, wanted = 0) {
+async function listen(t: Test, host: string, requestedPort = 0) {
   for (;;) {
-    const tcp = createServer({ pauseOnConnect: true, allowHalfOpen: true }).listen(wanted, host);
+    const tcp = createServer({ pauseOnConnect: true, allowHalfOpen: true }).listen(
+      requestedPort,
+      host,
+    );
     const udp = createSocket(isIPv6(host) ? "udp6" : "udp4");
     t.teardown(() => void [tcp.close(), udp.close()]);
     await once(tcp, "listening");
@@ -65,7 +68,7 @@ export async function serve(
     await using socket = createSocket("udp4").bind(0, source);
     for (const each of messages)
       socket.send(Buffer.isBuffer(each) ? each : packet.encode(each), port, "127.0.0.1");
-    return decoded((await once(socket, "message"))[0]);
+    return decode((await once(socket, "message"))[0]);
   }
 
   const open = (localAddress = "127.0.0.1") => connect({ host: "127.0.0.1", port, localAddress });
@@ -77,7 +80,7 @@ export async function serve(
     );
     const replies: Reply[] = [];
     for (; rest.length > 0; rest = rest.subarray(2 + rest.readUInt16BE())) {
-      replies.push(decoded(rest.subarray(2, 2 + rest.readUInt16BE())));
+      replies.push(decode(rest.subarray(2, 2 + rest.readUInt16BE())));
     }
     return replies;
   }
@@ -86,20 +89,22 @@ export async function serve(
 }
 
 export type Behaviour = (
-  asked: Packet,
-  by: "udp" | "tcp",
+  request: Packet,
+  transport: "udp" | "tcp",
 ) => readonly Packet[] | Promise<readonly Packet[]>;
 
 /** Starts a fake upstream. Its replies are merged into an empty response. */
-export async function upstream(t: Test, behave: Behaviour, host = "127.0.53.1", wanted = 0) {
-  const { tcp, udp, port } = await listen(t, host, wanted);
-  const heard: (Packet & { readonly port: number })[] = [];
-  const replies = async (asked: Packet, by: "udp" | "tcp") =>
-    (await behave(asked, by)).map((reply): Packet => ({ ...asked, type: "response", ...reply }));
+export async function upstream(t: Test, behave: Behaviour, host = "127.0.53.1", requestedPort = 0) {
+  const { tcp, udp, port } = await listen(t, host, requestedPort);
+  const received: (Packet & { readonly port: number })[] = [];
+  const replies = async (request: Packet, transport: "udp" | "tcp") =>
+    (await behave(request, transport)).map(
+      (reply): Packet => ({ ...request, type: "response", ...reply }),
+    );
   udp.on("message", async (message, from) => {
-    const asked = packet.decode(message);
-    heard.push({ ...asked, port: from.port });
-    for (const reply of await replies(asked, "udp"))
+    const request = packet.decode(message);
+    received.push({ ...request, port: from.port });
+    for (const reply of await replies(request, "udp"))
       udp.send(packet.encode(reply), from.port, from.address);
   });
   tcp.on("connection", (socket) => {
@@ -108,7 +113,7 @@ export async function upstream(t: Test, behave: Behaviour, host = "127.0.53.1", 
       socket.end(Buffer.concat(all.map((reply) => packet.streamEncode(reply))));
     });
   });
-  return { host, port, heard };
+  return { host, port, received };
 }
 
 export function records(...all: readonly string[]): Packet {

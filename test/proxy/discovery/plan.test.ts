@@ -21,54 +21,56 @@ import {
   planServicePorts,
 } from "../../../src/proxy/discovery/plan-wiring.ts";
 import { TaskRoundRobin } from "../../../src/proxy/discovery/turns.ts";
-import { known, on, Town } from "./town.ts";
+import { DiscoveryFixture, defined, on } from "./town.ts";
 
 const resolver = "198.18.0.1";
 const ids = (tasks: Iterable<{ readonly id: string }>) => [...tasks].map(({ id }) => id).join(" ");
-const takersOf = (town: Town, name: string, port = 80) =>
-  ids(selectTargetTasks(town.entry(name), "tcp", port));
+const targetIds = (cluster: DiscoveryFixture, name: string, port = 80) =>
+  ids(selectTargetTasks(cluster.entry(name), "tcp", port));
 const internal = { network: { attachments: [{ key: "default", isInternal: true as const }] } };
 
-function wiringOf(town: Town) {
-  const doors = planServicePorts(town.directory(), resolver).map((door) => ({
-    ...door,
+function natPlanFor(cluster: DiscoveryFixture) {
+  const servicePorts = planServicePorts(cluster.directory(), resolver).map((servicePort) => ({
+    ...servicePort,
     listener: 1,
   }));
-  return planNat(town.directory(), { resolver, bridges: [], subnets: [], servicePorts: doors });
+  return planNat(cluster.directory(), { resolver, bridges: [], subnets: [], servicePorts });
 }
 
 t.test("selectTargetTasks picks the best-ranked tasks", async (t) => {
-  const town = new Town().add("web", ["n1", "n2", "n3", "n1", "n1", "n1"]).see("n1", "failed");
-  town
-    .say("web4", { health: "starting" })
-    .say("web5", { health: "unhealthy" })
-    .say("web6", { phase: "starting" });
-  t.equal(takersOf(town, "web"), "web1 web2 web3");
-  t.equal(takersOf(town.see("n2", "left").see("n3", "suspect"), "web"), "web1");
+  const cluster = new DiscoveryFixture()
+    .add("web", ["n1", "n2", "n3", "n1", "n1", "n1"])
+    .setMember("n1", "failed");
+  cluster
+    .setStatus("web4", { health: "starting" })
+    .setStatus("web5", { health: "unhealthy" })
+    .setStatus("web6", { phase: "starting" });
+  t.equal(targetIds(cluster, "web"), "web1 web2 web3");
+  t.equal(targetIds(cluster.setMember("n2", "left").setMember("n3", "suspect"), "web"), "web1");
   t.equal(
-    takersOf(town.stop("web1"), "web"),
+    targetIds(cluster.stop("web1"), "web"),
     "web2",
     "a node without its daemon ranks before a suspect one",
   );
-  t.equal(takersOf(town.see("n2", "failed"), "web"), "web3");
+  t.equal(targetIds(cluster.setMember("n2", "failed"), "web"), "web3");
   t.equal(
-    takersOf(town.see("n3", "failed"), "web"),
+    targetIds(cluster.setMember("n3", "failed"), "web"),
     "web4 web6",
     "starting tasks are the last resort",
   );
-  t.equal(takersOf(town.stop("web4").say("web6", { phase: "stopping" }), "web"), "");
-  t.equal(takersOf(town, "web.5"), "web5", "an unhealthy task is reachable by slot");
+  t.equal(targetIds(cluster.stop("web4").setStatus("web6", { phase: "stopping" }), "web"), "");
+  t.equal(targetIds(cluster, "web.5"), "web5", "an unhealthy task is reachable by slot");
 });
 
 t.test("a standby revision gets a rank penalty", async (t) => {
-  const town = new Town().add("web");
+  const cluster = new DiscoveryFixture().add("web");
   const key = serviceKey("shop", "web");
   const service = {
-    ...known(town.state.services.get(key)),
+    ...defined(cluster.state.services.get(key)),
     traffic: { revisions: [2], before: [], sinceMs: 0 },
   };
-  town.state = { ...town.state, services: new Map([[key, service]]) };
-  t.equal(town.entry("web").tasks[0]?.rank, 4);
+  cluster.state = { ...cluster.state, services: new Map([[key, service]]) };
+  t.equal(cluster.entry("web").tasks[0]?.rank, 4);
 });
 
 t.test(
@@ -86,9 +88,9 @@ t.test(
       { ...port, protocol: "tcp", published: 1 },
       { ...port, mode: "host", published: 2 },
     ] as const;
-    const table = new Town()
+    const table = new DiscoveryFixture()
       .add("web", ["n1", "n3", "n2"], { ports: [...ports] })
-      .listen("web1", { pid: 7 })
+      .setNetwork("web1", { pid: 7 })
       .table();
     t.strictSame(discoveryTableSchema.parse(table), table);
     t.strictSame(
@@ -104,26 +106,26 @@ t.test(
 );
 
 t.test("planDiscovery reuses the previous table for nodes that have not reported", async (t) => {
-  const town = new Town().add("web", ["n1", "n2", "n2"]);
-  const found = town.table();
-  town.stop("web3").unheard.add("n1").add("n2");
-  const directory = new ServiceDirectory(town.table("n1", found));
+  const cluster = new DiscoveryFixture().add("web", ["n1", "n2", "n2"]);
+  const found = cluster.table();
+  cluster.stop("web3").unreported.add("n1").add("n2");
+  const directory = new ServiceDirectory(cluster.table("n1", found));
   t.equal(
-    ids(selectTargetTasks(known(directory.entries.get("198.18.1.0")), "tcp", 80)),
+    ids(selectTargetTasks(defined(directory.entries.get("198.18.1.0")), "tcp", 80)),
     "web1 web2",
   );
   t.strictSame([...directory.containers.keys()], ["172.17.0.2"]);
-  t.equal(takersOf(town, "web"), "");
+  t.equal(targetIds(cluster, "web"), "");
 });
 
 t.test("the NAT plan covers only ports with a listener", async (t) => {
-  const town = new Town()
+  const cluster = new DiscoveryFixture()
     .add("web", ["n1", "n2", "n2"])
-    .listen("web2", { tcp: [80, 81], udp: [] })
+    .setNetwork("web2", { tcp: [80, 81], udp: [] })
     .stop("web3");
   t.strictSame(
-    wiringOf(town).servicePorts.map(
-      ({ address, port, protocol }) => `${town.nameOf(address)}:${port}/${protocol}`,
+    natPlanFor(cluster).servicePorts.map(
+      ({ address, port, protocol }) => `${cluster.nameOf(address)}:${port}/${protocol}`,
     ),
     [
       `${resolver}:53/tcp`,
@@ -137,32 +139,32 @@ t.test("the NAT plan covers only ports with a listener", async (t) => {
       "web.2:81/tcp",
     ],
   );
-  t.equal(takersOf(town, "web", 81), "web2");
-  t.strictSame(wiringOf(town).fastPaths, [
+  t.equal(targetIds(cluster, "web", 81), "web2");
+  t.strictSame(natPlanFor(cluster).fastPaths, [
     { address: "198.18.1.0", port: 80, targets: ["172.17.0.2"], total: 2 },
     { address: "198.18.1.1", port: 80, targets: ["172.17.0.2"], total: 1 },
   ]);
-  t.strictSame(wiringOf(town).soleTargets, [{ address: "198.18.1.1", target: "172.17.0.2" }]);
-  const caller = known(town.directory().tasks.get(taskId("web1")));
+  t.strictSame(natPlanFor(cluster).soleTargets, [{ address: "198.18.1.1", target: "172.17.0.2" }]);
+  const caller = defined(cluster.directory().tasks.get(taskId("web1")));
   t.strictSame(
-    ["web", "web.1", "web.2"].map((name) => canUseFastPath(caller, town.entry(name).address)),
+    ["web", "web.1", "web.2"].map((name) => canUseFastPath(caller, cluster.entry(name).address)),
     [false, false, true],
   );
 });
 
 t.test("a one-off task is allowed wherever its origin service is", async (t) => {
-  const madeOf = (name: string) => ({ labels: { "skein.one-off-of": name } });
-  const town = new Town()
+  const oneOffLabels = (name: string) => ({ labels: { "skein.one-off-of": name } });
+  const cluster = new DiscoveryFixture()
     .add("web")
     .add("db", ["n1"], { network: { allow: ["web"] } })
-    .add("a", ["n1"], madeOf("web"))
-    .add("b", ["n1"], madeOf("db"))
-    .add("c", ["n1"], madeOf("other"));
-  t.strictSame(town.entry("db").service.allow, ["shop/web", "shop/b", "shop/a"]);
+    .add("a", ["n1"], oneOffLabels("web"))
+    .add("b", ["n1"], oneOffLabels("db"))
+    .add("c", ["n1"], oneOffLabels("other"));
+  t.strictSame(cluster.entry("db").service.allow, ["shop/web", "shop/b", "shop/a"]);
 });
 
 t.test("containers with the same policy share a group [F14]", async (t) => {
-  const town = new Town()
+  const cluster = new DiscoveryFixture()
     .add("a")
     .add("b")
     .add("c")
@@ -170,9 +172,9 @@ t.test("containers with the same policy share a group [F14]", async (t) => {
     .add("far", ["n1"], on("x"));
   const last = (addresses: readonly string[]) => addresses.map((each) => each.at(-1)).join("");
   t.strictSame(
-    wiringOf(town).groups.map(({ members, addresses, neighbours }) => [
+    natPlanFor(cluster).groups.map(({ members, addresses, neighbours }) => [
       last(members),
-      addresses.map((each) => town.nameOf(each)).join(" "),
+      addresses.map((each) => cluster.nameOf(each)).join(" "),
       last(neighbours),
     ]),
     [
@@ -187,46 +189,51 @@ t.test("containers with the same policy share a group [F14]", async (t) => {
 t.test(
   "startup isolation and persistent rules are needed only if a local container is restricted",
   async (t) => {
-    const verdicts = (town: Town) => [
-      planStartupIsolation(town.table(), new Set([taskId("web1")])),
-      enforcesIsolation(town.directory()),
+    const verdicts = (cluster: DiscoveryFixture) => [
+      planStartupIsolation(cluster.table(), new Set([taskId("web1")])),
+      enforcesIsolation(cluster.directory()),
     ];
-    t.strictSame(verdicts(new Town().add("web").add("db").add("blog/db", ["n2"], internal)), [
-      undefined,
-      false,
-    ]);
-    t.strictSame(verdicts(new Town().add("web", ["n1", "n2"]).add("blog/db", ["n1", "n2"])), [
-      "apart",
+    t.strictSame(
+      verdicts(new DiscoveryFixture().add("web").add("db").add("blog/db", ["n2"], internal)),
+      [undefined, false],
+    );
+    t.strictSame(
+      verdicts(new DiscoveryFixture().add("web", ["n1", "n2"]).add("blog/db", ["n1", "n2"])),
+      ["apart", true],
+    );
+    t.strictSame(verdicts(new DiscoveryFixture().add("web", ["n1"], internal).add("db")), [
+      "internal",
       true,
     ]);
-    t.strictSame(verdicts(new Town().add("web", ["n1"], internal).add("db")), ["internal", true]);
-    const guarded = new Town().add("web", ["n1"], { network: { allow: ["api"] } }).add("db");
+    const guarded = new DiscoveryFixture()
+      .add("web", ["n1"], { network: { allow: ["api"] } })
+      .add("db");
     t.strictSame(verdicts(guarded), ["apart", true], "a one-way restriction counts too");
   },
 );
 
 t.test("withoutTasks removes a task as both source and destination", async (t) => {
-  const table = new Town().add("web", ["n1", "n1"]).add("db", ["n2"]).table();
+  const table = new DiscoveryFixture().add("web", ["n1", "n1"]).add("db", ["n2"]).table();
   t.equal(
     withoutTasks(table, () => false),
     table,
   );
   const directory = new ServiceDirectory(withoutTasks(table, ({ id }) => id === "web1"));
   t.strictSame([...directory.containers.keys()], ["172.17.0.3"]);
-  t.equal(ids(selectTargetTasks(known(directory.entries.get("198.18.1.0")), "tcp", 80)), "web2");
+  t.equal(ids(selectTargetTasks(defined(directory.entries.get("198.18.1.0")), "tcp", 80)), "web2");
 });
 
 t.test("round robin rotates tasks, and uses fast path tasks only as fallbacks", async (t) => {
-  const town = new Town()
+  const cluster = new DiscoveryFixture()
     .add("web", ["n1", "n2", "n2", "n3", "n2", "n2"])
-    .see("n3", "left")
-    .say("web5", { health: "starting" })
-    .listen("web6", { tcp: [] });
-  const turns = new TaskRoundRobin(seededRandom(1));
-  const orders = (name: string, isPastShortcut: boolean, port = 80) => {
-    const entry = town.entry(name);
+    .setMember("n3", "left")
+    .setStatus("web5", { health: "starting" })
+    .setNetwork("web6", { tcp: [] });
+  const roundRobin = new TaskRoundRobin(seededRandom(1));
+  const orders = (name: string, isPastFastPath: boolean, port = 80) => {
+    const entry = cluster.entry(name);
     return Array.from({ length: 6 }, () =>
-      [...turns.order(entry, { protocol: "tcp", port, isPastFastPath: isPastShortcut })]
+      [...roundRobin.order(entry, { protocol: "tcp", port, isPastFastPath })]
         .map(({ id }) => id.at(-1))
         .join(""),
     );

@@ -13,11 +13,11 @@ import {
   ServiceDirectory,
 } from "../../../src/proxy/discovery/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, updateTasks } from "../../builders.ts";
-import { reportOf, taskStatus } from "../../model/state/reports.ts";
+import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 
 const nodes = ["n1", "n2", "n3"];
 
-export function known<T>(value: T | undefined): T {
+export function defined<T>(value: T | undefined): T {
   if (value === undefined) throw new Error("The test refers to something that does not exist.");
   return value;
 }
@@ -29,13 +29,13 @@ export const on = (...keys: readonly string[]) => ({
 /**
  * Builds services on three nodes. The task id of `web.2` is `web2`, and of `blog/web.2` `blogweb2`.
  */
-export class Town {
+export class DiscoveryFixture {
   state = applyAll([{ kind: "raise_rules", rules: 3 }], clusterOf(...nodes));
   readonly statuses = new Map<string, TaskStatus>();
   readonly members = new Map(
     nodes.map((node) => [nodeId(node), { status: "alive", sinceMs: 0 } as Member]),
   );
-  readonly unheard = new Set<string>();
+  readonly unreported = new Set<string>();
 
   /**
    * Adds a service with a task on each of `where`, listening on 80/tcp and 53/udp at 172.17.0.2,
@@ -62,51 +62,53 @@ export class Town {
       const network = { address: `172.17.${n >> 8}.${n & 255}`, tcp: [80], udp: [53] };
       this.statuses.set(id, taskStatus({ taskId: id, network }));
     }
-    return this.do({ kind: "put_services", specs: [spec], nowMs: 1 }, updateTasks({ create }));
+    return this.apply({ kind: "put_services", specs: [spec], nowMs: 1 }, updateTasks({ create }));
   }
 
-  do(...commands: readonly Command[]): this {
+  apply(...commands: readonly Command[]): this {
     this.state = applyAll(commands, this.state);
     return this;
   }
 
-  say(id: string, said: Partial<TaskStatus>): this {
-    this.statuses.set(id, { ...known(this.statuses.get(id)), ...said });
+  setStatus(id: string, overrides: Partial<TaskStatus>): this {
+    this.statuses.set(id, { ...defined(this.statuses.get(id)), ...overrides });
     return this;
   }
 
-  listen(id: string, said: Partial<TaskNetwork>): this {
-    return this.say(id, { network: { ...known(this.statuses.get(id)?.network), ...said } });
+  setNetwork(id: string, overrides: Partial<TaskNetwork>): this {
+    return this.setStatus(id, {
+      network: { ...defined(this.statuses.get(id)?.network), ...overrides },
+    });
   }
 
   stop(id: string): this {
-    return this.do(updateTasks({ stop: [{ id: taskId(id), reason: "test" }] }));
+    return this.apply(updateTasks({ stop: [{ id: taskId(id), reason: "test" }] }));
   }
 
-  see(node: string, status: Member["status"]): this {
+  setMember(node: string, status: Member["status"]): this {
     this.members.set(nodeId(node), { status, sinceMs: 0 });
     return this;
   }
 
   get observations() {
-    const heard = nodes.filter((node) => !this.unheard.has(node));
+    const reported = nodes.filter((node) => !this.unreported.has(node));
     const tasksOn = (node: string) =>
       [...this.statuses.values()].filter(
         (each) => this.state.tasks.get(each.taskId)?.nodeId === node,
       );
     return {
       members: this.members,
-      reports: new Map(heard.map((node) => reportOf(node, { tasks: tasksOn(node) }))),
+      reports: new Map(reported.map((node) => reportEntry(node, { tasks: tasksOn(node) }))),
     };
   }
 
-  table(self = "n1", found?: DiscoveryTable): DiscoveryTable {
-    return known(
+  table(self = "n1", previous?: DiscoveryTable): DiscoveryTable {
+    return defined(
       planDiscovery({
         state: this.state,
         observations: this.observations,
         self: nodeId(self),
-        previous: found,
+        previous,
       }),
     );
   }
@@ -124,7 +126,7 @@ export class Town {
   }
 
   entry(name: string, self = "n1") {
-    return known(
+    return defined(
       this.directory(self)
         .entries.values()
         .find(({ address }) => this.nameOf(address) === name),

@@ -6,10 +6,10 @@ function scan(text: string, size: number): { forwarded: string; rest: string } |
   const scanner = new ChunkedScanner();
   let forwarded = "";
   for (let start = 0; start < text.length; start += size) {
-    const piece = Buffer.from(text.slice(start, start + size), "latin1");
-    const forward = scanner.scan(piece, 0, piece.length);
+    const chunk = Buffer.from(text.slice(start, start + size), "latin1");
+    const forward = scanner.scan(chunk, 0, chunk.length);
     if (forward < 0) return "broken";
-    forwarded += piece.toString("latin1", 0, forward);
+    forwarded += chunk.toString("latin1", 0, forward);
     if (scanner.isDone) return { forwarded, rest: text.slice(start + scanner.consumed) };
   }
   return { forwarded, rest: "unfinished" };
@@ -65,13 +65,13 @@ t.test("the scanner rejects invalid framing", async (t) => {
 });
 
 t.test("the scanner enforces the limits of sizes, extensions and trailers exactly", async (t) => {
-  for (const [name, limit, bodyOf] of [
+  for (const [name, limit, createBody] of [
     ["each size", 12, (n: number) => `${"1".padStart(n, "0")}\r\nx\r\n${"0".repeat(n)}\r\n\r\n`],
     ["each extension", 256, (n: number) => `1;${"e".repeat(n)}\r\nx\r\n0;${"e".repeat(n)}\r\n\r\n`],
     ["all trailers", 8_192, (n: number) => `0\r\nA:b\r\nC:${"d".repeat(n - 5)}\r\n\r\n`],
   ] as const) {
-    t.hasStrict(scan(`${bodyOf(limit)}NEXT`, 100), { rest: "NEXT" }, name);
-    t.equal(scan(bodyOf(limit + 1), 100), "broken", name);
+    t.hasStrict(scan(`${createBody(limit)}NEXT`, 100), { rest: "NEXT" }, name);
+    t.equal(scan(createBody(limit + 1), 100), "broken", name);
   }
 });
 

@@ -41,8 +41,8 @@ t.test("sniffProtocol distinguishes HTTP from other protocols", async (t) => {
     ["\x00\x00\x00\x08", "other"],
     ["", "other"],
   ];
-  for (const [text, wanted] of cases) {
-    t.equal(sniffProtocol(Buffer.from(text, "latin1")), wanted, JSON.stringify(text));
+  for (const [text, expected] of cases) {
+    t.equal(sniffProtocol(Buffer.from(text, "latin1")), expected, JSON.stringify(text));
   }
 });
 
@@ -53,8 +53,8 @@ t.test("FirstLineWatcher detects a request line at any split", async (t) => {
     t.notOk(watch.becomesRequest(Buffer.from(line.slice(0, cut))), `before ${cut}`);
     t.ok(watch.becomesRequest(Buffer.from(line.slice(cut))), `after ${cut}`);
   }
-  const octets = new FirstLineWatcher();
-  const found = [...line].map((octet) => octets.becomesRequest(Buffer.from(octet)));
+  const bytewise = new FirstLineWatcher();
+  const found = [...line].map((byte) => bytewise.becomesRequest(Buffer.from(byte)));
   t.equal(found.indexOf(true), line.indexOf("1.1"), "byte by byte");
   const other = new FirstLineWatcher();
   t.notOk(other.becomesRequest(Buffer.from("SAY ")));

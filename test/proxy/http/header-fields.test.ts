@@ -87,6 +87,6 @@ t.test(
 t.test("unknown fields are forwarded unchanged", async (t) => {
   const lines = ["X-Real-ID:  a ", `${"Long".repeat(20)}: b`, "Empty: \t"];
   t.strictSame(read("request", lines).kept, lines);
-  const ofRequests = ["Host: a/b", "Host:", "Expect: wonders"];
-  t.strictSame(read("response", ofRequests).kept, ofRequests);
+  const requestOnly = ["Host: a/b", "Host:", "Expect: wonders"];
+  t.strictSame(read("response", requestOnly).kept, requestOnly);
 });

@@ -175,7 +175,7 @@ t.test("hop-by-hop, forwarding and Connection-listed fields are stripped", async
   t.equal(head.upgrade, undefined, "Upgrade is ignored unless Connection lists it");
 });
 
-const badAnswers: readonly (readonly [name: string, text: string])[] = [
+const badResponses: readonly (readonly [name: string, text: string])[] = [
   [
     "length and chunked",
     "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n",
@@ -197,7 +197,7 @@ const badAnswers: readonly (readonly [name: string, text: string])[] = [
 ];
 
 t.test("parseResponseHead rejects a malformed head with 502", async (t) => {
-  for (const [name, text] of badAnswers) {
+  for (const [name, text] of badResponses) {
     const bytes = Buffer.from(text, "latin1");
     t.strictSame(
       parseResponseHead(bytes, 0, bytes.length),
@@ -210,7 +210,7 @@ t.test("parseResponseHead rejects a malformed head with 502", async (t) => {
 const earlier = "the message before this one\r\n";
 
 /** Parses a head from the middle of a buffer that has `stale` bytes after the input. */
-function within<Head>(
+function parseAtOffset<Head>(
   read: (bytes: Buffer, start: number, end: number) => Head,
   text: string,
   stale = "",
@@ -242,7 +242,7 @@ t.test("parseRequestHead reads from the start offset up to the body", async (t) 
     ["GET /a?b HTTP/1.0\r\n", "", "", "/a?b", "GET /a?b HTTP/1.0\r\n"],
     ["GET HTTP://ab/c HTTP/1.0\r\n", "Host: AB\r\n", "AB", "/c", "GET /c HTTP/1.0\r\n"],
   ] as const) {
-    t.strictSame(within(parseRequestHead, `${line}${fields}\r\nbody`), {
+    t.strictSame(parseAtOffset(parseRequestHead, `${line}${fields}\r\nbody`), {
       kind: "request",
       expectsContinue: false,
       method: "get",
@@ -262,7 +262,7 @@ t.test(
       ["HTTP/1.0 204\r\n", 204],
       ["HTTP/1.1 999 \r\n", 999],
     ] as const) {
-      const head = within(parseResponseHead, `${line}A: b\r\n\r\nbody`);
+      const head = parseAtOffset(parseResponseHead, `${line}A: b\r\n\r\nbody`);
       t.strictSame(head, { kind: "response", status, ...plainHead(line, "A: b\r\n") });
     }
   },
@@ -276,7 +276,7 @@ t.test("a truncated head is incomplete regardless of stale bytes in the buffer",
   ] as const) {
     const kinds = [...text].flatMap((_, cut) =>
       ["", "\r\n\r\n", longName, text.slice(cut)].map(
-        (stale) => within<{ kind: string }>(read, text.slice(0, cut), stale).kind,
+        (stale) => parseAtOffset<{ kind: string }>(read, text.slice(0, cut), stale).kind,
       ),
     );
     t.strictSame([...new Set(kinds)], ["incomplete"]);
@@ -284,8 +284,14 @@ t.test("a truncated head is incomplete regardless of stale bytes in the buffer",
 });
 
 t.test("an invalid start line is rejected as soon as it is complete", async (t) => {
-  t.strictSame(within(parseRequestHead, "GET / HTTP/2.0\r\n"), { kind: "malformed", status: 505 });
-  t.strictSame(within(parseResponseHead, "HTTP/2.0 200\r\n"), { kind: "malformed", status: 502 });
+  t.strictSame(parseAtOffset(parseRequestHead, "GET / HTTP/2.0\r\n"), {
+    kind: "malformed",
+    status: 505,
+  });
+  t.strictSame(parseAtOffset(parseResponseHead, "HTTP/2.0 200\r\n"), {
+    kind: "malformed",
+    status: 502,
+  });
 });
 
 t.test("methods are classified by retry safety", async (t) => {
@@ -301,27 +307,31 @@ t.test("methods are classified by retry safety", async (t) => {
 
 t.test("the size limits of a request are enforced exactly", async (t) => {
   const open = (n: number) => `${get}${host}A: `.padEnd(n, "b");
-  for (const [name, limit, textOf, kind, status] of [
+  for (const [name, limit, createText, kind, status] of [
     ["method", 20, (n: number) => `${"M".repeat(n)} / HTTP/1.0\r\n\r\n`, "request", 400],
     ["target", 16_384, (n: number) => `GET ${"/".repeat(n)}`, "incomplete", 414],
     ["unfinished head", 16_384, open, "incomplete", 431],
     ["head", 16_384, (n: number) => `${open(n - 4)}\r\n\r\n`, "request", 431],
     ["fields", 100, (n: number) => `${get}${host}${"A:\r\n".repeat(n - 1)}\r\n`, "request", 431],
   ] as const) {
-    t.equal(within(parseRequestHead, textOf(limit)).kind, kind, name);
-    t.strictSame(within(parseRequestHead, textOf(limit + 1)), { kind: "malformed", status }, name);
+    t.equal(parseAtOffset(parseRequestHead, createText(limit)).kind, kind, name);
+    t.strictSame(
+      parseAtOffset(parseRequestHead, createText(limit + 1)),
+      { kind: "malformed", status },
+      name,
+    );
   }
   t.equal(parse(`${get}${host}${"A:\r\n".repeat(99)}`).kind, "incomplete", "cut at the last field");
 });
 
 t.test("the size limits of a response are enforced exactly", async (t) => {
-  for (const [name, limit, textOf, kind] of [
+  for (const [name, limit, createText, kind] of [
     ["reason", 65_536, (n: number) => "HTTP/1.1 200 ".padEnd(n, "k"), "incomplete"],
     ["unfinished head", 65_536, (n: number) => "HTTP/1.1 200\r\nA: ".padEnd(n, "b"), "incomplete"],
     ["fields", 200, (n: number) => `HTTP/1.1 200\r\n${"A:\r\n".repeat(n)}\r\n`, "response"],
   ] as const) {
-    t.equal(within(parseResponseHead, textOf(limit)).kind, kind, name);
-    const larger = within(parseResponseHead, textOf(limit + 1));
+    t.equal(parseAtOffset(parseResponseHead, createText(limit)).kind, kind, name);
+    const larger = parseAtOffset(parseResponseHead, createText(limit + 1));
     t.strictSame(larger, { kind: "malformed", status: 502 }, name);
   }
 });

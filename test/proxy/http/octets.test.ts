@@ -9,7 +9,7 @@ import {
   isToken,
 } from "../../../src/proxy/http/octets.ts";
 
-const octets = Array.from({ length: 256 }, (_, octet) => String.fromCharCode(octet));
+const characters = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte));
 
 t.test("each table allows exactly the bytes of its grammar", async (t) => {
   for (const [name, table, grammar] of [
@@ -18,7 +18,7 @@ t.test("each table allows exactly the bytes of its grammar", async (t) => {
     ["values", isFieldText, /[\t -~\x80-\xff]/],
     ["targets", isTargetText, /[!"$-~]/],
   ] as const) {
-    t.equal(table.join(""), octets.map((octet) => Number(grammar.test(octet))).join(""), name);
+    t.equal(table.join(""), characters.map((byte) => Number(grammar.test(byte))).join(""), name);
   }
 });
 

@@ -7,38 +7,38 @@ import { summarizeTraffic, sumTraffic } from "../../../src/lib/stats/index.ts";
 import type { RoutePlan } from "../../../src/proxy/index.ts";
 import { WorkerPool } from "../../../src/proxy/io/workers/crew.ts";
 import {
-  ask,
+  assertPortTaken,
   configuration,
   freePort,
-  isTaken,
   local,
   plan,
   published,
+  sendRequest,
   startBackend,
   until,
   web,
 } from "../fixtures/rig.ts";
-import { hostRoute, keys, shakeHands } from "../fixtures/secure-rig.ts";
+import { hostRoute, keys, tlsHandshake } from "../fixtures/secure-rig.ts";
 
 /** The chance that this many connections all reach the same of two workers is 2^-39. */
-const crowd = 40;
-const many = <T>(one: () => Promise<T>) => Promise.all(Array.from({ length: crowd }, one));
+const burst = 40;
+const many = <T>(one: () => Promise<T>) => Promise.all(Array.from({ length: burst }, one));
 
 const started = Promise.withResolvers<unknown>();
-const crew = new WorkerPool({
+const pool = new WorkerPool({
   random: seededRandom(1),
   isDaemonAttached: () => true,
   logger: { ...silentLogger, info: started.resolve, error: started.reject },
 });
-t.teardown(() => crew[Symbol.asyncDispose]());
-const { engine } = crew;
+t.teardown(() => pool[Symbol.asyncDispose]());
+const { engine } = pool;
 const httpsPort = await freePort();
 const settings = await configuration("n1", { httpsPort, workers: { count: 2, isOnDemand: false } });
 const route = (routes: Partial<RoutePlan>) =>
   engine.apply({ ...plan(routes), version: engine.tableVersion + 1 });
-const visit = () => ask(settings.httpPort, { host: "a.test" });
-await crew.configure(settings);
-await crew.setKeys(keys);
+const get = () => sendRequest(settings.httpPort, { host: "a.test" });
+await pool.configure(settings);
+await pool.setKeys(keys);
 await route({});
 engine.sweep();
 await started.promise;
@@ -52,40 +52,40 @@ async function keepBusy(t: Test) {
     hostRoutes: [hostRoute("a.test", local("slow", port))],
     metered: [{ service: web }],
   });
-  const answers = many(visit);
-  await until(() => open.length === crowd, "all requests have arrived");
+  const responses = many(get);
+  await until(() => open.length === burst, "all requests have arrived");
   return async () => {
     for (const response of open) response.end("slow");
-    return new Set((await answers).map(({ body }) => String(body)));
+    return new Set((await responses).map(({ body }) => String(body)));
   };
 }
 
 t.test("the pool sums usage and load over its workers, and sends tables to all", async (t) => {
   const slow = taskId("slow");
   const finish = await keepBusy(t);
-  t.ok(engine.inUse(slow) > 0 && engine.inUse(slow) < crowd, "each worker has some requests");
-  t.has(await crew.stats(), { connections: crowd, requests: crowd });
-  await crew.demand();
-  t.equal(Math.round((await crew.demand())[web]?.concurrency ?? 0), crowd);
+  t.ok(engine.inUse(slow) > 0 && engine.inUse(slow) < burst, "each worker has some requests");
+  t.has(await pool.stats(), { connections: burst, requests: burst });
+  await pool.demand();
+  t.equal(Math.round((await pool.demand())[web]?.concurrency ?? 0), burst);
   await route({ hostRoutes: [hostRoute("a.test", quick)] });
-  await many(visit);
-  t.strictSame(await crew.inUse([slow]), { slow: crowd });
+  await many(get);
+  t.strictSame(await pool.inUse([slow]), { slow: burst });
   await finish();
-  t.strictSame(await crew.inUse([slow]), { slow: 0 });
+  t.strictSame(await pool.inUse([slow]), { slow: 0 });
   await t.resolves(
-    many(async () => (await shakeHands(httpsPort)).destroy()),
+    many(async () => (await tlsHandshake(httpsPort)).destroy()),
     "all workers have the keys",
   );
 });
 
 t.test("the pool collects route metrics from all workers exactly once", async (t) => {
   await route({ hostRoutes: [hostRoute("a.test", quick)] });
-  await crew.traffic();
-  await many(visit);
-  const { routes } = await crew.traffic();
+  await pool.traffic();
+  await many(get);
+  const { routes } = await pool.traffic();
   t.equal(routes.length, 2, "each worker has some requests");
-  t.equal(summarizeTraffic(sumTraffic(routes.map(({ row }) => row))).requestsPerSecond, crowd);
-  t.strictSame((await crew.traffic()).routes, []);
+  t.equal(summarizeTraffic(sumTraffic(routes.map(({ row }) => row))).requestsPerSecond, burst);
+  t.strictSame((await pool.traffic()).routes, []);
 });
 
 t.test("a rate limit is shared across workers and separate per route", async (t) => {
@@ -93,8 +93,8 @@ t.test("a rate limit is shared across workers and separate per route", async (t)
   const hosts = ["a.test", "b.test"];
   await route({ hostRoutes: hosts.map((host) => ({ ...hostRoute(host, quick), options })) });
   for (const host of hosts) {
-    const answers = await many(() => ask(settings.httpPort, { host }));
-    t.equal(answers.filter(({ status }) => status === 200).length, 5);
+    const responses = await many(() => sendRequest(settings.httpPort, { host }));
+    t.equal(responses.filter(({ status }) => status === 200).length, 5);
   }
 });
 
@@ -102,10 +102,10 @@ t.test("the pool reports held traffic from any worker", async (t) => {
   const metered = [{ service: web, holdMs: 60_000 }];
   for (let i = 0; i < 12; i += 1) {
     await route({ hostRoutes: [hostRoute("a.test")], metered });
-    const answer = visit();
-    t.strictSame(await crew.pollHeldServices([web]), [web]);
+    const response = get();
+    t.strictSame(await pool.pollHeldServices([web]), [web]);
     await route({ hostRoutes: [hostRoute("a.test", quick)], metered });
-    t.has(await answer, { status: 200 });
+    t.has(await response, { status: 200 });
   }
 });
 
@@ -116,21 +116,21 @@ t.test(
     const other = createServer().listen({ host: "127.0.0.1", port, reusePort: true });
     await once(other, "listening");
     await route({ publishedPorts: [published(port, [quick])] });
-    isTaken(t, engine.problems, port);
+    assertPortTaken(t, engine.problems, port);
     other.close();
     for (const protocol of ["http", "tcp"] as const) {
       await route({ publishedPorts: [published(port, [quick], protocol)] });
       t.strictSame(engine.problems, []);
-      await many(() => ask(port));
+      await many(() => sendRequest(port));
     }
     await route({});
-    await t.rejects(ask(port), { code: "ECONNREFUSED" });
+    await t.rejects(sendRequest(port), { code: "ECONNREFUSED" });
   },
 );
 
 t.test("close releases the ports of all workers and finishes in-flight requests", async (t) => {
   const finish = await keepBusy(t);
-  await crew.close({ isReplaced: false });
-  await t.rejects(visit(), { code: "ECONNREFUSED" });
+  await pool.close({ isReplaced: false });
+  await t.rejects(get(), { code: "ECONNREFUSED" });
   t.strictSame(await finish(), new Set(["slow"]));
 });

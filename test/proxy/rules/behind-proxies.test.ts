@@ -14,8 +14,8 @@ import {
   startTcpServer,
   tlsExchange,
 } from "../fixtures/rig.ts";
-import { startRuled } from "../fixtures/ruled-rig.ts";
-import { trusting } from "../fixtures/secure-rig.ts";
+import { startMiddlewareHarness } from "../fixtures/ruled-rig.ts";
+import { tlsClientOptions } from "../fixtures/secure-rig.ts";
 
 const client = "203.0.113.9";
 const claims = {
@@ -30,7 +30,7 @@ const claims = {
   "x-real-ip": client,
   forwarded: `for=${client};proto=https;host="shop.test"`,
 };
-const ends = {
+const addresses = {
   source: { address: client, port: 4_711 },
   destination: { address: "192.0.2.1", port: 443 },
 };
@@ -40,13 +40,13 @@ const request = "GET / HTTP/1.0\r\nHost: a.test\r\nX-Forwarded-For: 192.0.2.66\r
 
 t.test("forwarding headers are accepted only from trusted proxies", async (t) => {
   const entries = [{}, { path: "/far", trusted_proxies: ["127.0.0.0/8"] }];
-  const wary = await startRuled(t, entries, { trustedProxies: ["10.0.0.0/8"] });
-  const behind = await startRuled(t, [{}], { trustedProxies: ["127.0.0.1"] });
+  const untrusting = await startMiddlewareHarness(t, entries, { trustedProxies: ["10.0.0.0/8"] });
+  const behind = await startMiddlewareHarness(t, [{}], { trustedProxies: ["127.0.0.1"] });
   const headers = { ...claims, x_forwarded_ssl: "on" };
   const rest = { url: "/", bytes: 0, host: "a.test" };
   t.strictSame(await behind.seen("/", { headers }), { ...rest, ...claims });
-  t.has(await wary.seen("/far", { headers }), claims);
-  t.strictSame(await wary.seen("/", { headers }), {
+  t.has(await untrusting.seen("/far", { headers }), claims);
+  t.strictSame(await untrusting.seen("/", { headers }), {
     ...rest,
     "x-forwarded-for": "127.0.0.1",
     "x-forwarded-proto": "http",
@@ -56,22 +56,22 @@ t.test("forwarding headers are accepted only from trusted proxies", async (t) =>
 
 t.test("the client is the last untrusted hop", async (t) => {
   const peer = { address: "10.0.0.1", isTls: false, host: "a.test" };
-  const caller = (...lines: string[]) =>
+  const resolve = (...lines: string[]) =>
     resolveForwardedClient(peer, `${lines.join("\r\n")}\r\n`, (address) =>
       address.startsWith("10."),
     );
-  t.has(caller(), peer);
-  t.has(caller(`X-Forwarded-For: 192.0.2.66, ${client}:80`, "x-forwarded-for: 10.0.0.2"), {
+  t.has(resolve(), peer);
+  t.has(resolve(`X-Forwarded-For: 192.0.2.66, ${client}:80`, "x-forwarded-for: 10.0.0.2"), {
     address: client,
   });
-  t.has(caller("X-Forwarded-For: 192.0.2.66, unknown, 10.0.0.2"), { address: "10.0.0.2" });
-  t.has(caller('Forwarded: for="192.0.2.66, For="[2001:db8::1]:80";proto=https;host=b.test'), {
+  t.has(resolve("X-Forwarded-For: 192.0.2.66, unknown, 10.0.0.2"), { address: "10.0.0.2" });
+  t.has(resolve('Forwarded: for="192.0.2.66, For="[2001:db8::1]:80";proto=https;host=b.test'), {
     address: "2001:db8::1",
     isTls: true,
     host: "b.test",
   });
-  t.has(caller(`X-Real-IP: ${client}`, "X-Forwarded-Ssl: on"), { address: client, isTls: true });
-  const passedOn = caller(
+  t.has(resolve(`X-Real-IP: ${client}`, "X-Forwarded-Ssl: on"), { address: client, isTls: true });
+  const passedOn = resolve(
     `X-Forwarded-For: ${client}`,
     "Forwarded: for=192.0.2.66",
     "X-Real-IP: 192.0.2.66",
@@ -105,9 +105,9 @@ t.test("the trusted proxy flags are validated", async (t) => {
 });
 
 t.test("PROXY headers round-trip at any split, and invalid ones are rejected", async (t) => {
-  t.equal(`${writeProxyHeader("v1", ends)}`, line);
-  t.strictSame(writeProxyHeader("v2", ends), binary("2111000ccb007109c0000201126701bb"));
-  const mixed = { ...ends, source: { address: "2001:db8::1", port: 1 } };
+  t.equal(`${writeProxyHeader("v1", addresses)}`, line);
+  t.strictSame(writeProxyHeader("v2", addresses), binary("2111000ccb007109c0000201126701bb"));
+  const mixed = { ...addresses, source: { address: "2001:db8::1", port: 1 } };
   for (const version of ["v1", "v2"] as const) {
     const bytes = writeProxyHeader(version, mixed);
     t.strictSame(readProxyHeader(Buffer.concat([bytes, bytes])), {
@@ -119,7 +119,7 @@ t.test("PROXY headers round-trip at any split, and invalid ones are rejected", a
   }
   t.has(readProxyHeader(binary("2111000fcb007109c0000201126701bb040000")), {
     length: 31,
-    addresses: ends,
+    addresses,
   });
   for (const own of [binary("20000000"), Buffer.from("PROXY UNKNOWN\r\n")])
     t.strictSame(readProxyHeader(own), { kind: "header", length: own.length });
@@ -143,29 +143,32 @@ t.test(
       trustedProxies: ["127.0.0.1"],
       proxyProtocolPorts: [httpPort, httpsPort, port],
     };
-    const rig = await startRuled(t, [{}], settings);
+    const harness = await startMiddlewareHarness(t, [{}], settings);
     t.match(await exchangeRaw(httpPort, line + request), `"x-forwarded-for":"${client}"`);
     t.equal(await exchangeRaw(httpPort, request), "", "a trusted proxy must send the header");
     const socket = connect(httpsPort, "127.0.0.1");
-    await new Promise((sent) => socket.write(writeProxyHeader("v2", ends), sent));
+    await new Promise((sent) => socket.write(writeProxyHeader("v2", addresses), sent));
     t.match(
-      await tlsExchange(httpsPort, request, { ...trusting, socket }),
+      await tlsExchange(httpsPort, request, { ...tlsClientOptions, socket }),
       `"${client}","x-forwarded-proto":"https"`,
     );
-    const stranger = (to: number) =>
+    const connectUntrusted = (to: number) =>
       connect({ port: to, host: "127.0.0.1", localAddress: "127.0.155.1" });
-    t.match(`${await once(stranger(httpPort).end(line + request), "data")}`, /^HTTP\/1.1 400/);
+    t.match(
+      `${await once(connectUntrusted(httpPort).end(line + request), "data")}`,
+      /^HTTP\/1.1 400/,
+    );
 
     const mirror = await startTcpServer(t, (each) => each.pipe(each));
-    await rig.route({
+    await harness.route({
       publishedPorts: [{ ...published(port, [local("m", mirror)], "tcp"), proxyProtocol: "v1" }],
     });
     const relay = connect(port, "127.0.0.1").end(
-      Buffer.concat([writeProxyHeader("v2", ends), Buffer.from("hello")]),
+      Buffer.concat([writeProxyHeader("v2", addresses), Buffer.from("hello")]),
     );
     t.equal((await relay.toArray()).join(""), `${line}hello`);
     t.match(
-      `${await once(stranger(port).end(), "data")}`,
+      `${await once(connectUntrusted(port).end(), "data")}`,
       new RegExp(`^PROXY TCP4 127.0.155.1 127.0.0.1 \\d+ ${port}\r\n$`),
     );
   },

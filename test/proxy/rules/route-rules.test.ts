@@ -8,20 +8,20 @@ import t from "tap";
 import { PasswordVerifier, waitingPerClientMax } from "../../../src/proxy/io/rules/passwords.ts";
 import { downgradePlan } from "../../../src/proxy/older-proxy.ts";
 import { RateLimiter, trackedClientsMin } from "../../../src/proxy/rules/rate-limiter.ts";
-import { askOver, openSession } from "../fixtures/http2.ts";
+import { http2Request, openSession } from "../fixtures/http2.ts";
 import {
-  type Answer,
   backend,
   exchangeRaw,
+  type HttpResult,
   local,
   plan,
   published,
   tlsExchange,
 } from "../fixtures/rig.ts";
-import { startRuled } from "../fixtures/ruled-rig.ts";
-import { hostRoute, trusting } from "../fixtures/secure-rig.ts";
+import { startMiddlewareHarness } from "../fixtures/ruled-rig.ts";
+import { hostRoute, tlsClientOptions } from "../fixtures/secure-rig.ts";
 
-const sentOn = ({ status, headers }: Answer) => `${status} ${headers["location"]}`;
+const formatRedirect = ({ status, headers }: HttpResult) => `${status} ${headers["location"]}`;
 const basic = (pair: string) => `Basic ${Buffer.from(pair).toString("base64")}`;
 const as = (pair: string) => ({ headers: { authorization: basic(pair) } });
 /** Hashes of `sé:cret`, made with htpasswd and openssl. */
@@ -33,7 +33,7 @@ const hashes = {
 };
 
 t.test("strip_prefix and rewrite change the path without allowing traversal", async (t) => {
-  const { seen, get } = await startRuled(t, [
+  const { seen, get } = await startMiddlewareHarness(t, [
     { path: "/api", strip_prefix: true },
     { rewrite: "/public" },
   ]);
@@ -49,12 +49,12 @@ t.test("a redirect keeps path, query and method, and needs no replica", async (t
     { path: "/old", redirect: "/" },
     { path: "/gone", redirect: { to: "/sorry", keep_path: false } },
   ];
-  const { get } = await startRuled(t, entries, { route: { backend: backend() } });
-  t.equal(sentOn(await get("/a?b")), "301 https://b.test/a?b");
-  t.equal(sentOn(await get("/", { method: "POST" })), "308 https://b.test/");
-  t.equal(sentOn(await get("/gone/a?b", { method: "POST" })), "307 /sorry");
-  t.equal(sentOn(await get("/old//c.test")), "302 /c.test", "there is no open redirect");
-  t.equal(sentOn(await get("/old/\\c.test")), "302 /%5Cc.test");
+  const { get } = await startMiddlewareHarness(t, entries, { route: { backend: backend() } });
+  t.equal(formatRedirect(await get("/a?b")), "301 https://b.test/a?b");
+  t.equal(formatRedirect(await get("/", { method: "POST" })), "308 https://b.test/");
+  t.equal(formatRedirect(await get("/gone/a?b", { method: "POST" })), "307 /sorry");
+  t.equal(formatRedirect(await get("/old//c.test")), "302 /c.test", "there is no open redirect");
+  t.equal(formatRedirect(await get("/old/\\c.test")), "302 /%5Cc.test");
 });
 
 t.test("HTTP redirects to HTTPS, and HSTS is sent only over HTTPS", async (t) => {
@@ -63,21 +63,27 @@ t.test("HTTP redirects to HTTPS, and HSTS is sent only over HTTPS", async (t) =>
     { path: "/far", trusted_proxies: ["127.0.0.1"] },
     { host: "b.test" },
   ];
-  const { get, port } = await startRuled(t, entries, { route: { redirectsToHttps: true } });
+  const { get, port } = await startMiddlewareHarness(t, entries, {
+    route: { redirectsToHttps: true },
+  });
   const claim = { headers: { "x-forwarded-proto": "https" } };
   const plain = await get("/a?b", claim);
-  t.equal(sentOn(plain), `301 https://a.test:${port}/a?b`);
+  t.equal(formatRedirect(plain), `301 https://a.test:${port}/a?b`);
   t.equal(plain.headers["strict-transport-security"], undefined);
   t.has(await get("/far", claim), { status: 200 }, "no redirect if a trusted proxy reports https");
-  t.equal(sentOn(await get("/far")), "301 https://a.test/far");
+  t.equal(formatRedirect(await get("/far")), "301 https://a.test/far");
   t.has(await get("/.well-known/acme-challenge/x"), { status: 200 });
   t.has(await get("/", { host: "b.test" }), { status: 200 }, "no redirect without a certificate");
-  const secure = await tlsExchange(port, "GET / HTTP/1.0\r\nHost: a.test\r\n\r\n", trusting);
+  const secure = await tlsExchange(
+    port,
+    "GET / HTTP/1.0\r\nHost: a.test\r\n\r\n",
+    tlsClientOptions,
+  );
   t.match(secure, /200 OK.*Strict-Transport-Security: max-age=31536000\r/s);
 });
 
 t.test("headers are set and removed, in any spelling", async (t) => {
-  const { get } = await startRuled(t, [
+  const { get } = await startMiddlewareHarness(t, [
     {
       request_headers: { "X-Role": "guest", Cookie: "", Host: "inner" },
       response_headers: { server: null, "X-A": "$&" },
@@ -92,7 +98,7 @@ t.test("headers are set and removed, in any spelling", async (t) => {
 });
 
 t.test("max_body is enforced exactly, with Content-Length and chunked", async (t) => {
-  const { get, seen } = await startRuled(t, [{ max_body: "100K" }]);
+  const { get, seen } = await startMiddlewareHarness(t, [{ max_body: "100K" }]);
   for (const headers of [{}, { "transfer-encoding": "chunked" }]) {
     const post = (bytes: number) => ({ method: "POST", headers, body: Buffer.alloc(bytes) });
     t.has(await seen("/", post(102_400)), { bytes: 102_400 });
@@ -101,7 +107,7 @@ t.test("max_body is enforced exactly, with Content-Length and chunked", async (t
 });
 
 t.test("timeout gives a 504, and idle_timeout aborts a silent stream", async (t) => {
-  const { get, httpPort } = await startRuled(
+  const { get, httpPort } = await startMiddlewareHarness(
     t,
     [{ timeout: "20ms" }, { path: "/stream", idle_timeout: "100ms" }],
     {
@@ -123,7 +129,7 @@ t.test("timeout gives a 504, and idle_timeout aborts a silent stream", async (t)
 
 t.test("rate limits are per client and survive unrelated route changes", async (t) => {
   const entry = { rate_limit: "2/h", trusted_proxies: ["private"] };
-  const { get, change } = await startRuled(t, [entry]);
+  const { get, change } = await startMiddlewareHarness(t, [entry]);
   const from = (address: string) => get("/", { headers: { "x-forwarded-for": address } });
   t.has([await from("2001:db8::1"), await from("2001:db8::2")], [{ status: 200 }, { status: 200 }]);
   await change([entry, { path: "/new" }]);
@@ -146,7 +152,7 @@ t.test("basic auth accepts only valid passwords, with every supported hash", asy
   const users = Object.entries({ ...hashes, caddy: btoa(hashes.bcrypt) });
   const argon =
     "argon:$argon2id$v=19$m=256,t=2,p=1$c29tZXNhbHQ$nf65EOgLrQMR/uIPnA4rEsF5h7TKyQwu9U1bMCHGi/4";
-  const { get, seen, replica, change } = await startRuled(t, [
+  const { get, seen, replica, change } = await startMiddlewareHarness(t, [
     { basic_auth: [...users.map((user) => user.join(":")), argon] },
   ]);
   t.match(await get("/"), { status: 401, headers: { "www-authenticate": /^Basic realm/ } });
@@ -167,29 +173,38 @@ t.test("basic auth accepts only valid passwords, with every supported hash", asy
 });
 
 t.test("a redirect into its own path does not loop", async (t) => {
-  const { get } = await startRuled(t, [{ redirect: "/app" }, { path: "/a/old", redirect: "/a" }]);
-  t.equal(sentOn(await get("/apple")), "302 /app/apple");
+  const { get } = await startMiddlewareHarness(t, [
+    { redirect: "/app" },
+    { path: "/a/old", redirect: "/a" },
+  ]);
+  t.equal(formatRedirect(await get("/apple")), "302 /app/apple");
   t.match(`${(await get("/app/apple")).body}`, /^404.*redirects to \/app, which needs a route/s);
-  t.equal(sentOn(await get("/a/old/x")), "302 /a/x");
+  t.equal(formatRedirect(await get("/a/old/x")), "302 /a/x");
 });
 
 t.test("an upstream error response has the route's headers", async (t) => {
   const rule = { response_headers: { "X-Own": "1" } };
-  const { get, port } = await startRuled(t, [rule, { ...rule, path: "/timed", timeout: "1m" }], {
-    handler: ({ socket }) => socket.end("nonsense\r\n\r\n"),
-  });
+  const { get, port } = await startMiddlewareHarness(
+    t,
+    [rule, { ...rule, path: "/timed", timeout: "1m" }],
+    {
+      handler: ({ socket }) => socket.end("nonsense\r\n\r\n"),
+    },
+  );
   for (const path of ["/", "/timed"])
     t.has(await get(path), { status: 502, headers: { "x-own": "1" } });
-  t.has(await askOver(await openSession(t, port)), { headers: { ":status": 502, "x-own": "1" } });
+  t.has(await http2Request(await openSession(t, port)), {
+    headers: { ":status": 502, "x-own": "1" },
+  });
 });
 
 t.test(
   "password checks are limited per client, and cached credentials skip the queue",
   async (t) => {
     using passwords = new PasswordVerifier();
-    const check = (word: string, address = "192.0.2.1") =>
+    const check = (password: string, address = "192.0.2.1") =>
       passwords.check(
-        `Authorization: ${basic(`a:${word}`)}\r\n`,
+        `Authorization: ${basic(`a:${password}`)}\r\n`,
         [{ name: "a", hash: hashes.sha }],
         address,
       );
@@ -203,7 +218,7 @@ t.test(
 
 t.test("text responses are compressed as negotiated, on a keep-alive connection", async (t) => {
   const text = randomBytes(300_000).toString("hex");
-  const { get } = await startRuled(t, [{ compress: true }], {
+  const { get } = await startMiddlewareHarness(t, [{ compress: true }], {
     handler: ({ url }, response) => {
       response
         .setHeader("Content-Type", url === "/png" ? "image/png" : "text/html")
@@ -215,22 +230,22 @@ t.test("text responses are compressed as negotiated, on a keep-alive connection"
   });
   const agent = new Agent({ keepAlive: true });
   t.teardown(() => agent.destroy());
-  const taking = (path: string, codings: string) =>
+  const getAccepting = (path: string, codings: string) =>
     get(path, { agent, headers: { "accept-encoding": codings } });
   for (const path of ["/", "/chunks"]) {
-    const { headers, body } = await taking(path, "gzip, br;q=0.5");
+    const { headers, body } = await getAccepting(path, "gzip, br;q=0.5");
     t.has(headers, { "content-encoding": "gzip", vary: "Accept-Encoding", etag: 'W/"1"' });
     t.ok(`${gunzipSync(body)}` === text);
-    t.ok(`${brotliDecompressSync((await taking(path, "gzip, br")).body)}` === text);
+    t.ok(`${brotliDecompressSync((await getAccepting(path, "gzip, br")).body)}` === text);
   }
-  t.has((await taking("/", "gzip;q=0")).headers, { vary: "Accept-Encoding", etag: '"1"' });
+  t.has((await getAccepting("/", "gzip;q=0")).headers, { vary: "Accept-Encoding", etag: '"1"' });
   for (const path of ["/png", "/raw", "/short"])
-    t.equal((await taking(path, "*")).headers["content-encoding"], undefined, path);
+    t.equal((await getAccepting(path, "*")).headers["content-encoding"], undefined, path);
 });
 
 t.test("a compressed stream is flushed per write, and truncation propagates", async (t) => {
   let stream: ServerResponse | undefined;
-  const { httpPort: port } = await startRuled(t, [{ compress: true }], {
+  const { httpPort: port } = await startMiddlewareHarness(t, [{ compress: true }], {
     handler: (_request, response) => {
       stream = response.setHeader("Content-Type", "application/x-ndjson");
       stream.flushHeaders();
@@ -241,27 +256,27 @@ t.test("a compressed stream is flushed per write, and truncation propagates", as
     br: createBrotliDecompress(),
   })) {
     const headers = { host: "a.test", "accept-encoding": coding };
-    const [answer] = await once(httpGet({ host: "127.0.0.1", port, headers }), "response");
-    answer.pipe(reader);
+    const [response] = await once(httpGet({ host: "127.0.0.1", port, headers }), "response");
+    response.pipe(reader);
     for (const line of ["1\n", "2\n"]) {
       stream?.write(line);
       t.equal(`${await once(reader, "data")}`, line);
     }
     stream?.destroy();
-    await t.rejects(once(answer, "end"));
+    await t.rejects(once(response, "end"));
   }
 });
 
 t.test("middleware applies over HTTP/2", async (t) => {
   const entry = { basic_auth: [`a:${hashes.sha}`], compress: true, max_body: "200K" };
-  const { port } = await startRuled(t, [entry], {
+  const { port } = await startMiddlewareHarness(t, [entry], {
     handler: (request, response) =>
       void buffer(request).then(
         (body) => response.setHeader("Content-Type", "text/plain").end(body),
         () => undefined,
       ),
   });
-  const session = connect(`https://127.0.0.1:${port}`, trusting);
+  const session = connect(`https://127.0.0.1:${port}`, tlsClientOptions);
   const post = async (pair: string, body: Buffer) => {
     const stream = session.request({
       ":method": "POST",
@@ -283,10 +298,10 @@ t.test(
   "the maintenance page is served during maintenance, and while no replica is ready",
   async (t) => {
     const entry = { maintenance_page: "<p>Später" };
-    const { get, change } = await startRuled(t, [entry]);
+    const { get, change } = await startMiddlewareHarness(t, [entry]);
     t.has(await get("/"), { status: 200 });
     await change([{ ...entry, maintenance: true }]);
-    const empty = await startRuled(t, [entry], { route: { backend: backend() } });
+    const empty = await startMiddlewareHarness(t, [entry], { route: { backend: backend() } });
     for (const { status, headers, body } of [await get("/"), await empty.get("/")]) {
       t.strictSame(
         [status, headers["content-type"], `${body}`],
@@ -298,7 +313,7 @@ t.test(
 
 t.test("the maintenance page is served if a service does not wake in time", async (t) => {
   const asleep = { ...hostRoute("a.test"), options: { maintenancePage: "<p>Soon" } };
-  const { get, route } = await startRuled(t, []);
+  const { get, route } = await startMiddlewareHarness(t, []);
   await route({ hostRoutes: [asleep], metered: [{ service: asleep.backend.service, holdMs: 1 }] });
   const { status, body } = await get("/");
   t.equal(`${status} ${body}`, "503 <p>Soon");
@@ -308,7 +323,7 @@ t.test(
   "downgradePlan removes the endpoints of hosts that an older proxy cannot protect",
   async (t) => {
     const [a, b] = [hostRoute("a.test", local("a", 1)), hostRoute("b.test", local("b", 1))];
-    const wanted = plan({
+    const fullPlan = plan({
       hostRoutes: [
         a,
         { ...a, path: "/admin", options: { users: [] } },
@@ -316,12 +331,12 @@ t.test(
       ],
       publishedPorts: [{ ...published(25, []), proxyProtocol: "v1" }],
     });
-    const { hostRoutes, publishedPorts } = downgradePlan(3, wanted);
+    const { hostRoutes, publishedPorts } = downgradePlan(3, fullPlan);
     t.strictSame(
       hostRoutes.map(({ backend }) => backend.endpoints.length),
       [0, 0, 1],
     );
     t.strictSame(publishedPorts, []);
-    t.equal(downgradePlan(4, wanted), wanted);
+    t.equal(downgradePlan(4, fullPlan), fullPlan);
   },
 );

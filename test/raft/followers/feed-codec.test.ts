@@ -18,13 +18,13 @@ const configuration = simpleConfiguration({ voters: [a], learners: [b] });
 const packr = new Packr({ useRecords: false });
 const data = Uint8Array.of(1, 2);
 
-const sign = { term: 4, leader: { node: a, ageMs: 120 }, heartbeatMs: 250 };
+const header = { term: 4, leader: { node: a, ageMs: 120 }, heartbeatMs: 250 };
 const previous = { index: 7, term: 3 };
 
 const frames: readonly FeedFrame[] = [
   {
     kind: "entries",
-    ...sign,
+    ...header,
     previous,
     entries: [
       { index: 8, term: 3, kind: "normal", data },
@@ -38,7 +38,7 @@ const frames: readonly FeedFrame[] = [
     ],
     commitIndex: 12,
   },
-  { kind: "entries", ...sign, leader: undefined, previous, entries: [], commitIndex: 7 },
+  { kind: "entries", ...header, leader: undefined, previous, entries: [], commitIndex: 7 },
   { kind: "snapshot", term: 4, meta: { index: 9, term: 4, configuration }, bytes: 1_000 },
   { kind: "redirect", nodes: [a, b] },
   { kind: "behind" },
@@ -140,8 +140,8 @@ t.test("randomly corrupted frames either decode or throw a RaftError", async (t)
 });
 
 t.test("a frame of 2 MiB is accepted", async (t) => {
-  const carrying = (bytes: number) =>
+  const frameWithPayload = (bytes: number) =>
     packr.pack({ ...entries, entries: [["normal", 8, 4, Buffer.alloc(bytes)]] });
-  const overhead = carrying(100_000).length - 100_000;
-  t.equal(decodeFeed(carrying(2 ** 21 - overhead)).kind, "entries");
+  const overhead = frameWithPayload(100_000).length - 100_000;
+  t.equal(decodeFeed(frameWithPayload(2 ** 21 - overhead)).kind, "entries");
 });

@@ -11,7 +11,7 @@ import { type Entry, MemoryLogStorage, Raft } from "../../../src/raft/index.ts";
 import type { PeerStream } from "../../../src/transport/index.ts";
 import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { a, b, configurationOf, outcomeOf } from "../builders.ts";
+import { a, b, makeConfiguration, trackOutcome } from "../builders.ts";
 
 const self = nodeId("self");
 const timing = { tickMs: 10, heartbeatTicks: 1, electionTicks: 20 };
@@ -71,7 +71,7 @@ function startServer(overrides: Partial<FeedServerOptions> = {}) {
     const node: NodeId = nodeId(name);
     const pair = memoryStreamPair(node, self, () => Promise.resolve());
     const sent = { frames: 0, bytes: 0 };
-    const counted: PeerStream = {
+    const countingStream: PeerStream = {
       send: async (frame, options) => {
         sent.frames += 1;
         sent.bytes += frame.byteLength;
@@ -81,7 +81,7 @@ function startServer(overrides: Partial<FeedServerOptions> = {}) {
       close: () => pair.acceptor.close(),
       abort: (reason) => pair.acceptor.abort(reason),
     };
-    const served = server.serve(node, counted).catch((error: Error) => {
+    const served = server.serve(node, countingStream).catch((error: Error) => {
       pair.acceptor.abort(error);
       return error;
     });
@@ -153,14 +153,14 @@ t.test("a stalled subscriber costs one frame and is eventually disconnected", as
 t.test("a rejected subscriber receives the reason in the last frame", async (t) => {
   const { server, connect } = startServer({ source: () => nodeId("above") });
   const cases = [
-    { name: "ahead", at: [9, 1], answer: { kind: "behind" } },
-    { name: "other", at: [1, 7], answer: { kind: "diverged" } },
-    { name: "above", at: [0, 0], answer: { kind: "behind" } },
+    { name: "ahead", at: [9, 1], response: { kind: "behind" } },
+    { name: "other", at: [1, 7], response: { kind: "diverged" } },
+    { name: "above", at: [0, 0], response: { kind: "behind" } },
   ] as const;
-  for (const { name, at, answer } of cases) {
+  for (const { name, at, response } of cases) {
     const { follow, next, stream, served } = connect(name);
     await follow(at[0], at[1]);
-    t.strictSame(await next(), answer, name);
+    t.strictSame(await next(), response, name);
     await stream.close();
     await served;
   }
@@ -171,8 +171,8 @@ t.test("a rejected subscriber receives the reason in the last frame", async (t) 
   }
   const late = connect("h");
   await late.follow(0, 0);
-  const answer = await late.next();
-  t.strictSame(answer.kind === "redirect" && [...answer.nodes].sort(), ["f", "g"]);
+  const response = await late.next();
+  t.strictSame(response.kind === "redirect" && [...response.nodes].sort(), ["f", "g"]);
   t.strictSame(server.subscribers, ["f", "g"]);
 });
 
@@ -216,9 +216,9 @@ function startRelay(
   };
   const started = startServer({ raft, ...overrides });
   const subscribe = async (name: string, index = 5) => {
-    const child = started.connect(name);
-    await child.follow(index, 1);
-    return { ...child, first: await child.next() };
+    const subscriber = started.connect(name);
+    await subscriber.follow(index, 1);
+    return { ...subscriber, first: await subscriber.next() };
   };
   return { ...started, raft, subscribe };
 }
@@ -259,18 +259,18 @@ t.test("a change of leader or term is sent without waiting for a heartbeat", asy
     entries: [],
     commitIndex: 5,
   });
-  for (const [change, told] of [
+  for (const [change, expectedFields] of [
     [{ leaderHint: { node: b, ageTicks: 3 } }, { leader: { node: b, ageMs: 30 } }],
     [{ leaderHint: undefined }, { leader: undefined }],
     [{ term: 3 }, { leader: undefined, term: 3 }],
   ]) {
     Object.assign(raft, change);
     server.wake();
-    t.strictSame(await outcomeOf(next())(), { ...first, ...told });
+    t.strictSame(await trackOutcome(next())(), { ...first, ...expectedFields });
   }
 });
 
-for (const [name, core, wanted] of [
+for (const [name, core, expected] of [
   ["a relay serves subscribers up to the relay limit", {}, "entries redirect redirect"],
   [
     "a relay without a known leader serves no subscriber",
@@ -291,8 +291,8 @@ for (const [name, core, wanted] of [
   t.test(name, async (t) => {
     const { subscribe } = startRelay(core);
     const kinds: string[] = [];
-    for (const child of "fgh") kinds.push((await subscribe(child)).first.kind);
-    t.equal(kinds.join(" "), wanted);
+    for (const subscriber of "fgh") kinds.push((await subscribe(subscriber)).first.kind);
+    t.equal(kinds.join(" "), expected);
     t.strictSame((await subscribe("ahead", 6)).first, { kind: "behind" });
   });
 }
@@ -306,10 +306,10 @@ t.test("a full source redirects to sixteen of its subscribers", async (t) => {
 
 t.test("for compacted entries, a newer snapshot is offered and the feed ends", async (t) => {
   const at = (index: number) => ({
-    meta: { index, term: 1, configuration: configurationOf("a") },
+    meta: { index, term: 1, configuration: makeConfiguration("a") },
     data: new Uint8Array(3),
   });
-  for (const [snapshot, wanted] of [
+  for (const [snapshot, expected] of [
     [undefined, { kind: "behind" }],
     [at(4), { kind: "behind" }],
     [at(5), { kind: "snapshot", term: 2, meta: at(5).meta, bytes: 3 }],
@@ -320,8 +320,8 @@ t.test("for compacted entries, a newer snapshot is offered and the feed ends", a
     );
     const { first, next } = await subscribe("f", 4);
     t.strictSame(
-      [first, await outcomeOf(next())(), server.subscribers],
-      [wanted, "the feed ended", []],
+      [first, await trackOutcome(next())(), server.subscribers],
+      [expected, "the feed ended", []],
     );
   }
 });
@@ -329,7 +329,7 @@ t.test("for compacted entries, a newer snapshot is offered and the feed ends", a
 t.test("a rejected subscriber has five election timeouts to close its stream", async (t) => {
   const { server, subscribe } = startRelay();
   server.tick();
-  const outcome = outcomeOf((await subscribe("ahead", 6)).served);
+  const outcome = trackOutcome((await subscribe("ahead", 6)).served);
   await turn();
   for (let tick = 0; tick < 5 * timing.electionTicks; tick += 1) server.tick();
   t.equal(await outcome(), "waiting");
@@ -339,13 +339,13 @@ t.test("a rejected subscriber has five election timeouts to close its stream", a
 
 t.test("a peer that closes its stream is dropped, even before subscribing", async (t) => {
   const { server, subscribe, connect } = startRelay();
-  const fed = await subscribe("f");
-  await fed.follow(0, 0);
+  const subscribed = await subscribe("f");
+  await subscribed.follow(0, 0);
   await turn();
   t.strictSame(server.subscribers, ["f"], "frames after the subscription are ignored");
-  for (const { stream, served } of [fed, connect("g")]) {
+  for (const { stream, served } of [subscribed, connect("g")]) {
     await stream.close();
-    t.equal(await outcomeOf(served)(), undefined);
+    t.equal(await trackOutcome(served)(), undefined);
   }
   t.equal(server.ticksUntilDue, Number.POSITIVE_INFINITY);
 });
@@ -354,6 +354,6 @@ t.test("stopping ends all feeds and rejects new ones", async (t) => {
   const { subscribe, connect, stop } = startRelay();
   const { next } = await subscribe("f");
   stop.abort();
-  t.equal(await outcomeOf(next())(), "unreachable");
-  t.has(await outcomeOf(connect("g").served)(), { code: "stopped" });
+  t.equal(await trackOutcome(next())(), "unreachable");
+  t.has(await trackOutcome(connect("g").served)(), { code: "stopped" });
 });

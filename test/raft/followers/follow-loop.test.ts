@@ -16,13 +16,13 @@ import {
   b,
   c,
   configurationEntry,
-  configurationOf,
   d,
   entry,
-  outcomeOf,
-  patiently,
+  makeConfiguration,
+  noAbort,
   recordingLogger,
   storageWith,
+  trackOutcome,
 } from "../builders.ts";
 
 const self = nodeId("self");
@@ -39,7 +39,7 @@ const heartbeat = {
 const offer = {
   kind: "snapshot",
   term: 2,
-  meta: { index: 9, term: 2, configuration: configurationOf("abc") },
+  meta: { index: 9, term: 2, configuration: makeConfiguration("abc") },
   bytes: 1,
 } as const;
 const hang = ({ signal }: { readonly signal: AbortSignal }) =>
@@ -48,7 +48,7 @@ const hang = ({ signal }: { readonly signal: AbortSignal }) =>
 /**
  * Starts a follower that is subscribed to `a` and would try `b` next. The test plays the sources.
  */
-async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
+async function startFollower(t: Test, options: Partial<FollowLoopOptions> = {}) {
   const [clock, stop, random] = [new VirtualClock(), new AbortController(), { next: () => 0.25 }];
   t.teardown(() => stop.abort());
   const raft = new Raft({
@@ -59,21 +59,21 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
     appliedIndex: 0,
   });
   const { logger, logged } = recordingLogger();
-  const world = { isWanted: true, voters: [a, b], changes: 0, openStreams: 0 };
+  const world = { shouldFollow: true, voters: [a, b], changes: 0, openStreams: 0 };
   const subscriptions: string[] = [];
   const streams: PeerStream[] = [];
-  const serve = async (feeder: string, stream: PeerStream) => {
+  const serve = async (source: string, stream: PeerStream) => {
     streams.push(stream);
     world.openStreams += 1;
     for await (const frame of stream.frames()) {
       const { index, term } = decodeFollow(frame);
-      subscriptions.push(`${feeder} ${index}@${term}`);
+      subscriptions.push(`${source} ${index}@${term}`);
     }
   };
   const broken: unknown[] = [];
   const loop = new FollowLoop({
     ...{ raft, timing, clock, random, logger },
-    shouldFollow: () => world.isWanted,
+    shouldFollow: () => world.shouldFollow,
     candidates: () => ({ voters: world.voters, leader: raft.leader, others: [] }),
     knownHead: undefined,
     open: async (to) => {
@@ -97,11 +97,11 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
     ...{ loop, raft, clock, stop, world, subscriptions, streams, logged, broken },
     reasons: () => logged("dropped replication source").map(({ why }) => why),
     feed: async (frame: FeedFrame) => {
-      await streams.at(-1)?.send(encodeFeed(frame), patiently);
+      await streams.at(-1)?.send(encodeFeed(frame), noAbort);
       await clock.advance(frame.kind === "snapshot" ? 1 : 0);
     },
     /** Ticks until the current source is dropped. Returns undefined if it is kept. */
-    ticksUntilLeft: async (atMost = 100) => {
+    ticksUntilDropped: async (atMost = 100) => {
       const before = streams.length;
       for (let ticks = 1; ticks <= atMost; ticks += 1) {
         loop.tick();
@@ -114,7 +114,7 @@ async function follow(t: Test, options: Partial<FollowLoopOptions> = {}) {
 }
 
 t.test("a source is reported from its first frame on, and its entries are accepted", async (t) => {
-  const { loop, raft, feed, subscriptions, logged, world } = await follow(t);
+  const { loop, raft, feed, subscriptions, logged, world } = await startFollower(t);
   t.strictSame([subscriptions, loop.isFollowing, loop.source], [["a 1@1"], true, undefined]);
   const leader = { node: c, ageMs: 250 };
   await feed({ ...heartbeat, leader });
@@ -125,20 +125,20 @@ t.test("a source is reported from its first frame on, and its entries are accept
 });
 
 t.test("following stops and starts on demand without logging a failure", async (t) => {
-  const { loop, world, clock, reasons, subscriptions } = await follow(t);
-  for (const isWanted of [true, false, true]) {
-    world.isWanted = isWanted;
+  const { loop, world, clock, reasons, subscriptions } = await startFollower(t);
+  for (const shouldFollow of [true, false, true]) {
+    world.shouldFollow = shouldFollow;
     loop.tick();
     await clock.advance(0);
-    t.strictSame([loop.isFollowing, world.openStreams], [isWanted, Number(isWanted)]);
+    t.strictSame([loop.isFollowing, world.openStreams], [shouldFollow, Number(shouldFollow)]);
   }
   t.strictSame([reasons(), subscriptions, world.changes], [[], ["a 1@1", "a 1@1"], 1]);
 });
 
 t.test("stopping ends the stream and the loop without logging a failure", async (t) => {
-  const { loop, world, stop, reasons } = await follow(t);
+  const { loop, world, stop, reasons } = await startFollower(t);
   stop.abort();
-  t.strictSame([await outcomeOf(loop.done)(), world.openStreams, reasons()], [undefined, 0, []]);
+  t.strictSame([await trackOutcome(loop.done)(), world.openStreams, reasons()], [undefined, 0, []]);
 });
 
 const unreadable = () => {
@@ -166,10 +166,8 @@ const failures: readonly (readonly [
 ];
 for (const [name, frame, why, options] of failures) {
   t.test(`a source that ${name} is replaced after a short delay`, async (t) => {
-    const { feed, streams, clock, reasons, subscriptions, world, broken, logged } = await follow(
-      t,
-      options,
-    );
+    const { feed, streams, clock, reasons, subscriptions, world, broken, logged } =
+      await startFollower(t, options);
     await (frame === undefined ? streams[0]?.close() : feed(frame));
     await clock.advance(13);
     t.match(reasons().join(), why);
@@ -181,33 +179,33 @@ for (const [name, frame, why, options] of failures) {
 }
 
 t.test("a redirect is followed immediately, and the full source goes into backoff", async (t) => {
-  const { feed, subscriptions, reasons } = await follow(t);
+  const { feed, subscriptions, reasons } = await startFollower(t);
   await feed({ kind: "redirect", nodes: [d] });
   await feed({ kind: "redirect", nodes: [] });
   t.strictSame([subscriptions, reasons()], [["a 1@1", "d 1@1", "b 1@1"], []]);
 });
 
 t.test("after a snapshot, the follower resubscribes to the same source", async (t) => {
-  const { feed, subscriptions, world } = await follow(t);
+  const { feed, subscriptions, world } = await startFollower(t);
   world.voters = [b];
   await feed(offer);
   t.strictSame(subscriptions, ["a 1@1", "a 9@2"]);
-  world.isWanted = false;
+  world.shouldFollow = false;
   await feed(offer);
   t.equal(subscriptions.length, 2, "unless it should no longer follow");
 });
 
 t.test("a source does not time out while its snapshot is fetched", async (t) => {
-  const { feed, ticksUntilLeft } = await follow(t, {
+  const { feed, ticksUntilDropped } = await startFollower(t, {
     request: (_to, _body, options) => hang(options),
   });
   await feed(offer);
-  t.equal(await ticksUntilLeft(), undefined);
+  t.equal(await ticksUntilDropped(), undefined);
 });
 
 t.test("an invariant violation while accepting data is reported as fatal", async (t) => {
   for (const frame of [heartbeat, offer]) {
-    const { feed, raft, broken, reasons } = await follow(t);
+    const { feed, raft, broken, reasons } = await startFollower(t);
     Object.assign(raft, { acceptCommitted: unreadable, acceptSnapshot: unreadable });
     await feed(frame);
     t.strictSame([broken.length, reasons()], [1, ["unreadable state"]]);
@@ -215,27 +213,29 @@ t.test("an invariant violation while accepting data is reported as fatal", async
 });
 
 t.test("a source has two election timeouts to respond", async (t) => {
-  const { ticksUntilLeft, reasons } = await follow(t, { open: (_, options) => hang(options) });
-  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it stopped responding"]]);
+  const { ticksUntilDropped, reasons } = await startFollower(t, {
+    open: (_, options) => hang(options),
+  });
+  t.strictSame([await ticksUntilDropped(), reasons()], [21, ["it stopped responding"]]);
 });
 
 t.test("a source times out shortly after three missed heartbeats", async (t) => {
-  const { feed, ticksUntilLeft, reasons } = await follow(t);
-  await ticksUntilLeft(5);
+  const { feed, ticksUntilDropped, reasons } = await startFollower(t);
+  await ticksUntilDropped(5);
   await feed({ ...heartbeat, heartbeatMs: 250 });
-  t.strictSame([await ticksUntilLeft(), reasons()], [11, ["it stopped responding"]]);
+  t.strictSame([await ticksUntilDropped(), reasons()], [11, ["it stopped responding"]]);
 });
 
 t.test("a source that knows no leader is dropped after two election timeouts", async (t) => {
-  const { feed, raft, ticksUntilLeft, reasons } = await follow(t);
+  const { feed, raft, ticksUntilDropped, reasons } = await startFollower(t);
   await feed(heartbeat);
-  t.equal(await ticksUntilLeft(), undefined);
+  t.equal(await ticksUntilDropped(), undefined);
   raft.reportDisconnect(c);
-  t.strictSame([await ticksUntilLeft(), reasons()], [21, ["it knows no leader"]]);
+  t.strictSame([await ticksUntilDropped(), reasons()], [21, ["it knows no leader"]]);
 });
 
 t.test("the only source is retried with a backoff that resets on success", async (t) => {
-  const { feed, world, clock, loop } = await follow(t);
+  const { feed, world, clock, loop } = await startFollower(t);
   world.voters = [a];
   const pausesFor = async (ms: number, frame: FeedFrame = { kind: "behind" }) => {
     await feed(frame);
@@ -250,31 +250,31 @@ t.test("the only source is retried with a backoff that resets on success", async
   await pausesFor(150);
 });
 
-for (const [name, head, commitIndex, wanted] of [
+for (const [name, head, commitIndex, expected] of [
   ["is dropped after lagging behind the cluster for two seconds", 2, 1, 22],
   ["is kept while it has more to send", 5, 2, undefined],
   ["is kept while no node is ahead", 1, 1, undefined],
 ] as const) {
   t.test(`a source ${name}`, async (t) => {
-    const { feed, ticksUntilLeft } = await follow(t, { knownHead: new Cell(head) });
+    const { feed, ticksUntilDropped } = await startFollower(t, { knownHead: new Cell(head) });
     await feed({ ...heartbeat, commitIndex });
-    t.equal(await ticksUntilLeft(), wanted);
+    t.equal(await ticksUntilDropped(), expected);
   });
 }
 
 t.test("the lag timer restarts once the previously known head is reached", async (t) => {
   const knownHead = new Cell(2);
-  const { feed, ticksUntilLeft, reasons } = await follow(t, { knownHead });
-  await ticksUntilLeft(10);
+  const { feed, ticksUntilDropped, reasons } = await startFollower(t, { knownHead });
+  await ticksUntilDropped(10);
   knownHead.set(3);
   await feed({ ...heartbeat, entries: [entry(2)], commitIndex: 2 });
-  t.strictSame([await ticksUntilLeft(), reasons()], [22, ["it lags behind the cluster"]]);
+  t.strictSame([await ticksUntilDropped(), reasons()], [22, ["it lags behind the cluster"]]);
 });
 
 t.test(
   "a follower of a non-voter tries a voter with backoff, at least every ten minutes",
   async (t) => {
-    const { feed, world, ticksUntilLeft, reasons } = await follow(t, {
+    const { feed, world, ticksUntilDropped, reasons } = await startFollower(t, {
       timing: { ...timing, tickMs: 10_000, heartbeatTicks: 100 },
     });
     for (const [voter, ticks] of [
@@ -285,18 +285,18 @@ t.test(
     ] as const) {
       world.voters = [voter];
       await feed(heartbeat);
-      t.equal(await ticksUntilLeft(), ticks);
+      t.equal(await ticksUntilDropped(), ticks);
     }
     t.strictSame(reasons(), []);
   },
 );
 
 t.test("a relay is kept while every voter is the leader or full", async (t) => {
-  const { feed, world, ticksUntilLeft } = await follow(t);
+  const { feed, world, ticksUntilDropped } = await startFollower(t);
   await feed({ kind: "redirect", nodes: [d] });
   await feed(heartbeat);
   world.voters = [a, c];
-  t.equal(await ticksUntilLeft(), undefined);
+  t.equal(await ticksUntilDropped(), undefined);
   world.voters = [a, b, c];
-  t.equal(await ticksUntilLeft(), 1);
+  t.equal(await ticksUntilDropped(), 1);
 });

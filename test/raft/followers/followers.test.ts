@@ -2,13 +2,13 @@ import t, { type Test } from "tap";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import type { RaftRunnerOptions } from "../../../src/raft/index.ts";
 import {
-  bytesOf,
-  leaderAmong,
-  MemoryNetwork,
+  findLeader,
+  MemoryRaftNetwork,
   soon,
   startCluster,
   startNode,
   type TestNode,
+  toBytes,
   whenStatus,
 } from "../runners.ts";
 
@@ -25,7 +25,7 @@ async function startWorld(
     readonly options?: Partial<RaftRunnerOptions>;
   },
 ) {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const all = [...voters, ...followers].map(nodeId);
   const overrides = { ...options, extraSources: () => all };
   const members = await startCluster(network, voters, overrides);
@@ -38,7 +38,7 @@ async function startWorld(
 }
 
 async function proposeMany(node: TestNode, texts: readonly string[]): Promise<void> {
-  await Promise.all(texts.map((text) => node.runner.propose(bytesOf(text), soon())));
+  await Promise.all(texts.map((text) => node.runner.propose(toBytes(text), soon())));
 }
 
 function numbered(prefix: string, count: number): readonly string[] {
@@ -46,12 +46,15 @@ function numbered(prefix: string, count: number): readonly string[] {
 }
 
 /** Waits until every follower has moved from its initial source to a non-leader voter. */
-async function whenFedByVoters(followers: readonly TestNode[], leader: TestNode): Promise<void> {
+async function whenFollowingVoters(
+  followers: readonly TestNode[],
+  leader: TestNode,
+): Promise<void> {
   for (const node of followers) {
     await whenStatus(
       node,
-      ({ feeder, voters }) =>
-        feeder !== undefined && feeder !== leader.id && voters.includes(feeder),
+      ({ feeder: source, voters }) =>
+        source !== undefined && source !== leader.id && voters.includes(source),
     );
   }
 }
@@ -73,27 +76,31 @@ t.test("followers get every entry once and in order, and are in no configuration
     voters: ["a", "b", "c"],
     followers: ["f", "g"],
   });
-  const leader = leaderAmong(members);
+  const leader = findLeader(members);
   await proposeMany(leader, numbered("e", 200));
   await whenEqual(all);
-  const { texts } = first(members).machine;
+  const { texts } = first(members).stateMachine;
   t.equal(new Set(texts).size, 200);
-  for (const { machine, runner } of others) {
-    t.strictSame(machine.texts, texts);
+  for (const { stateMachine, runner } of others) {
+    t.strictSame(stateMachine.texts, texts);
     const { voters, learners } = runner.status.get();
     t.strictSame([voters, learners], [["a", "b", "c"], []]);
   }
-  await whenFedByVoters(others, leader);
+  await whenFollowingVoters(others, leader);
 });
 
 t.test("a follower proposes and reads through the hinted leader", async (t) => {
   const { members, others } = await startWorld(t, { voters: ["a", "b", "c"], followers: ["f"] });
   const follower = first(others);
-  const index = await follower.runner.propose(bytesOf("from f"), soon());
-  t.strictSame(follower.machine.texts, ["from f"], "applied when the proposal resolves");
-  await first(members).runner.propose(bytesOf("from a"), soon());
+  const index = await follower.runner.propose(toBytes("from f"), soon());
+  t.strictSame(follower.stateMachine.texts, ["from f"], "applied when the proposal resolves");
+  await first(members).runner.propose(toBytes("from a"), soon());
   t.ok((await follower.runner.barrier(soon())) > index);
-  t.strictSame(follower.machine.texts, ["from f", "from a"], "a barrier covers earlier writes");
+  t.strictSame(
+    follower.stateMachine.texts,
+    ["from f", "from a"],
+    "a barrier covers earlier writes",
+  );
 });
 
 t.test("a dead source is replaced without losing or repeating entries", async (t) => {
@@ -101,24 +108,24 @@ t.test("a dead source is replaced without losing or repeating entries", async (t
     voters: ["a", "b", "c"],
     followers: ["f", "g", "h"],
   });
-  const leader = leaderAmong(members);
+  const leader = findLeader(members);
   await proposeMany(leader, numbered("before", 20));
   await whenEqual(all);
-  await whenFedByVoters(others, leader);
-  const { feeder } = first(others).runner.status.get();
-  if (feeder === undefined) throw new Error("the follower has no source");
+  await whenFollowingVoters(others, leader);
+  const { feeder: source } = first(others).runner.status.get();
+  if (source === undefined) throw new Error("the follower has no source");
   const writing = proposeMany(leader, numbered("during", 20));
-  network.down.add(feeder);
+  network.down.add(source);
   await writing;
   await proposeMany(leader, numbered("after", 20));
-  const rest = all.filter(({ id }) => id !== feeder);
+  const rest = all.filter(({ id }) => id !== source);
   await whenEqual(rest);
-  t.equal(leader.machine.texts.length, 60);
-  for (const { machine } of rest) t.strictSame(machine.texts, leader.machine.texts);
-  for (const { runner } of others) t.not(runner.status.get().feeder, feeder);
-  network.down.delete(feeder);
+  t.equal(leader.stateMachine.texts.length, 60);
+  for (const { stateMachine } of rest) t.strictSame(stateMachine.texts, leader.stateMachine.texts);
+  for (const { runner } of others) t.not(runner.status.get().feeder, source);
+  network.down.delete(source);
   await whenEqual(all);
-  for (const { machine } of all) t.strictSame(machine.texts, leader.machine.texts);
+  for (const { stateMachine } of all) t.strictSame(stateMachine.texts, leader.stateMachine.texts);
 });
 
 t.test("a follower behind the compacted log gets a snapshot and continues from it", async (t) => {
@@ -129,16 +136,16 @@ t.test("a follower behind the compacted log gets a snapshot and continues from i
     options,
   });
   const voter = first(members);
-  for (const text of numbered("e", 50)) await voter.runner.propose(bytesOf(text), soon());
+  for (const text of numbered("e", 50)) await voter.runner.propose(toBytes(text), soon());
   t.ok(voter.storage.firstIndex() > 10, "the log was compacted");
   const late = await startNode(network, "f", { ...overrides, extraSources: () => [voter.id] });
   t.teardown(() => late.runner[Symbol.asyncDispose]());
   await whenEqual([voter, late]);
-  t.equal(late.machine.restores, 1);
-  await voter.runner.propose(bytesOf("live"), soon());
+  t.equal(late.stateMachine.restores, 1);
+  await voter.runner.propose(toBytes("live"), soon());
   await whenEqual([voter, late]);
-  t.strictSame(late.machine.texts, voter.machine.texts);
-  t.equal(late.machine.restores, 1, "the rest came as entries");
+  t.strictSame(late.stateMachine.texts, voter.stateMachine.texts);
+  t.equal(late.stateMachine.restores, 1, "the rest came as entries");
 });
 
 t.test("a full source redirects, so that followers relay to followers", async (t) => {
@@ -148,17 +155,18 @@ t.test("a full source redirects, so that followers relay to followers", async (t
     followers: names,
     options: { feedLimits: { member: 2, relay: 2 } },
   });
-  for (const node of others) await whenStatus(node, ({ feeder }) => feeder !== undefined);
-  const children = new Map<string, number>();
+  for (const node of others) await whenStatus(node, ({ feeder: source }) => source !== undefined);
+  const subscriberCounts = new Map<string, number>();
   for (const { runner } of others) {
-    const feeder = runner.status.get().feeder ?? "none";
-    children.set(feeder, (children.get(feeder) ?? 0) + 1);
+    const source = runner.status.get().feeder ?? "none";
+    subscriberCounts.set(source, (subscriberCounts.get(source) ?? 0) + 1);
   }
-  for (const [feeder, count] of children) t.ok(count <= 2, `${feeder} serves ${count}`);
-  t.ok(children.size >= 5, "nine followers need five sources");
+  for (const [source, count] of subscriberCounts) t.ok(count <= 2, `${source} serves ${count}`);
+  t.ok(subscriberCounts.size >= 5, "nine followers need five sources");
   await proposeMany(first(others), numbered("e", 30));
   await whenEqual(all);
-  for (const { machine } of others) t.strictSame(machine.texts, first(members).machine.texts);
+  for (const { stateMachine } of others)
+    t.strictSame(stateMachine.texts, first(members).stateMachine.texts);
 });
 
 t.test("a follower that knew only a relay moves to a voter with capacity", async (t) => {
@@ -167,11 +175,11 @@ t.test("a follower that knew only a relay moves to a voter with capacity", async
     followers: ["f"],
   });
   const relay = first(others);
-  await whenStatus(relay, ({ feeder }) => feeder !== undefined);
+  await whenStatus(relay, ({ feeder: source }) => source !== undefined);
   const late = await startNode(network, "g", { ...overrides, extraSources: () => [relay.id] });
   t.teardown(() => late.runner[Symbol.asyncDispose]());
-  await whenStatus(late, ({ feeder }) => feeder === relay.id);
-  await whenFedByVoters([late], leaderAmong(members));
+  await whenStatus(late, ({ feeder: source }) => source === relay.id);
+  await whenFollowingVoters([late], findLeader(members));
   t.not(late.runner.status.get().feeder, relay.id);
 });
 
@@ -181,7 +189,7 @@ t.test("a dead relay is replaced, and its subscribers lose nothing", async (t) =
     followers: numbered("f", 6),
     options: { feedLimits: { member: 2, relay: 2 } },
   });
-  for (const node of others) await whenStatus(node, ({ feeder }) => feeder !== undefined);
+  for (const node of others) await whenStatus(node, ({ feeder: source }) => source !== undefined);
   const relay = others.find(({ id }) =>
     others.some(({ runner }) => runner.status.get().feeder === id),
   );
@@ -192,7 +200,7 @@ t.test("a dead relay is replaced, and its subscribers lose nothing", async (t) =
   await proposeMany(voter, numbered("g", 10));
   const rest = all.filter((node) => node !== relay);
   await whenEqual(rest);
-  for (const { machine } of rest) t.strictSame(machine.texts, voter.machine.texts);
+  for (const { stateMachine } of rest) t.strictSame(stateMachine.texts, voter.stateMachine.texts);
 });
 
 t.test("a follower becomes learner, voter, and follower again", async (t) => {
@@ -200,28 +208,28 @@ t.test("a follower becomes learner, voter, and follower again", async (t) => {
     voters: ["a", "b", "c"],
     followers: ["f"],
   });
-  const leader = leaderAmong(members);
+  const leader = findLeader(members);
   const follower = first(others);
-  await whenStatus(follower, ({ feeder }) => feeder !== undefined);
+  await whenStatus(follower, ({ feeder: source }) => source !== undefined);
   const voters = members.map(({ id }) => id);
   await leader.runner.changeConfiguration({ voters, learners: [follower.id] }, soon());
   await whenStatus(follower, (status) => status.learners.includes(follower.id));
-  await whenStatus(follower, ({ feeder }) => feeder === undefined);
-  await leader.runner.propose(bytesOf("to a learner"), soon());
+  await whenStatus(follower, ({ feeder: source }) => source === undefined);
+  await leader.runner.propose(toBytes("to a learner"), soon());
   const dropped = voters.find((id) => id !== leader.id);
   const next = [...voters.filter((id) => id !== dropped), follower.id];
   await leader.runner.changeConfiguration({ voters: next, learners: [] }, soon());
   await whenStatus(follower, (status) => status.isSettled && status.voters.includes(follower.id));
   const former = members.find(({ id }) => id === dropped);
   if (former === undefined) throw new Error("no voter was dropped");
-  await whenStatus(former, ({ feeder }) => feeder !== undefined);
-  await former.runner.propose(bytesOf("by a former voter"), soon());
+  await whenStatus(former, ({ feeder: source }) => source !== undefined);
+  await former.runner.propose(toBytes("by a former voter"), soon());
   await leader.runner.changeConfiguration({ voters, learners: [] }, soon());
-  await whenStatus(follower, ({ feeder }) => feeder !== undefined);
-  await follower.runner.propose(bytesOf("by a former voter"), soon());
+  await whenStatus(follower, ({ feeder: source }) => source !== undefined);
+  await follower.runner.propose(toBytes("by a former voter"), soon());
   await whenEqual(all);
-  for (const { machine } of all) t.strictSame(machine.texts, leader.machine.texts);
-  t.equal(leader.machine.texts.length, 3);
+  for (const { stateMachine } of all) t.strictSame(stateMachine.texts, leader.stateMachine.texts);
+  t.equal(leader.stateMachine.texts.length, 3);
 });
 
 t.test(
@@ -231,24 +239,24 @@ t.test(
       voters: ["a", "b", "c"],
       followers: ["f"],
     });
-    const leader = leaderAmong(members);
+    const leader = findLeader(members);
     const gone = first(members.filter((node) => node !== leader));
     network.down.add(gone.id);
     const kept = members.filter((node) => node !== gone).map(({ id }) => id);
     const { id } = first(others);
     await leader.runner.changeConfiguration({ voters: kept, learners: [id] }, soon());
     await leader.runner.changeConfiguration({ voters: [...kept, id], learners: [] }, soon());
-    await leader.runner.propose(bytesOf("meanwhile"), soon());
+    await leader.runner.propose(toBytes("meanwhile"), soon());
     await whenStatus(gone, ({ hasQuorum }) => !hasQuorum);
     t.ok(gone.runner.status.get().voters.includes(gone.id), "it still considers itself a voter");
     const { term } = leader.runner.status.get();
     network.down.delete(gone.id);
     await whenStatus(
       gone,
-      ({ voters, feeder }) => !voters.includes(gone.id) && feeder !== undefined,
+      ({ voters, feeder: source }) => !voters.includes(gone.id) && source !== undefined,
     );
     await whenEqual(all);
-    t.strictSame(gone.machine.texts, ["meanwhile"]);
+    t.strictSame(gone.stateMachine.texts, ["meanwhile"]);
     t.equal(leader.runner.status.get().term, term, "no election was triggered");
   },
 );
@@ -265,13 +273,13 @@ t.test("without a leader the hint is forgotten and proposals fail with no_quorum
   for (const { id } of lost) network.down.add(id);
   const [f, g] = others;
   if (f === undefined || g === undefined) throw new Error("the test needs two followers");
-  await t.rejects(f.runner.propose(bytesOf("lost?"), soon()), { code: "no_quorum" });
+  await t.rejects(f.runner.propose(toBytes("lost?"), soon()), { code: "no_quorum" });
   for (const node of [f, g]) await whenStatus(node, ({ hasQuorum }) => !hasQuorum);
   await t.rejects(g.runner.barrier(soon()), { code: "no_quorum" });
   for (const { id } of lost) network.down.delete(id);
   for (const node of [f, g]) await whenStatus(node, ({ hasQuorum }) => hasQuorum);
-  await g.runner.propose(bytesOf("works again"), soon());
-  t.strictSame(g.machine.texts.at(-1), "works again");
+  await g.runner.propose(toBytes("works again"), soon());
+  t.strictSame(g.stateMachine.texts.at(-1), "works again");
 });
 
 t.test("a source that lags behind the cluster is dropped", async (t) => {
@@ -282,7 +290,7 @@ t.test("a source that lags behind the cluster is dropped", async (t) => {
     // Leaves the relay as the only source with capacity.
     options: { feedLimits: { member: 1, relay: 2 } },
   });
-  await first(members).runner.propose(bytesOf("one"), soon());
+  await first(members).runner.propose(toBytes("one"), soon());
   await whenEqual(all);
   const relay = first(all.slice(1));
   const voter = first(members);
@@ -293,14 +301,14 @@ t.test("a source that lags behind the cluster is dropped", async (t) => {
     extraSources: () => [relay.id],
   });
   t.teardown(() => follower.runner[Symbol.asyncDispose]());
-  await whenStatus(follower, ({ feeder }) => feeder !== undefined);
+  await whenStatus(follower, ({ feeder: source }) => source !== undefined);
   t.equal(follower.runner.status.get().feeder, relay.id);
   // Raising the known head is equivalent to a lagging source.
   knownHead.set(follower.runner.status.get().commitIndex + 5);
-  await whenStatus(follower, ({ feeder }) => feeder !== relay.id);
+  await whenStatus(follower, ({ feeder: source }) => source !== relay.id);
   await proposeMany(voter, numbered("more", 5));
   await whenEqual([voter, follower]);
-  t.strictSame(follower.machine.texts, voter.machine.texts);
+  t.strictSame(follower.stateMachine.texts, voter.stateMachine.texts);
 });
 
 t.test("a restarted follower resumes from its stored log", async (t) => {
@@ -316,5 +324,5 @@ t.test("a restarted follower resumes from its stored log", async (t) => {
   const again = await startNode(network, "f", { ...overrides, memory: first(others).storage });
   t.teardown(() => again.runner[Symbol.asyncDispose]());
   await whenEqual([voter, again]);
-  t.strictSame(again.machine.texts, voter.machine.texts);
+  t.strictSame(again.stateMachine.texts, voter.stateMachine.texts);
 });

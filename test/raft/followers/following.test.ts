@@ -43,7 +43,7 @@ function batch(overrides: Partial<CommittedBatch>): CommittedBatch {
 }
 
 const log = [configurationEntry(1, 1, ["a", "b"]), entry(2, 1), entry(3, 2)];
-const textOf = (raft: Raft) =>
+const formatTerms = (raft: Raft) =>
   Array.from({ length: raft.lastIndex }, (_, position) => raft.termAt(position + 1)).join(" ");
 
 const cases: readonly {
@@ -130,7 +130,7 @@ t.test("acceptCommitted", async (t) => {
   for (const { name, node, batch, result, terms, commitIndex } of cases) {
     t.test(name, async (t) => {
       t.equal(node.acceptCommitted(batch), result);
-      t.equal(textOf(node), terms);
+      t.equal(formatTerms(node), terms);
       t.equal(node.commitIndex, commitIndex);
     });
   }
@@ -176,15 +176,15 @@ t.test(
   async (t) => {
     const [one, two] = [nodeWith(log, { commitIndex: 3 }), nodeWith(log, { commitIndex: 3 })];
     const previous = { index: 3, term: 2 };
-    const tell = (from: Raft, to: Raft) =>
+    const relayHint = (from: Raft, to: Raft) =>
       to.acceptCommitted(batch({ previous, leader: from.leaderHint }));
     one.acceptCommitted(batch({ previous, leader: { node: a, ageTicks: 0 } }));
-    tell(one, two);
+    relayHint(one, two);
     t.equal(two.leader, a);
     for (let tick = 0; tick < 2 * defaultTiming.electionTicks; tick += 1) {
       for (const node of [one, two]) node.tick();
-      tell(one, two);
-      tell(two, one);
+      relayHint(one, two);
+      relayHint(two, one);
     }
     t.strictSame([one.leader, two.leader], [undefined, undefined]);
   },
@@ -278,34 +278,34 @@ t.test("a snapshot whose entry is in the log only commits it", async (t) => {
   const node = asVoter();
   node.acceptSnapshot({ ...snapshotAt(1, 1), term: 9 });
   t.equal(node.acceptSnapshot(snapshotAt(2, 1)), "accepted");
-  t.strictSame([textOf(node), node.commitIndex, node.term], ["1 1 1", 2, 3]);
+  t.strictSame([formatTerms(node), node.commitIndex, node.term], ["1 1 1", 2, 3]);
 });
 
-for (const [name, take] of Object.entries({
+for (const [name, accept] of Object.entries({
   entries: (node: Raft) =>
     node.acceptCommitted(batch({ previous: { index: 1, term: 1 }, entries: [entry(2, 2)] })),
   snapshots: (node: Raft) => node.acceptSnapshot(snapshotAt(9, 2)),
 })) {
   t.test(`new ${name} end a pre-campaign, but a follower keeps its leader`, async (t) => {
-    const [asking, following] = [asVoter(), asVoter()];
-    for (let tick = 0; tick < 20; tick += 1) asking.tick();
-    asking.acceptCommitted(batch({}));
-    t.strictSame([asking.role, asking.leaderHint], ["pre_candidate", undefined]);
+    const [preCandidate, following] = [asVoter(), asVoter()];
+    for (let tick = 0; tick < 20; tick += 1) preCandidate.tick();
+    preCandidate.acceptCommitted(batch({}));
+    t.strictSame([preCandidate.role, preCandidate.leaderHint], ["pre_candidate", undefined]);
     t.strictSame(
-      [take(asking), asking.role, asking.leaderHint],
+      [accept(preCandidate), preCandidate.role, preCandidate.leaderHint],
       ["accepted", "follower", undefined],
     );
     following.step(a, { kind: "heartbeat", term: 3, commitIndex: 0, readContext: 0 });
-    t.strictSame([take(following), following.leader], ["accepted", a]);
+    t.strictSame([accept(following), following.leader], ["accepted", a]);
   });
 
   t.test(`neither a candidate nor a leader accepts ${name}`, async (t) => {
     const node = asVoter();
     node.step(a, { kind: "timeout_now", term: 3 });
-    t.strictSame([take(node), node.role], ["refused", "candidate"]);
+    t.strictSame([accept(node), node.role], ["refused", "candidate"]);
     for (const from of [a, self])
       node.step(from, { kind: "vote_response", term: 4, isGranted: true });
-    t.strictSame([take(node), node.role], ["refused", "leader"]);
+    t.strictSame([accept(node), node.role], ["refused", "leader"]);
   });
 }
 
@@ -313,12 +313,12 @@ t.test(
   "a follower adopts a hint for a different leader even if older, but never for itself",
   async (t) => {
     const node = nodeWith(log);
-    for (const [named, ageTicks] of [
+    for (const [hinted, ageTicks] of [
       [a, 1],
       [b, 19],
       [self, 0],
     ] as const)
-      node.acceptCommitted(batch({ leader: { node: named, ageTicks } }));
+      node.acceptCommitted(batch({ leader: { node: hinted, ageTicks } }));
     t.strictSame(node.leaderHint, { node: b, ageTicks: 19 });
   },
 );

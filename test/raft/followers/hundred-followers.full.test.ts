@@ -3,12 +3,12 @@ import { type NodeId, nodeId } from "../../../src/lib/index.ts";
 import { encodeFrame, encodeMessage } from "../../../src/raft/message-codec.ts";
 import type { RaftTransport } from "../../../src/raft/transport.ts";
 import {
-  bytesOf,
-  leaderAmong,
-  MemoryNetwork,
+  findLeader,
+  MemoryRaftNetwork,
   startCluster,
   startNode,
   type TestNode,
+  toBytes,
   whenStatus,
 } from "../runners.ts";
 
@@ -17,16 +17,16 @@ const timing = { tickMs: 50, heartbeatTicks: 2, electionTicks: 20 };
 const valueBytes = 200;
 
 /** Counts the Raft messages and feed frames that each node sends. */
-class CountedNetwork extends MemoryNetwork {
+class CountingNetwork extends MemoryRaftNetwork {
   readonly sent = new Map<NodeId, { messages: number; bytes: number }>();
 
   override transport(self: NodeId): RaftTransport {
     const inner = super.transport(self);
-    const counted = { messages: 0, bytes: 0 };
-    this.sent.set(self, counted);
+    const counters = { messages: 0, bytes: 0 };
+    this.sent.set(self, counters);
     const count = (bytes: number) => {
-      counted.messages += 1;
-      counted.bytes += bytes;
+      counters.messages += 1;
+      counters.bytes += bytes;
     };
     return {
       ...inner,
@@ -61,11 +61,11 @@ class CountedNetwork extends MemoryNetwork {
 }
 
 async function whenAllHave(nodes: readonly TestNode[], count: number): Promise<void> {
-  for (const node of nodes) await whenStatus(node, () => node.machine.texts.length >= count);
+  for (const node of nodes) await whenStatus(node, () => node.stateMachine.texts.length >= count);
 }
 
 t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => {
-  const network = new CountedNetwork();
+  const network = new CountingNetwork();
   const voterNames = ["a", "b", "c", "d", "e"];
   const followerNames = Array.from({ length: 100 }, (_, number) => `f${number}`);
   const ids = [...voterNames, ...followerNames].map(nodeId);
@@ -75,17 +75,20 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
   for (const name of followerNames) followers.push(await startNode(network, name, overrides));
   const all = [...voters, ...followers];
   t.teardown(() => Promise.all(all.map(({ runner }) => runner[Symbol.asyncDispose]())));
-  const leader = leaderAmong(voters);
+  const leader = findLeader(voters);
   // Followers know no voters at first, so some briefly use other sources.
-  const feeders = voters.filter((node) => node !== leader).map(({ id }) => id);
+  const sources = voters.filter((node) => node !== leader).map(({ id }) => id);
   for (const node of followers) {
-    await whenStatus(node, ({ feeder }) => feeder !== undefined && feeders.includes(feeder));
+    await whenStatus(
+      node,
+      ({ feeder: source }) => source !== undefined && sources.includes(source),
+    );
   }
   const signal = AbortSignal.timeout(40_000);
   let written = 0;
   const write = async (text = String(written).padEnd(valueBytes, ".")) => {
     written += 1;
-    await leader.runner.propose(bytesOf(text), { signal });
+    await leader.runner.propose(toBytes(text), { signal });
   };
 
   await t.test("[A9] a write reaches all", async (t) => {
@@ -116,12 +119,12 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
   );
 
   await t.test("no write is lost when half of the followers lose their source", async (t) => {
-    const byFeeder = Map.groupBy(followers, ({ runner }) => runner.status.get().feeder);
-    const dead = [...byFeeder.keys()]
+    const bySource = Map.groupBy(followers, ({ runner }) => runner.status.get().feeder);
+    const dead = [...bySource.keys()]
       .filter((node) => node !== undefined && node !== leader.id)
-      .sort((a, b) => (byFeeder.get(b)?.length ?? 0) - (byFeeder.get(a)?.length ?? 0))
+      .sort((a, b) => (bySource.get(b)?.length ?? 0) - (bySource.get(a)?.length ?? 0))
       .slice(0, 2);
-    const orphans = dead.flatMap((node) => byFeeder.get(node) ?? []);
+    const orphans = dead.flatMap((node) => bySource.get(node) ?? []);
     const rest = all.filter(({ id }) => !dead.includes(id));
     const from = performance.now();
     const writing = Promise.all(Array.from({ length: 20 }, () => write()));
@@ -134,12 +137,12 @@ t.test("five voters and a hundred followers", { timeout: 60_000 }, async (t) => 
         `${Math.round(performance.now() - from)} ms later`,
     );
     t.ok(orphans.length >= 40);
-    const expected = leader.machine.texts;
+    const expected = leader.stateMachine.texts;
     t.equal(expected.length, written);
-    for (const { machine, id } of rest) t.strictSame(machine.texts, expected, id);
+    for (const { stateMachine, id } of rest) t.strictSame(stateMachine.texts, expected, id);
     for (const { runner, id } of orphans) {
-      const { feeder } = runner.status.get();
-      t.ok(feeder !== undefined && !dead.includes(feeder), `${id} has a new source`);
+      const { feeder: source } = runner.status.get();
+      t.ok(source !== undefined && !dead.includes(source), `${id} has a new source`);
     }
   });
 });

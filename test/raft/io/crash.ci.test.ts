@@ -76,7 +76,7 @@ async function writeBatches(t: Parameters<typeof makeDirectory>[0]): Promise<Wri
   return { directory, path, good: readFileSync(path), ends, lastOfBatch };
 }
 
-async function lastIndexOf(directory: string): Promise<number> {
+async function recoverLastIndex(directory: string): Promise<number> {
   await using storage: LogStorage = await openSmall(directory);
   t.strictSame(readAll(storage), entries(1, storage.lastIndex()));
   return storage.lastIndex();
@@ -90,7 +90,7 @@ t.test("a torn last batch is discarded, wherever it was torn", async (t) => {
   const tryWith = async (torn: Buffer, what: string) => {
     writeFileSync(path, torn);
     const expected = torn.equals(good) ? whole : before;
-    const found = await lastIndexOf(directory);
+    const found = await recoverLastIndex(directory);
     if (found !== expected) wrong.push(`${what}: ${found}`);
   };
   for (let cut = start; cut < end; cut += cut < start + 32 ? 1 : 29) {
@@ -143,7 +143,7 @@ t.test(
       const damaged = Buffer.from(good);
       damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7));
       writeFileSync(path, damaged);
-      const error = await errorOfOpening(directory);
+      const error = await tryOpen(directory);
       if (codeOf(error) !== "corrupt_log") undetected.push(bit);
       else if (bit === bits[0]) {
         const { message } = error as Error;
@@ -165,7 +165,7 @@ t.test("a complete last write with many corrupt bytes is rejected", async (t) =>
     const to = Math.min(end, from + 2 + randomBelow(random, 600));
     for (let at = from; at < to; at += 1) damaged[at] = 1 + randomBelow(random, 255);
     writeFileSync(path, damaged);
-    t.match(await errorOfOpening(directory), { code: "corrupt_log" }, `from ${from} to ${to}`);
+    t.match(await tryOpen(directory), { code: "corrupt_log" }, `from ${from} to ${to}`);
   }
 });
 
@@ -185,10 +185,10 @@ t.test("trailing zeros in a write hide neither a flipped bit nor a tear", async 
     const flipped = Buffer.from(good);
     flipped[at] = (flipped[at] ?? 0) ^ (1 << (at % 8));
     writeFileSync(path, flipped);
-    t.match(await errorOfOpening(directory), { code: "corrupt_log" }, `flipped at ${at}`);
+    t.match(await tryOpen(directory), { code: "corrupt_log" }, `flipped at ${at}`);
   }
   writeFileSync(path, Buffer.from(good).fill(0, end - 1_900));
-  t.equal(await lastIndexOf(directory), 3);
+  t.equal(await recoverLastIndex(directory), 3);
 });
 
 t.test("recycled segments are zeroed", async (t) => {
@@ -214,7 +214,7 @@ t.test("recycled segments are zeroed", async (t) => {
   t.equal(storage.lastIndex(), 800);
 });
 
-async function errorOfOpening(directory: string): Promise<unknown> {
+async function tryOpen(directory: string): Promise<unknown> {
   try {
     await using storage = await openSmall(directory);
     t.comment(`opened, up to ${storage.lastIndex()}`);
@@ -232,15 +232,15 @@ t.test(
     const [record] = entries(99, 99);
     t.ok(record);
     if (record === undefined) return;
-    const place = { format: 2, nonce: 0, previousChecksum: 0, sequence: 1_000 } as const;
-    const forged = encodeSegmentFrame([{ kind: "entry", entry: record }], place).data;
+    const context = { format: 2, nonce: 0, previousChecksum: 0, sequence: 1_000 } as const;
+    const forged = encodeSegmentFrame([{ kind: "entry", entry: record }], context).data;
     const start = ends.at(-2) ?? 0;
     const torn = Buffer.from(good).fill(0, start, start + 24);
     const nonce = Number.parseInt(/-([0-9a-f]{8})/.exec(basename(path))?.[1] ?? "", 16);
     applyMask(forged, deriveSegmentMask(nonce), start + 100);
     forged.copy(torn, start + 100);
     writeFileSync(path, torn);
-    t.equal(await lastIndexOf(directory), lastOfBatch.at(-2));
+    t.equal(await recoverLastIndex(directory), lastOfBatch.at(-2));
   },
 );
 

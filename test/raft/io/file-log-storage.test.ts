@@ -337,13 +337,16 @@ t.test("a format 1 log is readable despite trailing garbage, and is not appended
   const nonce = 0x1f2e3d4c;
   const segment = Buffer.alloc(smallSegmentBytes, "an earlier use of the file ");
   let offset = 0;
-  let previousCheck = nonce;
+  let previousChecksum = nonce;
   for (let index = 1; index <= 20; index += 1) {
-    const place = { format: 1, nonce, previousChecksum: previousCheck, sequence: index } as const;
-    const { data, checksum } = encodeSegmentFrame([{ kind: "entry", entry: entry(index) }], place);
+    const context = { format: 1, nonce, previousChecksum, sequence: index } as const;
+    const { data, checksum } = encodeSegmentFrame(
+      [{ kind: "entry", entry: entry(index) }],
+      context,
+    );
     data.copy(segment, offset);
     offset += data.byteLength;
-    previousCheck = checksum;
+    previousChecksum = checksum;
   }
   const path = join(directory, "0000000001-1f2e3d4c.segment");
   await writeFile(path, segment);
@@ -405,7 +408,7 @@ t.test("a failed write fails all later calls", async (t) => {
   const storage = await openFileLogStorage({ directory, segmentBytes: 16_384, onFatal });
   await storage.save({ entries: entries(1, 3) });
   // Closing the descriptor makes the next write fail, as a broken disk would.
-  closeSync(await descriptorOf(join(directory, (await segmentNames(directory))[0] ?? "")));
+  closeSync(await findDescriptor(join(directory, (await segmentNames(directory))[0] ?? "")));
   await t.rejects(storage.save({ entries: entries(4, 5) }), { code: "storage_failed" });
   await t.rejects(storage.save({ entries: entries(4, 5) }), { code: "storage_failed" });
   await t.rejects(storage.saveSnapshot(snapshotMeta(2), new Uint8Array()), {
@@ -427,7 +430,7 @@ t.test("a closed log refuses every call", async (t) => {
 });
 
 /** Finds this process's descriptor for a file. */
-async function descriptorOf(path: string): Promise<number> {
+async function findDescriptor(path: string): Promise<number> {
   const { ino } = await stat(path);
   for (const name of readdirSync("/proc/self/fd")) {
     const found = await stat(`/proc/self/fd/${name}`).catch(() => undefined);

@@ -9,10 +9,10 @@ export const smallSegmentBytes = 16 * 2 ** 10;
 
 /** Creates an entry whose data is derived from its id, so that reads can be verified. */
 export function entry(index: number, term = 1): Entry {
-  return { index, term, kind: "normal", data: dataOf(index, term) };
+  return { index, term, kind: "normal", data: entryData(index, term) };
 }
 
-export function dataOf(index: number, term: number): Uint8Array {
+export function entryData(index: number, term: number): Uint8Array {
   return new Uint8Array(50 + ((index * 37) % 300)).fill((index + term) % 256);
 }
 

@@ -3,7 +3,7 @@ import { createPeerTransport, type PeerMessage } from "../../../src/raft/index.t
 import { encodeFrame, encodeMessage } from "../../../src/raft/message-codec.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { a, b, c, entry, outcomeOf, patiently, recordingLogger } from "../builders.ts";
+import { a, b, c, entry, noAbort, recordingLogger, trackOutcome } from "../builders.ts";
 
 const protocol = "/skein/raft/1";
 
@@ -13,14 +13,14 @@ function heartbeat(term: number): PeerMessage {
 
 /** Creates a message with an exact encoded size. */
 function append(term: number, bytes: number): PeerMessage {
-  const carrying = (size: number): PeerMessage => ({
+  const withPayload = (size: number): PeerMessage => ({
     kind: "append_request",
     term,
     previous: { index: 0, term: 0 },
     entries: [entry(1, 1, new Uint8Array(size))],
     commitIndex: 0,
   });
-  return carrying(2 * bytes - encodeMessage(carrying(bytes)).length);
+  return withPayload(2 * bytes - encodeMessage(withPayload(bytes)).length);
 }
 
 /** Starts a sender `a` and a receiver `b`, which records the terms in each frame. */
@@ -138,10 +138,10 @@ t.test("a stream that is idle for a full minute is closed without logging a fail
 t.test("before a listener is registered, only each peer's newest stream is kept", async (t) => {
   const { network, clock, listen, frames } = start(t, { isListening: false });
   const open = async (term: number) => {
-    const stream = await network.openStream(b, protocol, patiently);
-    await stream.send(encodeFrame([encodeMessage(heartbeat(term))]), patiently);
+    const stream = await network.openStream(b, protocol, noAbort);
+    await stream.send(encodeFrame([encodeMessage(heartbeat(term))]), noAbort);
     await clock.advance(0);
-    return { stream, end: outcomeOf(Array.fromAsync(stream.frames())) };
+    return { stream, end: trackOutcome(Array.fromAsync(stream.frames())) };
   };
   const [first, second] = [await open(1), await open(2)];
   listen();
@@ -164,8 +164,8 @@ t.test("requests and feeds reach their handlers", async (t) => {
   const { sender, receiver } = start(t);
   receiver.onRequest(async (_, body) => body.toReversed());
   receiver.onStream((_, stream) => stream.close());
-  t.strictSame(await sender.request(b, Uint8Array.of(1, 2), patiently), Uint8Array.of(2, 1));
-  t.strictSame(await Array.fromAsync((await sender.openStream(b, patiently)).frames()), []);
+  t.strictSame(await sender.request(b, Uint8Array.of(1, 2), noAbort), Uint8Array.of(2, 1));
+  t.strictSame(await Array.fromAsync((await sender.openStream(b, noAbort)).frames()), []);
 });
 
 t.test("a lost connection is reported once, and not after closing", async (t) => {
@@ -185,7 +185,7 @@ t.test("closing waits for a stream that is being opened", async (t) => {
   const opening = Promise.withResolvers<never>();
   network.openStream = () => opening.promise;
   await send(heartbeat(1));
-  const closed = outcomeOf(sender[Symbol.asyncDispose]());
+  const closed = trackOutcome(sender[Symbol.asyncDispose]());
   t.equal(await closed(), "waiting");
   opening.reject(new Error("cancelled"));
   t.equal(await closed(), undefined);

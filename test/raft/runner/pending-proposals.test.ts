@@ -13,20 +13,20 @@ import {
 } from "../../../src/raft/runner/pending-proposals.ts";
 import type { ProposeOptions } from "../../../src/raft/runner/runner-contract.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { a, b, c, outcomeOf, patiently } from "../builders.ts";
+import { a, b, c, noAbort, trackOutcome } from "../builders.ts";
 
 const [leading, following] = [
   { leader: a, term: 1 },
   { leader: b, term: 1 },
 ];
-const answering = (kind: "accepted" | "refused") => async () => encodeLeaderRpc({ kind });
+const respondWith = (kind: "accepted" | "refused") => async () => encodeLeaderRpc({ kind });
 
 /** Creates the pending proposals of node `a`. */
-function start({ answer = answering("accepted"), isDropped = false } = {}) {
+function start({ answer: respond = respondWith("accepted"), isDropped = false } = {}) {
   const clock = new VirtualClock();
   const sent: string[] = [];
   const requests: AbortSignal[] = [];
-  const note = (to: string, encoded: readonly Uint8Array[]) =>
+  const record = (to: string, encoded: readonly Uint8Array[]) =>
     sent.push(`${to} ${encoded.map((each) => decodeProposal(each)?.id)}`);
   const options: PendingProposalsOptions = {
     self: a,
@@ -35,28 +35,28 @@ function start({ answer = answering("accepted"), isDropped = false } = {}) {
     responseTimeoutTicks: 2,
     session: "s",
     propose: (encoded) => {
-      note("own", encoded);
+      record("own", encoded);
       return isDropped
         ? { kind: "dropped", reason: "overloaded" }
         : { kind: "appended", lastIndex: 1, term: 1 };
     },
     request: (to, body, { signal }) => {
       const request = decodeLeaderRequest(body);
-      if (request.kind === "propose") note(to, request.proposals);
+      if (request.kind === "propose") record(to, request.proposals);
       requests.push(signal);
-      return answer();
+      return respond();
     },
     wake: () => undefined,
   };
   const pending = new PendingProposals(options);
   return {
     ...{ pending, clock },
-    givenUp: () => requests.map(({ aborted }) => aborted),
+    abortedRequests: () => requests.map(({ aborted }) => aborted),
     tick: () => pending.tick({ isLeaderless: false }),
-    propose: (how: Partial<ProposeOptions> = {}, bytes = 1) =>
-      outcomeOf(pending.propose(new Uint8Array(bytes), { ...patiently, ...how })),
-    flush: async (reign: Leadership | undefined) => {
-      pending.flush(reign);
+    propose: (overrides: Partial<ProposeOptions> = {}, bytes = 1) =>
+      trackOutcome(pending.propose(new Uint8Array(bytes), { ...noAbort, ...overrides })),
+    flush: async (leadership: Leadership | undefined) => {
+      pending.flush(leadership);
       await clock.advance(0);
       return sent.splice(0);
     },
@@ -66,20 +66,20 @@ function start({ answer = answering("accepted"), isDropped = false } = {}) {
 t.test(
   "proposals are sent together, once under each leader and term, until they are applied",
   async (t) => {
-    const { pending, propose, flush, tick, givenUp } = start();
-    const { signal } = patiently;
+    const { pending, propose, flush, tick, abortedRequests } = start();
+    const { signal } = noAbort;
     const first = propose({ signal });
     propose();
     t.strictSame(await flush(undefined), []);
-    for (const [reign, to] of [
+    for (const [leadership, to] of [
       [following, b],
       [{ leader: b, term: 2 }, b],
       [{ leader: c, term: 2 }, c],
       [leading, "own"],
     ] as const) {
-      t.strictSame(await flush(reign), [`${to} s:1,s:2`]);
+      t.strictSame(await flush(leadership), [`${to} s:1,s:2`]);
       tick();
-      t.strictSame(await flush(reign), []);
+      t.strictSame(await flush(leadership), []);
     }
     t.strictSame(await flush(undefined), []);
     for (const id of ["s:1", "another's"]) pending.markApplied(id, 7);
@@ -87,39 +87,39 @@ t.test(
       [await first(), pending.ids(), getEventListeners(signal, "abort")],
       [7, ["s:2"], []],
     );
-    t.strictSame(givenUp(), [false, false, false], "completed requests are not aborted");
+    t.strictSame(abortedRequests(), [false, false, false], "completed requests are not aborted");
   },
 );
 
-for (const [name, script, reign] of [
+for (const [name, script, leadership] of [
   ["the local log drops", { isDropped: true }, leading],
-  ["the leader refuses", { answer: answering("refused") }, following],
+  ["the leader refuses", { answer: respondWith("refused") }, following],
   ["does not reach the leader", { answer: () => Promise.reject(new Error("lost")) }, following],
 ] as const) {
   t.test(`a proposal that ${name} is sent again with the next tick`, async (t) => {
     const { propose, flush, tick } = start(script);
     propose();
-    const sent = await flush(reign);
-    t.strictSame([sent.length, await flush(reign)], [1, []]);
+    const sent = await flush(leadership);
+    t.strictSame([sent.length, await flush(leadership)], [1, []]);
     tick();
-    t.strictSame(await flush(reign), sent);
+    t.strictSame(await flush(leadership), sent);
   });
 }
 
 t.test("a request is aborted on timeout, on a leader change, and when the log stops", async (t) => {
-  const { pending, propose, flush, tick, givenUp } = start({
+  const { pending, propose, flush, tick, abortedRequests } = start({
     answer: () => new Promise(() => undefined),
   });
   const outcome = propose();
-  for (const isOver of [false, false, false, true]) {
+  for (const isAborted of [false, false, false, true]) {
     await flush(following);
-    t.strictSame(givenUp(), [isOver]);
+    t.strictSame(abortedRequests(), [isAborted]);
     tick();
   }
   for (const term of [2, 3]) await flush({ leader: c, term });
-  t.strictSame(givenUp(), [true, true, false]);
+  t.strictSame(abortedRequests(), [true, true, false]);
   pending.failAll(new RaftError("stopped", "closed"));
-  t.strictSame([givenUp(), await outcome()], [[true, true, true], "stopped"]);
+  t.strictSame([abortedRequests(), await outcome()], [[true, true, true], "stopped"]);
 });
 
 t.test("a proposal fails at its deadline, and at once without a leader", async (t) => {
@@ -154,7 +154,7 @@ t.test(
 t.test(
   "one request carries up to 1,016 KiB, counting 16 bytes of overhead per proposal",
   async (t) => {
-    for (const [more, wanted] of [
+    for (const [more, expected] of [
       [0, ["b x,y", "b z"]],
       [1, ["b x", "b y,z"]],
     ] as const) {
@@ -162,7 +162,7 @@ t.test(
       const half = 508 * 1_024 - 16 - 2;
       propose({ id: "x" }, half + more);
       for (const id of "yz") propose({ id }, half);
-      t.strictSame(await flush(following), wanted);
+      t.strictSame(await flush(following), expected);
     }
   },
 );

@@ -9,13 +9,13 @@ import {
   encodeProposal,
 } from "../../../src/raft/proposal.ts";
 import {
-  bytesOf,
-  leaderAmong,
-  MemoryNetwork,
+  findLeader,
+  MemoryRaftNetwork,
   soon,
   startCluster,
   startNode,
   type TestNode,
+  toBytes,
   whenStatus,
 } from "../runners.ts";
 
@@ -30,34 +30,34 @@ function others(nodes: readonly TestNode[], one: TestNode): readonly TestNode[] 
 t.test(
   "a single bootstrapped node commits alone and keeps its entries across a restart",
   async (t) => {
-    const network = new MemoryNetwork();
+    const network = new MemoryRaftNetwork();
     const node = await startNode(network, "a", { bootstrap: true });
-    const index = await node.runner.propose(bytesOf("one"), soon());
+    const index = await node.runner.propose(toBytes("one"), soon());
     t.ok(index > 1);
     await node.runner[Symbol.asyncDispose]();
-    await t.rejects(node.runner.propose(bytesOf("late"), soon()), { code: "stopped" });
+    await t.rejects(node.runner.propose(toBytes("late"), soon()), { code: "stopped" });
 
     const again = await startNode(network, "a", { memory: node.storage, bootstrap: true });
     await again.runner.barrier(soon());
-    t.strictSame(again.machine.texts, ["one"]);
+    t.strictSame(again.stateMachine.texts, ["one"]);
     await dispose([again]);
   },
 );
 
 t.test("every node accepts proposals, and all apply them in the same order", async (t) => {
-  const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
-  const wanted = 60;
+  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"]);
+  const count = 60;
   const indexes = await Promise.all(
-    Array.from({ length: wanted }, (_, number) => {
+    Array.from({ length: count }, (_, number) => {
       const node = nodes[number % nodes.length];
-      return node?.runner.propose(bytesOf(`p${number}`), soon());
+      return node?.runner.propose(toBytes(`p${number}`), soon());
     }),
   );
-  t.equal(new Set(indexes).size, wanted, "each has its own index");
+  t.equal(new Set(indexes).size, count, "each has its own index");
   for (const { runner } of nodes) await runner.barrier(soon());
   const [first] = nodes;
-  t.equal(first?.machine.texts.length, wanted);
-  for (const { machine } of nodes) t.strictSame(machine.texts, first?.machine.texts);
+  t.equal(first?.stateMachine.texts.length, count);
+  for (const { stateMachine } of nodes) t.strictSame(stateMachine.texts, first?.stateMachine.texts);
   await dispose(nodes);
 });
 
@@ -71,78 +71,78 @@ t.test("announce sends the commit index without waiting for a timer", async (t) 
       if (isFrozen) await thawed;
     },
   };
-  const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"], { clock });
+  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"], { clock });
   isFrozen = true;
-  const leader = leaderAmong(nodes);
-  const index = await leader.runner.propose(bytesOf("act"), soon());
-  for (const { machine } of others(nodes, leader)) t.strictSame(machine.texts, []);
+  const leader = findLeader(nodes);
+  const index = await leader.runner.propose(toBytes("act"), soon());
+  for (const { stateMachine } of others(nodes, leader)) t.strictSame(stateMachine.texts, []);
   leader.runner.announce();
   for (const node of nodes) {
     await whenStatus(node, ({ appliedIndex }) => appliedIndex >= index);
-    t.strictSame(node.machine.texts, ["act"]);
+    t.strictSame(node.stateMachine.texts, ["act"]);
   }
   thaw();
   await dispose(nodes);
 });
 
 t.test("a forwarded proposal whose response is lost is resent and applied once", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
-  const follower = others(nodes, leaderAmong(nodes))[0];
-  network.answersToLose = 1;
-  await follower?.runner.propose(bytesOf("once"), soon());
+  const follower = others(nodes, findLeader(nodes))[0];
+  network.responsesToDrop = 1;
+  await follower?.runner.propose(toBytes("once"), soon());
   await follower?.runner.barrier(soon());
-  t.equal(network.answersToLose, 0, "the response was dropped");
-  t.strictSame(follower?.machine.texts, ["once"]);
+  t.equal(network.responsesToDrop, 0, "the response was dropped");
+  t.strictSame(follower?.stateMachine.texts, ["once"]);
   await dispose(nodes);
 });
 
 t.test("a proposal with an id is applied once, even if repeated on another node", async (t) => {
-  const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
-  const [follower, other] = others(nodes, leaderAmong(nodes));
+  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"]);
+  const [follower, other] = others(nodes, findLeader(nodes));
   const named = { ...soon(), id: "the-one" };
-  const index = await follower?.runner.propose(bytesOf("once"), named);
+  const index = await follower?.runner.propose(toBytes("once"), named);
   t.equal(
-    await follower?.runner.propose(bytesOf("once"), named),
+    await follower?.runner.propose(toBytes("once"), named),
     index,
     "returns the original index",
   );
-  t.equal(await other?.runner.propose(bytesOf("once"), named), index, "also on another node");
+  t.equal(await other?.runner.propose(toBytes("once"), named), index, "also on another node");
   await follower?.runner.barrier(soon());
-  t.strictSame(follower?.machine.texts, ["once"]);
+  t.strictSame(follower?.stateMachine.texts, ["once"]);
   await dispose(nodes);
 });
 
 t.test(
   "proposals succeed after the leader is lost, and it catches up when it returns",
   async (t) => {
-    const network = new MemoryNetwork();
+    const network = new MemoryRaftNetwork();
     const nodes = await startCluster(network, ["a", "b", "c"]);
-    const old = leaderAmong(nodes);
+    const old = findLeader(nodes);
     const rest = others(nodes, old);
     const [follower] = rest;
     if (follower === undefined) throw new Error("there is no follower");
     network.down.add(old.id);
-    await follower.runner.propose(bytesOf("after"), soon());
+    await follower.runner.propose(toBytes("after"), soon());
     t.not(follower.runner.status.get().leader, old.id);
     await whenStatus(old, ({ hasQuorum }) => !hasQuorum);
     network.down.delete(old.id);
     await old.runner.barrier(soon());
-    t.strictSame(old.machine.texts, ["after"]);
+    t.strictSame(old.stateMachine.texts, ["after"]);
     await dispose(nodes);
   },
 );
 
 t.test("a leader whose connections break is replaced before the election timeout", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const electionTicks = 400;
   const timing = { tickMs: 5, heartbeatTicks: 2, electionTicks };
   const nodes = await startCluster(network, ["a", "b", "c"], { timing });
-  const old = leaderAmong(nodes);
+  const old = findLeader(nodes);
   const [follower] = others(nodes, old);
   const startMs = systemClock.monotonic();
   network.disconnect(old.id);
-  await follower?.runner.propose(bytesOf("after"), soon());
+  await follower?.runner.propose(toBytes("after"), soon());
   const tookMs = systemClock.monotonic() - startMs;
   t.ok(tookMs < electionTicks * timing.tickMs, "faster than an election timeout");
   await dispose(nodes);
@@ -152,11 +152,11 @@ t.test("write latency close to the election timeout appears in the status", asyn
   const memory = new SlowStorage();
   const timing = { tickMs: 5, heartbeatTicks: 2, electionTicks: 200 };
   const overrides = { memory, timing, bootstrap: true };
-  const alone = await startNode(new MemoryNetwork(), "a", overrides);
-  await alone.runner.propose(bytesOf("fast"), soon());
+  const alone = await startNode(new MemoryRaftNetwork(), "a", overrides);
+  await alone.runner.propose(toBytes("fast"), soon());
   t.equal(alone.runner.status.get().slowWriteMs, undefined);
   memory.delayMs = 400;
-  await alone.runner.propose(bytesOf("slow"), soon());
+  await alone.runner.propose(toBytes("slow"), soon());
   const { slowWriteMs = 0 } = await whenStatus(alone, (status) => status.slowWriteMs !== undefined);
   t.ok(slowWriteMs >= memory.delayMs - 1);
   await dispose([alone]);
@@ -174,50 +174,50 @@ class SlowStorage extends MemoryLogStorage {
 t.test(
   "a leader with a hung disk transfers leadership and catches up once it recovers",
   async (t) => {
-    const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
-    const old = leaderAmong(nodes);
+    const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"]);
+    const old = findLeader(nodes);
     const follower = others(nodes, old)[0];
-    const { promise: isMended, resolve: mend } = Promise.withResolvers<void>();
+    const { promise: repaired, resolve: repair } = Promise.withResolvers<void>();
     const save = old.storage.save.bind(old.storage);
     old.storage.save = async (batch) => {
-      await isMended;
+      await repaired;
       await save(batch);
     };
-    await follower?.runner.propose(bytesOf("the others hold it"), soon());
+    await follower?.runner.propose(toBytes("the others hold it"), soon());
     for (const node of others(nodes, old)) {
       await whenStatus(node, ({ leader }) => leader !== undefined && leader !== old.id);
     }
-    await follower?.runner.propose(bytesOf("after"), soon());
-    t.strictSame(old.machine.texts, []);
-    mend();
+    await follower?.runner.propose(toBytes("after"), soon());
+    t.strictSame(old.stateMachine.texts, []);
+    repair();
     await old.runner.barrier(soon());
-    t.strictSame(old.machine.texts, ["the others hold it", "after"]);
+    t.strictSame(old.stateMachine.texts, ["the others hold it", "after"]);
     await dispose(nodes);
   },
 );
 
 t.test("without a quorum, proposals and reads fail with no_quorum", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
-  const leader = leaderAmong(nodes);
+  const leader = findLeader(nodes);
   for (const { id } of others(nodes, leader)) network.down.add(id);
   const refusal = { code: "no_quorum", message: /permanently lost.*: skein recover$/ };
-  await t.rejects(leader.runner.propose(bytesOf("lost?"), soon()), refusal);
+  await t.rejects(leader.runner.propose(toBytes("lost?"), soon()), refusal);
   await whenStatus(leader, ({ hasQuorum }) => !hasQuorum);
   await t.rejects(leader.runner.barrier(soon()), { code: "no_quorum" });
   await dispose(nodes);
 });
 
 t.test("a node restarted without a quorum applies its committed entries", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const [, , last] = nodes;
   if (last === undefined) throw new Error("the test needs three nodes");
-  await last.runner.propose(bytesOf("committed"), soon());
+  await last.runner.propose(toBytes("committed"), soon());
   await last.runner.saveApplied();
   await dispose(nodes);
   const alone = await startNode(network, "c", { memory: last.storage });
-  t.strictSame(alone.machine.texts, ["committed"], "applied when startRaft resolves");
+  t.strictSame(alone.stateMachine.texts, ["committed"], "applied when startRaft resolves");
   t.equal(alone.runner.status.get().hasQuorum, false);
   await dispose([alone]);
 });
@@ -225,37 +225,37 @@ t.test("a node restarted without a quorum applies its committed entries", async 
 t.test(
   "saveApplied called during apply covers that entry, which is applied only once",
   async (t) => {
-    const network = new MemoryNetwork();
+    const network = new MemoryRaftNetwork();
     const snapshots = { everyEntries: 1, everyBytes: 1e9, retainedEntries: 5 };
     const node = await startNode(network, "a", { bootstrap: true, snapshots });
-    const { machine, runner, storage } = node;
+    const { stateMachine, runner, storage } = node;
     const saved: number[] = [];
     const saving: Promise<unknown>[] = [];
-    const apply = machine.apply.bind(machine);
-    machine.apply = (entry: { readonly index: number; readonly data: Uint8Array }) => {
+    const apply = stateMachine.apply.bind(stateMachine);
+    stateMachine.apply = (entry: { readonly index: number; readonly data: Uint8Array }) => {
       apply(entry);
       const isSaved = () => storage.hardState().commitIndex >= entry.index;
       saving.push(runner.saveApplied().then(() => isSaved() && saved.push(entry.index)));
     };
     const indexes = [
-      await runner.propose(bytesOf("one"), soon()),
-      await runner.propose(bytesOf("two"), soon()),
+      await runner.propose(toBytes("one"), soon()),
+      await runner.propose(toBytes("two"), soon()),
     ];
     await Promise.all(saving);
     t.strictSame(saved, indexes);
     await dispose([node]);
     const again = await startNode(network, "a", { memory: storage });
-    t.strictSame(again.machine.texts, ["one", "two"]);
+    t.strictSame(again.stateMachine.texts, ["one", "two"]);
     await dispose([again]);
   },
 );
 
 t.test("leadership moves to another voter on request", async (t) => {
-  const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
-  const old = leaderAmong(nodes);
+  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"]);
+  const old = findLeader(nodes);
   const next = await old.runner.transferLeadership(soon());
   t.ok(next !== undefined && next !== old.id);
-  await old.runner.propose(bytesOf("by the old one, through the new one"), soon());
+  await old.runner.propose(toBytes("by the old one, through the new one"), soon());
   const [follower] = others(nodes, old).filter(({ id }) => id !== next);
   if (follower === undefined) throw new Error("the test needs three nodes");
   await t.rejects(follower.runner.transferLeadership(soon()), { code: "not_leader" });
@@ -263,22 +263,22 @@ t.test("leadership moves to another voter on request", async (t) => {
 });
 
 t.test("a joint configuration can demote the leader itself", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
   const [a, b, c] = nodes;
   if (a === undefined || b === undefined || c === undefined)
     throw new Error("the test needs three nodes");
   const d = await startNode(network, "d");
   const target = { voters: [b.id, c.id, d.id], learners: [a.id] };
-  const leader = leaderAmong(nodes);
+  const leader = findLeader(nodes);
   await leader.runner.changeConfiguration(target, soon());
   const all = [a, b, c, d];
   for (const node of all) await whenStatus(node, (s) => s.isSettled && s.voters.includes(d.id));
   await whenStatus(a, (status) => status.hasQuorum && status.leader !== a.id);
-  await a.runner.propose(bytesOf("by a learner"), soon());
+  await a.runner.propose(toBytes("by a learner"), soon());
   await d.runner.barrier(soon());
-  t.strictSame(d.machine.texts, ["by a learner"]);
-  const now = leaderAmong(all);
+  t.strictSame(d.stateMachine.texts, ["by a learner"]);
+  const now = findLeader(all);
   t.strictSame(
     now.runner.progress()?.map(({ node }) => node),
     all.map(({ id }) => id),
@@ -290,33 +290,37 @@ t.test("a joint configuration can demote the leader itself", async (t) => {
 });
 
 t.test("a new member far behind gets a snapshot, deduplication included", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const snapshots = { everyEntries: 20, everyBytes: 1e9, retainedEntries: 2 };
   const nodes = await startCluster(network, ["a"], { snapshots });
   const [a] = nodes;
   if (a === undefined) throw new Error("there is no node");
   for (let number = 0; number < 50; number += 1) {
-    await a.runner.propose(bytesOf(`e${number}`), soon());
+    await a.runner.propose(toBytes(`e${number}`), soon());
   }
   t.ok(a.storage.firstIndex() > 10, "the log was compacted");
   const b = await startNode(network, "b", { snapshots });
   await a.runner.changeConfiguration({ voters: [a.id], learners: [b.id] }, soon());
   await b.runner.barrier(soon());
-  t.strictSame(b.machine.texts, a.machine.texts);
-  t.equal(b.machine.restores, 1);
+  t.strictSame(b.stateMachine.texts, a.stateMachine.texts);
+  t.equal(b.stateMachine.restores, 1);
   await dispose([a, b]);
   const again = await startNode(network, "b", { memory: b.storage });
-  t.strictSame(again.machine.texts, a.machine.texts, "snapshot and log give the same state");
+  t.strictSame(
+    again.stateMachine.texts,
+    a.stateMachine.texts,
+    "snapshot and log give the same state",
+  );
   await dispose([again]);
 });
 
 t.test("a member that fetches more slowly than snapshots are made catches up", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const snapshots = { everyEntries: 2, everyBytes: 1e9, retainedEntries: 1 };
   const [a] = await startCluster(network, ["a"], { snapshots });
   if (a === undefined) throw new Error("there is no node");
   for (let number = 0; number < 4; number += 1) {
-    await a.runner.propose(bytesOf("x".repeat(400_000)), soon());
+    await a.runner.propose(toBytes("x".repeat(400_000)), soon());
   }
   const transport = network.transport(nodeId("b"));
   let chunks = 0;
@@ -328,7 +332,7 @@ t.test("a member that fetches more slowly than snapshots are made catches up", a
           chunks += 1;
           const before = a.storage.snapshotMeta()?.index;
           for (let number = 0; a.storage.snapshotMeta()?.index === before; number += 1) {
-            await a.runner.propose(bytesOf(`${chunks} ${number}`), soon());
+            await a.runner.propose(toBytes(`${chunks} ${number}`), soon());
           }
         }
         return await transport.request(to, body, options);
@@ -337,24 +341,24 @@ t.test("a member that fetches more slowly than snapshots are made catches up", a
   });
   await a.runner.changeConfiguration({ voters: [a.id], learners: [b.id] }, soon());
   await b.runner.barrier(soon());
-  const { texts } = b.machine;
+  const { texts } = b.stateMachine;
   t.ok(texts.length > 4, `${texts.length} entries`);
-  t.strictSame(texts, a.machine.texts.slice(0, texts.length));
-  t.equal(b.machine.restores, 1, "the first snapshot was enough");
+  t.strictSame(texts, a.stateMachine.texts.slice(0, texts.length));
+  t.equal(b.stateMachine.restores, 1, "the first snapshot was enough");
   t.ok(chunks > 2, `${chunks} chunks, and a newer snapshot before each`);
   await dispose([a, b]);
 });
 
 t.test("a voter catches up even if its snapshot acknowledgement is lost", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const snapshots = { everyEntries: 20, everyBytes: 1e9, retainedEntries: 2 };
   const nodes = await startCluster(network, ["a", "b", "c"], { snapshots });
-  const leader = leaderAmong(nodes);
+  const leader = findLeader(nodes);
   const [behind] = others(nodes, leader);
   if (behind === undefined) throw new Error("the test needs three nodes");
   network.down.add(behind.id);
   for (let number = 0; number < 50; number += 1) {
-    await leader.runner.propose(bytesOf(`e${number}`), soon());
+    await leader.runner.propose(toBytes(`e${number}`), soon());
   }
   let lost = 0;
   network.isLost = (from, { kind }) => {
@@ -365,14 +369,14 @@ t.test("a voter catches up even if its snapshot acknowledgement is lost", async 
   network.down.delete(behind.id);
   await behind.runner.barrier(soon());
   t.equal(lost, 1);
-  t.strictSame(behind.machine.texts, leader.machine.texts);
-  t.equal(behind.machine.restores, 1);
+  t.strictSame(behind.stateMachine.texts, leader.stateMachine.texts);
+  t.equal(behind.stateMachine.restores, 1);
   await dispose(nodes);
 });
 
 t.test("a failed write stops the runner and is never retried", async (t) => {
   const storage = new MemoryLogStorage();
-  const node = await startNode(new MemoryNetwork(), "a", { memory: storage, bootstrap: true });
+  const node = await startNode(new MemoryRaftNetwork(), "a", { memory: storage, bootstrap: true });
   await node.runner.barrier(soon());
   await node.runner[Symbol.asyncDispose]();
   let saves = 0;
@@ -381,11 +385,11 @@ t.test("a failed write stops the runner and is never retried", async (t) => {
     throw new Error("disk on fire");
   };
   const failed = Promise.withResolvers<unknown>();
-  const broken = await startNode(new MemoryNetwork(), "a", {
+  const broken = await startNode(new MemoryRaftNetwork(), "a", {
     memory: storage,
     onFatal: failed.resolve,
   });
-  const proposal = broken.runner.propose(bytesOf("x"), soon());
+  const proposal = broken.runner.propose(toBytes("x"), soon());
   await t.rejects(proposal, { code: "storage_failed" });
   t.match(await failed.promise, { message: "disk on fire" });
   t.equal(saves, 1);
@@ -393,9 +397,9 @@ t.test("a failed write stops the runner and is never retried", async (t) => {
 });
 
 t.test("a proposal can be cancelled, and an oversized one is rejected", async (t) => {
-  const node = await startNode(new MemoryNetwork(), "a");
+  const node = await startNode(new MemoryRaftNetwork(), "a");
   const controller = new AbortController();
-  const waiting = node.runner.propose(bytesOf("x"), { signal: controller.signal });
+  const waiting = node.runner.propose(toBytes("x"), { signal: controller.signal });
   controller.abort(new Error("never mind"));
   await t.rejects(waiting, { message: "never mind" });
   const error = await node.runner
@@ -406,22 +410,22 @@ t.test("a proposal can be cancelled, and an oversized one is rejected", async (t
 });
 
 t.test("every node immediately rejects a proposal id of invalid length", async (t) => {
-  const nodes = await startCluster(new MemoryNetwork(), ["a", "b", "c"]);
+  const nodes = await startCluster(new MemoryRaftNetwork(), ["a", "b", "c"]);
   for (const { runner } of nodes) {
     for (const id of ["", "x".repeat(65), "é".repeat(33)]) {
       const refusal = { code: "too_large", message: /must have 1 to 64 bytes/ };
-      await t.rejects(runner.propose(bytesOf("named"), { ...soon(), id }), refusal);
+      await t.rejects(runner.propose(toBytes("named"), { ...soon(), id }), refusal);
     }
-    await runner.propose(bytesOf("named"), { ...soon(), id: "é".repeat(32) });
+    await runner.propose(toBytes("named"), { ...soon(), id: "é".repeat(32) });
   }
-  t.strictSame(nodes[0]?.machine.texts, ["named"]);
+  t.strictSame(nodes[0]?.stateMachine.texts, ["named"]);
   await dispose(nodes);
 });
 
 t.test("an unreadable snapshot is discarded without stopping the log", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
-  const leader = leaderAmong(nodes);
+  const leader = findLeader(nodes);
   const follower = nodes.find((node) => node !== leader);
   if (follower === undefined) throw new Error("the test needs three nodes");
   const { term } = follower.runner.status.get();
@@ -431,25 +435,25 @@ t.test("an unreadable snapshot is discarded without stopping the log", async (t)
   network
     .transport(leader.id)
     .send(follower.id, [{ kind: "snapshot_offer", term, meta, bytes: 0 }]);
-  await leader.runner.propose(bytesOf("after"), soon());
+  await leader.runner.propose(toBytes("after"), soon());
   await follower.runner.barrier(soon());
-  t.strictSame(follower.machine.texts, ["after"]);
+  t.strictSame(follower.stateMachine.texts, ["after"]);
   t.equal(follower.storage.snapshotMeta(), undefined);
   for (const { runner } of nodes) await runner[Symbol.asyncDispose]();
 });
 
 t.test("an offer of an already committed snapshot is acknowledged", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const node = await startNode(network, "a", { bootstrap: true });
-  await node.runner.propose(bytesOf("one"), soon());
+  await node.runner.propose(toBytes("one"), soon());
   const { commitIndex, term, voters } = node.runner.status.get();
   const configuration = { voters, votersOutgoing: [], learners: [], learnersNext: [] };
   const meta = { index: commitIndex - 1, term, configuration };
   const leader = network.transport(nodeId("leader"));
   const accepted = Promise.withResolvers<number>();
   leader.onMessages((_, messages) => {
-    const answer = messages.find(({ kind }) => kind === "append_accepted");
-    if (answer?.kind === "append_accepted") accepted.resolve(answer.matchIndex);
+    const response = messages.find(({ kind }) => kind === "append_accepted");
+    if (response?.kind === "append_accepted") accepted.resolve(response.matchIndex);
   });
   leader.send(node.id, [{ kind: "snapshot_offer", term: term + 1, meta, bytes: 10 }]);
   t.ok((await accepted.promise) >= commitIndex, "the leader receives the match index");
@@ -457,36 +461,36 @@ t.test("an offer of an already committed snapshot is acknowledged", async (t) =>
 });
 
 t.test("a proposal id that is in the log twice is applied only the first time", async (t) => {
-  const network = new MemoryNetwork();
+  const network = new MemoryRaftNetwork();
   const nodes = await startCluster(network, ["a", "b", "c"]);
-  const leader = leaderAmong(nodes);
+  const leader = findLeader(nodes);
   const [follower] = others(nodes, leader);
   if (follower === undefined) throw new Error("the test needs three nodes");
-  const proposals = ["one", "two"].map((text) => encodeProposal({ id: "x", data: bytesOf(text) }));
+  const proposals = ["one", "two"].map((text) => encodeProposal({ id: "x", data: toBytes(text) }));
   const body = encodeLeaderRpc({ kind: "propose", proposals });
   await network.transport(follower.id).request(leader.id, body, soon());
-  await leader.runner.propose(bytesOf("after"), soon());
-  t.strictSame(leader.machine.texts, ["one", "after"]);
+  await leader.runner.propose(toBytes("after"), soon());
+  t.strictSame(leader.stateMachine.texts, ["one", "after"]);
   await dispose(nodes);
 });
 
 t.test(
   "a proposal lost with the leader that accepted it is resent to the next leader",
   async (t) => {
-    const network = new MemoryNetwork();
+    const network = new MemoryRaftNetwork();
     const plain = network.transport.bind(network);
     let whenAccepted = (): void => undefined;
     network.transport = (self) => {
       const transport = plain(self);
       const request: typeof transport.request = async (...request) => {
-        const answer = await transport.request(...request);
+        const response = await transport.request(...request);
         whenAccepted();
-        return answer;
+        return response;
       };
       return { ...transport, request };
     };
     const nodes = await startCluster(network, ["a", "b", "c"]);
-    const leader = leaderAmong(nodes);
+    const leader = findLeader(nodes);
     const [follower] = others(nodes, leader);
     if (follower === undefined) throw new Error("the test needs three nodes");
     whenAccepted = () => {
@@ -494,10 +498,10 @@ t.test(
       network.down.add(leader.id);
       whenAccepted = () => undefined;
     };
-    await follower.runner.propose(bytesOf("kept"), soon());
-    t.not(leaderAmong(others(nodes, leader)), leader);
-    t.strictSame(follower.machine.texts, ["kept"]);
-    t.strictSame(leader.machine.texts, []);
+    await follower.runner.propose(toBytes("kept"), soon());
+    t.not(findLeader(others(nodes, leader)), leader);
+    t.strictSame(follower.stateMachine.texts, ["kept"]);
+    t.strictSame(leader.stateMachine.texts, []);
     await dispose(nodes);
   },
 );

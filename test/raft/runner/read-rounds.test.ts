@@ -9,7 +9,7 @@ const a = nodeId("a");
 const b = nodeId("b");
 const c = nodeId("c");
 const { signal } = new AbortController();
-const answerTicks = 20;
+const responseTimeoutTicks = 20;
 
 /** The reads of node `a`, on a stub core. */
 class Reader {
@@ -24,7 +24,7 @@ class Reader {
     self: a,
     clock: { ...systemClock, monotonic: () => this.nowMs },
     timeoutMs: 5_000,
-    responseTimeoutTicks: answerTicks,
+    responseTimeoutTicks,
     session: "session",
     startRound: () => (this.isLeader ? ++this.started : undefined),
     isLeader: () => this.isLeader,
@@ -48,7 +48,7 @@ class Reader {
   }
 
   /** Returns the ids of the rounds sent to `to`. */
-  asked(to: string): readonly string[] {
+  roundsSentTo(to: string): readonly string[] {
     return this.sent.flatMap(({ to: node, message }) =>
       node === to && message.kind === "read_request" ? [message.round] : [],
     );
@@ -60,9 +60,9 @@ class Reader {
   }
 }
 
-const led = { leader: a, term: 1 };
+const leading = { leader: a, term: 1 };
 const following = { leader: b, term: 1 };
-const answer = (round: string, index: number | null): ReadResponse => ({
+const response = (round: string, index: number | null): ReadResponse => ({
   kind: "read_answer",
   round,
   index,
@@ -72,14 +72,14 @@ t.test("reads that arrive during a round share the next one", async (t) => {
   const reader = new Reader();
   reader.isLeader = true;
   reader.read();
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   t.equal(reader.started, 1);
   for (let count = 0; count < 10; count += 1) reader.read();
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   t.equal(reader.started, 1, "the first round is still in flight");
   reader.rounds.confirm([{ context: 1, index: 7 }]);
   t.strictSame(await reader.settled(), [7], "the later reads are not confirmed by it");
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   t.equal(reader.started, 2);
   reader.rounds.confirm([{ context: 2, index: 9 }]);
   t.strictSame(await reader.settled(), [7, ...Array.from({ length: 10 }, () => 9)]);
@@ -92,8 +92,8 @@ t.test("a slow round does not block later reads", async (t) => {
   reader.read();
   reader.tick();
   reader.rounds.flush(following);
-  t.strictSame(reader.asked(b), ["session:1", "session:2"]);
-  reader.rounds.handleResponse(b, answer("session:2", 8));
+  t.strictSame(reader.roundsSentTo(b), ["session:1", "session:2"]);
+  reader.rounds.handleResponse(b, response("session:2", 8));
   t.strictSame(await reader.settled(), [8]);
 });
 
@@ -101,7 +101,7 @@ t.test("a read waits until its index is applied", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
-  reader.rounds.handleResponse(b, answer("session:1", 101));
+  reader.rounds.handleResponse(b, response("session:1", 101));
   t.strictSame(await reader.settled(), []);
   reader.applied = 101;
   reader.rounds.flush(following);
@@ -112,12 +112,12 @@ t.test("only the leader's response to a round in flight counts", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
-  reader.rounds.handleResponse(c, answer("session:1", 3));
-  reader.rounds.handleResponse(b, answer("earlier process:1", 3));
-  reader.rounds.handleResponse(b, answer("session:2", 3));
+  reader.rounds.handleResponse(c, response("session:1", 3));
+  reader.rounds.handleResponse(b, response("earlier process:1", 3));
+  reader.rounds.handleResponse(b, response("session:2", 3));
   reader.rounds.confirm([{ context: 1, index: 3 }]);
   t.strictSame(await reader.settled(), []);
-  reader.rounds.handleResponse(b, answer("session:1", 5));
+  reader.rounds.handleResponse(b, response("session:1", 5));
   t.strictSame(await reader.settled(), [5]);
 });
 
@@ -125,14 +125,14 @@ t.test("an unconfirmed read is sent to a new leader immediately", async (t) => {
   const reader = new Reader();
   reader.isLeader = true;
   reader.read();
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   reader.isLeader = false;
   reader.rounds.flush({ leader: c, term: 2 });
-  t.strictSame(reader.asked(c), ["session:2"]);
+  t.strictSame(reader.roundsSentTo(c), ["session:2"]);
   reader.isLeader = true;
   reader.started = 0; // Contexts restart in each term.
   reader.rounds.flush({ leader: a, term: 3 });
-  reader.rounds.handleResponse(c, answer("session:2", 4));
+  reader.rounds.handleResponse(c, response("session:2", 4));
   t.strictSame(await reader.settled(), [], "the former leader's response is ignored");
   reader.rounds.confirm([{ context: 1, index: 6 }]);
   t.strictSame(await reader.settled(), [6]);
@@ -142,15 +142,15 @@ t.test("a rejected or lost read is retried", async (t) => {
   const reader = new Reader();
   reader.read();
   reader.rounds.flush(following);
-  reader.rounds.handleResponse(b, answer("session:1", null));
+  reader.rounds.handleResponse(b, response("session:1", null));
   reader.rounds.flush(following);
-  t.equal(reader.asked(b).length, 1, "not at once");
+  t.equal(reader.roundsSentTo(b).length, 1, "not at once");
   reader.tick(2);
   reader.rounds.flush(following);
-  t.equal(reader.asked(b).length, 2);
-  reader.tick(answerTicks + 1);
+  t.equal(reader.roundsSentTo(b).length, 2);
+  reader.tick(responseTimeoutTicks + 1);
   reader.rounds.flush(following);
-  t.equal(reader.asked(b).length, 3);
+  t.equal(reader.roundsSentTo(b).length, 3);
 });
 
 t.test("a read fails on timeout, without a leader, and when it is cancelled", async (t) => {
@@ -175,18 +175,18 @@ t.test("a read fails on timeout, without a leader, and when it is cancelled", as
 t.test("a forwarded read is confirmed by the leader and rejected by other nodes", async (t) => {
   const reader = new Reader();
   reader.rounds.handleRequest(c, { kind: "read_request", round: "of c:1" });
-  t.strictSame(reader.sent, [{ to: c, message: answer("of c:1", null) }]);
+  t.strictSame(reader.sent, [{ to: c, message: response("of c:1", null) }]);
   reader.isLeader = true;
   reader.rounds.handleRequest(c, { kind: "read_request", round: "of c:2" });
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   // The requesting node waits for the index to be applied, not the leader.
   reader.rounds.confirm([{ context: 1, index: 1_000 }]);
-  t.strictSame(reader.sent[1], { to: c, message: answer("of c:2", 1_000) });
+  t.strictSame(reader.sent[1], { to: c, message: response("of c:2", 1_000) });
   reader.rounds.handleRequest(c, { kind: "read_request", round: "of c:3" });
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   reader.isLeader = false;
   reader.rounds.flush(following);
-  t.strictSame(reader.sent.slice(2), [{ to: c, message: answer("of c:3", null) }]);
+  t.strictSame(reader.sent.slice(2), [{ to: c, message: response("of c:3", null) }]);
 });
 
 t.test("reads beyond the limit are refused", async (t) => {
@@ -204,7 +204,7 @@ t.test("at most one round starts per tick, and at most sixteen are in flight", a
       reader.read();
       reader.rounds.flush(following);
     }
-    t.equal(reader.asked(b).length, Math.min(tick, 16));
+    t.equal(reader.roundsSentTo(b).length, Math.min(tick, 16));
     reader.tick();
   }
 });
@@ -214,10 +214,10 @@ t.test("a round and its read stay pending until just before their timeouts", asy
   reader.read();
   reader.rounds.flush(following);
   reader.nowMs = 4_999;
-  reader.tick(answerTicks);
+  reader.tick(responseTimeoutTicks);
   reader.rounds.flush(following);
   t.strictSame(
-    [reader.asked(b), await reader.settled(), reader.rounds.isWaiting],
+    [reader.roundsSentTo(b), await reader.settled(), reader.rounds.isWaiting],
     [["session:1"], [], true],
   );
 });
@@ -225,12 +225,12 @@ t.test("a round and its read stay pending until just before their timeouts", asy
 t.test("a round that the local core rejects is retried on the next tick", async (t) => {
   const reader = new Reader();
   reader.read();
-  for (const reign of [undefined, led]) reader.rounds.flush(reign);
+  for (const leadership of [undefined, leading]) reader.rounds.flush(leadership);
   reader.isLeader = true;
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   t.equal(reader.started, 0);
   reader.tick();
-  reader.rounds.flush(led);
+  reader.rounds.flush(leading);
   t.strictSame([reader.started, reader.sent], [1, []]);
 });
 
@@ -243,7 +243,10 @@ t.test("a cancelled read is never sent, whenever it was cancelled", async (t) =>
   caller.abort(new Error("cancelled"));
   reader.read(caller);
   reader.rounds.flush({ leader: c, term: 2 });
-  t.strictSame([reader.asked(c), await reader.settled()], [[], new Array(3).fill("cancelled")]);
+  t.strictSame(
+    [reader.roundsSentTo(c), await reader.settled()],
+    [[], new Array(3).fill("cancelled")],
+  );
 });
 
 t.test("a completed round wakes the waiting reads and leaks no listeners", async (t) => {
@@ -253,7 +256,7 @@ t.test("a completed round wakes the waiting reads and leaks no listeners", async
   reader.rounds.flush(following);
   reader.read(caller);
   for (const round of ["session:1", "session:2"]) {
-    reader.rounds.handleResponse(b, answer(round, 5));
+    reader.rounds.handleResponse(b, response(round, 5));
     t.equal(reader.wakes, 3);
     reader.rounds.flush(following);
   }
@@ -271,11 +274,11 @@ t.test("a forwarded read gets exactly one response, even if confirmed too late",
     const reader = new Reader();
     reader.isLeader = true;
     reader.rounds.handleRequest(c, { kind: "read_request", round: "r" });
-    reader.rounds.flush(led);
+    reader.rounds.flush(leading);
     reader.nowMs = nowMs;
     reader.tick();
     reader.rounds.confirm([{ context: 1, index: 7 }]);
-    reader.rounds.flush(led);
-    t.strictSame(reader.sent, [{ to: c, message: answer("r", index) }]);
+    reader.rounds.flush(leading);
+    t.strictSame(reader.sent, [{ to: c, message: response("r", index) }]);
   }
 });

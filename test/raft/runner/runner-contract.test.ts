@@ -8,22 +8,22 @@ import {
   b,
   c,
   configurationEntry,
-  configurationOf,
   d,
   entry,
+  makeConfiguration,
+  noAbort,
   nodes,
-  outcomeOf,
-  patiently,
   storageWith,
+  trackOutcome,
 } from "../builders.ts";
-import { startLeader, startLone } from "../lone-runner.ts";
-import { bytesOf } from "../runners.ts";
+import { startLeader, startScriptedRunner } from "../lone-runner.ts";
+import { toBytes } from "../runners.ts";
 
 /** Tests the results and exact timing of one runner against scripted peers. */
 
 const heartbeat = (term: number) =>
   ({ kind: "heartbeat", term, commitIndex: 0, readContext: 0 }) as const;
-const proposal = (id: string) => encodeProposal({ id, data: bytesOf(id) });
+const proposal = (id: string) => encodeProposal({ id, data: toBytes(id) });
 const leading: RaftStatus = {
   leader: a,
   term: 2,
@@ -59,7 +59,7 @@ t.test("statuses differ if any field differs", async (t) => {
 t.test(
   "an idle leader wakes only for heartbeats and does not write, log or change its status",
   async (t) => {
-    const { clock, status, storage, logged, take, askedToFeed, runner } = await startLeader(t);
+    const { clock, status, storage, logged, take, subscribedTo, runner } = await startLeader(t);
     await clock.advance(200);
     take("heartbeat");
     const before = status();
@@ -69,7 +69,7 @@ t.test(
     ];
     await clock.advance(6_000);
     t.strictSame(
-      [sleeps().length, take("heartbeat").length, saves().length, askedToFeed],
+      [sleeps().length, take("heartbeat").length, saves().length, subscribedTo],
       [20, 40, 0, []],
     );
     t.equal(status(), before);
@@ -82,20 +82,20 @@ t.test(
 );
 
 t.test("a member wakes less often with a leader than without one", async (t) => {
-  for (const [hasLeader, wanted] of [
+  for (const [hasLeader, expected] of [
     [true, 1],
     [false, 2],
   ] as const) {
-    const { clock, hear } = await startLone(t, "abc");
-    if (hasLeader) await hear(heartbeat(1));
+    const { clock, receive } = await startScriptedRunner(t, "abc");
+    if (hasLeader) await receive(heartbeat(1));
     const sleeps = t.capture(clock, "sleep", clock.sleep);
     await clock.advance(800);
-    t.equal(sleeps().length, wanted);
+    t.equal(sleeps().length, expected);
   }
 });
 
 t.test("a cluster is bootstrapped only on request and only on empty storage", async (t) => {
-  const holding = (batch: Parameters<MemoryLogStorage["save"]>[0]) => {
+  const storageFrom = (batch: Parameters<MemoryLogStorage["save"]>[0]) => {
     const memory = new MemoryLogStorage();
     memory.saveNow(batch);
     return memory;
@@ -103,10 +103,10 @@ t.test("a cluster is bootstrapped only on request and only on empty storage", as
   for (const [bootstrap, memory, voters] of [
     [true, storageWith([]), [a]],
     [false, storageWith([]), []],
-    [true, holding({ entries: [entry(1)] }), []],
-    [true, holding({ entries: [], hardState: { term: 1, vote: b, commitIndex: 0 } }), []],
+    [true, storageFrom({ entries: [entry(1)] }), []],
+    [true, storageFrom({ entries: [], hardState: { term: 1, vote: b, commitIndex: 0 } }), []],
   ] as const)
-    t.strictSame((await startLone(t, "", { bootstrap, memory })).status().voters, voters);
+    t.strictSame((await startScriptedRunner(t, "", { bootstrap, memory })).status().voters, voters);
 });
 
 t.test("only proposals reach the state machine, each once", async (t) => {
@@ -117,35 +117,35 @@ t.test("only proposals reach the state machine, each once", async (t) => {
     { ...entry(4, 1, proposal("y")), kind: "empty" },
     entry(5, 1, proposal("x")),
   ]);
-  const { machine, propose } = await startLone(t, "", { memory });
-  t.strictSame([await propose("x")(), machine.texts], [2, ["x"]]);
+  const { stateMachine, propose } = await startScriptedRunner(t, "", { memory });
+  t.strictSame([await propose("x")(), stateMachine.texts], [2, ["x"]]);
 });
 
 t.test("a long backlog is applied in several turns, without waiting for a tick", async (t) => {
   const data = new Uint8Array(2 ** 20);
   const entries = Array.from({ length: 20 }, (_, at) => entry(at + 2, 1, data));
-  const { runner, hear, status } = await startLone(t, "", {
+  const { runner, receive, status } = await startScriptedRunner(t, "", {
     memory: storageWith([configurationEntry(1, "abc"), ...entries], 1),
   });
   const applied: number[] = [];
   runner.status.subscribe(() => applied.push(status().appliedIndex));
-  await hear({ ...heartbeat(1), commitIndex: 21 });
+  await receive({ ...heartbeat(1), commitIndex: 21 });
   t.strictSame(applied, [17, 21]);
 });
 
 t.test(
   "after four election timeouts without a leader, calls fail immediately until there is one",
   async (t) => {
-    const { runner, clock, propose, hear, status } = await startLone(t, "abc");
-    const startCalls = () => [propose("x"), outcomeOf(runner.barrier(patiently))];
-    const seen = (asked: ReturnType<typeof startCalls>) =>
-      Promise.all(asked.map((outcome) => outcome()));
+    const { runner, clock, propose, receive, status } = await startScriptedRunner(t, "abc");
+    const startCalls = () => [propose("x"), trackOutcome(runner.barrier(noAbort))];
+    const seen = (pending: ReturnType<typeof startCalls>) =>
+      Promise.all(pending.map((outcome) => outcome()));
     const early = startCalls();
     await clock.advance(3_999);
     t.strictSame([await seen(early), status().hasQuorum], [["waiting", "waiting"], false]);
     await clock.advance(1);
     t.strictSame(await seen([...early, ...startCalls()]), new Array(4).fill("no_quorum"));
-    await hear(heartbeat(1));
+    await receive(heartbeat(1));
     const late = startCalls();
     await clock.advance(2_000);
     t.strictSame(await seen(late), ["waiting", "waiting"]);
@@ -159,10 +159,10 @@ t.test(
       [15, 5_000, false],
       [30, 9_000, true],
     ] as const) {
-      const { runner, clock, propose } = await startLone(t, "abc", {
+      const { runner, clock, propose } = await startScriptedRunner(t, "abc", {
         timing: { tickMs: 100, heartbeatTicks: 7, electionTicks },
       });
-      const outcome = isRead ? outcomeOf(runner.barrier(patiently)) : propose("x");
+      const outcome = isRead ? trackOutcome(runner.barrier(noAbort)) : propose("x");
       await clock.advance(timeoutMs - 1);
       t.equal(await outcome(), "waiting");
       await clock.advance(1);
@@ -176,28 +176,28 @@ t.test(
   async (t) => {
     const memory = storageWith([configurationEntry(1, "acd", "b")]);
     const timing = { tickMs: 100, heartbeatTicks: 1, electionTicks: 10 };
-    const { clock, askedToFeed, hear } = await startLone(t, "", {
+    const { clock, subscribedTo, receive } = await startScriptedRunner(t, "", {
       memory,
       timing,
       extraSources: () => nodes("ace"),
     });
     await clock.advance(1_999);
-    t.strictSame(askedToFeed, []);
+    t.strictSame(subscribedTo, []);
     await clock.advance(90);
-    await hear(heartbeat(1));
+    await receive(heartbeat(1));
     await clock.advance(500);
-    t.strictSame(askedToFeed, nodes("cdbe"));
+    t.strictSame(subscribedTo, nodes("cdbe"));
   },
 );
 
 t.test(
   "a log follower receives each commit and new term immediately, and heartbeats in between",
   async (t) => {
-    const { peer, hear, clock } = await startLone(t, "", {
+    const { peer, receive, clock } = await startScriptedRunner(t, "", {
       memory: storageWith([configurationEntry(1, "abc"), entry(2)], 1),
     });
-    const stream = await peer.openStream(a, patiently);
-    await stream.send(encodeFollow({ index: 1, term: 1 }), patiently);
+    const stream = await peer.openStream(a, noAbort);
+    await stream.send(encodeFollow({ index: 1, term: 1 }), noAbort);
     const frames = stream.frames()[Symbol.asyncIterator]();
     const next = async () => {
       const frame = decodeFeed((await frames.next()).value);
@@ -209,20 +209,20 @@ t.test(
       [1, 2],
       [2, 2],
     ] as const) {
-      await hear({ ...heartbeat(term), commitIndex });
-      t.strictSame(await outcomeOf(next())(), [b, term, commitIndex]);
+      await receive({ ...heartbeat(term), commitIndex });
+      t.strictSame(await trackOutcome(next())(), [b, term, commitIndex]);
     }
     for (let times = 0; times < 2; times += 1) {
       await clock.advance(300);
-      t.strictSame(await outcomeOf(next())(), [b, 2, 2]);
+      t.strictSame(await trackOutcome(next())(), [b, 2, 2]);
     }
   },
 );
 
 t.test("a broken connection clears the member's contact time and its leadership", async (t) => {
-  const { runner, clock, hear, network, status } = await startLone(t, "abc");
+  const { runner, clock, receive, network, status } = await startScriptedRunner(t, "abc");
   await clock.advance(250);
-  await hear(heartbeat(1));
+  await receive(heartbeat(1));
   network.disconnect(c);
   await clock.advance(900);
   t.strictSame([runner.lastContactMs(b), status().leader], [250, b]);
@@ -232,11 +232,11 @@ t.test("a broken connection clears the member's contact time and its leadership"
 });
 
 t.test("an implausible term is logged once per sender", async (t) => {
-  const { hear, logged } = await startLone(t, "abc");
+  const { receive, logged } = await startScriptedRunner(t, "abc");
   const term = 2 ** 32 + 3;
-  await hear(heartbeat(2));
-  for (const from of [b, b, c]) await hear(heartbeat(term), from);
-  await hear(heartbeat(term - 1), d);
+  await receive(heartbeat(2));
+  for (const from of [b, b, c]) await receive(heartbeat(term), from);
+  await receive(heartbeat(term - 1), d);
   t.strictSame(
     logged("implausible"),
     [b, c].map((from) => ({ from, term, own: 2 })),
@@ -246,12 +246,16 @@ t.test("an implausible term is logged once per sender", async (t) => {
 t.test(
   "forwarded proposals are appended by a leader unless applied, and refused by others",
   async (t) => {
-    const [leader, member] = [await startLeader(t), await startLone(t, "abc")];
+    const [leader, member] = [await startLeader(t), await startScriptedRunner(t, "abc")];
     const request = { kind: "propose" as const, proposals: [proposal("x")] };
     for (let times = 0; times < 2; times += 1)
-      t.strictSame(await leader.ask(request), { kind: "accepted" });
-    t.strictSame(await leader.ask({ kind: "position" }), { kind: "position", index: 3, term: 2 });
-    t.strictSame(await member.ask(request), { kind: "refused" });
+      t.strictSame(await leader.request(request), { kind: "accepted" });
+    t.strictSame(await leader.request({ kind: "position" }), {
+      kind: "position",
+      index: 3,
+      term: 2,
+    });
+    t.strictSame(await member.request(request), { kind: "refused" });
     t.strictSame(
       [leader.logged("refused"), member.logged("refused")],
       [[], [{ from: b, kind: "propose" }]],
@@ -260,28 +264,28 @@ t.test(
 );
 
 t.test("the leader serves reads, and other nodes forward them", async (t) => {
-  const [leader, member] = [await startLeader(t), await startLone(t, "abc")];
-  t.equal(await outcomeOf(leader.runner.barrier(patiently))(), 2);
-  for (const [{ hear, take }, index] of [
+  const [leader, member] = [await startLeader(t), await startScriptedRunner(t, "abc")];
+  t.equal(await trackOutcome(leader.runner.barrier(noAbort))(), 2);
+  for (const [{ receive, take }, index] of [
     [leader, 2],
     [member, null],
   ] as const) {
-    await hear({ kind: "read_request", round: "r" });
+    await receive({ kind: "read_request", round: "r" });
     t.strictSame(take("read_answer"), [{ kind: "read_answer", round: "r", index, to: b }]);
   }
-  const read = outcomeOf(member.runner.barrier(patiently));
-  await member.hear(heartbeat(1));
-  const [asked] = member.take("read_request");
-  if (asked?.kind === "read_request")
-    await member.hear({ kind: "read_answer", round: asked.round, index: 1 });
+  const read = trackOutcome(member.runner.barrier(noAbort));
+  await member.receive(heartbeat(1));
+  const [pending] = member.take("read_request");
+  if (pending?.kind === "read_request")
+    await member.receive({ kind: "read_answer", round: pending.round, index: 1 });
   t.equal(await read(), 1);
 });
 
 t.test("positions includes only the nodes that report one", async (t) => {
-  const { runner, peer, network } = await startLone(t, "abc");
+  const { runner, peer, network } = await startScriptedRunner(t, "abc");
   peer.onRequest(async () => encodeLeaderRpc({ kind: "position", index: 7, term: 3 }));
   network.transport(c).onRequest(async () => encodeLeaderRpc({ kind: "refused" }));
-  t.strictSame([...(await runner.positions([b, c, d], patiently))], [[b, { index: 7, term: 3 }]]);
+  t.strictSame([...(await runner.positions([b, c, d], noAbort))], [[b, { index: 7, term: 3 }]]);
 });
 
 t.test("a commit is announced after five milliseconds, or at once on request", async (t) => {
@@ -300,12 +304,12 @@ t.test("a commit is announced after five milliseconds, or at once on request", a
 t.test(
   "a membership change resolves when it is settled and blocks others until then",
   async (t) => {
-    const { runner, agreeing, clock, status } = await startLeader(t);
+    const { runner, autoAcking, clock, status } = await startLeader(t);
     const change = (voters: string, learners = "") =>
-      outcomeOf(runner.changeConfiguration(configurationOf(voters, learners), patiently));
+      trackOutcome(runner.changeConfiguration(makeConfiguration(voters, learners), noAbort));
     t.equal(await change("")(), "invalid_configuration");
     t.equal(await change("abc")(), undefined);
-    agreeing.clear();
+    autoAcking.clear();
     const outcome = change("ab", "cd");
     t.strictSame([await outcome(), await change("a")()], ["waiting", "configuration_pending"]);
     t.strictSame(status(), {
@@ -315,7 +319,7 @@ t.test(
       learners: [d, c],
       isSettled: false,
     });
-    agreeing.add(b);
+    autoAcking.add(b);
     await clock.advance(300);
     t.strictSame([await outcome(), status().commitIndex], [undefined, 4]);
   },
@@ -324,17 +328,17 @@ t.test(
 t.test(
   "a membership change fails when leadership is lost, including when the next leader reverts it",
   async (t) => {
-    for (const [target, isTakenBack] of [
-      [configurationOf("ab"), false],
-      [configurationOf("ab"), true],
-      [configurationOf("abc", "d"), true],
+    for (const [target, isReverted] of [
+      [makeConfiguration("ab"), false],
+      [makeConfiguration("ab"), true],
+      [makeConfiguration("abc", "d"), true],
     ] as const) {
-      const { runner, agreeing, clock, hear } = await startLeader(t);
-      agreeing.clear();
-      const change = () => outcomeOf(runner.changeConfiguration(target, patiently));
+      const { runner, autoAcking, clock, receive } = await startLeader(t);
+      autoAcking.clear();
+      const change = () => trackOutcome(runner.changeConfiguration(target, noAbort));
       const outcome = change();
-      if (isTakenBack)
-        await hear({
+      if (isReverted)
+        await receive({
           kind: "append_request",
           term: 3,
           previous: { index: 2, term: 2 },
@@ -350,8 +354,8 @@ t.test(
 t.test(
   "a transfer resolves to the new leader, or to undefined after two election timeouts",
   async (t) => {
-    const { runner, clock, hear, take } = await startLeader(t);
-    const transfer = () => outcomeOf(runner.transferLeadership(patiently));
+    const { runner, clock, receive, take } = await startLeader(t);
+    const transfer = () => trackOutcome(runner.transferLeadership(noAbort));
     const ignored = transfer();
     t.strictSame(take("timeout_now"), [{ kind: "timeout_now", term: 2, to: b }]);
     await clock.advance(1_999);
@@ -359,11 +363,16 @@ t.test(
     await clock.advance(1);
     t.equal(await ignored(), undefined);
     const taken = transfer();
-    await hear({ kind: "vote_request", term: 3, lastEntry: runner.position(), isTransfer: true });
-    await hear(heartbeat(3));
+    await receive({
+      kind: "vote_request",
+      term: 3,
+      lastEntry: runner.position(),
+      isTransfer: true,
+    });
+    await receive(heartbeat(3));
     t.strictSame([await taken(), await transfer()()], [b, "not_leader"]);
     t.equal(
-      await outcomeOf((await startLone(t, "a")).runner.transferLeadership(patiently))(),
+      await trackOutcome((await startScriptedRunner(t, "a")).runner.transferLeadership(noAbort))(),
       undefined,
     );
   },
@@ -372,43 +381,45 @@ t.test(
 t.test(
   "recovery resolves when its entry is applied, and is refused while there is a leader",
   async (t) => {
-    const { runner, machine, logged, status } = await startLone(t, "abc");
+    const { runner, stateMachine, logged, status } = await startScriptedRunner(t, "abc");
     const recover = () =>
       runner
-        .recover({ learners: [b], data: bytesOf("x") }, patiently)
-        .then((index) => [index, [...machine.texts]]);
-    t.strictSame(await outcomeOf(recover())(), [3, ["x"]]);
+        .recover({ learners: [b], data: toBytes("x") }, noAbort)
+        .then((index) => [index, [...stateMachine.texts]]);
+    t.strictSame(await trackOutcome(recover())(), [3, ["x"]]);
     t.strictSame([status().term, logged("without a quorum")], [3, [{ index: 3, learners: [b] }]]);
-    t.equal(await outcomeOf(recover())(), "has_quorum");
+    t.equal(await trackOutcome(recover())(), "has_quorum");
   },
 );
 
 t.test("stopping fails pending and later calls and ends all messaging", async (t) => {
-  const { runner, propose, agreeing, ask, hear, take, fatal } = await startLeader(t);
+  const { runner, propose, autoAcking, request, receive, take, fatal } = await startLeader(t);
   await propose("applied")();
-  agreeing.clear();
+  autoAcking.clear();
   const waiting = [
     propose("x"),
     ...[
-      runner.barrier(patiently),
-      runner.changeConfiguration(configurationOf("ab"), patiently),
-      runner.transferLeadership(patiently),
-    ].map(outcomeOf),
+      runner.barrier(noAbort),
+      runner.changeConfiguration(makeConfiguration("ab"), noAbort),
+      runner.transferLeadership(noAbort),
+    ].map(trackOutcome),
   ];
   await runner[Symbol.asyncDispose]();
   const late = [
     propose("y"),
-    ...[runner.barrier(patiently), runner.saveApplied(), ask({ kind: "position" })].map(outcomeOf),
+    ...[runner.barrier(noAbort), runner.saveApplied(), request({ kind: "position" })].map(
+      trackOutcome,
+    ),
   ];
   for (const outcome of [...waiting, ...late]) t.equal(await outcome(), "stopped");
-  await hear(heartbeat(3), c);
+  await receive(heartbeat(3), c);
   t.strictSame([runner.lastContactMs(c), take("heartbeat_response"), fatal], [undefined, [], []]);
 });
 
 t.test("a violated invariant stops the log and is reported once", async (t) => {
-  const { propose, hear, fatal, logged } = await startLone(t, "abc");
+  const { propose, receive, fatal, logged } = await startScriptedRunner(t, "abc");
   const outcome = propose("x");
-  for (let times = 0; times < 2; times += 1) await hear({ ...heartbeat(1), commitIndex: 9 });
+  for (let times = 0; times < 2; times += 1) await receive({ ...heartbeat(1), commitIndex: 9 });
   t.strictSame(
     [await outcome(), fatal.length, logged("raft stopped")],
     ["storage_failed", 1, [{ error: fatal[0] }]],
@@ -416,7 +427,7 @@ t.test("a violated invariant stops the log and is reported once", async (t) => {
 });
 
 t.test("a response due in the next turn is not sent after a stop", async (t) => {
-  const { runner, hear, take } = await startLone(t, "abc");
-  await Promise.all([hear(heartbeat(1)), runner[Symbol.asyncDispose]()]);
+  const { runner, receive, take } = await startScriptedRunner(t, "abc");
+  await Promise.all([receive(heartbeat(1)), runner[Symbol.asyncDispose]()]);
   t.strictSame(take("heartbeat_response"), []);
 });

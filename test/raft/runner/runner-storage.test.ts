@@ -6,13 +6,13 @@ import {
   b,
   c,
   configurationEntry,
-  configurationOf,
   entry,
-  outcomeOf,
+  makeConfiguration,
   storageWith,
+  trackOutcome,
 } from "../builders.ts";
-import { startLeader, startLone } from "../lone-runner.ts";
-import { bytesOf } from "../runners.ts";
+import { startLeader, startScriptedRunner } from "../lone-runner.ts";
+import { toBytes } from "../runners.ts";
 
 /** Tests the runner's writes, its snapshots, and its behaviour on a slow disk. */
 
@@ -27,7 +27,7 @@ function holdSaves(storage: MemoryLogStorage): PromiseWithResolvers<void> {
 }
 
 t.test("the commit index is written with the next tick, or at once on request", async (t) => {
-  const { runner, propose, storage, clock } = await startLone(t, "a");
+  const { runner, propose, storage, clock } = await startScriptedRunner(t, "a");
   const saved = () => storage.hardState().commitIndex;
   t.strictSame([await propose("x")(), saved()], [3, 2]);
   await clock.advance(100);
@@ -63,7 +63,7 @@ t.test(
 );
 
 t.test("a sole voter attempts no transfer and stops when its write fails", async (t) => {
-  const { propose, storage, clock, logged, fatal } = await startLone(t, "a");
+  const { propose, storage, clock, logged, fatal } = await startScriptedRunner(t, "a");
   const gate = holdSaves(storage);
   propose("x");
   await clock.advance(6_000);
@@ -74,10 +74,10 @@ t.test("a sole voter attempts no transfer and stops when its write fails", async
 
 t.test("stopping waits for the write in flight and ignores its outcome", async (t) => {
   for (const end of ["resolve", "reject"] as const) {
-    const { runner, storage, hear, take, fatal } = await startLone(t, "abc");
+    const { runner, storage, receive, take, fatal } = await startScriptedRunner(t, "abc");
     const gate = holdSaves(storage);
-    await hear({ kind: "timeout_now", term: 1 });
-    const stopped = outcomeOf(runner[Symbol.asyncDispose]());
+    await receive({ kind: "timeout_now", term: 1 });
+    const stopped = trackOutcome(runner[Symbol.asyncDispose]());
     t.equal(await stopped(), "waiting");
     gate[end]();
     t.strictSame([await stopped(), take("vote_request"), fatal], [undefined, [], []]);
@@ -92,7 +92,7 @@ t.test(
       { everyEntries: 3, everyBytes: 1e9 },
       { everyEntries: 1e9, everyBytes: 105 },
     ]) {
-      const { propose, storage } = await startLone(t, "a", {
+      const { propose, storage } = await startScriptedRunner(t, "a", {
         snapshots: { ...limit, retainedEntries: 4 },
       });
       const seen: string[] = [];
@@ -104,9 +104,11 @@ t.test(
       t.strictSame(storage.snapshotMeta(), {
         index: 6,
         term: 2,
-        configuration: configurationOf("a"),
+        configuration: makeConfiguration("a"),
       });
-      t.strictSame((await startLone(t, "", { memory: storage })).machine.texts, [..."uvwx"]);
+      t.strictSame((await startScriptedRunner(t, "", { memory: storage })).stateMachine.texts, [
+        ..."uvwx",
+      ]);
     }
   },
 );
@@ -117,7 +119,7 @@ t.test("by default, 8 MiB of entries trigger a snapshot", async (t) => {
     [2 ** 23, 2],
   ] as const) {
     const memory = storageWith([configurationEntry(1, "abc"), entry(2, 1, new Uint8Array(bytes))]);
-    await startLone(t, "", { memory });
+    await startScriptedRunner(t, "", { memory });
     t.equal(memory.snapshotMeta()?.index, index);
   }
 });
@@ -129,9 +131,9 @@ t.test("a snapshot being fetched defers only a limited number of compactions", a
     retainedEntries: 2,
     maxDeferredCompactions: 2,
   };
-  const { propose, storage, ask, clock } = await startLone(t, "a", { snapshots });
+  const { propose, storage, request, clock } = await startScriptedRunner(t, "a", { snapshots });
   for (const index of [2, 6]) {
-    t.equal((await ask({ kind: "snapshot_chunk", index, term: 2, offset: 0 })).kind, "chunk");
+    t.equal((await request({ kind: "snapshot_chunk", index, term: 2, offset: 0 })).kind, "chunk");
     for (const [step, first] of [index, index, index, index + 3].entries()) {
       await propose(`${index} ${step}`)();
       t.equal(storage.firstIndex(), first);
@@ -141,10 +143,10 @@ t.test("a snapshot being fetched defers only a limited number of compactions", a
 });
 
 t.test("a member behind the log is offered the snapshot", async (t) => {
-  const { hear, storage, take, logged } = await startLeader(t, {
+  const { receive, storage, take, logged } = await startLeader(t, {
     snapshots: { everyEntries: 2, everyBytes: 1e9, retainedEntries: 0 },
   });
-  await hear({ kind: "heartbeat_response", term: 2, readContext: 0 }, c);
+  await receive({ kind: "heartbeat_response", term: 2, readContext: 0 }, c);
   const bytes = storage.snapshotNow()?.data.length;
   t.strictSame(take("snapshot_offer"), [
     { kind: "snapshot_offer", term: 2, meta: storage.snapshotMeta(), bytes, to: c },
@@ -154,25 +156,28 @@ t.test("a member behind the log is offered the snapshot", async (t) => {
 
 const applied = new AppliedProposals();
 applied.add("x", 7);
-const data = applied.encode(bytesOf('["x"]'));
-const meta = { index: 9, term: 1, configuration: configurationOf("abc") };
+const data = applied.encode(toBytes('["x"]'));
+const meta = { index: 9, term: 1, configuration: makeConfiguration("abc") };
 const offer = { kind: "snapshot_offer", term: 2, meta, bytes: data.length } as const;
 const serveSnapshot = async () => encodeLeaderRpc({ kind: "chunk", data });
 
 t.test(
   "a leader's snapshot is fetched once and resolves the proposals that it contains",
   async (t) => {
-    const { peer, hear, clock, propose, machine, take, logged } = await startLone(t, "abc");
+    const { peer, receive, clock, propose, stateMachine, take, logged } = await startScriptedRunner(
+      t,
+      "abc",
+    );
     peer.onRequest(serveSnapshot);
     const [held, other] = [propose("x"), propose("y")];
     for (let times = 0; times < 2; times += 1) {
-      await hear(offer);
+      await receive(offer);
       await clock.advance(1);
       t.strictSame(take("append_accepted"), [
         { kind: "append_accepted", term: 2, matchIndex: 9, to: b },
       ]);
     }
-    t.strictSame([await held(), await other(), machine.texts], [7, "waiting", ["x"]]);
+    t.strictSame([await held(), await other(), stateMachine.texts], [7, "waiting", ["x"]]);
     t.strictSame([logged("fetching").length, logged("restored")], [1, [{ index: 9 }]]);
   },
 );
@@ -180,15 +185,16 @@ t.test(
 t.test(
   "a snapshot is discarded if it is from a former leader, too large, or fails the check",
   async (t) => {
-    const { peer, hear, clock, machine, storage, logged, fatal } = await startLone(t, "abc");
+    const { peer, receive, clock, stateMachine, storage, logged, fatal } =
+      await startScriptedRunner(t, "abc");
     peer.onRequest(serveSnapshot);
-    Object.assign(machine, {
+    Object.assign(stateMachine, {
       check: () => {
         throw new Error("too new");
       },
     });
     for (const each of [offer, { ...offer, term: 1 }, { ...offer, bytes: 2 ** 40 }]) {
-      await hear(each);
+      await receive(each);
       await clock.advance(1);
     }
     t.strictSame([logged("fetching").length, storage.snapshotMeta(), fatal], [1, undefined, []]);
@@ -199,10 +205,10 @@ t.test(
   "a recovery that waits for the disk fails when it is cancelled or the runner stops",
   async (t) => {
     for (const end of ["withdrawn", "stopped"]) {
-      const { runner, storage } = await startLone(t, "abc");
+      const { runner, storage } = await startScriptedRunner(t, "abc");
       holdSaves(storage);
       const caller = new AbortController();
-      const outcome = outcomeOf(runner.recover({ learners: [], data: bytesOf("x") }, caller));
+      const outcome = trackOutcome(runner.recover({ learners: [], data: toBytes("x") }, caller));
       if (end === "stopped") void runner[Symbol.asyncDispose]();
       else caller.abort(new Error(end));
       t.equal(await outcome(), end);

@@ -13,20 +13,20 @@ import {
   SnapshotSource,
 } from "../../../src/raft/runner/snapshot-transfer.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { a, b, configurationOf, recordingLogger } from "../builders.ts";
+import { a, b, makeConfiguration, recordingLogger } from "../builders.ts";
 
 const chunkBytes = 512 * 1_024;
 const refused = { kind: "refused" } as const;
 
-function snapshotOf(index: number, bytes = 10, term = 3): Snapshot {
+function makeSnapshot(index: number, bytes = 10, term = 3): Snapshot {
   // A period of seven makes adjacent chunks differ.
   return {
-    meta: { index, term, configuration: configurationOf("a") },
+    meta: { index, term, configuration: makeConfiguration("a") },
     data: Buffer.alloc(bytes, "abcdefg"),
   };
 }
 
-function offerOf({ meta, data }: Snapshot): SnapshotOffer {
+function makeOffer({ meta, data }: Snapshot): SnapshotOffer {
   return { kind: "snapshot_offer", term: 4, meta, bytes: data.byteLength };
 }
 
@@ -44,15 +44,15 @@ function serve(snapshot: Snapshot | undefined) {
 }
 
 /** Offers a snapshot to a new receiver. `override` may replace the response to the n-th request. */
-function fetching(
+function startFetch(
   snapshot: Snapshot,
-  fate: (count: number) => LeaderResponse | "lost" | false = () => false,
+  override: (count: number) => LeaderResponse | "lost" | false = () => false,
   options: Partial<SnapshotReceiverOptions> = {},
 ) {
   const { clock, source } = serve(snapshot);
   const stop = new AbortController();
   const { logger, logged } = recordingLogger();
-  const [chunks, askedMs]: [number[], number[]] = [[], []];
+  const [chunks, requestTimesMs]: [number[], number[]] = [[], []];
   const outcomes: string[] = [];
   const receiver = new SnapshotReceiver({
     clock,
@@ -63,34 +63,34 @@ function fetching(
       const request = decodeLeaderRequest(body);
       if (request.kind !== "snapshot_chunk") throw new Error(`unexpected ${request.kind}`);
       chunks.push(request.offset / chunkBytes);
-      askedMs.push(clock.monotonic());
-      const answer = fate(chunks.length) || (await source.chunk(request, request.offset));
-      if (answer === "lost") throw new Error("lost");
-      return encodeLeaderRpc(answer);
+      requestTimesMs.push(clock.monotonic());
+      const response = override(chunks.length) || (await source.chunk(request, request.offset));
+      if (response === "lost") throw new Error("lost");
+      return encodeLeaderRpc(response);
     },
     onSnapshot: (from, term, { meta, data }) => {
-      const isWhole = Buffer.compare(data, snapshotOf(0, data.length).data) === 0;
-      outcomes.push(isWhole ? `${meta.index}@${meta.term} from ${from} in ${term}` : "damaged");
+      const isIntact = Buffer.compare(data, makeSnapshot(0, data.length).data) === 0;
+      outcomes.push(isIntact ? `${meta.index}@${meta.term} from ${from} in ${term}` : "damaged");
     },
     onFailed: (error) => outcomes.push(codeOf(error) ?? messageOf(error)),
     ...options,
   });
-  receiver.offer(a, offerOf(snapshot));
-  return { clock, receiver, stop, chunks, askedMs, outcomes, logged };
+  receiver.offer(a, makeOffer(snapshot));
+  return { clock, receiver, stop, chunks, requestTimesMs, outcomes, logged };
 }
 
 t.test(
   "a snapshot arrives in chunks at 64 MiB/s, and only lost chunks are requested again",
   async (t) => {
-    const snapshot = snapshotOf(70, 3 * chunkBytes + 5);
-    const { receiver, clock, chunks, askedMs, outcomes, logged } = fetching(
+    const snapshot = makeSnapshot(70, 3 * chunkBytes + 5);
+    const { receiver, clock, chunks, requestTimesMs, outcomes, logged } = startFetch(
       snapshot,
       (count) => (count === 2 || count === 3) && "lost",
     );
-    receiver.offer(a, offerOf(snapshot));
+    receiver.offer(a, makeOffer(snapshot));
     await clock.advance(1_000);
     t.strictSame(
-      [chunks, askedMs[1], outcomes],
+      [chunks, requestTimesMs[1], outcomes],
       [[0, 1, 1, 1, 2, 3], 1_000 / 128, ["70@3 from a in 4"]],
     );
     t.strictSame(logged("fetching"), [{ from: a, index: 70, bytes: snapshot.data.length }]);
@@ -98,13 +98,13 @@ t.test(
 );
 
 t.test("a failed transfer resumes with the next offer", async (t) => {
-  const snapshot = snapshotOf(70, 3 * chunkBytes);
-  const { receiver, clock, chunks, outcomes } = fetching(
+  const snapshot = makeSnapshot(70, 3 * chunkBytes);
+  const { receiver, clock, chunks, outcomes } = startFetch(
     snapshot,
     (count) => count === 2 && refused,
   );
   await clock.advance(1_000);
-  receiver.offer(a, { ...offerOf(snapshot), term: 5 });
+  receiver.offer(a, { ...makeOffer(snapshot), term: 5 });
   await clock.advance(1_000);
   t.strictSame(
     [chunks, outcomes],
@@ -115,40 +115,43 @@ t.test("a failed transfer resumes with the next offer", async (t) => {
   );
 });
 
-for (const [name, answer, error] of [
+for (const [name, response, error] of [
   ["is lost", "lost", "lost"],
   ["is empty", { kind: "chunk", data: new Uint8Array() }, "malformed_message"],
   ["is too long", { kind: "chunk", data: new Uint8Array(11) }, "malformed_message"],
 ] as const) {
   t.test(`a chunk that ${name} is retried ten times with backoff`, async (t) => {
-    const { clock, askedMs, outcomes, logged } = fetching(snapshotOf(70), () => answer);
+    const { clock, requestTimesMs, outcomes, logged } = startFetch(
+      makeSnapshot(70),
+      () => response,
+    );
     await clock.advance(20_000);
-    t.strictSame(askedMs, [0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150, 9_150, 11_150]);
+    t.strictSame(requestTimesMs, [0, 50, 150, 350, 750, 1_550, 3_150, 5_150, 7_150, 9_150, 11_150]);
     t.strictSame([outcomes, logged("transfer failed").length], [[error], 1]);
   });
 }
 
 t.test("any different offer replaces the transfer in progress", async (t) => {
   for (const [from, other] of [
-    [b, snapshotOf(70)],
-    [a, snapshotOf(90)],
-    [a, snapshotOf(70, 9)],
-    [a, snapshotOf(70, 10, 4)],
+    [b, makeSnapshot(70)],
+    [a, makeSnapshot(90)],
+    [a, makeSnapshot(70, 9)],
+    [a, makeSnapshot(70, 10, 4)],
   ] as const) {
     const { data, meta } = other;
-    const { receiver, clock, outcomes } = fetching(snapshotOf(70), (count) =>
+    const { receiver, clock, outcomes } = startFetch(makeSnapshot(70), (count) =>
       count === 1 ? "lost" : { kind: "chunk", data },
     );
-    receiver.offer(from, offerOf(other));
+    receiver.offer(from, makeOffer(other));
     await clock.advance(20_000);
     t.strictSame(outcomes, [`${meta.index}@${meta.term} from ${from} in 4`]);
   }
 });
 
 t.test("a snapshot above 512 MiB is refused before anything is fetched", async (t) => {
-  const { receiver, chunks, outcomes, logged, stop } = fetching(snapshotOf(70));
+  const { receiver, chunks, outcomes, logged, stop } = startFetch(makeSnapshot(70));
   for (const bytes of [2 ** 29, 2 ** 29 + 1])
-    receiver.offer(a, { ...offerOf(snapshotOf(70)), bytes });
+    receiver.offer(a, { ...makeOffer(makeSnapshot(70)), bytes });
   t.strictSame([chunks, outcomes, logged("size limit").length], [[0, 0], ["too_large"], 1]);
   stop.abort();
 });
@@ -159,7 +162,7 @@ t.test(
     const check = () => {
       throw new Error("too new");
     };
-    const { receiver, clock, chunks, outcomes, logged } = fetching(snapshotOf(70), undefined, {
+    const { receiver, clock, chunks, outcomes, logged } = startFetch(makeSnapshot(70), undefined, {
       check,
     });
     await clock.advance(1);
@@ -167,23 +170,23 @@ t.test(
       [outcomes, logged("unreadable")],
       [["too new"], [{ from: a, index: 70, error: "too new" }]],
     );
-    receiver.offer(a, offerOf(snapshotOf(70)));
+    receiver.offer(a, makeOffer(makeSnapshot(70)));
     t.strictSame(chunks, [0, 0]);
   },
 );
 
 t.test("after a stop, neither a snapshot nor a failure is reported", async (t) => {
-  const { receiver, stop, clock, outcomes } = fetching(snapshotOf(70));
+  const { receiver, stop, clock, outcomes } = startFetch(makeSnapshot(70));
   stop.abort();
-  receiver.offer(a, offerOf(snapshotOf(80, 0)));
+  receiver.offer(a, makeOffer(makeSnapshot(80, 0)));
   await clock.advance(1_000);
   t.strictSame(outcomes, []);
 });
 
 t.test("a snapshot being fetched stays on offer while the log continues from it", async (t) => {
-  const { source, disk, offered } = serve(snapshotOf(70));
+  const { source, disk, offered } = serve(makeSnapshot(70));
   t.equal(await offered(60), 70);
-  disk.snapshot = snapshotOf(90);
+  disk.snapshot = makeSnapshot(90);
   t.strictSame(await source.chunk({ index: 90, term: 3 }, 0), refused);
   t.strictSame(await source.chunk({ index: 70, term: 2 }, 0), refused);
   t.strictSame([await offered(70), disk.loads], [70, 1]);
@@ -191,12 +194,12 @@ t.test("a snapshot being fetched stays on offer while the log continues from it"
 });
 
 t.test("a snapshot counts as fetched for ten seconds after its last chunk", async (t) => {
-  const { source, disk, clock, offered } = serve(snapshotOf(70));
+  const { source, disk, clock, offered } = serve(makeSnapshot(70));
   t.equal(source.fetchedIndex, undefined);
   await offered(60);
   await clock.advance(5_000);
   await source.chunk({ index: 70, term: 3 }, 0);
-  disk.snapshot = snapshotOf(90);
+  disk.snapshot = makeSnapshot(90);
   await clock.advance(10_000);
   t.equal(await offered(60), 70);
   await clock.advance(1);
@@ -204,7 +207,7 @@ t.test("a snapshot counts as fetched for ten seconds after its last chunk", asyn
 });
 
 t.test("an unused snapshot is released after ten seconds", async (t) => {
-  const { source, disk, clock, offered } = serve(snapshotOf(70));
+  const { source, disk, clock, offered } = serve(makeSnapshot(70));
   for (const [pauseMs, loads] of [
     [5, 1],
     [10_000, 1],

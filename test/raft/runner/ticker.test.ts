@@ -8,8 +8,8 @@ const tickMs = 100;
 function countdown(t: Test, every: number, { lateTicks = 1 } = {}) {
   const clock = new VirtualClock(0);
   const stop = new AbortController();
-  const acts: number[] = [];
-  let [left, counted, sleeps, frozenMs, wanted] = [1, 0, 0, 0, every];
+  const firedAt: number[] = [];
+  let [left, counted, sleeps, frozenMs, period] = [1, 0, 0, 0, every];
   const ticker = new Ticker({
     clock: {
       now: () => clock.now(),
@@ -24,8 +24,8 @@ function countdown(t: Test, every: number, { lateTicks = 1 } = {}) {
       counted += 1;
       left -= 1;
       if (left > 0) return;
-      acts.push(clock.monotonic() + frozenMs);
-      left = wanted;
+      firedAt.push(clock.monotonic() + frozenMs);
+      left = period;
     },
     ticksUntilDue: () => left,
     lateTicks: () => lateTicks,
@@ -38,89 +38,89 @@ function countdown(t: Test, every: number, { lateTicks = 1 } = {}) {
   return {
     clock,
     ticker,
-    acts,
+    firedAt,
     counted: () => counted,
     sleeps: () => sleeps,
     freeze: (ms: number) => {
       frozenMs += ms;
     },
     restart: (ticks: number) => {
-      [left, wanted] = [ticks, ticks];
+      [left, period] = [ticks, ticks];
     },
   };
 }
 
 t.test("Ticker sleeps until the due tick and then delivers the idle ones", async (t) => {
-  const { clock, acts, counted, sleeps } = countdown(t, 5);
+  const { clock, firedAt, counted, sleeps } = countdown(t, 5);
   await clock.advance(2_000);
-  t.strictSame(acts, [0, 500, 1_000, 1_500, 2_000]);
+  t.strictSame(firedAt, [0, 500, 1_000, 1_500, 2_000]);
   t.equal(counted(), 21);
   t.equal(sleeps(), 5);
 });
 
 t.test("after catchUp, a new timeout is measured from now", async (t) => {
-  const { clock, ticker, acts, restart, counted } = countdown(t, 20);
+  const { clock, ticker, firedAt, restart, counted } = countdown(t, 20);
   await clock.advance(1_000);
   ticker.catchUp();
   t.equal(counted(), 11);
   restart(12);
   await clock.advance(1_100);
-  t.strictSame(acts, [0], "earlier time does not count");
+  t.strictSame(firedAt, [0], "earlier time does not count");
   await clock.advance(100);
-  t.strictSame(acts, [0, 2_200]);
+  t.strictSame(firedAt, [0, 2_200]);
 });
 
 t.test("catchUp never delivers the due tick", async (t) => {
-  const { ticker, acts, freeze } = countdown(t, 5);
+  const { ticker, firedAt, freeze } = countdown(t, 5);
   freeze(10_000);
   ticker.catchUp();
-  t.strictSame(acts, [0]);
+  t.strictSame(firedAt, [0]);
 });
 
 t.test("reschedule wakes the ticker for an earlier deadline", async (t) => {
-  const { clock, ticker, acts, restart } = countdown(t, 20);
+  const { clock, ticker, firedAt, restart } = countdown(t, 20);
   await clock.advance(300);
   ticker.catchUp();
   restart(2);
   ticker.reschedule();
   await clock.advance(200);
-  t.strictSame(acts, [0, 500]);
+  t.strictSame(firedAt, [0, 500]);
 });
 
 t.test(
   "after a stall, the due tick waits for pending input unless late ticks are allowed",
   async (t) => {
     for (const lateTicks of [5, 0]) {
-      const { clock, acts, freeze } = countdown(t, 5, { lateTicks });
+      const { clock, firedAt, freeze } = countdown(t, 5, { lateTicks });
       await clock.advance(400);
       freeze(7_000);
       await clock.advance(100);
-      t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0]);
+      t.strictSame(firedAt, lateTicks > 0 ? [0, 7_500] : [0]);
       await clock.advance(100);
-      t.strictSame(acts, lateTicks > 0 ? [0, 7_500] : [0, 7_600]);
+      t.strictSame(firedAt, lateTicks > 0 ? [0, 7_500] : [0, 7_600]);
     }
   },
 );
 
 t.test("the due tick also waits if catchUp runs first after a stall", async (t) => {
-  const { clock, ticker, acts, freeze } = countdown(t, 5, { lateTicks: 0 });
+  const { clock, ticker, firedAt, freeze } = countdown(t, 5, { lateTicks: 0 });
   await clock.advance(450);
   freeze(7_000);
   ticker.catchUp();
   await clock.advance(50);
-  t.strictSame(acts, [0]);
+  t.strictSame(firedAt, [0]);
   await clock.advance(50);
-  t.strictSame(acts, [0, 7_550]);
+  t.strictSame(firedAt, [0, 7_550]);
 });
 
 t.test("Ticker makes up for ticks that are each slightly late", async (t) => {
-  const { clock, acts, freeze, counted } = countdown(t, 1, { lateTicks: 5 });
+  const { clock, firedAt, freeze, counted } = countdown(t, 1, { lateTicks: 5 });
   for (let round = 0; round < 4; round += 1) {
     freeze(150);
     await clock.advance(100);
   }
   t.equal(counted(), 1 + 4 * 2);
-  t.equal(acts.length, 9);
+  t.equal(firedAt.length, 9);
 });
 
 t.test("reschedule does not wake the ticker without an earlier deadline", async (t) => {
@@ -135,10 +135,10 @@ t.test("a timer that fires slightly early still delivers its tick", async (t) =>
     [5, 495],
     [15, 500],
   ] as const) {
-    const { clock, acts, freeze } = countdown(t, 5, { lateTicks: 0 });
+    const { clock, firedAt, freeze } = countdown(t, 5, { lateTicks: 0 });
     freeze(-earlyMs);
     await clock.advance(600);
-    t.strictSame(acts, [0, atMs]);
+    t.strictSame(firedAt, [0, atMs]);
   }
 });
 
@@ -148,11 +148,11 @@ t.test("catchUp does not delay a tick that is on time, next, or allowed to be la
     [1, 0, 700],
     [5, 5, 700],
   ] as const) {
-    const { clock, ticker, acts, freeze } = countdown(t, every, { lateTicks });
+    const { clock, ticker, firedAt, freeze } = countdown(t, every, { lateTicks });
     await clock.advance(every * tickMs - 1);
     freeze(frozenMs);
     ticker.catchUp();
     await clock.advance(1);
-    t.strictSame(acts, [0, every * tickMs + frozenMs]);
+    t.strictSame(firedAt, [0, every * tickMs + frozenMs]);
   }
 });

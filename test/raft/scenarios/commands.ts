@@ -1,7 +1,7 @@
 import { nodeId } from "../../../src/lib/index.ts";
 import type { RaftLimits } from "../../../src/raft/timing.ts";
 import { type Envelope, ScenarioCluster } from "./scenario-cluster.ts";
-import { type Block, type Command, listOf } from "./script.ts";
+import { type Block, type Command, parseList } from "./script.ts";
 
 /** Runs the blocks of a script on a new cluster and returns the trace of each. */
 export function runScript(blocks: readonly Block[]): readonly string[] {
@@ -21,7 +21,7 @@ export function runScript(blocks: readonly Block[]): readonly string[] {
 }
 
 function run(cluster: ScenarioCluster, command: Command): void {
-  const perform = performers[command.name];
+  const perform = handlers[command.name];
   if (perform === undefined) throw new Error(`unknown command: ${command.line}`);
   try {
     perform(cluster, command);
@@ -31,9 +31,9 @@ function run(cluster: ScenarioCluster, command: Command): void {
   }
 }
 
-type Performer = (cluster: ScenarioCluster, command: Command) => void;
+type CommandHandler = (cluster: ScenarioCluster, command: Command) => void;
 
-const performers: Readonly<Record<string, Performer>> = {
+const handlers: Readonly<Record<string, CommandHandler>> = {
   // Sets the limits of nodes added later: messageBytes, uncommitted, apply, inFlight, inFlightBytes.
   limits: (cluster, { options }) => {
     const number = (key: string) => Number(options.get(key) ?? 2 ** 20);
@@ -63,16 +63,16 @@ const performers: Readonly<Record<string, Performer>> = {
     }
   },
   deliver: (cluster, command) => {
-    cluster.deliver(linksOf(command));
+    cluster.deliver(parseLinkFilter(command));
   },
   stabilize: (cluster, { words }) => {
     const isInside = (name: string) => words.length === 0 || words.includes(name);
     cluster.stabilize(({ from, to }) => isInside(from) && isInside(to));
   },
-  drop: (cluster, command) => cluster.drop(linksOf(command)),
-  park: (cluster, command) => cluster.park(linksOf(command)),
+  drop: (cluster, command) => cluster.drop(parseLinkFilter(command)),
+  park: (cluster, command) => cluster.park(parseLinkFilter(command)),
   unpark: (cluster) => cluster.unpark(),
-  duplicate: (cluster, command) => cluster.duplicate(linksOf(command)),
+  duplicate: (cluster, command) => cluster.duplicate(parseLinkFilter(command)),
   // `disconnect 2 1`: node 2 sees that its connection to node 1 is gone.
   disconnect: (cluster, { words: [name = "", from = ""] }) =>
     cluster.act(name, (raft) => raft.reportDisconnect(nodeId(from))),
@@ -90,8 +90,8 @@ const performers: Readonly<Record<string, Performer>> = {
     });
   },
   "propose-config": (cluster, { words: [name = ""], options }) => {
-    const voters = listOf(options.get("voters")).map(nodeId);
-    const learners = listOf(options.get("learners")).map(nodeId);
+    const voters = parseList(options.get("voters")).map(nodeId);
+    const learners = parseList(options.get("learners")).map(nodeId);
     cluster.act(name, (raft) => {
       const result = raft.proposeConfiguration({ voters, learners });
       if (result.kind === "dropped") cluster.note(`  dropped: ${result.reason}`);
@@ -144,31 +144,31 @@ const performers: Readonly<Record<string, Performer>> = {
 /** `add-nodes 3 voters=(1,2,3) learners=(4) log-2=(1,1,4)`; without voters they begin empty. */
 function addNodes(cluster: ScenarioCluster, { words: [count = "1"], options }: Command): void {
   const first = cluster.names.length + 1;
-  const voters = listOf(options.get("voters")).map(nodeId);
-  const learners = listOf(options.get("learners")).map(nodeId);
+  const voters = parseList(options.get("voters")).map(nodeId);
+  const learners = parseList(options.get("learners")).map(nodeId);
   for (let number = first; number < first + Number(count); number += 1) {
     const name = String(number);
-    const terms = listOf(options.get(`log-${name}`)).map(Number);
+    const terms = parseList(options.get(`log-${name}`)).map(Number);
     cluster.addNode(name, voters.length === 0 ? undefined : { voters, learners, terms });
   }
   cluster.takeTrace(); // The initial state would only repeat the script.
 }
 
 /** `1->2 *->3 kind=append_request first=2`: the messages on these links, or on all. */
-function linksOf({ words, options }: Command): (envelope: Envelope) => boolean {
+function parseLinkFilter({ words, options }: Command): (envelope: Envelope) => boolean {
   const kind = options.get("kind");
   let left = Number(options.get("first") ?? Number.POSITIVE_INFINITY);
   const links = words.map((word) => {
     const [from = "*", to = "*"] = word.split("->");
     return { from, to };
   });
-  const fits = (pattern: string, name: string) => pattern === "*" || pattern === name;
+  const matches = (pattern: string, name: string) => pattern === "*" || pattern === name;
   return (envelope) => {
-    const isMeant =
+    const isMatch =
       (kind === undefined || envelope.message.kind === kind) &&
       (links.length === 0 ||
-        links.some(({ from, to }) => fits(from, envelope.from) && fits(to, envelope.to)));
-    if (isMeant) left -= 1;
-    return isMeant && left >= 0;
+        links.some(({ from, to }) => matches(from, envelope.from) && matches(to, envelope.to)));
+    if (isMatch) left -= 1;
+    return isMatch && left >= 0;
   };
 }

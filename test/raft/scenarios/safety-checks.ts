@@ -1,6 +1,6 @@
 import type { NodeId } from "../../../src/lib/index.ts";
 import type { Entry, MemberProgress } from "../../../src/raft/index.ts";
-import { showEntry } from "./trace.ts";
+import { formatEntry } from "./trace.ts";
 
 /** Invariants that every scenario must satisfy, regardless of its expected trace. */
 export class SafetyChecks {
@@ -8,7 +8,7 @@ export class SafetyChecks {
   readonly #committed = new Map<number, string>();
 
   /** §5.2: at most one leader in a term. */
-  leads(node: NodeId, term: number): void {
+  checkLeader(node: NodeId, term: number): void {
     const other = this.#leaders.get(term);
     if (other !== undefined && other !== node) {
       throw new Error(`nodes ${other} and ${node} both lead term ${term}`);
@@ -17,8 +17,8 @@ export class SafetyChecks {
   }
 
   /** §5.4.3: all apply the same entry at an index. */
-  committed(entry: Entry): void {
-    const shown = showEntry(entry);
+  checkApplied(entry: Entry): void {
+    const shown = formatEntry(entry);
     const other = this.#committed.get(entry.index);
     if (other !== undefined && other !== shown) {
       throw new Error(`both ${other} and ${shown} are applied at index ${entry.index}`);
@@ -27,7 +27,7 @@ export class SafetyChecks {
   }
 
   /** The next index is always above the match index (raft #149). */
-  progresses(members: readonly MemberProgress[]): void {
+  checkProgress(members: readonly MemberProgress[]): void {
     for (const { node, matchIndex, nextIndex } of members) {
       if (nextIndex <= matchIndex)
         throw new Error(`next index ${nextIndex} of node ${node} is not above its match index`);

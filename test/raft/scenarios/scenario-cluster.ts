@@ -5,7 +5,13 @@ import type { Message } from "../../../src/raft/message.ts";
 import type { Persist, Ready } from "../../../src/raft/ready.ts";
 import { defaultRaftLimits, type RaftLimits } from "../../../src/raft/timing.ts";
 import { SafetyChecks } from "./safety-checks.ts";
-import { showConfiguration, showEntries, showId, showMessage, showPersist } from "./trace.ts";
+import {
+  formatConfiguration,
+  formatEntries,
+  formatId,
+  formatMessage,
+  formatPersist,
+} from "./trace.ts";
 
 export const timing = { tickMs: 1, heartbeatTicks: 1, electionTicks: 10 };
 
@@ -21,7 +27,7 @@ type ScenarioNode = {
   holdsWrites: boolean;
   holdsApplies: boolean;
   heldWrite: Ready | undefined;
-  handedOut: Entry[];
+  heldEntries: Entry[];
   /** The state machine: the texts applied so far, with their indexes. */
   applied: { readonly index: number; readonly text: string }[];
   shown: Shown;
@@ -130,7 +136,7 @@ export class ScenarioCluster {
 
   drop(filter: (envelope: Envelope) => boolean): void {
     for (const { from, to, message } of this.#take(filter)) {
-      this.note(`${from} -> ${to} lost: ${showMessage(message)}`);
+      this.note(`${from} -> ${to} lost: ${formatMessage(message)}`);
     }
   }
 
@@ -175,7 +181,7 @@ export class ScenarioCluster {
   /** Applies the held entries. */
   finishApplies(name: string): void {
     const node = this.#node(name);
-    for (const entry of node.handedOut.splice(0)) this.#apply(node, entry);
+    for (const entry of node.heldEntries.splice(0)) this.#apply(node, entry);
     this.#drain(node);
   }
 
@@ -184,7 +190,7 @@ export class ScenarioCluster {
     const node = this.#node(name);
     node.isUp = false;
     node.heldWrite = undefined;
-    node.handedOut = [];
+    node.heldEntries = [];
   }
 
   restart(name: string): void {
@@ -203,7 +209,7 @@ export class ScenarioCluster {
       throw new Error(`the configuration at ${index} was pruned`);
     storage.saveSnapshotNow({ index, term, configuration }, Buffer.from(state));
     storage.compactNow(index - keep);
-    const meta = `${showId({ index, term })} ${showConfiguration(configuration)}`;
+    const meta = `${formatId({ index, term })} ${formatConfiguration(configuration)}`;
     this.note(`${name} snapshot ${meta}, log from ${storage.firstIndex()}`);
   }
 
@@ -211,8 +217,8 @@ export class ScenarioCluster {
     const { storage } = this.#node(name);
     const range = { from: storage.firstIndex(), to: storage.lastIndex(), maxBytes: 1e9 };
     const meta = storage.snapshotMeta();
-    const snapshot = meta === undefined ? "" : ` snapshot=${showId(meta)}`;
-    this.note(`${name} disk${snapshot} ${showEntries(storage.entries(range))}`);
+    const snapshot = meta === undefined ? "" : ` snapshot=${formatId(meta)}`;
+    this.note(`${name} disk${snapshot} ${formatEntries(storage.entries(range))}`);
   }
 
   showStatus(name: string): void {
@@ -220,7 +226,7 @@ export class ScenarioCluster {
     const { term, role, leader, commitIndex, appliedIndex, lastIndex } = raft;
     const where = `last=${lastIndex} commit=${commitIndex} applied=${appliedIndex}`;
     this.note(`${name} ${role} term=${term} leader=${leader ?? "-"} ${where}`);
-    this.note(`  ${showConfiguration(raft.configuration)} state=[${texts(applied)}]`);
+    this.note(`  ${formatConfiguration(raft.configuration)} state=[${texts(applied)}]`);
     for (const { node, state, matchIndex, nextIndex, isPaused } of raft.progress() ?? []) {
       if (node === name) continue;
       const paused = isPaused ? " paused" : "";
@@ -262,7 +268,7 @@ export class ScenarioCluster {
       holdsWrites: false,
       holdsApplies: false,
       heldWrite: undefined,
-      handedOut: [],
+      heldEntries: [],
       applied: snapshot === undefined ? [] : JSON.parse(Buffer.from(snapshot.data).toString()),
       shown: { role: "", configuration: "", commitIndex: 0 },
     };
@@ -274,10 +280,10 @@ export class ScenarioCluster {
     const node = this.#nodes.get(to);
     const isCut = this.#isolated.has(from) || this.#isolated.has(to);
     if (node?.isUp !== true || isCut) {
-      this.note(`${from} -> ${to} lost: ${showMessage(message)}`);
+      this.note(`${from} -> ${to} lost: ${formatMessage(message)}`);
       return;
     }
-    this.note(`${to} <- ${from} ${showMessage(message)}`);
+    this.note(`${to} <- ${from} ${formatMessage(message)}`);
     node.raft.step(from, message);
     this.#drain(node);
   }
@@ -298,14 +304,14 @@ export class ScenarioCluster {
       this.#send({ from: id, to, message: { kind: "snapshot_request", term, ...snapshot } });
     }
     for (const { context, index } of ready.reads) this.note(`  read ${context} at ${index}`);
-    if (ready.apply.length > 0) this.note(`  apply ${showEntries(ready.apply)}`);
+    if (ready.apply.length > 0) this.note(`  apply ${formatEntries(ready.apply)}`);
     for (const entry of ready.apply) {
-      this.#checks.committed(entry);
-      if (node.holdsApplies) node.handedOut.push(entry);
+      this.#checks.checkApplied(entry);
+      if (node.holdsApplies) node.heldEntries.push(entry);
       else this.#apply(node, entry);
     }
     if (ready.persist === undefined) return;
-    this.note(`  write ${showPersist(ready.persist)}${node.holdsWrites ? " (held)" : ""}`);
+    this.note(`  write ${formatPersist(ready.persist)}${node.holdsWrites ? " (held)" : ""}`);
     node.heldWrite = ready;
     if (!node.holdsWrites) this.#finishWrite(node);
   }
@@ -314,7 +320,7 @@ export class ScenarioCluster {
     const { id, heldWrite } = node;
     if (heldWrite?.persist === undefined) throw new Error(`node ${id} has no write in flight`);
     node.heldWrite = undefined;
-    if (node.holdsWrites) this.note(`${id} synced ${showPersist(heldWrite.persist)}`);
+    if (node.holdsWrites) this.note(`${id} synced ${formatPersist(heldWrite.persist)}`);
     this.#save(node, heldWrite.persist);
     node.raft.markPersisted();
     this.#showChanges(node);
@@ -326,7 +332,7 @@ export class ScenarioCluster {
     if (snapshot !== undefined) {
       storage.saveSnapshotNow(snapshot.meta, snapshot.data);
       node.applied = JSON.parse(Buffer.from(snapshot.data).toString());
-      this.note(`  restore ${showId(snapshot.meta)} state=[${texts(node.applied)}]`);
+      this.note(`  restore ${formatId(snapshot.meta)} state=[${texts(node.applied)}]`);
     }
     storage.saveNow(hardState === undefined ? { entries } : { hardState, entries });
   }
@@ -337,19 +343,19 @@ export class ScenarioCluster {
   }
 
   #send(envelope: Envelope): void {
-    this.note(`  -> ${envelope.to} ${showMessage(envelope.message)}`);
+    this.note(`  -> ${envelope.to} ${formatMessage(envelope.message)}`);
     this.#waiting.push(envelope);
   }
 
   #showChanges(node: ScenarioNode): void {
     const { raft, id, shown } = node;
     const { role, term, leader, commitIndex } = raft;
-    if (role === "leader") this.#checks.leads(id, term);
-    this.#checks.progresses(raft.progress() ?? []);
+    if (role === "leader") this.#checks.checkLeader(id, term);
+    this.#checks.checkProgress(raft.progress() ?? []);
     const following = leader === undefined ? "no leader" : `leader ${leader}`;
     const now: Shown = {
       role: role === "follower" ? `follower term=${term}, ${following}` : `${role} term=${term}`,
-      configuration: showConfiguration(raft.configuration),
+      configuration: formatConfiguration(raft.configuration),
       commitIndex,
     };
     if (now.role !== shown.role) this.note(`  ${id} is ${now.role}`);

@@ -60,7 +60,7 @@ function parseCommand(line: string): Command {
 }
 
 /** Parses `(1,2,3)`. An absent option is an empty list. */
-export function listOf(text: string | undefined): readonly string[] {
+export function parseList(text: string | undefined): readonly string[] {
   const inner = (text ?? "").replace(/^\(|\)$/g, "");
   return inner === "" ? [] : inner.split(",");
 }

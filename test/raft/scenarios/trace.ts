@@ -7,12 +7,12 @@ import type { Persist } from "../../../src/raft/ready.ts";
 
 const longestText = 16;
 
-export function showId({ index, term }: EntryId): string {
+export function formatId({ index, term }: EntryId): string {
   return `${index}@${term}`;
 }
 
 /** `1,2,3`, with `|1,2` for the outgoing half, `+4` for learners and `>2` for future learners. */
-export function showConfiguration({
+export function formatConfiguration({
   voters,
   votersOutgoing,
   learners,
@@ -24,48 +24,48 @@ export function showConfiguration({
   return `{${voters.join(",")}${outgoing}${added}${demoted}}`;
 }
 
-export function showEntry(entry: Entry): string {
-  if (entry.kind === "empty") return `${showId(entry)} empty`;
+export function formatEntry(entry: Entry): string {
+  if (entry.kind === "empty") return `${formatId(entry)} empty`;
   if (entry.kind === "configuration") {
-    return `${showId(entry)} ${showConfiguration(decodeConfiguration(entry.data))}`;
+    return `${formatId(entry)} ${formatConfiguration(decodeConfiguration(entry.data))}`;
   }
   const text = Buffer.from(entry.data).toString();
   const isLong = text.length > longestText;
   const shown = isLong ? `${text.slice(0, 1)}...(${text.length} bytes)` : text;
-  return `${showId(entry)} ${shown}`;
+  return `${formatId(entry)} ${shown}`;
 }
 
-export function showEntries(entries: readonly Entry[]): string {
-  return `[${entries.map(showEntry).join(", ")}]`;
+export function formatEntries(entries: readonly Entry[]): string {
+  return `[${entries.map(formatEntry).join(", ")}]`;
 }
 
-export function showMessage(message: Message): string {
-  return `${message.kind} term=${message.term} ${showBody(message)}`.trimEnd();
+export function formatMessage(message: Message): string {
+  return `${message.kind} term=${message.term} ${formatBody(message)}`.trimEnd();
 }
 
-function showBody(message: Message): string {
+function formatBody(message: Message): string {
   switch (message.kind) {
     case "pre_vote_request":
-      return `last=${showId(message.lastEntry)}`;
+      return `last=${formatId(message.lastEntry)}`;
     case "vote_request":
-      return `last=${showId(message.lastEntry)}${message.isTransfer ? " transfer" : ""}`;
+      return `last=${formatId(message.lastEntry)}${message.isTransfer ? " transfer" : ""}`;
     case "pre_vote_response":
     case "vote_response":
       return message.isGranted ? "granted" : "refused";
     case "append_request": {
       const { previous, entries, commitIndex } = message;
-      return `after=${showId(previous)} ${showEntries(entries)} commit=${commitIndex}`;
+      return `after=${formatId(previous)} ${formatEntries(entries)} commit=${commitIndex}`;
     }
     case "append_accepted":
       return `match=${message.matchIndex}`;
     case "append_rejected":
-      return `rejected=${message.rejectedIndex} hint=${showId(message.hint)}`;
+      return `rejected=${message.rejectedIndex} hint=${formatId(message.hint)}`;
     case "heartbeat":
-      return `commit=${message.commitIndex}${showContext(message.readContext)}`;
+      return `commit=${message.commitIndex}${formatContext(message.readContext)}`;
     case "heartbeat_response":
-      return showContext(message.readContext).trimStart();
+      return formatContext(message.readContext).trimStart();
     case "snapshot_request":
-      return `at=${showId(message.meta)} ${showConfiguration(message.meta.configuration)}`;
+      return `at=${formatId(message.meta)} ${formatConfiguration(message.meta.configuration)}`;
     case "timeout_now":
       return "";
     default:
@@ -73,18 +73,18 @@ function showBody(message: Message): string {
   }
 }
 
-function showContext(context: number): string {
+function formatContext(context: number): string {
   return context === 0 ? "" : ` read=${context}`;
 }
 
-export function showPersist({ snapshot, hardState, entries }: Persist): string {
+export function formatPersist({ snapshot, hardState, entries }: Persist): string {
   const parts: string[] = [];
-  if (snapshot !== undefined) parts.push(`snapshot=${showId(snapshot.meta)}`);
-  if (hardState !== undefined) parts.push(showHardState(hardState));
-  if (entries.length > 0) parts.push(showEntries(entries));
+  if (snapshot !== undefined) parts.push(`snapshot=${formatId(snapshot.meta)}`);
+  if (hardState !== undefined) parts.push(formatHardState(hardState));
+  if (entries.length > 0) parts.push(formatEntries(entries));
   return parts.join(" ");
 }
 
-function showHardState({ term, vote, commitIndex }: HardState): string {
+function formatHardState({ term, vote, commitIndex }: HardState): string {
   return `term=${term} vote=${vote ?? "-"} commit=${commitIndex}`;
 }

@@ -18,17 +18,17 @@ import {
 import { explainService } from "../../../src/scheduler/explain/why.ts";
 import {
   draining,
-  everywhere,
   GiB,
+  globalMode,
   hostPort,
   lost,
   type Nodes,
   now,
-  planOf,
-  Scene,
+  PlanFixture,
+  planOnce,
+  planSteps,
   type ServiceSketch,
   sized,
-  stepsOf,
   suspect,
 } from "../scene.ts";
 import { web } from "../world.ts";
@@ -37,9 +37,9 @@ const replica = { service: web, slot: 2 };
 const needing = (cpuMillis: number, memoryBytes: number): ServiceSketch => ({
   template: { reservations: { cpuMillis, memoryBytes } },
 });
-const refusalsOf = (scene: Scene) => explainService(scene, web)?.pending[0]?.nodes ?? [];
-const verdictsOf = (scene: Scene) =>
-  explainService(scene, web)?.nodes.map(
+const refusalsOf = (fixture: PlanFixture) => explainService(fixture, web)?.pending[0]?.nodes ?? [];
+const verdictsOf = (fixture: PlanFixture) =>
+  explainService(fixture, web)?.nodes.map(
     ({ fits, message }) => `${fits ? "yes" : "no"}: ${message}`,
   );
 
@@ -133,61 +133,64 @@ t.test("nodes with the same refusal are grouped and sorted by name", async (t) =
 });
 
 t.test("the remedy names the smallest shortfall, counting a core as 4 GiB", async (t) => {
-  const helpOf = (gib: number) =>
+  const remedyFor = (gib: number) =>
     suggestPlacementRemedy([
       refusal("n0", "draining"),
       refusal("n1", "insufficient_cpu", { missing: { cpuMillis: 500 } }),
       refusal("n2", "insufficient_memory", { missing: { memoryBytes: gib * GiB } }),
     ]);
-  t.equal(helpOf(1.9), "freeing 1.9 GiB on n2, or adding a node that fits");
-  t.equal(helpOf(2.1), "freeing 0.5 CPUs on n1, or adding a node that fits");
+  t.equal(remedyFor(1.9), "freeing 1.9 GiB on n2, or adding a node that fits");
+  t.equal(remedyFor(2.1), "freeing 0.5 CPUs on n1, or adding a node that fits");
   t.equal(suggestPlacementRemedy([refusal("n1", "draining")]), "adding a node that fits");
 });
 
 t.test("if all nodes are too small, the remedy gives the size needed", async (t) => {
-  const helpOf = (cpuMillis: number, gib: number, more: Nodes = {}) =>
+  const remedyFor = (cpuMillis: number, gib: number, more: Nodes = {}) =>
     suggestPlacementRemedy(
       refusalsOf(
-        new Scene(
+        new PlanFixture(
           needing(cpuMillis, gib * GiB),
           {},
           { n1: sized(2_000), n2: sized(4_000, GiB), ...more },
         ),
       ),
     );
-  t.equal(helpOf(4_000, 8), "a node with 4 CPUs and 8 GiB of memory; none has both");
-  t.equal(helpOf(5_000, 9), "a node with 5 CPUs and 9 GiB of memory; the largest has 4 and 8 GiB");
+  t.equal(remedyFor(4_000, 8), "a node with 4 CPUs and 8 GiB of memory; none has both");
   t.equal(
-    helpOf(1_000, 9, { n3: draining }),
+    remedyFor(5_000, 9),
+    "a node with 5 CPUs and 9 GiB of memory; the largest has 4 and 8 GiB",
+  );
+  t.equal(
+    remedyFor(1_000, 9, { n3: draining }),
     "a node with 9 GiB of memory; the largest eligible one has 8 GiB",
   );
 });
 
 t.test("for a task pinned by its data, the remedy is about that node only", async (t) => {
-  const helpOf = (...home: PlacementRefusal[]) =>
-    suggestPlacementRemedy([refusal("n1", "volume_elsewhere"), ...home]);
+  const remedyFor = (...dataNode: PlacementRefusal[]) =>
+    suggestPlacementRemedy([refusal("n1", "volume_elsewhere"), ...dataNode]);
   const capacity = { cpuMillis: 1_000, memoryBytes: GiB };
-  t.strictSame([helpOf(), helpOf(refusal("n2", "constraint"))], ["", ""]);
-  t.equal(helpOf(refusal("n2", "not_alive")), "bringing back n2, which has the data");
-  t.equal(helpOf(refusal("n2", "draining")), "resuming n2, which has the data");
+  t.strictSame([remedyFor(), remedyFor(refusal("n2", "constraint"))], ["", ""]);
+  t.equal(remedyFor(refusal("n2", "not_alive")), "bringing back n2, which has the data");
+  t.equal(remedyFor(refusal("n2", "draining")), "resuming n2, which has the data");
   t.equal(
-    helpOf(refusal("n2", "insufficient_cpu", { missing: { cpuMillis: 1_000 } })),
+    remedyFor(refusal("n2", "insufficient_cpu", { missing: { cpuMillis: 1_000 } })),
     "freeing 1 CPU on n2",
   );
   t.equal(
-    helpOf(refusal("n2", "insufficient_cpu", { tooSmall: { needs: capacity, capacity } })),
+    remedyFor(refusal("n2", "insufficient_cpu", { tooSmall: { needs: capacity, capacity } })),
     "reserving no more than n2 has, where the data is: 1 CPU and 1 GiB",
   );
 });
 
 t.test("a task may reserve a whole node, and its shortfall is what others hold", async (t) => {
   const whole = needing(4_000, 8 * GiB);
-  t.strictSame(stepsOf(whole), ["start web.1 r1 on n1"]);
-  const scene = new Scene(whole, {
+  t.strictSame(planSteps(whole), ["start web.1 r1 on n1"]);
+  const fixture = new PlanFixture(whole, {
     a: { of: "db", held: { cpuMillis: 500 } },
     b: { of: "db", on: "n2", held: { memoryBytes: GiB } },
   });
-  t.strictSame(refusalsOf(scene), [
+  t.strictSame(refusalsOf(fixture), [
     refusal("n1", "insufficient_cpu", {
       message: "4 CPUs needed, 3.5 of 4 free",
       missing: { cpuMillis: 500 },
@@ -209,7 +212,7 @@ t.test("explainService says for each node whether one more task fits", async (t)
     n7: { status: "left", sinceMs: now - 20_000 },
     n8: { ...suspect, sinceMs: now - 1_000 },
   } as const;
-  t.strictSame(verdictsOf(new Scene(everywhere, { a: {}, b: { on: "n2" } }, nodes)), [
+  t.strictSame(verdictsOf(new PlanFixture(globalMode, { a: {}, b: { on: "n2" } }, nodes)), [
     "no: it already runs its one task",
     "no: the node failed 2 s ago, and its tasks will be replaced in 3 s",
     "no: the node failed 5 s ago",
@@ -219,64 +222,64 @@ t.test("explainService says for each node whether one more task fits", async (t)
     "no: the node left 20 s ago",
     "no: the node has been suspect for 1 s",
   ]);
-  t.strictSame(explainService(new Scene(), web)?.pending, []);
-  t.equal(explainService(new Scene(), serviceKey("shop", "none")), undefined);
+  t.strictSame(explainService(new PlanFixture(), web)?.pending, []);
+  t.equal(explainService(new PlanFixture(), serviceKey("shop", "none")), undefined);
 });
 
 t.test("a node that is still joining is not reported as failed", async (t) => {
-  const scene = new Scene(everywhere, { a: {} });
-  (scene.observations.members as Map<NodeId, Member>).delete(nodeId("n2"));
-  t.equal(verdictsOf(scene)?.[1], "no: the node has not been seen yet");
+  const fixture = new PlanFixture(globalMode, { a: {} });
+  (fixture.observations.members as Map<NodeId, Member>).delete(nodeId("n2"));
+  t.equal(verdictsOf(fixture)?.[1], "no: the node has not been seen yet");
 });
 
 t.test("one more task would follow the volume of the next slot", async (t) => {
-  for (const [home, told] of [
+  for (const [dataNode, expected] of [
     ["n2", "n2"],
     ["n3", "n3 (failed)"],
     ["n9", "n9"],
   ] as const) {
-    const scene = new Scene(
+    const fixture = new PlanFixture(
       { template: { mounts: [{ kind: "volume", source: "data", target: "/d", readOnly: false }] } },
       { a: {} },
       { n3: lost },
     );
-    scene.state = { ...scene.state, volumeHomes: new Map([["data#2", nodeId(home)]]) };
-    t.equal(verdictsOf(scene)?.[0], `no: the data of volume data is on ${told}`);
+    fixture.state = { ...fixture.state, volumeHomes: new Map([["data#2", nodeId(dataNode)]]) };
+    t.equal(verdictsOf(fixture)?.[0], `no: the data of volume data is on ${expected}`);
   }
 });
 
 t.test("a port published on every node cannot be a host port, at any priority", async (t) => {
-  const scene = new Scene(
+  const fixture = new PlanFixture(
     { template: hostPort, placement: { constraints: [], priority: 1 } },
     {},
     { n2: draining },
-  ).beside("db", {
+  ).withService("db", {
     replicas: 0,
     ports: [{ target: 1, published: 8080, protocol: "tcp", mode: "ingress", appProtocol: "auto" }],
   });
-  t.strictSame(scene.plan().pending, [
+  t.strictSame(fixture.plan().pending, [
     "shop/web.1 is pending: n1: port 8080/tcp is published on every node by shop/db; n2: the node is draining.",
   ]);
 });
 
 t.test("a new task records why its node was chosen, and the runner-up", async (t) => {
-  const whyOf = (...sketches: Parameters<typeof planOf>) =>
-    planOf(...sketches).command?.create[0]?.placement;
+  const placementFor = (...sketches: Parameters<typeof planOnce>) =>
+    planOnce(...sketches).command?.create[0]?.placement;
   const empty = (name: string, gib: number) =>
     `${name} had 0 of this service staying, 0 tasks in total, 4 CPUs and ${gib} GiB unreserved`;
   const nodesOf = (...gibs: number[]) =>
     Object.fromEntries(gibs.map((gib, i) => [`n${i + 1}`, sized(4_000, gib * GiB)]));
   t.equal(
-    whyOf({}, {}, nodesOf(8, 2, 4, 4, 1)),
+    placementFor({}, {}, nodesOf(8, 2, 4, 4, 1)),
     `${empty("n1", 8)}; next best: ${empty("n3", 4)}. 5 of 5 nodes could take it.`,
   );
   t.equal(
-    whyOf({}, {}, { ...nodesOf(2, 8), n3: draining }),
+    placementFor({}, {}, { ...nodesOf(2, 8), n3: draining }),
     `${empty("n2", 8)}; next best: ${empty("n1", 2)}. 2 of 3 nodes could take it.`,
   );
   t.equal(
-    whyOf({ ...needing(500, GiB), replicas: 2 }, { a: {} }, { n2: draining }),
+    placementFor({ ...needing(500, GiB), replicas: 2 }, { a: {} }, { n2: draining }),
     "n1 had 1 of this service staying, 1 task in total, 3.5 CPUs and 7 GiB unreserved. No other node could take it.",
   );
-  t.equal(whyOf(everywhere), "Every node that meets the constraints runs one task.");
+  t.equal(placementFor(globalMode), "Every node that meets the constraints runs one task.");
 });

@@ -7,21 +7,21 @@ import {
 } from "../../../src/scheduler/explain/what-if.ts";
 import {
   draining,
-  everywhere,
   failedAgo,
   fenced,
   GiB,
+  globalMode,
   gone,
   type NodeSketch,
   now,
-  Scene,
+  PlanFixture,
   stopFirst,
   suspect,
 } from "../scene.ts";
 import { web } from "../world.ts";
 
-function play(scene: Scene, supposition: Partial<WhatIfScenario> = {}) {
-  const result = whatIf(scene, { commands: [], kill: [], addNodes: [], ...supposition });
+function simulate(fixture: PlanFixture, scenario: Partial<WhatIfScenario> = {}) {
+  const result = whatIf(fixture, { commands: [], kill: [], addNodes: [], ...scenario });
   if (result.kind === "rejected") throw new Error(result.message);
   return {
     ...result,
@@ -33,21 +33,25 @@ function play(scene: Scene, supposition: Partial<WhatIfScenario> = {}) {
 
 t.test("whatIf assumes that a failed node stays down and a suspect one is healthy", async (t) => {
   const tasksOf = (n1: NodeSketch) =>
-    play(
-      new Scene({ replicas: 2 }, { a: {} }, { n1: { ...n1, sinceMs: now }, n3: { report: null } }),
+    simulate(
+      new PlanFixture(
+        { replicas: 2 },
+        { a: {} },
+        { n1: { ...n1, sinceMs: now }, n3: { report: null } },
+      ),
     ).tasks;
   for (const status of ["failed", "left"] as const)
     t.strictSame(tasksOf({ status }), ["supposed-1 on n2", "supposed-2 on n2"]);
-  t.strictSame(play(new Scene({}, {}, { n1: suspect })).tasks, ["supposed-1 on n1"]);
+  t.strictSame(simulate(new PlanFixture({}, {}, { n1: suspect })).tasks, ["supposed-1 on n1"]);
 });
 
 t.test("whatIf waits for no lease, backoff or dependency", async (t) => {
   const moved = ["supposed-1 on n2"];
-  t.strictSame(play(new Scene(fenced, { a: {} }), { kill: [nodeId("n1")] }).tasks, moved);
-  t.strictSame(play(new Scene({}, { a: failedAgo(0) })).tasks, moved);
+  t.strictSame(simulate(new PlanFixture(fenced, { a: {} }), { kill: [nodeId("n1")] }).tasks, moved);
+  t.strictSame(simulate(new PlanFixture({}, { a: failedAgo(0) })).tasks, moved);
   t.strictSame(
-    play(
-      new Scene({
+    simulate(
+      new PlanFixture({
         dependsOn: [{ service: "db", condition: "started", isRequired: true, restart: false }],
       }),
     ).tasks,
@@ -56,15 +60,15 @@ t.test("whatIf waits for no lease, backoff or dependency", async (t) => {
 });
 
 t.test("whatIf simulates an update to its end", async (t) => {
-  const { tasks, isComplete } = play(new Scene({ ...stopFirst, revision: 2 }, { a: {} }));
+  const { tasks, isComplete } = simulate(new PlanFixture({ ...stopFirst, revision: 2 }, { a: {} }));
   t.strictSame([tasks, isComplete], [["supposed-1 on n1"], true]);
 });
 
 t.test("whatIf triggers no schedule, and keeps terminated tasks terminated", async (t) => {
   const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const;
   t.strictSame(
-    play(
-      new Scene({
+    simulate(
+      new PlanFixture({
         mode,
         schedule: { cron: "* * * * *", timezone: "UTC", overlap: "forbid", isSuspended: false },
       }),
@@ -73,8 +77,9 @@ t.test("whatIf triggers no schedule, and keeps terminated tasks terminated", asy
   );
   const outcomes = (["completed", "failed", "starting"] as const).map(
     (phase) =>
-      play(new Scene({ mode }, { a: { run: 1, status: { phase } } })).state.tasks.get(taskId("a"))
-        ?.result?.outcome,
+      simulate(new PlanFixture({ mode }, { a: { run: 1, status: { phase } } })).state.tasks.get(
+        taskId("a"),
+      )?.result?.outcome,
   );
   t.strictSame(outcomes, ["succeeded", "failed", undefined]);
 });
@@ -86,15 +91,15 @@ t.test("added nodes get the platform of existing ones, or else linux/amd64", asy
     ["amd64", null],
   ] as const) {
     const node = { ...draining, report };
-    const scene = new Scene(
+    const fixture = new PlanFixture(
       {
-        ...everywhere,
+        ...globalMode,
         placement: { constraints: [{ key: "node.platform.arch", operator: "==", value }] },
       },
       {},
       { n1: node, n2: node },
     );
-    t.strictSame(play(scene, { addNodes: [capacity, capacity] }).tasks, [
+    t.strictSame(simulate(fixture, { addNodes: [capacity, capacity] }).tasks, [
       "supposed-1 on new-1",
       "supposed-2 on new-2",
     ]);
@@ -102,10 +107,10 @@ t.test("added nodes get the platform of existing ones, or else linux/amd64", asy
 });
 
 t.test("compareOutcome compares the desired tasks slot by slot", async (t) => {
-  const before = new Scene({}, { a: {}, b: { slot: 2 }, c: { slot: 3 } }).beside("same");
+  const before = new PlanFixture({}, { a: {}, b: { slot: 2 }, c: { slot: 3 } }).withService("same");
   const ended = { slot: 4, result: { outcome: "failed", message: "", atMs: 0 } } as const;
-  for (const mode of [everywhere.mode, { kind: "global-job", retries: 0 }] as const) {
-    const after = new Scene(
+  for (const mode of [globalMode.mode, { kind: "global-job", retries: 0 }] as const) {
+    const after = new PlanFixture(
       {},
       {
         a: {},
@@ -115,7 +120,7 @@ t.test("compareOutcome compares the desired tasks slot by slot", async (t) => {
         x: { of: "all" },
         y: { of: "all", on: "n2" },
       },
-    ).beside("all", { mode });
+    ).withService("all", { mode });
     t.strictSame(compareOutcome(before.state, after.state), [
       {
         service: "shop/all",

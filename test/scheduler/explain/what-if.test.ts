@@ -13,7 +13,7 @@ import {
 import { explainService } from "../../../src/scheduler/explain/why.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { World, web } from "../world.ts";
+import { FakeCluster, web } from "../world.ts";
 
 const nothing: WhatIfScenario = { commands: [], kill: [], addNodes: [] };
 const GiB = 2 ** 30;
@@ -26,53 +26,59 @@ function reserving(cpuMillis: number) {
   return template({ reservations: { cpuMillis } });
 }
 
-function suppose(world: World, supposition: Partial<WhatIfScenario>) {
-  const { state, observations, now } = world;
-  const result = whatIf({ state, observations, now }, { ...nothing, ...supposition });
+function simulate(cluster: FakeCluster, scenario: Partial<WhatIfScenario>) {
+  const { state, observations, now } = cluster;
+  const result = whatIf({ state, observations, now }, { ...nothing, ...scenario });
   if (result.kind === "rejected") throw new Error(result.message);
   const pending = [...result.explanations.values()].flat().map(({ message }) => message);
   return { ...result, pending, changes: compareOutcome(state, result.state) };
 }
 
 t.test("what if nothing happens: nothing changes, and the state is not touched", async (t) => {
-  const world = new World(["n1", "n2"]);
-  world.put({ mode: replicas(4) });
-  world.run(3_000);
-  const before = JSON.stringify([...world.state.tasks]);
-  const { changes, isComplete } = suppose(world, {});
+  const cluster = new FakeCluster(["n1", "n2"]);
+  cluster.put({ mode: replicas(4) });
+  cluster.run(3_000);
+  const before = JSON.stringify([...cluster.state.tasks]);
+  const { changes, isComplete } = simulate(cluster, {});
   t.strictSame(changes, []);
   t.ok(isComplete);
-  t.equal(JSON.stringify([...world.state.tasks]), before);
+  t.equal(JSON.stringify([...cluster.state.tasks]), before);
 });
 
 t.test("what if a node dies: its tasks move, or wait with their reasons", async (t) => {
-  const world = new World(["n1", "n2", "n3"], {
+  const cluster = new FakeCluster(["n1", "n2", "n3"], {
     capacity: { cpuMillis: 1_000, memoryBytes: GiB },
   });
   const mounts = [{ kind: "volume" as const, source: "db", target: "/d", readOnly: false }];
-  world.put({ name: "db", mode: replicas(1), template: template({ mounts }) });
-  world.put({ mode: replicas(3), template: reserving(400) });
-  world.run(3_000);
+  cluster.put({ name: "db", mode: replicas(1), template: template({ mounts }) });
+  cluster.put({ mode: replicas(3), template: reserving(400) });
+  cluster.run(3_000);
   const db = serviceKey("shop", "db");
-  const home = world.running(db)[0]?.nodeId ?? nodeId("");
-  const { changes, pending, explanations } = suppose(world, { kill: [home] });
-  const of = (key: string) => changes.find(({ service }) => service === key);
-  matchWhole(t, of(web), { before: 3, after: 3, moves: [{ from: home }] });
-  t.not(of(web)?.moves[0]?.to, home);
-  matchWhole(t, of(db), { before: 1, after: 0, moves: [{ slot: 1, from: home, to: undefined }] });
-  t.match(pending.join("\n"), `the data of volume db is on ${home} (failed)`);
+  const dataNode = cluster.running(db)[0]?.nodeId ?? nodeId("");
+  const { changes, pending, explanations } = simulate(cluster, { kill: [dataNode] });
+  const changeFor = (key: string) => changes.find(({ service }) => service === key);
+  matchWhole(t, changeFor(web), { before: 3, after: 3, moves: [{ from: dataNode }] });
+  t.not(changeFor(web)?.moves[0]?.to, dataNode);
+  matchWhole(t, changeFor(db), {
+    before: 1,
+    after: 0,
+    moves: [{ slot: 1, from: dataNode, to: undefined }],
+  });
+  t.match(pending.join("\n"), `the data of volume db is on ${dataNode} (failed)`);
   const refusals = explanations.get(db)?.[0]?.nodes ?? [];
-  const own = refusals.find(({ nodeId }) => nodeId === home);
+  const own = refusals.find(({ nodeId }) => nodeId === dataNode);
   t.equal(own?.message, "the node has failed", "a simulated failure has no age");
-  t.equal(suggestPlacementRemedy(refusals), `bringing back ${home}, which has the data`);
+  t.equal(suggestPlacementRemedy(refusals), `bringing back ${dataNode}, which has the data`);
 });
 
 t.test("what if a node dies and the others are full: its tasks are lost", async (t) => {
-  const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
-  world.put({ mode: replicas(4), template: reserving(500) });
-  world.put({ name: "agent", mode: { kind: "global" } });
-  world.run(3_000);
-  const { changes, pending } = suppose(world, { kill: [nodeId("n2")] });
+  const cluster = new FakeCluster(["n1", "n2"], {
+    capacity: { cpuMillis: 1_000, memoryBytes: GiB },
+  });
+  cluster.put({ mode: replicas(4), template: reserving(500) });
+  cluster.put({ name: "agent", mode: { kind: "global" } });
+  cluster.run(3_000);
+  const { changes, pending } = simulate(cluster, { kill: [nodeId("n2")] });
   const lost = { from: "n2", to: undefined };
   matchWhole(t, changes, [
     { service: "shop/agent", before: 2, after: 1, moves: [lost] },
@@ -82,70 +88,72 @@ t.test("what if a node dies and the others are full: its tasks are lost", async 
 });
 
 t.test("the prediction matches what the scheduler then does", async (t) => {
-  const world = new World(["n1", "n2", "n3", "n4"]);
-  world.put({ mode: replicas(7) });
-  world.run(3_000);
-  const { state } = suppose(world, { kill: [nodeId("n2")] });
-  const supposed = [...state.tasks.values()]
+  const cluster = new FakeCluster(["n1", "n2", "n3", "n4"]);
+  cluster.put({ mode: replicas(7) });
+  cluster.run(3_000);
+  const { state } = simulate(cluster, { kill: [nodeId("n2")] });
+  const predicted = [...state.tasks.values()]
     .filter(({ desired }) => desired === "running")
     .map((task) => `${task.slot} ${task.nodeId}`);
-  world.setMember("n2", "failed");
-  world.run(20_000);
+  cluster.setMember("n2", "failed");
+  cluster.run(20_000);
   t.strictSame(
-    world
+    cluster
       .running()
       .map((task) => `${task.slot} ${task.nodeId}`)
       .sort(),
-    supposed.sort(),
+    predicted.sort(),
   );
 });
 
 t.test("what if a node is added: pending tasks are placed on it", async (t) => {
-  const world = new World(["n1"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
-  world.put({ mode: replicas(3), template: reserving(1_000) });
-  world.run(3_000);
-  const one = suppose(world, { addNodes: [{ cpuMillis: 1_000, memoryBytes: GiB }] });
+  const cluster = new FakeCluster(["n1"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
+  cluster.put({ mode: replicas(3), template: reserving(1_000) });
+  cluster.run(3_000);
+  const one = simulate(cluster, { addNodes: [{ cpuMillis: 1_000, memoryBytes: GiB }] });
   matchWhole(t, one.changes, [{ before: 1, after: 2, moves: [{ from: undefined, to: "new-1" }] }]);
   t.equal(one.pending.length, 1);
-  const big = suppose(world, { addNodes: [{ cpuMillis: 4_000, memoryBytes: GiB }] });
+  const big = simulate(cluster, { addNodes: [{ cpuMillis: 4_000, memoryBytes: GiB }] });
   t.strictSame(big.pending, []);
 });
 
 t.test("what if a service is scaled or changed: the whole rollout is simulated", async (t) => {
-  const world = new World(["n1", "n2"], { capacity: { cpuMillis: 1_000, memoryBytes: GiB } });
-  world.put({ mode: replicas(2), template: reserving(100) });
-  world.run(3_000);
-  const scale = { kind: "scale_service", service: web, nowMs: world.now } as const;
-  const scaled = suppose(world, { commands: [{ ...scale, replicas: 30 }] });
+  const cluster = new FakeCluster(["n1", "n2"], {
+    capacity: { cpuMillis: 1_000, memoryBytes: GiB },
+  });
+  cluster.put({ mode: replicas(2), template: reserving(100) });
+  cluster.run(3_000);
+  const scale = { kind: "scale_service", service: web, nowMs: cluster.now } as const;
+  const scaled = simulate(cluster, { commands: [{ ...scale, replicas: 30 }] });
   matchWhole(t, scaled.changes, [{ before: 2, after: 20 }]);
   t.equal(scaled.pending.length, 10);
   const spec = serviceSpec({
     mode: replicas(2),
     template: { ...reserving(100), image: "web:2" },
   });
-  const rolled = suppose(world, {
-    commands: [{ kind: "put_services", specs: [spec], nowMs: world.now }],
+  const rolled = simulate(cluster, {
+    commands: [{ kind: "put_services", specs: [spec], nowMs: cluster.now }],
   });
   t.ok(rolled.isComplete);
   t.equal(rolled.changes[0]?.moves.length, 2);
   t.ok([...rolled.state.tasks.values()].every((task) => task.revision === 2));
-  const wrong = whatIf(
-    { state: world.state, observations: world.observations, now: world.now },
+  const invalid = whatIf(
+    { state: cluster.state, observations: cluster.observations, now: cluster.now },
     { ...nothing, commands: [{ ...scale, service: serviceKey("shop", "missing"), replicas: 1 }] },
   );
-  t.match(wrong, { kind: "rejected", message: "Service shop/missing not found. See: skein ls" });
+  t.match(invalid, { kind: "rejected", message: "Service shop/missing not found. See: skein ls" });
 });
 
 t.test("why: lists each node's verdict and a remedy", async (t) => {
-  const world = new World(["n1", "n2", "n3"], {
+  const cluster = new FakeCluster(["n1", "n2", "n3"], {
     capacity: { cpuMillis: 1_000, memoryBytes: GiB },
   });
-  world.put({ mode: replicas(3), template: reserving(700) });
-  world.run(3_000);
-  world.drain("n3");
-  world.scale(4);
-  world.run(3_000);
-  const { state, observations, now } = world;
+  cluster.put({ mode: replicas(3), template: reserving(700) });
+  cluster.run(3_000);
+  cluster.drain("n3");
+  cluster.scale(4);
+  cluster.run(3_000);
+  const { state, observations, now } = cluster;
   const explained = explainService({ state, observations, now }, web);
   matchWhole(t, explained?.nodes, [
     { nodeName: "n1", fits: false, message: "0.7 CPUs needed, 0.3 of 1 free" },
@@ -161,11 +169,13 @@ t.test("why: lists each node's verdict and a remedy", async (t) => {
 });
 
 t.test("why: suggests a larger node if freeing resources cannot help", async (t) => {
-  const world = new World(["n1", "n2"], { capacity: { cpuMillis: 2_000, memoryBytes: 4 * GiB } });
+  const cluster = new FakeCluster(["n1", "n2"], {
+    capacity: { cpuMillis: 2_000, memoryBytes: 4 * GiB },
+  });
   const advice = (reservations: { cpuMillis?: number; memoryBytes?: number }) => {
-    world.put({ mode: replicas(1), template: template({ reservations }) });
-    world.run(3_000);
-    const { state, observations, now } = world;
+    cluster.put({ mode: replicas(1), template: template({ reservations }) });
+    cluster.run(3_000);
+    const { state, observations, now } = cluster;
     const explained = explainService({ state, observations, now }, web);
     return suggestPlacementRemedy(explained?.pending[0]?.nodes ?? []);
   };
@@ -178,7 +188,7 @@ t.test("why: suggests a larger node if freeing resources cannot help", async (t)
     advice({ cpuMillis: 3_000, memoryBytes: 8 * GiB }),
     "a node with 3 CPUs and 8 GiB of memory; the largest has 2 and 4 GiB",
   );
-  world.drain("n2");
+  cluster.drain("n2");
   t.equal(advice({ cpuMillis: 64_000 }), "a node with 64 CPUs; the largest eligible one has 2");
 });
 
@@ -204,10 +214,10 @@ t.test("why: only the node with the data can take a pinned task", async (t) => {
 });
 
 t.test("why: a task records its placement explanation and creation index", async (t) => {
-  const world = new World(["n1", "n2"]);
-  world.put({ mode: replicas(1) });
-  world.run(3_000);
-  const [task] = world.running();
+  const cluster = new FakeCluster(["n1", "n2"]);
+  cluster.put({ mode: replicas(1) });
+  cluster.run(3_000);
+  const [task] = cluster.running();
   t.equal(
     task?.placement,
     "n1 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved; next best: n2 had 0 of this service staying, 0 tasks in total, 4 CPUs and 8 GiB unreserved. 2 of 2 nodes could take it.",
@@ -217,13 +227,13 @@ t.test("why: a task records its placement explanation and creation index", async
 
 for (const how of [{ order: "stop-first" }, { delayMs: 600_000 }] as const) {
   t.test(`an update that waits is simulated to its end: ${JSON.stringify(how)}`, async (t) => {
-    const world = new World(["n1", "n2"]);
+    const cluster = new FakeCluster(["n1", "n2"]);
     const first = { mode: replicas(4), update: { ...serviceSpec().update, ...how } };
-    world.put(first);
-    world.run(3_000);
+    cluster.put(first);
+    cluster.run(3_000);
     const specs = [serviceSpec({ ...first, template: template({ image: "web:2" }) })];
-    const { state, isComplete } = suppose(world, {
-      commands: [{ kind: "put_services", specs, nowMs: world.now }],
+    const { state, isComplete } = simulate(cluster, {
+      commands: [{ kind: "put_services", specs, nowMs: cluster.now }],
     });
     t.ok(isComplete);
     t.strictSame(

@@ -2,7 +2,7 @@ import t from "tap";
 import { storageMinVersion } from "../../../src/model/state/fsm/rules.ts";
 import { ClockSkewCorrector } from "../../../src/scheduler/jobs/wall-times.ts";
 import { template } from "../../builders.ts";
-import { World, web } from "../world.ts";
+import { FakeCluster, web } from "../world.ts";
 
 const minuteMs = 60_000;
 const yearMs = 365 * 86_400_000;
@@ -10,28 +10,31 @@ const yearMs = 365 * 86_400_000;
 /** A job that is due every minute, after ten minutes with a correct clock. */
 function scheduled() {
   let aheadMs = 0;
-  const world = new World(["n1"], { behaviourOf: () => "completes", leaderAheadMs: () => aheadMs });
-  world.now = Date.parse("2026-01-01T10:00:30Z");
-  world.put({
+  const cluster = new FakeCluster(["n1"], {
+    behaviourOf: () => "completes",
+    leaderAheadMs: () => aheadMs,
+  });
+  cluster.now = Date.parse("2026-01-01T10:00:30Z");
+  cluster.put({
     mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 },
     schedule: { cron: "* * * * *", timezone: "UTC", overlap: "forbid", isSuspended: false },
     template: template({ restart: { condition: "none", delayMs: 0, windowMs: 0 } }),
   });
-  const last = () => world.state.services.get(web)?.runs?.at(-1)?.number ?? 0;
+  const last = () => cluster.state.services.get(web)?.runs?.at(-1)?.number ?? 0;
   const countRuns = (ms: number, errorMs = 0) => {
     const before = last();
     aheadMs = errorMs;
-    world.run(ms, undefined, 2_000);
+    cluster.run(ms, undefined, 2_000);
     return last() - before;
   };
   countRuns(10 * minuteMs);
-  return { world, countRuns };
+  return { cluster, countRuns };
 }
 
 t.test("a schedule continues after the leader's clock was a year ahead", async (t) => {
-  const { world, countRuns } = scheduled();
+  const { cluster, countRuns } = scheduled();
   countRuns(6_000, yearMs);
-  world.changeLeader();
+  cluster.changeLeader();
   t.equal(countRuns(10 * minuteMs), 10);
 });
 
@@ -46,28 +49,28 @@ t.test("a leader whose clock is behind repeats no recorded run", async (t) => {
 });
 
 t.test("a schedule continues after a node with a wrong clock resumed it", async (t) => {
-  const { world, countRuns } = scheduled();
+  const { cluster, countRuns } = scheduled();
   for (const isSuspended of [true, false])
-    world.submit({
+    cluster.submit({
       kind: "suspend_schedule",
       service: web,
       isSuspended,
-      nowMs: world.now + yearMs,
+      nowMs: cluster.now + yearMs,
     });
   t.equal(countRuns(10 * minuteMs), 10);
 });
 
 t.test("before cluster version 7, a due time far in the future is not rewound", async (t) => {
-  const { world, countRuns } = scheduled();
-  world.state = { ...world.state, rules: storageMinVersion - 1 };
+  const { cluster, countRuns } = scheduled();
+  cluster.state = { ...cluster.state, rules: storageMinVersion - 1 };
   countRuns(6_000, yearMs);
   t.equal(countRuns(2 * minuteMs), 0);
 });
 
 t.test("the planner sees no run or revision in the future", async (t) => {
-  const { world } = scheduled();
-  const wallMs = world.now - yearMs;
-  const { state } = new ClockSkewCorrector().correct(world, { wallMs, monotonicMs: 0 });
+  const { cluster } = scheduled();
+  const wallMs = cluster.now - yearMs;
+  const { state } = new ClockSkewCorrector().correct(cluster, { wallMs, monotonicMs: 0 });
   t.equal(state.services.get(web)?.runs?.at(-1)?.endedAtMs, wallMs);
   t.equal(state.services.get(web)?.revisions?.at(-1)?.atMs, wallMs);
 });

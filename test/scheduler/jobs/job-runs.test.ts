@@ -5,20 +5,20 @@ import { findUnmetDependency } from "../../../src/scheduler/dependencies.ts";
 import { notStartedReason } from "../../../src/scheduler/reasons.ts";
 import {
   draining,
-  everywhere,
+  globalMode,
   gone,
   lost,
-  many,
+  manyTasks,
   notOn,
   now,
-  planOf,
-  Scene,
+  PlanFixture,
+  planOnce,
+  planSteps,
   type ServiceSketch,
-  sick,
   starting,
-  stepsOf,
   suspect,
   type TaskSketch,
+  unhealthy,
   upFor,
 } from "../scene.ts";
 import { web } from "../world.ts";
@@ -37,7 +37,10 @@ function job({
   retries = 9,
   runs = [run(1)],
 } = {}): ServiceSketch {
-  return { mode: { kind: "replicated-job", completions, parallelism, retries }, agreed: { runs } };
+  return {
+    mode: { kind: "replicated-job", completions, parallelism, retries },
+    committed: { runs },
+  };
 }
 
 function failure(agoMs: number, more: Partial<NonNullable<TaskSketch["result"]>> = {}): TaskSketch {
@@ -50,29 +53,29 @@ function failure(agoMs: number, more: Partial<NonNullable<TaskSketch["result"]>>
 
 const working = { run: 1 };
 const done = failure(0, { outcome: "succeeded" });
-const onEvery = { ...job(), mode: { kind: "global-job", retries: 0 } } as const;
-const changesOf = (...sketches: Parameters<typeof planOf>) =>
-  planOf(...sketches).command?.runs?.map(({ change }) => change);
+const globalJob = { ...job(), mode: { kind: "global-job", retries: 0 } } as const;
+const planRunChanges = (...sketches: Parameters<typeof planOnce>) =>
+  planOnce(...sketches).command?.runs?.map(({ change }) => change);
 
 t.test("the retry backoff grows up to a minute, and is at least the restart delay", async (t) => {
   t.strictSame(
     [1, 3, 7].map(
       (count) =>
-        planOf(
+        planOnce(
           job(),
-          many(count, (n) => failure(100 * n)),
+          manyTasks(count, (n) => failure(100 * n)),
         ).wakesInMs,
     ),
     [900, 3_900, 59_900],
   );
   t.equal(
-    planOf(
+    planOnce(
       { ...job(), template: { restart: { condition: "none", delayMs: 7_000, windowMs: 0 } } },
       { a: failure(-500) },
     ).wakesInMs,
     7_000,
   );
-  const { steps, reasons } = planOf(job(), { a: failure(1_000) });
+  const { steps, reasons } = planOnce(job(), { a: failure(1_000) });
   t.strictSame(
     [steps, reasons],
     [["start web.1 r1 on n2"], ["Retry in run 1: attempt 1 failed on n1."]],
@@ -80,7 +83,7 @@ t.test("the retry backoff grows up to a minute, and is at least the restart dela
 });
 
 t.test("a slot that backs off or fits nowhere does not block the next", async (t) => {
-  const { steps, reasons, pending } = planOf(job({ completions: 3 }), { a: failure(0) });
+  const { steps, reasons, pending } = planOnce(job({ completions: 3 }), { a: failure(0) });
   t.strictSame(
     [steps, reasons, pending],
     [
@@ -89,14 +92,14 @@ t.test("a slot that backs off or fits nowhere does not block the next", async (t
       ["shop/web.1 has failed; a new task is tried in 1 s."],
     ],
   );
-  t.equal(planOf(job({ completions: 2 }), {}, { n1: draining, n2: draining }).pending.length, 2);
+  t.equal(planOnce(job({ completions: 2 }), {}, { n1: draining, n2: draining }).pending.length, 2);
 });
 
 t.test("an attempt avoids a node that could not start a task of its own run", async (t) => {
   const a = { ...gone, stopReason: notStartedReason("n1", undefined) };
-  t.equal(stepsOf(job(), { a: { ...a, run: 1 } })[0], "start web.1 r1 on n2");
+  t.equal(planSteps(job(), { a: { ...a, run: 1 } })[0], "start web.1 r1 on n2");
   t.equal(
-    stepsOf(job(), { a: { ...a, run: 2 }, b: { ...gone, run: 1 } })[0],
+    planSteps(job(), { a: { ...a, run: 2 }, b: { ...gone, run: 1 } })[0],
     "start web.1 r1 on n1",
   );
 });
@@ -113,19 +116,19 @@ t.test("a failed run records the slot and cause, and stops only its own tasks", 
     },
   ];
   t.strictSame(
-    changesOf(job({ retries: 1 }), { a: failure(9), b: failure(0, { message: "boom" }) }),
+    planRunChanges(job({ retries: 1 }), { a: failure(9), b: failure(0, { message: "boom" }) }),
     ended("task 1 failed 2 times: boom", 2),
   );
   t.strictSame(
-    changesOf(onEvery, { a: failure(0, { exitCode: 3 }) }),
+    planRunChanges(globalJob, { a: failure(0, { exitCode: 3 }) }),
     ended("the task of one node failed once: exit code 3", 1),
   );
   t.strictSame(
-    changesOf(job({ runs: [run(1, "active", { revision: 9 }), run(2, "failed")] })),
+    planRunChanges(job({ runs: [run(1, "active", { revision: 9 }), run(2, "failed")] })),
     ended("Revision 9 is not known any more.", 0),
   );
   t.strictSame(
-    stepsOf(job({ completions: 2, retries: 0, runs: [run(1), run(2)] }), {
+    planSteps(job({ completions: 2, retries: 0, runs: [run(1), run(2)] }), {
       a: failure(0),
       b: { run: 1, slot: 2 },
       c: { run: 2 },
@@ -136,24 +139,24 @@ t.test("a failed run records the slot and cause, and stops only its own tasks", 
 
 t.test("of two duplicate attempts, the longer-running one is kept", async (t) => {
   for (const behind of [upFor(1), starting, { status: null }, { createdAtMs: 5 }]) {
-    t.strictSame(stepsOf(job(), { a: { ...working, ...behind }, b: working }), ["stop a"]);
-    t.strictSame(stepsOf(job(), { a: working, b: { ...working, ...behind } }), ["stop b"]);
+    t.strictSame(planSteps(job(), { a: { ...working, ...behind }, b: working }), ["stop a"]);
+    t.strictSame(planSteps(job(), { a: working, b: { ...working, ...behind } }), ["stop b"]);
   }
 });
 
 t.test("the task of a lost node is replaced, and stopped only when the work is done", async (t) => {
   const nodes = { n1: { ...lost, ...draining } };
-  const { reasons, command } = planOf(job(), { a: working }, nodes);
+  const { reasons, command } = planOnce(job(), { a: working }, nodes);
   t.strictSame(
     [reasons, command?.create[0]?.replaces],
     [["Replaces the task on n1, which was lost."], "a"],
   );
-  t.strictSame(planOf(job(), { a: working, b: done }, nodes).reasons, [
+  t.strictSame(planOnce(job(), { a: working, b: done }, nodes).reasons, [
     "The task on n1 has done its work.",
   ]);
-  t.equal(planOf(job(), { a: working }, { n1: { ...lost, sinceMs: now } }).wakesInMs, 5_000);
-  t.equal(planOf(job(), { a: working }).wakesInMs, undefined);
-  t.strictSame(stepsOf(job(), { a: { ...working, on: "removed" } }), [
+  t.equal(planOnce(job(), { a: working }, { n1: { ...lost, sinceMs: now } }).wakesInMs, 5_000);
+  t.equal(planOnce(job(), { a: working }).wakesInMs, undefined);
+  t.strictSame(planSteps(job(), { a: { ...working, on: "removed" } }), [
     "start web.1 r1 on n1",
     "forget a",
   ]);
@@ -161,24 +164,25 @@ t.test("the task of a lost node is replaced, and stopped only when the work is d
 
 t.test("a retry waits for the previous attempt's containers only on a live node", async (t) => {
   const tasks = { a: { ...failure(9_000), status: { containerId: "c" } }, b: failure(9_000) };
-  t.strictSame(stepsOf(job(), tasks), []);
-  t.strictSame(stepsOf(job(), tasks, { n1: lost }), ["start web.1 r1 on n2"]);
+  t.strictSame(planSteps(job(), tasks), []);
+  t.strictSame(planSteps(job(), tasks, { n1: lost }), ["start web.1 r1 on n2"]);
 });
 
 t.test(
   "a global job covers the eligible nodes and those that may still be running it",
   async (t) => {
     const over = ["run 1 succeeded"];
-    for (const n2 of [suspect, draining]) t.strictSame(stepsOf(onEvery, { a: done }, { n2 }), over);
-    t.strictSame(stepsOf({ ...onEvery, ...notOn("n2") }, { a: done }), over);
-    t.strictSame(stepsOf(onEvery, { a: done, b: { run: 2, on: "n2" } }, { n2: suspect }), [
+    for (const n2 of [suspect, draining])
+      t.strictSame(planSteps(globalJob, { a: done }, { n2 }), over);
+    t.strictSame(planSteps({ ...globalJob, ...notOn("n2") }, { a: done }), over);
+    t.strictSame(planSteps(globalJob, { a: done, b: { run: 2, on: "n2" } }, { n2: suspect }), [
       "stop b",
       ...over,
     ]);
     t.strictSame(
       [4_999, 5_000].map((ms) =>
-        stepsOf(
-          onEvery,
+        planSteps(
+          globalJob,
           { a: done, b: { ...working, on: "n2" } },
           { n2: { ...lost, sinceMs: now - ms } },
         ),
@@ -186,7 +190,7 @@ t.test(
       [[], ["stop b", ...over]],
     );
     t.strictSame(
-      stepsOf(onEvery, {}, { n1: draining, n2: draining }),
+      planSteps(globalJob, {}, { n1: draining, n2: draining }),
       [],
       "a run without nodes does not succeed",
     );
@@ -196,8 +200,8 @@ t.test(
 t.test("the tasks of the last five runs that had any are kept", async (t) => {
   const runs = [...[1, 2, 3, 4, 5, 6].map((n) => run(n, "succeeded")), run(7, "skipped"), run(8)];
   t.strictSame(
-    stepsOf(job({ runs }), {
-      ...many(6, (n) => ({ ...done, run: n })),
+    planSteps(job({ runs }), {
+      ...manyTasks(6, (n) => ({ ...done, run: n })),
       late: { run: 6 },
       a: { run: 8 },
     }),
@@ -207,7 +211,7 @@ t.test("the tasks of the last five runs that had any are kept", async (t) => {
 
 t.test("a removedAtEnd job is removed ten seconds after its last run", async (t) => {
   const after = (ms: number, first = run(1, "failed")) =>
-    planOf({
+    planOnce({
       ...job({ runs: [first, run(2, "failed"), run(3, "succeeded", { endedAtMs: now - ms })] }),
       removedAtEnd: true,
     });
@@ -218,7 +222,7 @@ t.test("a removedAtEnd job is removed ten seconds after its last run", async (t)
 
 t.test("a changed job replaces only its active runs", async (t) => {
   t.strictSame(
-    stepsOf(
+    planSteps(
       { ...job({ runs: [run(1, "failed"), run(2)] }), revision: 2 },
       { a: { run: 2 }, kept: done },
     ),
@@ -242,7 +246,7 @@ t.test("a schedule", async (t) => {
         isSuspended: false,
         ...more,
       },
-      agreed: { dueAfterMs, runs },
+      committed: { dueAfterMs, runs },
     };
   }
 
@@ -251,7 +255,7 @@ t.test("a schedule", async (t) => {
       [900_000, ""],
       [780_000, "2 earlier due times were missed."],
     ] as const) {
-      t.strictSame(changesOf(scheduled(afterMs)), [
+      t.strictSame(planRunChanges(scheduled(afterMs)), [
         {
           kind: "start",
           run: run(1, "active", { trigger: "schedule", startedAtMs: now, dueAtMs, message }),
@@ -262,15 +266,15 @@ t.test("a schedule", async (t) => {
 
   t.test("wakes the scheduler at the next unhandled due time", async (t) => {
     t.strictSame(
-      [900_000, 1_020_000].map((ms) => planOf(scheduled(ms)).wakesInMs),
+      [900_000, 1_020_000].map((ms) => planOnce(scheduled(ms)).wakesInMs),
       [20_000, 80_000],
     );
-    t.strictSame(stepsOf({ ...scheduled(0, { cron: "never" }), removedAtEnd: true }), []);
+    t.strictSame(planSteps({ ...scheduled(0, { cron: "never" }), removedAtEnd: true }), []);
   });
 
   t.test("applies its overlap policy within one pass", async (t) => {
     const steps = (overlap: ScheduleSpec["overlap"]) =>
-      stepsOf(scheduled(900_000, { overlap }, [run(1)]), { a: working });
+      planSteps(scheduled(900_000, { overlap }, [run(1)]), { a: working });
     t.strictSame(steps("forbid"), ["run 2 skipped"]);
     t.strictSame(steps("allow"), ["start web.1 r1 on n2", "run 2 active"]);
     t.strictSame(steps("replace"), [
@@ -283,7 +287,7 @@ t.test("a schedule", async (t) => {
 });
 
 t.test("a dependent service", async (t) => {
-  const on = (condition: DependencySpec["condition"]) => ({
+  const dependingOn = (condition: DependencySpec["condition"]) => ({
     dependsOn: [{ service: "db", condition, isRequired: true, restart: false }],
   });
   function awaited(
@@ -291,18 +295,18 @@ t.test("a dependent service", async (t) => {
     db: ServiceSketch,
     ...tasks: TaskSketch[]
   ) {
-    const scene = new Scene(
-      on(condition),
-      many(tasks.length, (slot) => ({ of: "db", slot, ...tasks[slot - 1] })),
+    const fixture = new PlanFixture(
+      dependingOn(condition),
+      manyTasks(tasks.length, (slot) => ({ of: "db", slot, ...tasks[slot - 1] })),
       { n2: suspect },
-    ).beside("db", db);
-    return findUnmetDependency(scene.draft(), web, scene.service)?.text;
+    ).withService("db", db);
+    return findUnmetDependency(fixture.draft(), web, fixture.service)?.text;
   }
 
   t.test("waits for the latest run of a job's current revision", async (t) => {
     const succeeded = job({ runs: [run(1, "succeeded")] });
     t.equal(awaited("completed", succeeded), undefined);
-    for (const change of [{ revision: 2 }, everywhere])
+    for (const change of [{ revision: 2 }, globalMode])
       t.equal(awaited("completed", { ...succeeded, ...change }), "db to complete");
     t.equal(
       awaited("completed", job({ runs: [run(1, "succeeded"), run(2)] })),
@@ -319,7 +323,7 @@ t.test("a dependent service", async (t) => {
   });
 
   t.test("waits for one up-to-date task, and reports the first one's progress", async (t) => {
-    t.equal(awaited("started", {}, starting, sick), undefined);
+    t.equal(awaited("started", {}, starting, unhealthy), undefined);
     t.equal(awaited("started", {}, { status: { phase: "completed" } }), undefined);
     t.equal(awaited("started", {}, starting, { on: "n2" }), "db to run (replica 1 is starting)");
     t.equal(
@@ -327,7 +331,7 @@ t.test("a dependent service", async (t) => {
       "db to be healthy (the node of replica 1 is unreachable)",
     );
     t.equal(awaited("started", {}, { status: null }), "db to run (replica 1 is pending)");
-    t.equal(awaited("healthy", {}, sick), "db to be healthy (replica 1 is unhealthy)");
+    t.equal(awaited("healthy", {}, unhealthy), "db to be healthy (replica 1 is unhealthy)");
     t.equal(
       awaited("started", { revision: 2 }, {}, { revision: 2, desired: "stopped" }),
       "db to run",
@@ -335,21 +339,21 @@ t.test("a dependent service", async (t) => {
   });
 
   t.test("that is a job waits only before the first run of a revision", async (t) => {
-    const { steps, pending } = planOf({ ...job({ runs: [] }), ...on("started") });
+    const { steps, pending } = planOnce({ ...job({ runs: [] }), ...dependingOn("started") });
     t.strictSame(
       [steps, pending],
       [[], ["shop/web.1 waits for db to run, but that service does not exist."]],
     );
-    t.strictSame(planOf({ ...job(), ...on("started") }).pending, []);
+    t.strictSame(planOnce({ ...job(), ...dependingOn("started") }).pending, []);
   });
 });
 
 t.test("switching between job and service reuses no task", async (t) => {
-  t.strictSame(planOf({}, { a: working }).reasons, [
+  t.strictSame(planOnce({}, { a: working }).reasons, [
     "The service is no job any more.",
     "Fills an empty slot of the service.",
   ]);
-  t.strictSame(planOf(job(), { a: {} }).reasons, [
+  t.strictSame(planOnce(job(), { a: {} }).reasons, [
     "The service became a job.",
     "Run 1 of the job.",
   ]);

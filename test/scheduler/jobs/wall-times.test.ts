@@ -7,7 +7,7 @@ import { clusterOf, task } from "../../builders.ts";
 const dayMs = 86_400_000;
 const created = task({ createdAtMs: 10 * dayMs });
 
-function factsAt(sinceMs: number) {
+function inputAt(sinceMs: number) {
   const state = { ...clusterOf("n1"), tasks: new Map([[created.id, created]]) };
   const members = new Map([[nodeId("n1"), { status: "failed", sinceMs } as const]]);
   const observations: Observations = { members, reports: new Map() };
@@ -15,20 +15,20 @@ function factsAt(sinceMs: number) {
 }
 
 t.test("input without future times is returned unchanged", async (t) => {
-  const facts = factsAt(10 * dayMs);
+  const input = inputAt(10 * dayMs);
   const now = { wallMs: 10 * dayMs, monotonicMs: 5_000 };
-  const past = new ClockSkewCorrector().correct(facts, now);
-  t.equal(past.state, facts.state);
-  t.equal(past.observations, facts.observations);
+  const corrected = new ClockSkewCorrector().correct(input, now);
+  t.equal(corrected.state, input.state);
+  t.equal(corrected.observations, input.observations);
 });
 
 t.test("a future time counts from when it was first seen", async (t) => {
-  const times = new ClockSkewCorrector();
-  const facts = factsAt(10 * dayMs);
+  const corrector = new ClockSkewCorrector();
+  const input = inputAt(10 * dayMs);
   // The clock was set back by a day.
   const at = (ms: number) => {
     const now = { wallMs: 9 * dayMs + ms, monotonicMs: 5_000 + ms };
-    const { state, observations } = times.correct(facts, now);
+    const { state, observations } = corrector.correct(input, now);
     const created = [...state.tasks.values()][0]?.createdAtMs ?? 0;
     const failed = [...observations.members.values()][0]?.sinceMs ?? 0;
     return [now.wallMs - created, now.wallMs - failed];
@@ -39,18 +39,18 @@ t.test("a future time counts from when it was first seen", async (t) => {
 });
 
 t.test("a changed time starts counting again", async (t) => {
-  const times = new ClockSkewCorrector();
-  times.correct(factsAt(10 * dayMs), { wallMs: 9 * dayMs, monotonicMs: 0 });
+  const corrector = new ClockSkewCorrector();
+  corrector.correct(inputAt(10 * dayMs), { wallMs: 9 * dayMs, monotonicMs: 0 });
   const later = { wallMs: 9 * dayMs + 3_000, monotonicMs: 3_000 };
-  const { observations } = times.correct(factsAt(10 * dayMs + 1), later);
+  const { observations } = corrector.correct(inputAt(10 * dayMs + 1), later);
   t.equal([...observations.members.values()][0]?.sinceMs, later.wallMs);
 });
 
 t.test("stepping the leader's clock changes no age", async (t) => {
-  const times = new ClockSkewCorrector();
-  const facts = factsAt(10 * dayMs);
+  const corrector = new ClockSkewCorrector();
+  const input = inputAt(10 * dayMs);
   const ageAt = (wallMs: number, monotonicMs: number) => {
-    const { observations } = times.correct(facts, { wallMs, monotonicMs });
+    const { observations } = corrector.correct(input, { wallMs, monotonicMs });
     return wallMs - ([...observations.members.values()][0]?.sinceMs ?? 0);
   };
   t.equal(ageAt(10 * dayMs + 2_000, 0), 2_000);

@@ -2,16 +2,16 @@ import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import type { MountSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec } from "../../builders.ts";
-import { World } from "../world.ts";
+import { FakeCluster } from "../world.ts";
 
 function mounting(
   sources: readonly string[],
-  how: Partial<MountSpec["delivery"]> = {},
+  options: Partial<MountSpec["delivery"]> = {},
   image = "web:1",
 ) {
   const mounts = sources.map((source): MountSpec => {
-    const delivery = { path: `./${source}`, pieces: [], ...how };
-    return { kind: "volume", source, target: `/${source}`, readOnly: false, delivery };
+    const sync = { path: `./${source}`, pieces: [], ...options };
+    return { kind: "volume", source, target: `/${source}`, readOnly: false, delivery: sync };
   });
   return {
     mode: { kind: "replicated", replicas: 1 } as const,
@@ -19,36 +19,36 @@ function mounting(
   };
 }
 
-function write(world: World, tasks = world.running()): void {
-  for (const { id } of tasks) world.submit({ kind: "bind_volume", taskId: id, volume: "a" });
+function write(cluster: FakeCluster, tasks = cluster.running()): void {
+  for (const { id } of tasks) cluster.submit({ kind: "bind_volume", taskId: id, volume: "a" });
 }
 
 t.test("synced files pin a replica to its node only after it writes to them", async (t) => {
-  const world = new World(["n1", "n2", "n3"]);
-  world.put(mounting(["a"], { isRoaming: true }));
-  world.run(5_000);
-  const first = world.running();
-  world.setMember("n1", "failed");
-  world.run(30_000);
-  t.strictSame(world.perNode(), { n2: 1 });
-  write(world, first);
-  t.equal(world.state.volumeHomes.size, 0, "a replaced task's write pins nothing");
-  write(world);
-  world.setMember("n2", "failed");
-  world.run(30_000);
-  t.equal(world.perNode()["n3"], undefined);
+  const cluster = new FakeCluster(["n1", "n2", "n3"]);
+  cluster.put(mounting(["a"], { isRoaming: true }));
+  cluster.run(5_000);
+  const first = cluster.running();
+  cluster.setMember("n1", "failed");
+  cluster.run(30_000);
+  t.strictSame(cluster.perNode(), { n2: 1 });
+  write(cluster, first);
+  t.equal(cluster.state.volumeHomes.size, 0, "a replaced task's write pins nothing");
+  write(cluster);
+  cluster.setMember("n2", "failed");
+  cluster.run(30_000);
+  t.equal(cluster.perNode()["n3"], undefined);
 });
 
 t.test("with synced files, an update starts first only for a single unwritten file", async (t) => {
-  function tasksAtOnce(how: Partial<MountSpec["delivery"]>, isWritten: boolean): number {
-    const world = new World(["n1"]);
-    world.put(mounting(["a"], how));
-    world.run(5_000);
-    if (isWritten) write(world);
-    world.put(mounting(["a"], how, "web:2"));
+  function tasksAtOnce(options: Partial<MountSpec["delivery"]>, isWritten: boolean): number {
+    const cluster = new FakeCluster(["n1"]);
+    cluster.put(mounting(["a"], options));
+    cluster.run(5_000);
+    if (isWritten) write(cluster);
+    cluster.put(mounting(["a"], options, "web:2"));
     let most = 0;
-    world.run(20_000, () => {
-      most = Math.max(most, world.running().length);
+    cluster.run(20_000, () => {
+      most = Math.max(most, cluster.running().length);
     });
     return most;
   }
@@ -62,13 +62,13 @@ t.test(
   async (t) => {
     const onThird = { key: "node.hostname", operator: "==", value: "n3" } as const;
     for (const constraints of [[], [onThird]]) {
-      const world = new World(["n1", "n2", "n3"]);
-      world.put({ name: "a", ...mounting(["a"]) });
-      world.put({ name: "b", ...mounting(["b"]) });
-      world.put({ name: "c", ...mounting(["a", "b"]), placement: { constraints } });
-      world.run(5_000);
+      const cluster = new FakeCluster(["n1", "n2", "n3"]);
+      cluster.put({ name: "a", ...mounting(["a"]) });
+      cluster.put({ name: "b", ...mounting(["b"]) });
+      cluster.put({ name: "c", ...mounting(["a", "b"]), placement: { constraints } });
+      cluster.run(5_000);
       const there = { [constraints[0]?.value ?? "n1"]: 1 };
-      for (const name of "abc") t.strictSame(world.perNode(serviceKey("shop", name)), there);
+      for (const name of "abc") t.strictSame(cluster.perNode(serviceKey("shop", name)), there);
     }
   },
 );

@@ -3,16 +3,16 @@ import {
   buildDeviceRequests,
   parseEngineDevices,
 } from "../../../src/agent/runtime/io/docker/containers/docker-equipment.ts";
-import { problemsOf, web, webFile } from "../../compose/parse.ts";
-import { planOf } from "../scene.ts";
+import { findProblems, web, webFile } from "../../compose/parse.ts";
+import { planOnce } from "../scene.ts";
 
 /** Plans a manifest, given the engine info of n2. n1 has no devices. */
 function planFor(lines: string, info: object, replicas = 1) {
-  const equipment = parseEngineDevices(info, () => false);
-  return planOf(
+  const devices = parseEngineDevices(info, () => false);
+  return planOnce(
     { replicas, template: web(lines).template },
     {},
-    { n2: { report: equipment ? { equipment } : {} } },
+    { n2: { report: devices ? { equipment: devices } : {} } },
   );
 }
 
@@ -49,7 +49,7 @@ t.test("tasks are placed on a node that has their devices, and share them", asyn
 });
 
 t.test("the pending reason names the missing device", async (t) => {
-  for (const [lines, info, words] of [
+  for (const [lines, info, expected] of [
     ["gpus: all", bare, "its engine reports no GPU driver"],
     ["gpus: [{count: 2}]", listing, "2 GPUs needed, it has 1"],
     ["gpus: [{device_ids: [1]}]", listing, "its engine reports no GPU 1"],
@@ -58,7 +58,7 @@ t.test("the pending reason names the missing device", async (t) => {
     [byName("0"), old, "its engine does not support CDI, which needs Docker 25"],
     [counting("ssd", 1), old, "its engine has no ssd"],
   ] as const) {
-    t.match(planFor(lines, info).pending[0], `n2: ${words}`);
+    t.match(planFor(lines, info).pending[0], `n2: ${expected}`);
   }
 });
 
@@ -93,13 +93,13 @@ t.test("a device request takes all devices unless the manifest selects some", as
 });
 
 t.test("an invalid device request is rejected in the manifest", async (t) => {
-  for (const [lines, words] of [
+  for (const [lines, expected] of [
     ["gpus: some", "`some` is not a valid entry of `gpus`"],
     ["gpus: [{count: 1, device_ids: [a]}]", "cannot both be set"],
     ["gpus: [{count: many}]", "`gpus.count` must be `all`"],
     [reserving("devices: [{count: 1}]"), "capabilities` must be a list"],
     [reserving("generic_resources: [{}]"), "needs a `kind` and a `value`"],
   ] as const) {
-    t.match(problemsOf(webFile(lines)).join(), words);
+    t.match(findProblems(webFile(lines)).join(), expected);
   }
 });

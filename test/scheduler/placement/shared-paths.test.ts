@@ -1,16 +1,16 @@
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
-import { valid } from "../../compose/parse.ts";
-import { World } from "../world.ts";
+import { parseValid } from "../../compose/parse.ts";
+import { FakeCluster } from "../world.ts";
 
 /** Deploys services from their manifest keys, and returns the nodes of each. */
-function up(services: readonly string[], world = new World(["n1", "n2", "n3"])): string {
+function up(services: readonly string[], cluster = new FakeCluster(["n1", "n2", "n3"])): string {
   const lines = services.map((keys, i) => `  s${i}: {image: web, ${keys}}\n`).join("");
-  const specs = valid(`name: shop\nvolumes: {v: {}}\nservices:\n${lines}`).services;
-  for (const spec of specs) world.put(spec);
-  world.run(30_000);
+  const specs = parseValid(`name: shop\nvolumes: {v: {}}\nservices:\n${lines}`).services;
+  for (const spec of specs) cluster.put(spec);
+  cluster.run(30_000);
   return specs
-    .map(({ name }) => Object.keys(world.perNode(serviceKey("shop", name))).sort())
+    .map(({ name }) => Object.keys(cluster.perNode(serviceKey("shop", name))).sort())
     .join(" ");
 }
 
@@ -40,12 +40,12 @@ t.test("unrelated, read-only and system paths do not co-locate services", async 
 t.test(
   "an update stays on the node with its directory, even while that node is down",
   async (t) => {
-    const world = new World(["n1", "n2", "n3"]);
+    const cluster = new FakeCluster(["n1", "n2", "n3"]);
     const services = mounting("/srv/a:/a", "/srv/a:/a:ro", "/srv/b:/b:ro");
-    t.equal(up(services, world), "n1 n1 n2");
+    t.equal(up(services, cluster), "n1 n1 n2");
     const changed = services.map((keys) => `${keys}, user: other`);
-    t.equal(up(changed, world), "n1 n1 n2");
-    world.setMember("n1", "failed");
-    t.equal(up(changed, world), "n1 n1 n2");
+    t.equal(up(changed, cluster), "n1 n1 n2");
+    cluster.setMember("n1", "failed");
+    t.equal(up(changed, cluster), "n1 n1 n2");
   },
 );

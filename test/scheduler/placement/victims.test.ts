@@ -104,7 +104,7 @@ t.test("the victims are never redundant, and minimal for a single resource", asy
       sum(chosen, "cpuMillis") >= shortfall.cpuMillis &&
       sum(chosen, "memoryBytes") >= shortfall.memoryBytes;
     const chosen = chooseVictims(candidates, shortfall);
-    const possible = subsetsOf(candidates).filter(isEnough);
+    const possible = powerSet(candidates).filter(isEnough);
     t.equal(chosen === undefined, possible.length === 0, `seed ${seed}: found if there is any`);
     if (chosen === undefined) continue;
     if (!isEnough(chosen)) t.fail(`seed ${seed}: not enough`);
@@ -126,7 +126,7 @@ function sum(of: readonly PreemptionCandidate[], key: "cpuMillis" | "memoryBytes
   return of.reduce((total, each) => total + each[key], 0);
 }
 
-function subsetsOf(
+function powerSet(
   all: readonly PreemptionCandidate[],
 ): readonly (readonly PreemptionCandidate[])[] {
   return Array.from({ length: 2 ** all.length }, (_, bits) =>

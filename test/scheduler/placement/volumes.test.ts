@@ -4,16 +4,16 @@ import type { MountSpec } from "../../../src/model/spec/index.ts";
 import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { template } from "../../builders.ts";
-import { lost, type Nodes, notOn, stepsOf } from "../scene.ts";
-import { World } from "../world.ts";
+import { lost, type Nodes, notOn, planSteps } from "../scene.ts";
+import { FakeCluster } from "../world.ts";
 
 const data: MountSpec = { kind: "volume", source: "data", target: "/data", readOnly: false };
 
-function running(mount: MountSpec, replicas = 1): World {
-  const world = new World(["n1", "n2", "n3"]);
-  world.put({ mode: { kind: "replicated", replicas }, template: template({ mounts: [mount] }) });
-  world.run(10_000);
-  return world;
+function running(mount: MountSpec, replicas = 1): FakeCluster {
+  const cluster = new FakeCluster(["n1", "n2", "n3"]);
+  cluster.put({ mode: { kind: "replicated", replicas }, template: template({ mounts: [mount] }) });
+  cluster.run(10_000);
+  return cluster;
 }
 
 const lockOn = (...nodes: readonly string[]) => ({
@@ -33,67 +33,74 @@ t.test(
       [{ ...plugin, isShared: true }, "n2"],
       [plugin, "n1"],
     ] as const) {
-      const world = running({ ...data, ...more });
-      world.setMember("n1", "failed");
-      world.run(30_000);
-      t.strictSame(world.perNode(), { [node]: 1 });
+      const cluster = running({ ...data, ...more });
+      cluster.setMember("n1", "failed");
+      cluster.run(30_000);
+      t.strictSame(cluster.perNode(), { [node]: 1 });
     }
   },
 );
 
 t.test("a task is placed on the node that has its external volume", async (t) => {
   const web = { template: { mounts: [data] }, volumes: { data: { isExternal: true } as const } };
-  const says = (isThere: boolean) => ({ report: { volumes: [{ name: "data", isThere }] } });
+  const reporting = (isThere: boolean) => ({ report: { volumes: [{ name: "data", isThere }] } });
   const steps = (nodes: Nodes, more = {}) =>
-    stepsOf({ ...web, replicas: 1, ...more }, {}, { n1: says(false), ...nodes });
-  t.strictSame(steps({ n2: says(true), n3: lost }), ["start web.1 r1 on n2"]);
+    planSteps({ ...web, replicas: 1, ...more }, {}, { n1: reporting(false), ...nodes });
+  t.strictSame(steps({ n2: reporting(true), n3: lost }), ["start web.1 r1 on n2"]);
   t.strictSame(steps({}), [], "it waits for a node that has not reported");
-  t.strictSame(steps({ n2: { ...says(true), ...lost } }), [], "and for the one that has it");
+  t.strictSame(steps({ n2: { ...reporting(true), ...lost } }), [], "and for the one that has it");
   t.strictSame(
-    steps({ n2: says(false) }),
+    steps({ n2: reporting(false) }),
     ["start web.1 r1 on n1"],
     "it does not wait if no node has the volume",
   );
-  t.strictSame(steps({ n2: says(true) }, notOn("n2")), ["start web.1 r1 on n1"]);
+  t.strictSame(steps({ n2: reporting(true) }, notOn("n2")), ["start web.1 r1 on n1"]);
 });
 
 t.test("a lock stops the replica on its nodes, which then follows the data", async (t) => {
-  const world = running(data, 2);
+  const cluster = running(data, 2);
   const lock = lockOn("n2", "n3");
-  world.submit({ kind: "lock_volumes", lock });
-  world.run(10_000);
-  t.strictSame(world.perNode(), { n1: 1 });
-  t.strictSame(decodeState(encodeState(world.state)).state.volumeLocks, [lock]);
-  const rival = apply(world.state, 1_000, { kind: "lock_volumes", lock: { ...lock, id: "two" } });
-  t.match(rival.outcome, { code: "conflict" });
-  world.submit({ kind: "unlock_volumes", id: "one", home: nodeId("n3") });
-  world.run(5_000);
-  t.strictSame(world.perNode(), { n1: 1, n3: 1 });
-  const late = apply(world.state, 1_000, { kind: "unlock_volumes", id: "one", home: nodeId("n2") });
+  cluster.submit({ kind: "lock_volumes", lock });
+  cluster.run(10_000);
+  t.strictSame(cluster.perNode(), { n1: 1 });
+  t.strictSame(decodeState(encodeState(cluster.state)).state.volumeLocks, [lock]);
+  const conflicting = apply(cluster.state, 1_000, {
+    kind: "lock_volumes",
+    lock: { ...lock, id: "two" },
+  });
+  t.match(conflicting.outcome, { code: "conflict" });
+  cluster.submit({ kind: "unlock_volumes", id: "one", home: nodeId("n3") });
+  cluster.run(5_000);
+  t.strictSame(cluster.perNode(), { n1: 1, n3: 1 });
+  const late = apply(cluster.state, 1_000, {
+    kind: "unlock_volumes",
+    id: "one",
+    home: nodeId("n2"),
+  });
   t.match(late.outcome, { code: "stale" }, "the location cannot move without the lock");
 });
 
 t.test(
   "after a lock, a replica returns to its own slot although a lower one is free",
   async (t) => {
-    const world = running(data, 2);
-    for (const { id, slot } of world.running()) if (slot === 1) world.fail(id);
-    world.scale(1);
-    world.run(700_000, undefined, 10_000);
-    t.strictSame(world.perNode(), { n2: 1 });
-    world.submit({ kind: "lock_volumes", lock: lockOn("n2") });
-    world.run(10_000);
-    t.strictSame(world.perNode(), {});
-    world.submit({ kind: "unlock_volumes", id: "one" });
-    world.run(5_000);
-    t.strictSame(world.perNode(), { n2: 1 });
+    const cluster = running(data, 2);
+    for (const { id, slot } of cluster.running()) if (slot === 1) cluster.fail(id);
+    cluster.scale(1);
+    cluster.run(700_000, undefined, 10_000);
+    t.strictSame(cluster.perNode(), { n2: 1 });
+    cluster.submit({ kind: "lock_volumes", lock: lockOn("n2") });
+    cluster.run(10_000);
+    t.strictSame(cluster.perNode(), {});
+    cluster.submit({ kind: "unlock_volumes", id: "one" });
+    cluster.run(5_000);
+    t.strictSame(cluster.perNode(), { n2: 1 });
   },
 );
 
 t.test("a node that reports a task's directory is preferred", async (t) => {
   const mounts: MountSpec[] = [{ ...data, kind: "bind", source: "/srv" }];
   const n2 = { report: { volumes: [{ name: "/srv", isThere: true }] } };
-  t.strictSame(stepsOf({ replicas: 1, template: { mounts } }, {}, { n2 }), [
+  t.strictSame(planSteps({ replicas: 1, template: { mounts } }, {}, { n2 }), [
     "start web.1 r1 on n2",
   ]);
 });

@@ -4,25 +4,25 @@ import { dependencyReason } from "../../../src/scheduler/reasons.ts";
 import {
   draining,
   emptied,
-  everywhere,
   failedAgo,
   fenced,
+  globalMode,
   lost,
-  many,
+  manyTasks,
   notOn,
   now,
+  PlanFixture,
   paused,
-  planOf,
-  Scene,
+  planOnce,
+  planSteps,
   type ServiceSketch,
-  sick,
   starting,
-  stepsOf,
   stopFirst,
   stopping,
   suspect,
   type TaskSketch,
   type Tasks,
+  unhealthy,
   upFor,
 } from "../scene.ts";
 import { web } from "../world.ts";
@@ -32,30 +32,30 @@ import { web } from "../world.ts";
  * revision 1.
  */
 function slots(count: number, ...updated: readonly TaskSketch[]): Tasks {
-  return many(count, (slot) =>
+  return manyTasks(count, (slot) =>
     slot > updated.length ? { slot } : { slot, revision: 2, ...updated[slot - 1] },
   );
 }
 
-function updateOf(
+function updatingService(
   replicas: number,
   update: ServiceSketch["update"] = {},
-  agreed: Partial<Service> = {},
+  committed: Partial<Service> = {},
 ): ServiceSketch {
-  return { revision: 2, replicas, update, agreed };
+  return { revision: 2, replicas, update, committed };
 }
 
 t.test("a rollout pauses when its failed slots exceed the failure ratio", async (t) => {
-  const half = updateOf(4, { maxFailureRatio: 0.5 });
-  t.strictSame(stepsOf(half, slots(4, sick, sick)), []);
-  t.strictSame(stepsOf(half, slots(4, sick, sick, sick)), ["rollout paused"]);
-  const a = { ...sick, revision: 2 };
-  t.strictSame(stepsOf({ ...half, ...everywhere }, { a, c: { on: "n2" } }), []);
-  t.strictSame(stepsOf({ ...half, ...everywhere }, { a, b: { ...a, on: "n2" }, c: {} }), [
+  const half = updatingService(4, { maxFailureRatio: 0.5 });
+  t.strictSame(planSteps(half, slots(4, unhealthy, unhealthy)), []);
+  t.strictSame(planSteps(half, slots(4, unhealthy, unhealthy, unhealthy)), ["rollout paused"]);
+  const a = { ...unhealthy, revision: 2 };
+  t.strictSame(planSteps({ ...half, ...globalMode }, { a, c: { on: "n2" } }), []);
+  t.strictSame(planSteps({ ...half, ...globalMode }, { a, b: { ...a, on: "n2" }, c: {} }), [
     "rollout paused",
   ]);
   t.strictSame(
-    stepsOf(updateOf(1, {}, { resumedAtIndex: 9 }), slots(1)),
+    planSteps(updatingService(1, {}, { resumedAtIndex: 9 }), slots(1)),
     ["rollout normal"],
     "forgiven restarts are committed first",
   );
@@ -63,52 +63,58 @@ t.test("a rollout pauses when its failed slots exceed the failure ratio", async 
 
 t.test("tasks that do not serve are updated first, and the rest by slot", async (t) => {
   t.strictSame(
-    stepsOf(updateOf(3, { order: "stop-first", parallelism: 2 }), {
+    planSteps(updatingService(3, { order: "stop-first", parallelism: 2 }), {
       ...slots(2),
-      t3: { slot: 3, ...sick },
+      t3: { slot: 3, ...unhealthy },
     }),
     ["stop t3", "stop t1"],
   );
 });
 
 t.test("the next batch waits for the delay after the previous batch's last task", async (t) => {
-  const after = (ms: number) => planOf(updateOf(3, { delayMs: 9_000 }), slots(3, {}, upFor(ms)));
+  const after = (ms: number) =>
+    planOnce(updatingService(3, { delayMs: 9_000 }), slots(3, {}, upFor(ms)));
   t.strictSame([after(8_999).steps, after(8_999).wakesInMs], [[], 1]);
   t.strictSame(after(9_000).steps, ["start web.3 r2 on n2"]);
-  t.equal(planOf(updateOf(1, { delayMs: 9_000 }), slots(1, upFor(1))).wakesInMs, undefined);
+  t.equal(
+    planOnce(updatingService(1, { delayMs: 9_000 }), slots(1, upFor(1))).wakesInMs,
+    undefined,
+  );
 });
 
 t.test("a slot being filled or moved counts against an update's parallelism", async (t) => {
   const away = { t1: {}, t2: { slot: 2, on: "n3" } };
-  t.strictSame(stepsOf(updateOf(2), slots(1)), ["start web.2 r2 on n2"]);
+  t.strictSame(planSteps(updatingService(2), slots(1)), ["start web.2 r2 on n2"]);
   for (const n3 of [lost, draining]) {
-    t.strictSame(stepsOf(updateOf(2), away, { n3 }), ["start web.2 r2 on n2"]);
-    t.strictSame(stepsOf(updateOf(2, { parallelism: 3 }), away, { n3 }), [
+    t.strictSame(planSteps(updatingService(2), away, { n3 }), ["start web.2 r2 on n2"]);
+    t.strictSame(planSteps(updatingService(2, { parallelism: 3 }), away, { n3 }), [
       "start web.2 r2 on n2",
       "start web.1 r2 on n1",
     ]);
   }
-  t.strictSame(stepsOf({ ...updateOf(2), ...fenced }, away, { n3: lost }), ["stop t2"]);
+  t.strictSame(planSteps({ ...updatingService(2), ...fenced }, away, { n3: lost }), ["stop t2"]);
   t.strictSame(
-    stepsOf({ ...updateOf(2), ...stopFirst }, { t1: {}, t2: { ...stopping, slot: 2 } }),
+    planSteps({ ...updatingService(2), ...stopFirst }, { t1: {}, t2: { ...stopping, slot: 2 } }),
     [],
   );
 });
 
 t.test("a failed slot, or a global one on a lost node, does not block an update", async (t) => {
-  const service = updateOf(2, { order: "stop-first", failureAction: "continue" });
-  t.strictSame(stepsOf(service, { ...slots(2, failedAgo(0)), old: emptied }), ["stop t2"]);
-  t.strictSame(stepsOf(service, slots(2, { status: { restarts: 2, sinceMs: now } })), ["stop t2"]);
+  const service = updatingService(2, { order: "stop-first", failureAction: "continue" });
+  t.strictSame(planSteps(service, { ...slots(2, failedAgo(0)), old: emptied }), ["stop t2"]);
+  t.strictSame(planSteps(service, slots(2, { status: { restarts: 2, sinceMs: now } })), [
+    "stop t2",
+  ]);
   t.strictSame(
-    stepsOf({ ...service, ...everywhere }, { a: { revision: 2 }, b: { on: "n2" } }, { n1: lost }),
+    planSteps({ ...service, ...globalMode }, { a: { revision: 2 }, b: { on: "n2" } }, { n1: lost }),
     ["stop b"],
   );
 });
 
 t.test("an old task stays for the monitor period, plus ten seconds for a slow proxy", async (t) => {
   const after = (ms: number, routesIndex: number) => {
-    const { steps, wakesInMs } = planOf(
-      updateOf(1),
+    const { steps, wakesInMs } = planOnce(
+      updatingService(1),
       { old: {}, ...slots(1, { ...upFor(ms), createdAtIndex: 9 }) },
       { n2: { report: { routesIndex } } },
     );
@@ -119,12 +125,12 @@ t.test("an old task stays for the monitor period, plus ten seconds for a slow pr
     [1, ["stop old"], 1, ["stop old"]],
   );
   t.strictSame(
-    stepsOf(updateOf(1), { old: { on: "n2" }, ...slots(1, upFor(1)) }, { n2: lost }),
+    planSteps(updatingService(1), { old: { on: "n2" }, ...slots(1, upFor(1)) }, { n2: lost }),
     ["stop old"],
     "a lost task does not wait",
   );
   t.strictSame(
-    stepsOf({}, { old: { on: "n2" }, a: upFor(1) }, { n2: draining }),
+    planSteps({}, { old: { on: "n2" }, a: upFor(1) }, { n2: draining }),
     ["stop old"],
     "a drained task does not wait",
   );
@@ -138,14 +144,16 @@ t.test(
       ...slots(3, {}, {}, { status: { sinceMs: now, restarts } }),
     });
     t.strictSame(
-      [1, 2, 3, 0].map((parallelism) => stepsOf(updateOf(3, { parallelism }), tasks(0))),
+      [1, 2, 3, 0].map((parallelism) => planSteps(updatingService(3, { parallelism }), tasks(0))),
       [["stop old"], ["stop old"], [], []],
     );
-    t.strictSame(stepsOf(updateOf(3), tasks(1)), []);
-    t.strictSame(stepsOf(updateOf(3, {}, { forgivenRestarts: { t3: 1 } }), tasks(1)), ["stop old"]);
+    t.strictSame(planSteps(updatingService(3), tasks(1)), []);
+    t.strictSame(planSteps(updatingService(3, {}, { forgivenRestarts: { t3: 1 } }), tasks(1)), [
+      "stop old",
+    ]);
     t.strictSame(
       [0, 1].map((restarts) =>
-        stepsOf(updateOf(2), slots(2, { status: { sinceMs: now, restarts } })),
+        planSteps(updatingService(2), slots(2, { status: { sinceMs: now, restarts } })),
       ),
       [["start web.2 r2 on n2"], []],
     );
@@ -159,34 +167,34 @@ t.test("a canary", async (t) => {
     bakeMs: 20_000,
     pauses: false,
   } as const;
-  const service = updateOf(4, { strategy, parallelism: 0, order: "stop-first" });
+  const service = updatingService(4, { strategy, parallelism: 0, order: "stop-first" });
 
   t.test("gets its share of the slots, rounded up", async (t) => {
-    t.strictSame(stepsOf(service, slots(4)), ["stop t1", "stop t2"]);
-    t.strictSame(stepsOf(service, slots(4, {})), ["stop t2"]);
-    t.strictSame(stepsOf(service, slots(4, { ...stopping, revision: 1 })), ["stop t2"]);
+    t.strictSame(planSteps(service, slots(4)), ["stop t1", "stop t2"]);
+    t.strictSame(planSteps(service, slots(4, {})), ["stop t2"]);
+    t.strictSame(planSteps(service, slots(4, { ...stopping, revision: 1 })), ["stop t2"]);
     const onNodes = { a: {}, b: { on: "n2" } };
-    t.strictSame(stepsOf({ ...service, ...everywhere }, onNodes), ["stop a"]);
+    t.strictSame(planSteps({ ...service, ...globalMode }, onNodes), ["stop a"]);
     t.strictSame(
-      stepsOf({ ...service, ...everywhere }, { ...onNodes, c: { revision: 2, ...upFor(6_000) } }),
+      planSteps({ ...service, ...globalMode }, { ...onNodes, c: { revision: 2, ...upFor(6_000) } }),
       ["stop a"],
     );
   });
 
   t.test("is promoted when all of its tasks have served for the bake time", async (t) => {
-    const { steps, wakesInMs } = planOf(service, slots(4, {}, upFor(19_999)));
+    const { steps, wakesInMs } = planOnce(service, slots(4, {}, upFor(19_999)));
     t.strictSame([steps, wakesInMs], [[], 1]);
-    t.strictSame(stepsOf(service, slots(4, {}, starting)), []);
-    t.strictSame(planOf(service, slots(4, {}, upFor(20_000))).command?.rollouts, [
+    t.strictSame(planSteps(service, slots(4, {}, starting)), []);
+    t.strictSame(planOnce(service, slots(4, {}, upFor(20_000))).command?.rollouts, [
       { service: web, state: "normal", promoted: 2, atMs: now },
     ]);
-    t.strictSame(stepsOf({ ...service, ...paused }, slots(4, {}, {})), []);
+    t.strictSame(planSteps({ ...service, ...paused }, slots(4, {}, {})), []);
   });
 
   t.test("takes added and moved replicas only until it is full", async (t) => {
-    t.strictSame(stepsOf(service, slots(3, starting, starting)), ["start web.4 r1 on n2"]);
+    t.strictSame(planSteps(service, slots(3, starting, starting)), ["start web.4 r1 on n2"]);
     t.strictSame(
-      stepsOf(
+      planSteps(
         service,
         { ...slots(3, starting, starting), t4: { slot: 4, on: "n3" } },
         { n3: lost },
@@ -194,7 +202,10 @@ t.test("a canary", async (t) => {
       ["start web.4 r1 on n2"],
     );
     t.strictSame(
-      stepsOf({ ...service, agreed: { rollout: "paused", pauseCause: "canary" } }, slots(3, {})),
+      planSteps(
+        { ...service, committed: { rollout: "paused", pauseCause: "canary" } },
+        slots(3, {}),
+      ),
       ["start web.4 r2 on n2"],
     );
   });
@@ -205,32 +216,35 @@ t.test("blue-green", async (t) => {
   const held = {
     revision: 3,
     update,
-    agreed: { traffic: { revisions: [1], before: [], sinceMs: 0 } },
+    committed: { traffic: { revisions: [1], before: [], sinceMs: 0 } },
   };
-  const movedAgo = (ms: number, agreed: Partial<Service> = {}) => ({
+  const switchedAgo = (ms: number, committed: Partial<Service> = {}) => ({
     ...held,
-    agreed: { traffic: { revisions: [3], before: [1], sinceMs: now - ms }, ...agreed },
+    committed: { traffic: { revisions: [3], before: [1], sinceMs: now - ms }, ...committed },
   });
   const green = { revision: 3, on: "n2" };
 
   t.test(
     "maintains the newest revision with traffic, and stops those that never had any",
     async (t) => {
-      t.strictSame(stepsOf(held, { a: { revision: 2 }, green: { ...green, ...starting } }), [
+      t.strictSame(planSteps(held, { a: { revision: 2 }, green: { ...green, ...starting } }), [
         "stop a",
         "start web.1 r1 on n1",
       ]);
       t.strictSame(
-        stepsOf({ ...held, agreed: { traffic: { revisions: [1, 2], before: [], sinceMs: 0 } } }),
+        planSteps({
+          ...held,
+          committed: { traffic: { revisions: [1, 2], before: [], sinceMs: 0 } },
+        }),
         ["start web.1 r3 on n1", "start web.1 r2 on n2"],
       );
     },
   );
 
   t.test("switches traffic when every reachable slot is served", async (t) => {
-    t.strictSame(stepsOf(held, { blue: {}, green }), ["traffic to r3"]);
+    t.strictSame(planSteps(held, { blue: {}, green }), ["traffic to r3"]);
     t.strictSame(
-      stepsOf(
+      planSteps(
         { ...held, replicas: 2 },
         { ...slots(2), green },
         { n1: suspect, n2: { report: { isEngineSilent: true } } },
@@ -238,37 +252,45 @@ t.test("blue-green", async (t) => {
       [],
     );
     const tasks = { a: {}, b: { on: "n2" }, c: { revision: 3, ...starting }, green };
-    t.strictSame(stepsOf({ ...held, ...everywhere }, tasks), []);
-    t.strictSame(stepsOf({ ...held, ...everywhere }, tasks, { n1: lost }), ["traffic to r3"]);
+    t.strictSame(planSteps({ ...held, ...globalMode }, tasks), []);
+    t.strictSame(planSteps({ ...held, ...globalMode }, tasks, { n1: lost }), ["traffic to r3"]);
   });
 
   t.test(
     "keeps old tasks on standby for keepMs, and while the new ones are not ready",
     async (t) => {
       const tasks = { blue: {}, green };
-      const { steps, wakesInMs } = planOf(movedAgo(8_999), { ...tasks, never: { revision: 2 } });
+      const { steps, wakesInMs } = planOnce(switchedAgo(8_999), {
+        ...tasks,
+        never: { revision: 2 },
+      });
       t.strictSame([steps, wakesInMs], [["stop never"], 1]);
-      t.strictSame(stepsOf(movedAgo(9_000), tasks), ["stop blue"]);
-      t.strictSame(stepsOf(movedAgo(9_000, paused.agreed), tasks), []);
-      t.strictSame(stepsOf(movedAgo(9_000), { blue: {}, green: { ...green, ...starting } }), []);
-      t.equal(planOf(movedAgo(0), { green }).wakesInMs, undefined);
+      t.strictSame(planSteps(switchedAgo(9_000), tasks), ["stop blue"]);
+      t.strictSame(planSteps(switchedAgo(9_000, paused.committed), tasks), []);
+      t.strictSame(
+        planSteps(switchedAgo(9_000), { blue: {}, green: { ...green, ...starting } }),
+        [],
+      );
+      t.equal(planOnce(switchedAgo(0), { green }).wakesInMs, undefined);
     },
   );
 
   t.test("keeps no failed, lost or draining task on standby", async (t) => {
     const tasks = { blue: {}, green };
     t.strictSame(
-      stepsOf(movedAgo(0, { revisions: [{ revision: 3, index: 1, cause: "failed" }] }), tasks),
+      planSteps(switchedAgo(0, { revisions: [{ revision: 3, index: 1, cause: "failed" }] }), tasks),
       ["stop blue"],
     );
-    t.strictSame(planOf(movedAgo(0), tasks, { n1: lost }).reasons, ["Its node was lost."]);
-    t.strictSame(planOf(movedAgo(0), tasks, { n1: draining }).reasons, ["Its node is draining."]);
+    t.strictSame(planOnce(switchedAgo(0), tasks, { n1: lost }).reasons, ["Its node was lost."]);
+    t.strictSame(planOnce(switchedAgo(0), tasks, { n1: draining }).reasons, [
+      "Its node is draining.",
+    ]);
   });
 });
 
 t.test("tasks older than an update of their restart dependency are replaced", async (t) => {
   const after = (tasks: Tasks, restart = true) =>
-    new Scene(
+    new PlanFixture(
       {
         dependsOn: [
           { service: "db", condition: "healthy", isRequired: true, restart },
@@ -277,7 +299,9 @@ t.test("tasks older than an update of their restart dependency are replaced", as
       },
       { db: { of: "db" }, ...tasks },
     )
-      .beside("db", { agreed: { revisions: [{ revision: 1, index: 9, cause: "submitted" }] } })
+      .withService("db", {
+        committed: { revisions: [{ revision: 1, index: 9, cause: "submitted" }] },
+      })
       .plan().reasons;
   const a = { createdAtIndex: 8 };
   t.strictSame(after({ a }), [dependencyReason]);
@@ -290,19 +314,19 @@ t.test("tasks older than an update of their restart dependency are replaced", as
 });
 
 t.test("a dependency without a revision history restarts nothing", async (t) => {
-  const scene = new Scene(
+  const fixture = new PlanFixture(
     { dependsOn: [{ service: "db", condition: "healthy", isRequired: true, restart: true }] },
     { a: { createdAtIndex: 8 }, db: { of: "db" } },
   );
-  t.strictSame(scene.beside("db").plan().steps, []);
+  t.strictSame(fixture.withService("db").plan().steps, []);
 });
 
 t.test(
   "a new task is monitored in full even if its node no longer meets the constraints",
   async (t) => {
-    const service = { ...updateOf(2, stopFirst.update), ...notOn("n2") };
+    const service = { ...updatingService(2, stopFirst.update), ...notOn("n2") };
     const after = (ms: number) =>
-      stepsOf(service, { a: {}, b: { slot: 2, revision: 2, on: "n2", ...upFor(ms) } });
+      planSteps(service, { a: {}, b: { slot: 2, revision: 2, on: "n2", ...upFor(ms) } });
     t.strictSame([after(4_999), after(5_000)], [[], ["stop a"]]);
   },
 );

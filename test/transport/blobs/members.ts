@@ -9,7 +9,7 @@ import { ContentService } from "../../../src/transport/blobs/index.ts";
 import { openFileBlobStore } from "../../../src/transport/blobs/io/file-store.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 
-export function pieceOf(bytes: Uint8Array) {
+export function describeBlob(bytes: Uint8Array) {
   const digest = `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
   return { digest, size: bytes.byteLength };
 }

@@ -13,23 +13,23 @@ for (const [megabits, roundTripMs, transfers] of [
   const name = `${transfers} concurrent transfers saturate ${megabits} Mbit/s (${roundTripMs} ms) without delaying heartbeats`;
   await t.test(name, async (t) => {
     const clock = new VirtualClock();
-    const pace = new CongestionWindow(clock);
-    const line = { freeAtMs: 0, busyMs: 0, longestWaitMs: 0 };
+    const window = new CongestionWindow(clock);
+    const link = { freeAtMs: 0, busyMs: 0, longestWaitMs: 0 };
     const forMs = 100 * roundTripMs + 500;
     async function transfer() {
       for (;;) {
-        const { bytes, settle } = await pace.reserve(2 ** 19, { signal });
+        const { bytes, settle } = await window.reserve(2 ** 19, { signal });
         const takesMs = bytes / (megabits * 125);
-        line.busyMs += takesMs;
-        line.freeAtMs = Math.max(line.freeAtMs, clock.monotonic()) + takesMs;
-        const waitMs = line.freeAtMs - clock.monotonic();
-        line.longestWaitMs = Math.max(line.longestWaitMs, waitMs);
+        link.busyMs += takesMs;
+        link.freeAtMs = Math.max(link.freeAtMs, clock.monotonic()) + takesMs;
+        const waitMs = link.freeAtMs - clock.monotonic();
+        link.longestWaitMs = Math.max(link.longestWaitMs, waitMs);
         void clock.sleep(waitMs + roundTripMs, { signal }).then(() => settle("arrived"));
       }
     }
     Array.from({ length: transfers }, transfer);
     await clock.advance(forMs);
-    t.ok(line.busyMs > 0.8 * forMs, `busy for ${line.busyMs} of ${forMs} ms`);
-    t.ok(line.longestWaitMs < 150 + roundTripMs, `a heartbeat waits ${line.longestWaitMs} ms`);
+    t.ok(link.busyMs > 0.8 * forMs, `busy for ${link.busyMs} of ${forMs} ms`);
+    t.ok(link.longestWaitMs < 150 + roundTripMs, `a heartbeat waits ${link.longestWaitMs} ms`);
   });
 }

@@ -4,7 +4,7 @@ import type { UiRoute } from "../../../src/ui/model/index.ts";
 
 t.test("every route survives a round trip through its URL", async (t) => {
   const odd = "a b+c?d#e%f&g=<h>ü";
-  const places: readonly UiRoute[] = [
+  const routes: readonly UiRoute[] = [
     { kind: "overview" },
     { kind: "services" },
     { kind: "tasks", namespace: "shop" },
@@ -17,16 +17,16 @@ t.test("every route survives a round trip through its URL", async (t) => {
     { kind: "logs", objects: ["shop/web/2", "shop/db"], container: odd },
     { kind: "why", service: "shop/web", task: "web.1", at: "2030-01-01T00:00:00+01:00" },
   ];
-  for (const place of places) {
+  for (const route of routes) {
     // Normalized as a browser would.
-    const { hash } = new URL(formatRouteUrl(place), "http://127.0.0.1/");
-    t.strictSame(parseRouteUrl(hash), place, hash);
+    const { hash } = new URL(formatRouteUrl(route), "http://127.0.0.1/");
+    t.strictSame(parseRouteUrl(hash), route, hash);
   }
   t.equal(formatRouteUrl({ kind: "service", service: "shop/web" }), "#/service/shop/web");
 });
 
 t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
-  const lost = [
+  const invalid = [
     "",
     "#",
     "#/nowhere",
@@ -35,7 +35,7 @@ t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
     "#/task/shop/web",
     "#/machine/",
   ];
-  for (const address of lost) t.strictSame(parseRouteUrl(address), { kind: "overview" }, address);
+  for (const url of invalid) t.strictSame(parseRouteUrl(url), { kind: "overview" }, url);
   t.strictSame(parseRouteUrl("#/machine/50%?kind=logs&service=x"), {
     kind: "machine",
     name: "50%",

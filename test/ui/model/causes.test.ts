@@ -7,7 +7,7 @@ import {
   mergeFindings,
   withSuggestedReplicas,
 } from "../../../src/ui/model/index.ts";
-import { attention, mirrorOf, put, task } from "./rows.ts";
+import { alertRow, mirrorOf, put, task } from "./rows.ts";
 
 t.test("a service's alerts include those of its tasks' unreachable nodes", async (t) => {
   const tasks = put(
@@ -16,19 +16,22 @@ t.test("a service's alerts include those of its tasks' unreachable nodes", async
     task("web.3", { node: "n3", status: "unknown" }),
     task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
   );
-  const told = (...all: Alert[]) =>
+  const relatedObjects = (...all: Alert[]) =>
     findServiceAlerts("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(
       ({ object }) => object,
     );
   const objects = ["node/n1", "node/n2", "node/n4", "service/shop/web"];
-  t.strictSame(told(...objects.map((each) => attention(each))), ["service/shop/web", "node/n2"]);
-  t.strictSame(told(attention("cluster", { reason: "no_quorum" })), ["cluster"]);
-  t.strictSame(told(attention("cluster", { reason: "issuer_differs" })), []);
+  t.strictSame(relatedObjects(...objects.map((each) => alertRow(each))), [
+    "service/shop/web",
+    "node/n2",
+  ]);
+  t.strictSame(relatedObjects(alertRow("cluster", { reason: "no_quorum" })), ["cluster"]);
+  t.strictSame(relatedObjects(alertRow("cluster", { reason: "issuer_differs" })), []);
 });
 
 t.test("a service's alerts include its closed ports", async (t) => {
   const closed = (node: string, service: string) =>
-    attention(node, { reason: "port_closed", id: `${node}:port_closed:port:80/tcp:${service}` });
+    alertRow(node, { reason: "port_closed", id: `${node}:port_closed:port:80/tcp:${service}` });
   const all = [closed("node/n1", "shop/web"), closed("node/n2", "workshop/web")];
   t.strictSame(
     findServiceAlerts("shop/web", mirrorOf({ attention: put(...all) })),
@@ -55,10 +58,10 @@ t.test("findings that differ only by node are merged", async (t) => {
 t.test("a task that awaits its port is starting, and failing once it has an alert", async (t) => {
   const waiting = task("web.1", { health: "starting", message: "Nothing listens on port 80." });
   const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
-  const marksWith = (...needs: Alert[]) =>
-    all.map((each) => describeTaskWithAlerts(each, mirrorOf({ attention: put(...needs) })).mark);
+  const marksWith = (...alerts: Alert[]) =>
+    all.map((each) => describeTaskWithAlerts(each, mirrorOf({ attention: put(...alerts) })).mark);
   t.strictSame(marksWith(), ["starting", "running", "starting"]);
-  const notListening = attention("service/shop/web", { reason: "not_listening" });
+  const notListening = alertRow("service/shop/web", { reason: "not_listening" });
   t.strictSame(marksWith(notListening), ["failed", "running", "starting"]);
 });
 
@@ -67,7 +70,7 @@ t.test("scaling presets the count that the service's own alert suggests", async 
   const proposed = (...actions: Alert["actions"]) =>
     withSuggestedReplicas(
       change,
-      mirrorOf({ attention: put(attention("service/shop/web", { actions })) }),
+      mirrorOf({ attention: put(alertRow("service/shop/web", { actions })) }),
     );
   const action = (service: string) => scaleAction(service as Parameters<typeof scaleAction>[0], 3);
   t.match(proposed(action("shop/web")), { replicas: 3 });

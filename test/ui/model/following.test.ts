@@ -15,21 +15,21 @@ import {
   WatchClient,
 } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { ago, attention, cluster, document, logged, now, Pipe, put, service } from "./rows.ts";
+import { ago, alertRow, cluster, document, logEntry, now, Pipe, put, service } from "./rows.ts";
 
-function lasting(t: Test, startMs = Date.parse(now)) {
-  const over = new AbortController();
-  t.teardown(() => over.abort());
-  return { clock: new VirtualClock(startMs), signal: over.signal };
+function createLifetime(t: Test, startMs = Date.parse(now)) {
+  const controller = new AbortController();
+  t.teardown(() => controller.abort());
+  return { clock: new VirtualClock(startMs), signal: controller.signal };
 }
 
-function watching(t: Test, startMs?: number) {
-  const { clock, signal } = lasting(t, startMs);
+function startClient(t: Test, startMs?: number) {
+  const { clock, signal } = createLifetime(t, startMs);
   const opened: { after: string | undefined; atMs: number; signal: AbortSignal }[] = [];
   const pipe = new Pipe<WatchDocument>();
-  const live = new WatchClient((asked) => {
-    opened.push({ ...asked, atMs: clock.monotonic() });
-    return pipe.read(asked.signal);
+  const live = new WatchClient((requested) => {
+    opened.push({ ...requested, atMs: clock.monotonic() });
+    return pipe.read(requested.signal);
   }, clock);
   void live.follow(signal);
   const send = async (...items: (WatchDocument | Error)[]) => {
@@ -42,26 +42,26 @@ function watching(t: Test, startMs?: number) {
 const textsOf = ({ all }: LogBuffer) => all.map(({ text }) => text);
 
 t.test("the title summarizes the current health, never a stale one", async (t) => {
-  const { live, send } = watching(t);
-  const said = () => `${live.condition}: ${summarizeHealth(live).text}`;
-  t.equal(said(), "connecting: Connecting");
+  const { live, send } = startClient(t);
+  const summary = () => `${live.condition}: ${summarizeHealth(live).text}`;
+  t.equal(summary(), "connecting: Connecting");
   await send(document("snapshot"));
-  t.equal(said(), "empty: No services yet");
+  t.equal(summary(), "empty: No services yet");
   await send(document("changes", { services: put(service("web")) }));
-  t.equal(said(), "live: All healthy");
-  await send(document("changes", { attention: put(attention("node/a"), attention("node/b")) }));
-  t.equal(said(), "live: 2 alerts");
+  t.equal(summary(), "live: All healthy");
+  await send(document("changes", { attention: put(alertRow("node/a"), alertRow("node/b")) }));
+  t.equal(summary(), "live: 2 alerts");
   const quorum = { ...cluster.quorum, hasQuorum: false };
   await send(document("changes", { cluster: { ...cluster, quorum } }));
   t.equal(live.condition, "no_quorum");
   t.equal(describeConnection(live).text, "changes blocked; tasks keep running");
   await send(new Error("reset"));
-  t.equal(said(), "disconnected: Disconnected");
+  t.equal(summary(), "disconnected: Disconnected");
   t.equal(live.mirror.services.all.length, 1, "the last rows are kept");
 });
 
 t.test("a broken watch resumes from its index, with exponential backoff", async (t) => {
-  const { live, clock, opened, send } = watching(t);
+  const { live, clock, opened, send } = startClient(t);
   await send(document("snapshot", { index: "41" }), ...Array<Error>(7).fill(new Error("refused")));
   await clock.advance(24_000);
   const pauses = opened.slice(1).map(({ atMs }, index) => atMs - (opened[index]?.atMs ?? 0));
@@ -72,9 +72,9 @@ t.test("a broken watch resumes from its index, with exponential backoff", async 
 });
 
 t.test("a watch times out without heartbeats, and not with them", async (t) => {
-  const { live, clock, opened, send } = watching(t);
+  const { live, clock, opened, send } = startClient(t);
   await send(document("snapshot"));
-  for (let sign = 0; sign < 6; sign += 1) {
+  for (let beat = 0; beat < 6; beat += 1) {
     await clock.advance(10_000);
     await send(document("alive"));
   }
@@ -86,64 +86,68 @@ t.test("a watch times out without heartbeats, and not with them", async (t) => {
 });
 
 t.test("ages use the cluster's clock", async (t) => {
-  const { live, send } = watching(t, Date.parse(ago(3_600)));
+  const { live, send } = startClient(t, Date.parse(ago(3_600)));
   await send(document("snapshot"));
   t.equal(live.now(), Date.parse(now));
 });
 
 t.test("a failed poll clears the metrics", async (t) => {
-  const { clock, signal } = lasting(t);
+  const { clock, signal } = createLifetime(t);
   const view: unknown = { time: now, rows: [{ object: "node/n1", cpuMillis: 5 }], unreachable: [] };
-  const told: unknown[] = [];
+  const received: unknown[] = [];
   void pollMetrics(
-    async () => (told.length === 1 ? Promise.reject(new Error("no")) : (view as MetricsView)),
-    (figures) => told.push(figures.get("node/n1")?.cpuMillis),
+    async () => (received.length === 1 ? Promise.reject(new Error("no")) : (view as MetricsView)),
+    (metrics) => received.push(metrics.get("node/n1")?.cpuMillis),
     { clock, signal },
   );
   await clock.advance(11_000);
-  t.strictSame(told, [5, undefined, 5]);
+  t.strictSame(received, [5, undefined, 5]);
 });
 
 t.test("metrics are polled one second after each sample", async (t) => {
-  const { clock, signal } = lasting(t);
-  const asked: string[] = [];
-  const ask = async () => {
+  const { clock, signal } = createLifetime(t);
+  const requested: string[] = [];
+  const load = async () => {
     const time = new Date(clock.now() + 63_500).toISOString();
-    asked.push(time.slice(17, 21));
+    requested.push(time.slice(17, 21));
     return { time, rows: [], unreachable: [] };
   };
-  void pollMetrics(ask, () => undefined, { clock, signal });
+  void pollMetrics(load, () => undefined, { clock, signal });
   await clock.advance(30_000);
-  t.strictSame(asked, ["03.5", "11.0", "21.0", "31.0"], "by the cluster's clock, not the client's");
+  t.strictSame(
+    requested,
+    ["03.5", "11.0", "21.0", "31.0"],
+    "by the cluster's clock, not the client's",
+  );
 });
 
 t.test("logs resume after an interruption, without duplicates", async (t) => {
-  const { clock, signal } = lasting(t);
-  const [pipe, lines, asked] = [new Pipe<LogEntry>(), new LogBuffer(), [] as unknown[]];
+  const { clock, signal } = createLifetime(t);
+  const [pipe, lines, requested] = [new Pipe<LogEntry>(), new LogBuffer(), [] as unknown[]];
   const open: OpenLogStream = ({ since }) => {
-    asked.push(since);
+    requested.push(since);
     return pipe.read(signal);
   };
   void followLogs(open, lines, () => undefined, { clock, signal });
-  pipe.write(logged("a", 1), logged("b", 2), new Error("reset"));
-  pipe.write(logged("b", 2), logged("other", 2, { task: "web.2" }), logged("c", 3));
+  pipe.write(logEntry("a", 1), logEntry("b", 2), new Error("reset"));
+  pipe.write(logEntry("b", 2), logEntry("other", 2, { task: "web.2" }), logEntry("c", 3));
   await clock.advance(250);
-  t.strictSame(asked, [undefined, ago(-2)]);
+  t.strictSame(requested, [undefined, ago(-2)]);
   t.strictSame(textsOf(lines), ["a", "b", "other", "c"]);
 });
 
 t.test("forbidden logs are not retried", async (t) => {
-  const { clock, signal } = lasting(t);
-  const [pipe, told] = [new Pipe<LogEntry>(), [] as unknown[]];
+  const { clock, signal } = createLifetime(t);
+  const [pipe, received] = [new Pipe<LogEntry>(), [] as unknown[]];
   void followLogs(
     () => pipe.read(signal),
     new LogBuffer(),
-    (it) => told.push(it),
+    (it) => received.push(it),
     { clock, signal },
   );
   pipe.write(new Error("reset"), new ApiError("forbidden", "Not yours."), new Error("unheard"));
   await clock.advance(60_000);
-  t.strictSame(told, [
+  t.strictSame(received, [
     { reason: "reset", isRefused: false },
     { reason: "Not yours.", isRefused: true },
   ]);
@@ -151,13 +155,13 @@ t.test("forbidden logs are not retried", async (t) => {
 
 t.test("the log buffer sorts by time, strips escapes and is bounded", async (t) => {
   const lines = new LogBuffer(100);
-  lines.add(logged("\x1b[1;31mlate\x1b[0m\x1b]0;title\x07\r", 2));
-  lines.add(logged("x".repeat(5_000), 1));
+  lines.add(logEntry("\x1b[1;31mlate\x1b[0m\x1b]0;title\x07\r", 2));
+  lines.add(logEntry("x".repeat(5_000), 1));
   t.strictSame(textsOf(lines), [`${"x".repeat(4_096)} [904 more characters]`, "late"]);
-  for (let second = 3; second <= 1_000; second += 1) lines.add(logged(String(second), second));
+  for (let second = 3; second <= 1_000; second += 1) lines.add(logEntry(String(second), second));
   t.ok(lines.all.length <= 100 && lines.all.length >= 90);
   t.equal(lines.all.length + lines.dropped, 1_000);
   t.equal(lines.all.at(-1)?.text, "1000");
-  lines.add(logged("", 1_001, { stream: "missing" }));
+  lines.add(logEntry("", 1_001, { stream: "missing" }));
   t.strictSame([...lines.missing], ["n1"]);
 });

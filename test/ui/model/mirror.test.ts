@@ -1,7 +1,7 @@
 import t from "tap";
 import type { LiveTask } from "../../../src/api/contract/index.ts";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { attention, document, mirrorOf, node, put, service, task } from "./rows.ts";
+import { alertRow, document, mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("a mirror after random changes equals a snapshot of the result", async (t) => {
   const random = seededRandom(23);
@@ -72,7 +72,7 @@ t.test("rows are in natural order, and alerts by severity", async (t) => {
   const mirror = mirrorOf({
     nodes: put(node("n10"), node("n2")),
     tasks: put(task("web.10"), task("web.2")),
-    attention: put(attention("node/a", { severity: "warning" }), attention("node/z")),
+    attention: put(alertRow("node/a", { severity: "warning" }), alertRow("node/z")),
   });
   const ids = [mirror.nodes, mirror.tasks, mirror.alerts].map(({ all }) =>
     all.map(({ id }) => id).join(" "),

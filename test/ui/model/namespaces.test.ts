@@ -1,6 +1,6 @@
 import t from "tap";
 import { namespaceRows } from "../../../src/ui/model/index.ts";
-import { attention, mirrorOf, put, service } from "./rows.ts";
+import { alertRow, mirrorOf, put, service } from "./rows.ts";
 
 t.test("a namespace row counts its own services, tasks and alerts", async (t) => {
   const mirror = mirrorOf({
@@ -9,7 +9,7 @@ t.test("a namespace row counts its own services, tasks and alerts", async (t) =>
       service("db", { running: 1 }),
       service("backup", { namespace: "ops" }),
     ),
-    attention: put(attention("service/shop/db"), attention("node/n1", { namespace: null })),
+    attention: put(alertRow("service/shop/db"), alertRow("node/n1", { namespace: null })),
   });
   t.strictSame(
     namespaceRows(mirror).map(({ id, services, running, desired, alerts }) => [

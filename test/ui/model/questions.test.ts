@@ -1,16 +1,7 @@
 import t from "tap";
 import { ApiError } from "../../../src/api/contract/index.ts";
 import { prepareConfirmation, type UiChange } from "../../../src/ui/model/index.ts";
-import {
-  mirrorOf,
-  node,
-  nothingWouldChange,
-  now,
-  put,
-  ScriptedDaemon,
-  service,
-  task,
-} from "./rows.ts";
+import { emptyPlan, mirrorOf, node, now, put, ScriptedDaemon, service, task } from "./rows.ts";
 
 const { signal } = new AbortController();
 const mirror = mirrorOf({
@@ -19,12 +10,12 @@ const mirror = mirrorOf({
   nodes: put(node("n1")),
 });
 
-function asking(answers: Readonly<Record<string, unknown>>) {
+function setUp(responses: Readonly<Record<string, unknown>>) {
   const daemon = new ScriptedDaemon();
-  Object.assign(daemon.answers, answers);
+  Object.assign(daemon.responses, responses);
   return {
     daemon,
-    ask: (change: UiChange) =>
+    prepare: (change: UiChange) =>
       prepareConfirmation(change, { client: daemon.client, mirror, signal }),
   };
 }
@@ -47,29 +38,29 @@ t.test("a preview changes nothing, and confirming sends the previewed version", 
     [{ kind: "remove", ...web }, "removeService", "skein rm shop/web"],
   ];
   for (const [change, route, command] of cases) {
-    const { daemon, ask } = asking({
-      whatIf: nothingWouldChange,
+    const { daemon, prepare } = setUp({
+      whatIf: emptyPlan,
       serviceHistory: history,
       [route]: {},
     });
-    const question = await ask(change);
-    t.equal(question.command, command);
-    t.equal(question.nameToType, change.kind === "remove" ? "web" : undefined);
+    const confirmation = await prepare(change);
+    t.equal(confirmation.command, command);
+    t.equal(confirmation.nameToType, change.kind === "remove" ? "web" : undefined);
     t.strictSame(daemon.requests(route), []);
-    await question.perform(signal);
+    await confirmation.perform(signal);
     const [sent] = daemon.requests(route);
     t.match({ ...sent?.query, ...sent?.body }, { version: 7 }, command);
   }
 });
 
 t.test("the effect lists task moves, and omits unrelated pending tasks", async (t) => {
-  const homeless = (of: string) => ({ service: of, cause: "unplaceable", wouldHelp: "a node" });
+  const pendingTask = (of: string) => ({ service: of, cause: "unplaceable", wouldHelp: "a node" });
   const moves = ["n2", "n3", null].map((to) => ({ from: "n1", to }));
-  const pending = [homeless("shop/web"), homeless("blog/db")];
-  const { ask } = asking({
+  const pending = [pendingTask("shop/web"), pendingTask("blog/db")];
+  const { prepare } = setUp({
     whatIf: { services: [{ service: "shop/web", moves }], pending, isComplete: true },
   });
-  const { effect } = await ask({ kind: "drain", node: "n1" });
+  const { effect } = await prepare({ kind: "drain", node: "n1" });
   t.strictSame(
     effect.map(({ text }) => text),
     [
@@ -84,17 +75,17 @@ t.test("the effect lists task moves, and omits unrelated pending tasks", async (
 t.test("the effect omits moves that would happen anyway", async (t) => {
   const move = (slot: number, from: string | null, to: string | null) => ({ slot, from, to });
   const planWith = (web: readonly object[], updatedOn: string, jobs: readonly object[]) => ({
-    ...nothingWouldChange,
+    ...emptyPlan,
     services: [
       { service: "shop/api", moves: [move(1, "n1", updatedOn)] },
       { service: "shop/jobs", moves: jobs },
       { service: "shop/web", moves: [move(1, "n5", "n2"), ...web] },
     ],
   });
-  const anyway = planWith([move(3, "n5", "n3")], "n1", []);
+  const baseline = planWith([move(3, "n5", "n3")], "n1", []);
   const changed = planWith([move(3, "n5", null)], "n2", [move(1, null, "n3")]);
   const call = async (_: string, { body }: { body: { scale: object[] } }) =>
-    body.scale.length > 0 ? changed : anyway;
+    body.scale.length > 0 ? changed : baseline;
   const client = { call } as Parameters<typeof prepareConfirmation>[1]["client"];
   const change = { kind: "scale", service: "shop/web", replicas: 2 } as const;
   const { effect } = await prepareConfirmation(change, { client, mirror, signal });
@@ -106,15 +97,15 @@ t.test("the effect omits moves that would happen anyway", async (t) => {
 });
 
 t.test("a preview warns of a queued change to the same service", async (t) => {
-  const waiting = (number: number, of: string) => ({
+  const queuedChange = (number: number, of: string) => ({
     ...{ id: String(number), number, node: "n1", change: `scale ${of}=8`, services: [of] },
     ...{ author: "local", takenAt: now, state: "waiting" as const, message: "" },
   });
-  const { client } = asking({ whatIf: nothingWouldChange }).daemon;
-  const intents = put(waiting(1, "shop/api"), waiting(2, "shop/web"));
+  const { client } = setUp({ whatIf: emptyPlan }).daemon;
+  const queued = put(queuedChange(1, "shop/api"), queuedChange(2, "shop/web"));
   const { effect } = await prepareConfirmation(
     { kind: "scale", service: "shop/web", replicas: 2 },
-    { client, mirror: mirrorOf({ services: put(service("web")), intents }), signal },
+    { client, mirror: mirrorOf({ services: put(service("web")), intents: queued }), signal },
   );
   t.strictSame(
     effect.filter(({ tone }) => tone === "warning").map(({ text }) => text),
@@ -123,24 +114,27 @@ t.test("a preview warns of a queued change to the same service", async (t) => {
 });
 
 t.test("an impossible change is rejected before the confirmation", async (t) => {
-  const { ask } = asking({ serviceHistory: history });
-  await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 2 }), /already matches/);
-  await t.rejects(ask({ kind: "rollback", service: "shop/web", revision: 9 }), /no revision 9/);
-  await t.rejects(ask({ kind: "scale", service: "shop/web", replicas: 10_001 }), /0 to 10000/);
+  const { prepare } = setUp({ serviceHistory: history });
   await t.rejects(
-    ask({ kind: "stop", service: "shop/gone" }),
+    prepare({ kind: "rollback", service: "shop/web", revision: 2 }),
+    /already matches/,
+  );
+  await t.rejects(prepare({ kind: "rollback", service: "shop/web", revision: 9 }), /no revision 9/);
+  await t.rejects(prepare({ kind: "scale", service: "shop/web", replicas: 10_001 }), /0 to 10000/);
+  await t.rejects(
+    prepare({ kind: "stop", service: "shop/gone" }),
     /service shop\/gone no longer exists/,
   );
 });
 
 t.test("a queued change resolves, and a conflict rejects", async (t) => {
-  const performed = async (error: ApiError) => {
-    const question = await asking({ steerService: error }).ask({
+  const performWith = async (error: ApiError) => {
+    const confirmation = await setUp({ steerService: error }).prepare({
       kind: "stop",
       service: "shop/web",
     });
-    return await question.perform(signal);
+    return await confirmation.perform(signal);
   };
-  t.equal(await performed(new ApiError("queued", "It is kept.")), "It is kept.");
-  await t.rejects(performed(new ApiError("conflict", "It was changed since.")), /changed since/);
+  t.equal(await performWith(new ApiError("queued", "It is kept.")), "It is kept.");
+  await t.rejects(performWith(new ApiError("conflict", "It was changed since.")), /changed since/);
 });

@@ -47,7 +47,7 @@ export function node(name: string, more: Partial<LiveNode> = {}): LiveNode {
   };
 }
 
-export function attention(object: string, more: Partial<Alert> = {}): Alert {
+export function alertRow(object: string, more: Partial<Alert> = {}): Alert {
   return {
     ...{ id: object, object, severity: "broken", reason: "no_place", namespace: "shop", tasks: 1 },
     ...{ since: ago(300), cause: "It is broken.", remedy: "Fix it.", actions: [] },
@@ -55,7 +55,7 @@ export function attention(object: string, more: Partial<Alert> = {}): Alert {
   };
 }
 
-export function logged(text: string, seconds: number, more: Partial<LogEntry> = {}): LogEntry {
+export function logEntry(text: string, seconds: number, more: Partial<LogEntry> = {}): LogEntry {
   const source = { namespace: "shop", task: "web.1", node: "n1" };
   return { ...source, time: ago(-seconds), stream: "stdout", text, ...more };
 }
@@ -105,26 +105,26 @@ export class Pipe<T> {
   }
 }
 
-type Asked = { params?: object; query?: object; body?: object; signal: AbortSignal };
+type Request = { params?: object; query?: object; body?: object; signal: AbortSignal };
 
 /** Responds by route and records the requests. Each stream gets its own pipe. */
 export class ScriptedDaemon {
-  readonly asked: (Asked & { readonly route: string })[] = [];
-  readonly answers: Record<string, unknown> = {};
+  readonly received: (Request & { readonly route: string })[] = [];
+  readonly responses: Record<string, unknown> = {};
   readonly #pipes = new Map<string, Pipe<unknown>>();
 
   readonly client = {
-    call: async (route: string, asked: Asked) => {
-      this.asked.push({ route, ...asked });
-      const answer = this.answers[route] ?? new Error(`no response for ${route}`);
-      if (answer instanceof Error) throw answer;
-      return await answer;
+    call: async (route: string, request: Request) => {
+      this.received.push({ route, ...request });
+      const response = this.responses[route] ?? new Error(`no response for ${route}`);
+      if (response instanceof Error) throw response;
+      return await response;
     },
-    stream: (route: string, asked: Asked) => {
-      this.asked.push({ route, ...asked });
+    stream: (route: string, request: Request) => {
+      this.received.push({ route, ...request });
       const pipe = new Pipe();
       this.#pipes.set(route, pipe);
-      return pipe.read(asked.signal);
+      return pipe.read(request.signal);
     },
   } as unknown as Pick<ApiClient, "call" | "stream">;
 
@@ -135,9 +135,9 @@ export class ScriptedDaemon {
     pipe.write(...documents);
   }
 
-  requests(route: string): readonly Asked[] {
-    return this.asked.filter((each) => each.route === route);
+  requests(route: string): readonly Request[] {
+    return this.received.filter((each) => each.route === route);
   }
 }
 
-export const nothingWouldChange = { services: [], pending: [], isComplete: true };
+export const emptyPlan = { services: [], pending: [], isComplete: true };

@@ -21,7 +21,7 @@ import {
   resolveTaskRoute,
   routeToObject,
 } from "../../../src/ui/model/index.ts";
-import { attention, mirrorOf, node, put, service, task } from "./rows.ts";
+import { alertRow, mirrorOf, node, put, service, task } from "./rows.ts";
 
 t.test("metrics are formatted compactly, and missing values as a dash", async (t) => {
   const sizes = [null, 0, 999, 1_000, 1_536, 96 * 2 ** 20, 1_023 * 2 ** 20, 2 ** 42];
@@ -85,25 +85,25 @@ t.test("a service's state is a count and a note", async (t) => {
 });
 
 t.test("tasks on unreachable nodes are not labelled as not running", async (t) => {
-  const said = (...statuses: LiveTask["status"][]) => {
+  const labelFor = (...statuses: LiveTask["status"][]) => {
     const tasks = statuses.map((status, at) => task(`web.${at + 1}`, { status }));
     const running = statuses.filter((status) => status === "running").length;
     const web = service("web", { running, updated: running });
     const { count, note } = describeServiceState(web, mirrorOf({ tasks: put(...tasks) }), 0);
     return `${count.tone}: ${note.text}`;
   };
-  t.equal(said("running", "unknown"), "warning: 1 unreachable");
-  t.equal(said("unknown", "unknown"), "broken: 2 unreachable");
-  t.equal(said("unknown", "preparing"), "broken: 1 unreachable, 1 not running");
-  t.equal(said("failed", "failed"), "broken: 2 not running");
-  t.equal(said("preparing", "preparing"), "warning: 2 not running");
+  t.equal(labelFor("running", "unknown"), "warning: 1 unreachable");
+  t.equal(labelFor("unknown", "unknown"), "broken: 2 unreachable");
+  t.equal(labelFor("unknown", "preparing"), "broken: 1 unreachable, 1 not running");
+  t.equal(labelFor("failed", "failed"), "broken: 2 not running");
+  t.equal(labelFor("preparing", "preparing"), "warning: 2 not running");
 });
 
 t.test("a service with an alert is shown as broken even while its tasks run", async (t) => {
   const web = service("web");
   const broken = (reason: "crash_loop" | "certificate") =>
     mirrorOf({
-      attention: put(attention("service/shop/web", { reason })),
+      attention: put(alertRow("service/shop/web", { reason })),
       services: put(web),
       tasks: put(task("web.1", { restarts: 1 }), task("web.2", { restarts: 6 })),
     });
@@ -145,12 +145,12 @@ t.test("stopping tasks sort last, and lost tasks are counted separately", async 
 
 t.test("a filter requires every word, ignores case, and excludes words with !", async (t) => {
   const rows = ["shop/web n1", "shop/api n2", "blog/web (n2)"];
-  const kept = (typed: string) => rows.filter(compileFilter(typed)).join(", ");
-  t.equal(kept("WEB n2"), "blog/web (n2)");
-  t.equal(kept("!web"), "shop/api n2");
-  t.equal(kept("api|blog"), "shop/api n2, blog/web (n2)");
-  t.equal(kept("(n"), "blog/web (n2)");
-  t.equal(kept("! |"), rows.join(", "));
+  const matching = (typed: string) => rows.filter(compileFilter(typed)).join(", ");
+  t.equal(matching("WEB n2"), "blog/web (n2)");
+  t.equal(matching("!web"), "shop/api n2");
+  t.equal(matching("api|blog"), "shop/api n2, blog/web (n2)");
+  t.equal(matching("(n"), "blog/web (n2)");
+  t.equal(matching("! |"), rows.join(", "));
 });
 
 t.test("the go-to prompt accepts k9s aliases and object names", async (t) => {
@@ -173,8 +173,8 @@ t.test("the go-to prompt accepts k9s aliases and object names", async (t) => {
     "logs web": { kind: "logs", objects: ["shop/web"] },
     nothing: undefined,
   };
-  for (const [typed, place] of Object.entries(cases)) {
-    t.strictSame(findDestinations(typed, mirror)[0]?.route, place, typed);
+  for (const [typed, route] of Object.entries(cases)) {
+    t.strictSame(findDestinations(typed, mirror)[0]?.route, route, typed);
   }
   t.strictSame(routeToObject("task/shop/a.b.2"), {
     kind: "task",
@@ -198,8 +198,8 @@ t.test("an alert shows in the rows of its node and its service", async (t) => {
   const mirror = mirrorOf({
     services: put(web, db),
     attention: put(
-      attention("node/n3", { id: "node/n3:port_closed:80:shop/web", reason: "port_closed" }),
-      attention("service/shop/db", { reason: "out_of_memory" }),
+      alertRow("node/n3", { id: "node/n3:port_closed:80:shop/web", reason: "port_closed" }),
+      alertRow("service/shop/db", { reason: "out_of_memory" }),
     ),
   });
   const closed = { text: "port closed", tone: "broken" };

@@ -21,12 +21,12 @@ import { fakeHandlers } from "../../api/handlers.ts";
 type Headers = Readonly<Record<string, string>>;
 
 /** An API whose exec sessions echo, and which accepts one token until it is revoked. */
-async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
+async function startApi(t: Test, { hasAuth }: { readonly hasAuth: boolean }) {
   const directory = mkdtempSync(join(tmpdir(), "skein-web-"));
   const socketPath = join(directory, "api.sock");
-  const good = new Set(["a1.proof"]);
+  const validTokens = new Set(["a1.proof"]);
   const checkToken = (bearer = "") =>
-    good.has(bearer) ? undefined : { summary: "The token is not known." };
+    validTokens.has(bearer) ? undefined : { summary: "The token is not known." };
   const handlers = fakeHandlers({
     listTokens: async ({ author }: { readonly author: string }) => [author],
     backup: async () => ({}),
@@ -39,7 +39,7 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
     ...{ handlers, socketPath, logger: silentLogger },
     // Role checks do not read the facts.
     facts: () => ({}) as ClusterFacts,
-    ...(hasDoor && {
+    ...(hasAuth && {
       access: { checkToken, findGrant: () => ({ role: "admin" }), watch: () => () => undefined },
       interceptor: new BrowserAuth({
         authMethod: { takes: "token", nodeId: "n1" },
@@ -59,35 +59,38 @@ async function startApi(t: Test, { hasDoor }: { readonly hasDoor: boolean }) {
     await server[Symbol.asyncDispose]();
     rmSync(directory, { recursive: true });
   });
-  return { socketPath, good };
+  return { socketPath, validTokens };
 }
 
 /** Simulates a browser against one server. */
-function visitor(place: RequestOptions, origin: string, consoleUrl: string) {
+function createBrowser(target: RequestOptions, origin: string, execUrl: string) {
   const { host } = new URL(origin);
   const open = async (method: string, path: string, headers: Headers = {}) => {
-    const request = http.request({ ...place, method, path, headers: { host, ...headers } });
+    const request = http.request({ ...target, method, path, headers: { host, ...headers } });
     return ((await once(request.end(), "response")) as [IncomingMessage])[0];
   };
-  const ask = async (...asked: Parameters<typeof open>) => {
-    const response = await open(...asked);
+  const send = async (...args: Parameters<typeof open>) => {
+    const response = await open(...args);
     const bytes = await buffer(response);
     return { status: response.statusCode, headers: response.headers, bytes, text: `${bytes}` };
   };
   return {
     origin,
     open,
-    ask,
+    send,
     signIn: async (bearer: string) => {
-      const answer = await ask("POST", "/session", { origin, authorization: `Bearer ${bearer}` });
-      const [setCookie = ""] = answer.headers["set-cookie"] ?? [];
-      const key = String(JSON.parse(answer.text).key);
+      const response = await send("POST", "/session", {
+        origin,
+        authorization: `Bearer ${bearer}`,
+      });
+      const [setCookie = ""] = response.headers["set-cookie"] ?? [];
+      const key = String(JSON.parse(response.text).key);
       return { setCookie, session: { cookie: setCookie.split(";")[0] ?? "", "skein-key": key } };
     },
     /** Sends a word through an exec session, and returns the reply. */
     echo: async ({ "skein-key": key, ...headers }: Headers) => {
       const protocols = ["skein-console.1", `skein-key.${key}`];
-      const socket = new WebSocket(consoleUrl, protocols, { headers: { host, ...headers } });
+      const socket = new WebSocket(execUrl, protocols, { headers: { host, ...headers } });
       await once(socket, "open");
       const request = { kind: "attach", taskId: taskId("t1"), stdin: true } as const;
       socket.send(encodeExecFrame({ kind: "request", request }));
@@ -100,14 +103,18 @@ function visitor(place: RequestOptions, origin: string, consoleUrl: string) {
 }
 
 async function atDaemon(t: Test) {
-  const { socketPath, good } = await startApi(t, { hasDoor: true });
+  const { socketPath, validTokens } = await startApi(t, { hasAuth: true });
   const url = `ws+unix:${socketPath}:/v1/console`;
-  return { ...visitor({ socketPath }, "https://n1.test:7946", url), good, pass: () => "a1.proof" };
+  return {
+    ...createBrowser({ socketPath }, "https://n1.test:7946", url),
+    validTokens,
+    credential: () => "a1.proof",
+  };
 }
 
 async function atRelay(t: Test, { isReadOnly = false, isRefused = false } = {}) {
   // With authentication on, the API rejects the relay, which has no token.
-  const { socketPath } = await startApi(t, { hasDoor: isRefused });
+  const { socketPath } = await startApi(t, { hasAuth: isRefused });
   let refusals = 0;
   const onRefused = () => {
     refusals += 1;
@@ -118,22 +125,22 @@ async function atRelay(t: Test, { isReadOnly = false, isRefused = false } = {}) 
   const relay = await startDashboardRelay({ transport, port: 0, isReadOnly, onAddress, onRefused });
   t.teardown(() => relay[Symbol.asyncDispose]());
   const [{ origin, port, host }] = addresses as [URL];
-  const pass = () => addresses.at(-1)?.hash.slice("#ticket=".length) ?? "";
-  const browser = visitor({ host: "127.0.0.1", port }, origin, `ws://${host}/v1/console`);
-  return { ...browser, pass, refusals: () => refusals };
+  const credential = () => addresses.at(-1)?.hash.slice("#ticket=".length) ?? "";
+  const browser = createBrowser({ host: "127.0.0.1", port }, origin, `ws://${host}/v1/console`);
+  return { ...browser, credential, refusals: () => refusals };
 }
 
 for (const [name, start] of Object.entries({ "a daemon": atDaemon, "the relay": atRelay })) {
   t.test(`${name} requires both cookie and key, from its own origin`, async (t) => {
-    const { ask, signIn, echo, origin, pass } = await start(t);
+    const { send, signIn, echo, origin, credential } = await start(t);
     const elsewhere = { origin: origin.replace(/\d+$/, "81") };
-    const authorization = `Bearer ${pass()}`;
-    t.equal((await ask("POST", "/session", { authorization, ...elsewhere })).status, 403);
-    t.equal((await ask("POST", "/session", { authorization })).status, 403);
-    t.equal((await ask("POST", "/session", { authorization: "Bearer a1.x", origin })).status, 401);
-    const { session, setCookie } = await signIn(pass());
+    const authorization = `Bearer ${credential()}`;
+    t.equal((await send("POST", "/session", { authorization, ...elsewhere })).status, 403);
+    t.equal((await send("POST", "/session", { authorization })).status, 403);
+    t.equal((await send("POST", "/session", { authorization: "Bearer a1.x", origin })).status, 401);
+    const { session, setCookie } = await signIn(credential());
     t.match(setCookie, /; HttpOnly; SameSite=Strict/);
-    const status = async (headers: Headers) => (await ask("GET", "/v1/tokens", headers)).status;
+    const status = async (headers: Headers) => (await send("GET", "/v1/tokens", headers)).status;
     t.equal(await status(session), 200);
     t.equal(await status({ cookie: session.cookie }), 401, "the cookie alone is rejected");
     t.equal(await status({ "skein-key": session["skein-key"] }), 401, "the key alone is rejected");
@@ -144,76 +151,79 @@ for (const [name, start] of Object.entries({ "a daemon": atDaemon, "the relay": 
   });
 
   t.test(`signing out of ${name} ends the session and its open streams`, async (t) => {
-    const { ask, open, signIn, pass } = await start(t);
-    const [{ session }, { session: other }] = [await signIn(pass()), await signIn(pass())];
+    const { send, open, signIn, credential } = await start(t);
+    const [{ session }, { session: other }] = [
+      await signIn(credential()),
+      await signIn(credential()),
+    ];
     const ended = t.rejects(buffer(await open("GET", "/v1/watch/events", session)), /aborted/);
-    t.match((await ask("DELETE", "/session", session)).headers["set-cookie"]?.[0], /Max-Age=0/);
+    t.match((await send("DELETE", "/session", session)).headers["set-cookie"]?.[0], /Max-Age=0/);
     await ended;
-    t.equal((await ask("GET", "/v1/tokens", session)).status, 401);
-    t.equal((await ask("GET", "/v1/tokens", other)).status, 200);
+    t.equal((await send("GET", "/v1/tokens", session)).status, 401);
+    t.equal((await send("GET", "/v1/tokens", other)).status, 200);
   });
 }
 
 t.test("a daemon session acts as its token, and ends with it", async (t) => {
-  const { ask, signIn, good } = await atDaemon(t);
+  const { send, signIn, validTokens } = await atDaemon(t);
   const { session, setCookie } = await signIn("a1.proof");
   t.match(setCookie, /^__Host-skein-7946=[\w-]{43}; Path=\/;.*; Secure$/);
-  t.match((await ask("GET", "/v1/tokens", session)).text, /a1/);
-  good.clear();
-  t.match(await ask("GET", "/v1/tokens", session), { status: 401, text: /not known/ });
+  t.match((await send("GET", "/v1/tokens", session)).text, /a1/);
+  validTokens.clear();
+  t.match(await send("GET", "/v1/tokens", session), { status: 401, text: /not known/ });
 });
 
 t.test("the seventeenth session of a token ends its first", async (t) => {
-  const { ask, signIn } = await atDaemon(t);
+  const { send, signIn } = await atDaemon(t);
   const sessions = [];
   for (let count = 0; count < 17; count += 1) sessions.push((await signIn("a1.proof")).session);
-  const answers = await Promise.all(sessions.map((each) => ask("GET", "/v1/tokens", each)));
+  const responses = await Promise.all(sessions.map((each) => send("GET", "/v1/tokens", each)));
   t.strictSame(
-    answers.map(({ status }) => status),
+    responses.map(({ status }) => status),
     [401, ...Array(16).fill(200)],
   );
 });
 
 t.test("the relay accepts a ticket once, and only loopback host names", async (t) => {
-  const { ask, signIn, origin, pass } = await atRelay(t);
-  const ticket = pass();
+  const { send, signIn, origin, credential } = await atRelay(t);
+  const ticket = credential();
   const { session } = await signIn(ticket);
-  const again = await ask("POST", "/session", { origin, authorization: `Bearer ${ticket}` });
+  const again = await send("POST", "/session", { origin, authorization: `Bearer ${ticket}` });
   t.match(again, { status: 401, text: /already been used/ });
   for (const path of ["/", "/v1/tokens"]) {
     const host = origin.replace("http://127.0.0.1", "other.test");
-    t.equal((await ask("GET", path, { ...session, host })).status, 403, path);
+    t.equal((await send("GET", path, { ...session, host })).status, 403, path);
   }
 });
 
 t.test("the relay reports when the cluster rejects its token", async (t) => {
-  const { ask, signIn, pass, refusals } = await atRelay(t, { isRefused: true });
-  await ask("GET", "/v1/tokens");
+  const { send, signIn, credential, refusals } = await atRelay(t, { isRefused: true });
+  await send("GET", "/v1/tokens");
   t.equal(refusals(), 0, "not for a browser without a session");
-  t.equal((await ask("GET", "/v1/tokens", (await signIn(pass())).session)).status, 401);
+  t.equal((await send("GET", "/v1/tokens", (await signIn(credential())).session)).status, 401);
   t.equal(refusals(), 1);
 });
 
 t.test("a read-only relay acts as a viewer, and blocks changes and exec sessions", async (t) => {
-  const { ask, signIn, echo, origin, pass } = await atRelay(t, { isReadOnly: true });
-  const { session } = await signIn(pass());
+  const { send, signIn, echo, origin, credential } = await atRelay(t, { isReadOnly: true });
+  const { session } = await signIn(credential());
   for (const path of ["/v1/tokens", "/v1/backup"]) {
-    t.match(await ask("GET", path, session), { status: 403, text: /role viewer/ });
+    t.match(await send("GET", path, session), { status: 403, text: /role viewer/ });
   }
-  t.match(await ask("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
+  t.match(await send("DELETE", "/v1/tokens/a1", session), { status: 403, text: /--read-only/ });
   await t.rejects(echo({ ...session, origin }), /403/);
 });
 
 t.test("dashboard files need no token, and are compressed and cacheable", async (t) => {
-  const { ask } = await atDaemon(t);
-  const page = await ask("GET", "/");
-  t.match(page.headers, {
+  const { send } = await atDaemon(t);
+  const document = await send("GET", "/");
+  t.match(document.headers, {
     "cache-control": "no-cache",
     "content-security-policy": /^default-src 'none';.*require-trusted-types-for 'script'/,
   });
   for (const tag of ["script", "style"]) {
-    const text = page.text.split(`<${tag}>`)[1]?.split(`</${tag}>`)[0] ?? "";
-    const allowed = `${page.headers["content-security-policy"]}`.split("; ");
+    const text = document.text.split(`<${tag}>`)[1]?.split(`</${tag}>`)[0] ?? "";
+    const allowed = `${document.headers["content-security-policy"]}`.split("; ");
     const digest = `'sha256-${hash("sha256", text, "base64")}'`;
     const own = tag === "script" ? "'self' " : "";
     t.ok(
@@ -221,12 +231,12 @@ t.test("dashboard files need no token, and are compressed and cacheable", async 
       `the CSP allows only the dashboard's own ${tag}`,
     );
   }
-  t.equal((await ask("GET", "/", { "if-none-match": page.headers.etag ?? "" })).status, 304);
-  const script = /src="([^"]+)"/.exec(page.text)?.[1] ?? "";
-  const packed = await ask("GET", script, { "accept-encoding": "gzip, br" });
+  t.equal((await send("GET", "/", { "if-none-match": document.headers.etag ?? "" })).status, 304);
+  const script = /src="([^"]+)"/.exec(document.text)?.[1] ?? "";
+  const packed = await send("GET", script, { "accept-encoding": "gzip, br" });
   t.match(packed.headers, { "cache-control": /immutable/, "content-encoding": "gzip" });
-  t.equal(`${gunzipSync(packed.bytes)}`, (await ask("GET", script)).text);
+  t.equal(`${gunzipSync(packed.bytes)}`, (await send("GET", script)).text);
   t.notMatch(`${gunzipSync(packed.bytes)}`, /zod/i);
-  t.equal((await ask("GET", "/assets/../v1/tokens")).status, 404);
-  t.equal((await ask("GET", "/v1/tokens")).status, 401);
+  t.equal((await send("GET", "/assets/../v1/tokens")).status, 404);
+  t.equal((await send("GET", "/v1/tokens")).status, 401);
 });

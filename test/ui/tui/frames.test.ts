@@ -3,17 +3,8 @@ import { ApiError } from "../../../src/api/contract/index.ts";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import type { TuiAppOptions } from "../../../src/ui/tui/app.ts";
 import { lineWidth } from "../../../src/ui/tui/line.ts";
-import {
-  ago,
-  attention,
-  logged,
-  node,
-  nothingWouldChange,
-  put,
-  service,
-  task,
-} from "../model/rows.ts";
-import { Viewer } from "./viewer.ts";
+import { ago, alertRow, emptyPlan, logEntry, node, put, service, task } from "../model/rows.ts";
+import { TuiHarness } from "./viewer.ts";
 
 const esc = "\x1b";
 const why = {
@@ -24,7 +15,7 @@ const why = {
 } as const;
 const shop = {
   attention: put(
-    attention("service/shop/search", {
+    alertRow("service/shop/search", {
       cause:
         "2 of 3 tasks are pending: each reserves 4 CPUs, and the most available is 1 CPU on n2.",
       remedy: "Reserve less, or add a node.",
@@ -59,31 +50,31 @@ const shop = {
   nodes: put(node("n1", { role: "leader" }), node("n2", { tasks: 1 })),
 };
 
-const figures = [
+const metrics = [
   { object: "service/shop/web", cpuMillis: 420, memoryBytes: 3e8, requestsPerSecond: 182 },
   { object: "task/shop/web.2", taskId: "id-web.2", cpuMillis: 400, memoryBytes: 2e8 },
   { object: "node/n1", cpuMillis: 1_300, memoryBytes: 2 ** 32 },
 ];
 
-async function before(t: Test, options: Partial<TuiAppOptions> = {}): Promise<Viewer> {
-  const viewer = new Viewer(t, options);
-  Object.assign(viewer.daemon.answers, {
-    listFigures: { rows: figures, unreachable: [] },
-    whatIf: nothingWouldChange,
+async function startTui(t: Test, options: Partial<TuiAppOptions> = {}): Promise<TuiHarness> {
+  const tui = new TuiHarness(t, options);
+  Object.assign(tui.daemon.responses, {
+    listFigures: { rows: metrics, unreachable: [] },
+    whatIf: emptyPlan,
   });
-  await viewer.tell("snapshot", shop);
-  return viewer;
+  await tui.sendDocument("snapshot", shop);
+  return tui;
 }
 
-const changes = ({ daemon }: Viewer) =>
-  daemon.asked
+const changes = ({ daemon }: TuiHarness) =>
+  daemon.received
     .map(({ route }) => route)
     .filter((route) => /^(?:scale|steer|roll|remove|set)/.test(route));
 
 t.test("the overview starts with the alerts", async (t) => {
-  const viewer = await before(t);
+  const tui = await startTui(t);
   t.equal(
-    await viewer.look(),
+    await tui.render(),
     `prod  1 thing needs you   3 of 5 tasks run                          live from n1
 overview           1 overview  2 services  3 tasks  4 machines  5 events  6 logs
 
@@ -108,9 +99,9 @@ w why  = scale to 1…  enter open  l logs  s shell  h history  r restart…  ? 
 t.test(
   "a narrow terminal drops metrics first and WHY last, and shows truncated text below",
   async (t) => {
-    const viewer = await before(t);
+    const tui = await startTui(t);
     t.equal(
-      await viewer.type(":po\rG"),
+      await tui.type(":po\rG"),
       `prod  1 thing needs you   3 of 5 tasks run                          live from n1
 tasks              1 overview  2 services  3 tasks  4 machines  5 events  6 logs
 
@@ -124,21 +115,21 @@ ${"─".repeat(80)}
 GET /health answered 500, three times in a row
 enter open  w why  l logs  s shell  e events  d details  h history        ? keys`,
     );
-    viewer.size = { columns: 50, rows: 24 };
-    t.match(await viewer.look(), /^ {2}TASK +STATE +WHY$/m);
+    tui.size = { columns: 50, rows: 24 };
+    t.match(await tui.render(), /^ {2}TASK +STATE +WHY$/m);
   },
 );
 
 t.test("a service shows its history as sparklines, with its last change marked", async (t) => {
-  const viewer = await before(t);
+  const tui = await startTui(t);
   const series = {
     requestsPerSecond: [null, 10, 20, 40, 80, 70],
     failuresPerSecond: [null, 0, 0, 0, 4, 0],
     throttledPercent: [0, 0],
   };
-  viewer.daemon.answers["figureHistory"] = { from: ago(7_240), stepMs: 10_000, series };
+  tui.daemon.responses["figureHistory"] = { from: ago(7_240), stepMs: 10_000, series };
   t.match(
-    await viewer.type(":web\r"),
+    await tui.type(":web\r"),
     `Last 50s
   requests/s     182  ▂▃▅██  max 80
   failures/s       -  ▁▁▁█▁  max 4
@@ -148,137 +139,139 @@ t.test("a service shows its history as sparklines, with its last change marked",
 });
 
 t.test("failing requests show in the title and in the problems filter", async (t) => {
-  const viewer = new Viewer(t);
+  const tui = new TuiHarness(t);
   const rows = Object.entries({ api: 0.5, web: 9 }).map(([name, failuresPerSecond]) => ({
     ...{ object: `service/shop/${name}`, requestsPerSecond: 100, failuresPerSecond },
   }));
-  viewer.daemon.answers["listFigures"] = { rows, unreachable: [] };
-  const frame = await viewer.tell("snapshot", { services: put(service("api"), service("web")) });
+  tui.daemon.responses["listFigures"] = { rows, unreachable: [] };
+  const frame = await tui.sendDocument("snapshot", {
+    services: put(service("api"), service("web")),
+  });
   t.match(frame, /^prod {2}Requests failing {3}shop\/web: 9% of requests fail/);
-  const troubled = await viewer.type("\x1a");
-  t.match(troubled, /shop\/web .* 9% of requests fail/);
-  t.notMatch(troubled, "shop/api");
+  const filtered = await tui.type("\x1a");
+  t.match(filtered, /shop\/web .* 9% of requests fail/);
+  t.notMatch(filtered, "shop/api");
 });
 
 t.test("unreachable logs are not shown as empty", async (t) => {
-  const viewer = await before(t);
-  t.match(await viewer.type("6"), "No log lines yet.");
-  viewer.daemon.send("logs", logged("", 1, { stream: "missing", node: "n2" }));
-  t.match(await viewer.look(), "are missing: n2");
-  t.notMatch(await viewer.look(), "No log lines");
+  const tui = await startTui(t);
+  t.match(await tui.type("6"), "No log lines yet.");
+  tui.daemon.send("logs", logEntry("", 1, { stream: "missing", node: "n2" }));
+  t.match(await tui.render(), "are missing: n2");
+  t.notMatch(await tui.render(), "No log lines");
 });
 
 t.test("the title shows the connecting, unreachable and disconnected states", async (t) => {
-  const viewer = new Viewer(t);
-  t.match(await viewer.look(), /^skein {2}Connecting/);
-  viewer.daemon.send("watch", new Error("No daemon answers."));
-  t.match(await viewer.look(), /^skein {2}No response +reconnecting\n.*\n\nNo daemon answers\./);
-  await viewer.clock.advance(250);
-  t.match(await viewer.tell("snapshot", {}), "In a directory with a Compose file: skein up");
-  await viewer.tell("snapshot", shop);
-  viewer.daemon.send("watch", new Error("The connection was reset."));
+  const tui = new TuiHarness(t);
+  t.match(await tui.render(), /^skein {2}Connecting/);
+  tui.daemon.send("watch", new Error("No daemon answers."));
+  t.match(await tui.render(), /^skein {2}No response +reconnecting\n.*\n\nNo daemon answers\./);
+  await tui.clock.advance(250);
+  t.match(await tui.sendDocument("snapshot", {}), "In a directory with a Compose file: skein up");
+  await tui.sendDocument("snapshot", shop);
+  tui.daemon.send("watch", new Error("The connection was reset."));
   t.match(
-    await viewer.look(),
+    await tui.render(),
     /^prod {2}Disconnected .*as of 12:00:00, reconnecting\n.*shop\/web.*was reset/s,
   );
 });
 
 t.test("the selection follows its row when others are added or removed", async (t) => {
-  const viewer = await before(t);
-  await viewer.type("3jj");
-  t.match(viewer.selected, /^■ shop\/web\.1/);
-  await viewer.tell("changes", { tasks: put(task("api.1"), task("api.2")) });
-  t.match(viewer.selected, /^■ shop\/web\.1/);
-  await viewer.tell("changes", { tasks: { put: [], gone: ["id-web.1"] } });
-  t.match(viewer.selected, /^✗ shop\/web\.2/);
+  const tui = await startTui(t);
+  await tui.type("3jj");
+  t.match(tui.selected, /^■ shop\/web\.1/);
+  await tui.sendDocument("changes", { tasks: put(task("api.1"), task("api.2")) });
+  t.match(tui.selected, /^■ shop\/web\.1/);
+  await tui.sendDocument("changes", { tasks: { put: [], gone: ["id-web.1"] } });
+  t.match(tui.selected, /^✗ shop\/web\.2/);
 });
 
 t.test("a long list scrolls under its heading, and can be filtered and sorted", async (t) => {
-  const viewer = await before(t);
-  await viewer.tell("changes", {
+  const tui = await startTui(t);
+  await tui.sendDocument("changes", {
     tasks: put(...Array.from({ length: 5_000 }, (_, i) => task(`api.${i + 1}`))),
   });
-  t.match(await viewer.type(`3${"j".repeat(30)}`), /\n\n {2}TASK .*\n■ shop\/api\.12 /);
-  t.match(viewer.selected, /^■ shop\/api\.30 /);
-  await viewer.type("\x06");
-  t.match(viewer.selected, /^■ shop\/api\.49 /);
-  await viewer.type("k".repeat(19));
-  t.match(viewer.selected, /^■ shop\/api\.30 /);
-  t.match(await viewer.type("/api.499 !4990\r"), "tasks  10 of 5004  /api.499 !4990");
-  await viewer.type(`${esc}C`);
-  t.match(viewer.selected, /^✗ shop\/web\.2/);
-  t.match(await viewer.type("N\x1a"), "tasks  2 of 5004  problems only");
+  t.match(await tui.type(`3${"j".repeat(30)}`), /\n\n {2}TASK .*\n■ shop\/api\.12 /);
+  t.match(tui.selected, /^■ shop\/api\.30 /);
+  await tui.type("\x06");
+  t.match(tui.selected, /^■ shop\/api\.49 /);
+  await tui.type("k".repeat(19));
+  t.match(tui.selected, /^■ shop\/api\.30 /);
+  t.match(await tui.type("/api.499 !4990\r"), "tasks  10 of 5004  /api.499 !4990");
+  await tui.type(`${esc}C`);
+  t.match(tui.selected, /^✗ shop\/web\.2/);
+  t.match(await tui.type("N\x1a"), "tasks  2 of 5004  problems only");
 });
 
 t.test("a change is submitted only by confirming a dialog that was drawn", async (t) => {
-  const viewer = await before(t);
-  viewer.daemon.answers["steerService"] = {};
-  t.match(await viewer.type(":web\rxy"), "Stop shop/web?\n  It stops 2 running tasks.");
-  await viewer.type(`\r${esc}[200~y${esc}[201~`);
-  t.strictSame(changes(viewer), [], "not typed ahead, not by enter, not pasted");
-  t.match(await viewer.type("y"), "Stopping shop/web.");
-  t.strictSame(changes(viewer), ["steerService"]);
+  const tui = await startTui(t);
+  tui.daemon.responses["steerService"] = {};
+  t.match(await tui.type(":web\rxy"), "Stop shop/web?\n  It stops 2 running tasks.");
+  await tui.type(`\r${esc}[200~y${esc}[201~`);
+  t.strictSame(changes(tui), [], "not typed ahead, not by enter, not pasted");
+  t.match(await tui.type("y"), "Stopping shop/web.");
+  t.strictSame(changes(tui), ["steerService"]);
 });
 
 t.test("removal requires the name, and on a task does not remove its service", async (t) => {
-  const viewer = await before(t);
-  viewer.daemon.answers["removeService"] = new ApiError("conflict", "shop/web was changed since.");
-  t.match(await viewer.type(":web\rj\x04"), "A single task cannot be removed.");
-  t.match(await viewer.type("g\x04"), "Type web to confirm:");
-  await viewer.type("y\r\x15we\r");
-  t.strictSame(changes(viewer), []);
-  t.match(await viewer.type("b\r"), "shop/web was changed since.");
+  const tui = await startTui(t);
+  tui.daemon.responses["removeService"] = new ApiError("conflict", "shop/web was changed since.");
+  t.match(await tui.type(":web\rj\x04"), "A single task cannot be removed.");
+  t.match(await tui.type("g\x04"), "Type web to confirm:");
+  await tui.type("y\r\x15we\r");
+  t.strictSame(changes(tui), []);
+  t.match(await tui.type("b\r"), "shop/web was changed since.");
 });
 
 t.test("scaling submits the count whose effect was shown", async (t) => {
-  const viewer = await before(t);
-  viewer.daemon.answers["scaleService"] = {};
-  t.match(await viewer.type("="), "Scale shop/search from 3 to 1?");
-  t.match(await viewer.type("12\r"), "Scale shop/search from 3 to 12?");
-  await viewer.type("-");
-  await viewer.type("\r");
+  const tui = await startTui(t);
+  tui.daemon.responses["scaleService"] = {};
+  t.match(await tui.type("="), "Scale shop/search from 3 to 1?");
+  t.match(await tui.type("12\r"), "Scale shop/search from 3 to 12?");
+  await tui.type("-");
+  await tui.type("\r");
   t.strictSame(
-    viewer.daemon.requests("scaleService").map(({ body }) => body),
+    tui.daemon.requests("scaleService").map(({ body }) => body),
     [{ replicas: 11, version: 7 }],
   );
 });
 
 t.test("forbidden actions are hidden, and their keys explain why", async (t) => {
-  const readOnly = await before(t, { isReadOnly: true });
-  t.match(await readOnly.look(), "Scale to 1: skein scale shop/search=1");
-  t.notMatch(await readOnly.look(), /shell|restart|…/);
+  const readOnly = await startTui(t, { isReadOnly: true });
+  t.match(await readOnly.render(), "Scale to 1: skein scale shop/search=1");
+  t.notMatch(await readOnly.render(), /shell|restart|…/);
   for (const key of "=rxs\x04") t.match(await readOnly.type(key), "This view is read-only.");
-  const viewer = await before(t);
-  viewer.app.role = "viewer";
-  for (const key of "=s") t.match(await viewer.type(key), "The viewer role does not allow");
-  t.strictSame([readOnly.shells, viewer.shells], [[], []]);
-  viewer.app.role = "deploy";
-  t.match(await viewer.type("4r"), "The deploy role does not allow");
-  await viewer.type("3GS");
-  t.strictSame(viewer.shells, [{ taskId: "id-web.2", title: "shop/web.2 on n2" }]);
+  const tui = await startTui(t);
+  tui.app.role = "viewer";
+  for (const key of "=s") t.match(await tui.type(key), "The viewer role does not allow");
+  t.strictSame([readOnly.shells, tui.shells], [[], []]);
+  tui.app.role = "deploy";
+  t.match(await tui.type("4r"), "The deploy role does not allow");
+  await tui.type("3GS");
+  t.strictSame(tui.shells, [{ taskId: "id-web.2", title: "shop/web.2 on n2" }]);
 });
 
 t.test("logs of marked tasks follow, pause, wrap, and are searched on the nodes", async (t) => {
-  const viewer = await before(t);
-  const { daemon } = viewer;
-  viewer.size = { columns: 60, rows: 7 };
-  await viewer.type("3j j L");
+  const tui = await startTui(t);
+  const { daemon } = tui;
+  tui.size = { columns: 60, rows: 7 };
+  await tui.type("3j j L");
   t.match(daemon.requests("logs")[0]?.query, {
     object: "shop/search/1,shop/web/2",
     follow: "true",
   });
-  daemon.send("logs", ...[1, 2, 3, 4, 5].map((second) => logged(`line ${second}`, second)));
-  t.match(await viewer.look(), /following\n12:00:02 web\.1 n1 {2}line 2\n.*line 5\n/s);
-  await viewer.type("k");
-  daemon.send("logs", logged(`${"long ".repeat(9)}end`, 6));
-  t.match(await viewer.look(), /paused\n.*line 1\n.*line 4\n\/ search/s);
-  t.match(await viewer.type("G"), /line 5\n.*long l\n {19}ong end\n/);
-  t.match(await viewer.type("wt"), /\nweb\.1 n1 {2}(long ){9}end\n/);
-  t.match(await viewer.type("/LINE 3\r"), 'No lines with "LINE 3" yet.');
+  daemon.send("logs", ...[1, 2, 3, 4, 5].map((second) => logEntry(`line ${second}`, second)));
+  t.match(await tui.render(), /following\n12:00:02 web\.1 n1 {2}line 2\n.*line 5\n/s);
+  await tui.type("k");
+  daemon.send("logs", logEntry(`${"long ".repeat(9)}end`, 6));
+  t.match(await tui.render(), /paused\n.*line 1\n.*line 4\n\/ search/s);
+  t.match(await tui.type("G"), /line 5\n.*long l\n {19}ong end\n/);
+  t.match(await tui.type("wt"), /\nweb\.1 n1 {2}(long ){9}end\n/);
+  t.match(await tui.type("/LINE 3\r"), 'No lines with "LINE 3" yet.');
   const [first, second] = daemon.requests("logs");
   t.ok(first?.signal.aborted);
   t.match(second?.query, { match: "LINE 3" });
-  await viewer.type(`${esc}${esc}`);
+  await tui.type(`${esc}${esc}`);
   t.ok(
     daemon.requests("logs").every(({ signal }) => signal.aborted),
     "leaving the screen closes the streams",
@@ -286,27 +279,26 @@ t.test("logs of marked tasks follow, pause, wrap, and are searched on the nodes"
 });
 
 t.test("random keys and sizes give frames that fit, and submit no change", async (t) => {
-  const viewer = await before(t);
+  const tui = await startTui(t);
   const random = seededRandom(7);
   const keys = [..."jjjkgG\r\r:/?wlsdeh CMN123456t=rucx\x04\x1a\x06\x02a注", esc, esc, esc];
   const unfit: string[] = [];
-  viewer.daemon.answers["whatIf"] = new Error("No plan, so that enter confirms no scale.");
+  tui.daemon.responses["whatIf"] = new Error("No plan, so that enter confirms no scale.");
   for (let step = 0; step < 600; step += 1) {
-    viewer.size = { columns: 1 + randomBelow(random, 200), rows: 1 + randomBelow(random, 50) };
-    const frame = await viewer.type(keys[randomBelow(random, keys.length)] ?? "");
-    const { columns, rows } = viewer.size;
+    tui.size = { columns: 1 + randomBelow(random, 200), rows: 1 + randomBelow(random, 50) };
+    const frame = await tui.type(keys[randomBelow(random, keys.length)] ?? "");
+    const { columns, rows } = tui.size;
     const isUsual = columns >= 80 && rows >= 12;
-    const fits =
-      viewer.lines.length === rows && viewer.lines.every((line) => lineWidth(line) <= columns);
+    const fits = tui.lines.length === rows && tui.lines.every((line) => lineWidth(line) <= columns);
     if (isUsual && !fits) unfit.push(`${columns}x${rows}\n${frame}`);
   }
   t.strictSame(unfit.slice(0, 1), []);
-  t.strictSame(changes(viewer), []);
+  t.strictSame(changes(tui), []);
 });
 
 t.test("a long task name is truncated before its slot number", async (t) => {
-  const viewer = await before(t);
+  const tui = await startTui(t);
   const name = "long-".repeat(12);
-  await viewer.tell("changes", { tasks: put(task(`${name}.1`), task(`${name}.12`)) });
-  t.match(await viewer.type("3"), /long\S+…\.1 +running.*\n.*long\S+…\.12 +running/);
+  await tui.sendDocument("changes", { tasks: put(task(`${name}.1`), task(`${name}.12`)) });
+  t.match(await tui.type("3"), /long\S+…\.1 +running.*\n.*long\S+…\.12 +running/);
 });

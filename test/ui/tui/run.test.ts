@@ -4,9 +4,9 @@ import { type Display, runTui } from "../../../src/ui/tui/run.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { document, now, put, ScriptedDaemon, service } from "../model/rows.ts";
 
-function running(whoami: unknown) {
+function startTui(whoami: unknown) {
   const [daemon, clock] = [new ScriptedDaemon(), new VirtualClock(Date.parse(now))];
-  daemon.answers["whoami"] = whoami;
+  daemon.responses["whoami"] = whoami;
   const line = { frames: [] as string[], isFree: true };
   let listener: Parameters<Display["listen"]>[0] | undefined;
   const ended = runTui({
@@ -29,24 +29,24 @@ function running(whoami: unknown) {
     listener?.onInput({ kind: "key", key: "q" });
     await ended;
   };
-  return { daemon, clock, line, quit, receipt: () => listener?.onInput({ kind: "ack" }) };
+  return { daemon, clock, line, quit, acknowledge: () => listener?.onInput({ kind: "ack" }) };
 }
 
 t.test(
   "the first frame does not wait for the daemon, and quitting aborts all requests",
   async (t) => {
-    const { daemon, line, quit } = running(new Promise(() => undefined));
+    const { daemon, line, quit } = startTui(new Promise(() => undefined));
     t.match(line.frames[0], "Connecting");
     await quit();
     t.strictSame(
-      daemon.asked.map(({ route, signal }) => [route, signal.aborted]),
+      daemon.received.map(({ route, signal }) => [route, signal.aborted]),
       [["whoami", true]],
     );
   },
 );
 
 t.test("a slow link gets only the newest frame", async (t) => {
-  const { daemon, clock, line, quit, receipt } = running({ role: "admin" });
+  const { daemon, clock, line, quit, acknowledge } = startTui({ role: "admin" });
   await clock.advance(0);
   line.isFree = false;
   for (let count = 0; count < 50; count += 1) {
@@ -54,7 +54,7 @@ t.test("a slow link gets only the newest frame", async (t) => {
     await clock.advance(200);
   }
   line.isFree = true;
-  receipt();
+  acknowledge();
   await clock.advance(0);
   t.equal(line.frames.length, 2);
   t.match(line.frames[1], "web49");
@@ -62,7 +62,7 @@ t.test("a slow link gets only the newest frame", async (t) => {
 });
 
 t.test("a daemon without the watch API is reported as too old", async (t) => {
-  const { clock, line, quit } = running(new ApiError("not_found", "There is no such route."));
+  const { clock, line, quit } = startTui(new ApiError("not_found", "There is no such route."));
   await clock.advance(100);
   t.match(line.frames.join(""), "too old for the terminal UI");
   await quit();

@@ -6,21 +6,21 @@ import { lineText, lineWidth, span, truncateLine } from "../../../src/ui/tui/lin
 import { FrameRenderer } from "../../../src/ui/tui/screen.ts";
 
 const size = { columns: 20, rows: 2 };
-const able = { hasColour: true, hasUnicode: true };
+const fullCapabilities = { hasColour: true, hasUnicode: true };
 const update = (text: string) => `\x1b[?2026h${text}\x1b[?2026l`;
 
 t.test("only changed cells are written, as one synchronized update", async (t) => {
-  const screen = new FrameRenderer(able);
+  const renderer = new FrameRenderer(fullCapabilities);
   const frame = (age: string) => [[span("web")], [span("db running for "), span(age, "broken")]];
   t.equal(
-    screen.update(frame("19s"), size),
+    renderer.update(frame("19s"), size),
     update("\x1b[0m\x1b[2J\x1b[1;1Hweb\x1b[2;1Hdb running for \x1b[0;31m19s"),
   );
-  t.equal(screen.update(frame("19s"), size), "");
-  t.equal(screen.update(frame("20s"), size), update("\x1b[2;16H20"));
-  t.equal(screen.update(frame("2m"), size), update("\x1b[2;17Hm\x1b[0m\x1b[K"));
+  t.equal(renderer.update(frame("19s"), size), "");
+  t.equal(renderer.update(frame("20s"), size), update("\x1b[2;16H20"));
+  t.equal(renderer.update(frame("2m"), size), update("\x1b[2;17Hm\x1b[0m\x1b[K"));
   t.match(
-    screen.update(frame("2m"), { columns: 30, rows: 2 }),
+    renderer.update(frame("2m"), { columns: 30, rows: 2 }),
     "\x1b[2J",
     "a resize redraws everything",
   );
@@ -33,7 +33,10 @@ t.test("a wide character takes two columns, and is never cut in half", async (t)
     [2, 4, 5].map((width) => lineText(truncateLine(line, width))),
     ["…", "注…", "注文…"],
   );
-  const written = new FrameRenderer(able).update([[span("a注b文")]], { columns: 5, rows: 1 });
+  const written = new FrameRenderer(fullCapabilities).update([[span("a注b文")]], {
+    columns: 5,
+    rows: 1,
+  });
   t.equal(written, update("\x1b[0m\x1b[2J\x1b[1;1Ha注\x1b[1;4Hb"));
 });
 
@@ -43,10 +46,13 @@ t.test("control characters are escaped", async (t) => {
 });
 
 t.test("without colour and UTF-8, glyphs fall back to ASCII", async (t) => {
-  const abilities = detectCapabilities({ NO_COLOR: "1", LANG: "en_US.UTF-8", LC_ALL: "C" });
-  const written = new FrameRenderer(abilities).update([[span("✗◌ é注…", "broken", "bold")]], size);
+  const capabilities = detectCapabilities({ NO_COLOR: "1", LANG: "en_US.UTF-8", LC_ALL: "C" });
+  const written = new FrameRenderer(capabilities).update(
+    [[span("✗◌ é注…", "broken", "bold")]],
+    size,
+  );
   t.equal(written, update("\x1b[0m\x1b[2J\x1b[1;1H\x1b[0;1mX? ???\x1b[1;7H~"));
-  t.strictSame(detectCapabilities({ NO_COLOR: "", LANG: "de_DE.utf8" }), able);
+  t.strictSame(detectCapabilities({ NO_COLOR: "", LANG: "de_DE.utf8" }), fullCapabilities);
 });
 
 t.test("a sparkline has gaps for null, and the lowest bar only for 0", async (t) => {
@@ -57,11 +63,11 @@ t.test("a sparkline has gaps for null, and the lowest bar only for 0", async (t)
 t.test("keys decode the same however the input is split", async (t) => {
   const sent = "j\x1b[B\x1bOA\x1b[6~\x04\r注😀\x1b[<0;10;5M\x1b[200~x\ry\x1b[201~\x1b[0n\x1bq";
   const expected = "j down up pagedown ctrl-d enter 注 😀 paste:x\ry ack esc q";
-  const signs = [...sent];
-  for (const length of [1, 2, 3, 7, signs.length]) {
+  const chars = [...sent];
+  for (const length of [1, 2, 3, 7, chars.length]) {
     const reader = new KeyReader();
-    const inputs = signs.flatMap((_, at) =>
-      at % length === 0 ? reader.read(signs.slice(at, at + length).join("")) : [],
+    const inputs = chars.flatMap((_, at) =>
+      at % length === 0 ? reader.read(chars.slice(at, at + length).join("")) : [],
     );
     const names = inputs.map((input) =>
       input.kind === "key" ? input.key : input.kind + ("text" in input ? `:${input.text}` : ""),

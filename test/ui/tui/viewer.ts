@@ -12,7 +12,7 @@ import { document, now, ScriptedDaemon } from "../model/rows.ts";
 process.env["TZ"] = "UTC";
 
 /** Drives the terminal UI against a scripted daemon. */
-export class Viewer {
+export class TuiHarness {
   readonly daemon = new ScriptedDaemon();
   readonly clock = new VirtualClock(Date.parse(now));
   readonly shells: ShellTarget[] = [];
@@ -35,28 +35,28 @@ export class Viewer {
       },
       ...options,
     });
-    const over = new AbortController();
-    void live.follow(over.signal);
+    const controller = new AbortController();
+    void live.follow(controller.signal);
     t.teardown(() => {
-      over.abort();
+      controller.abort();
       this.app.stop();
     });
   }
 
-  async tell(kind: WatchDocument["kind"], more: Partial<WatchDocument>): Promise<string> {
+  async sendDocument(kind: WatchDocument["kind"], more: Partial<WatchDocument>): Promise<string> {
     this.daemon.send("watch", document(kind, more));
-    return await this.look();
+    return await this.render();
   }
 
   /** Sends the keys in one chunk, then renders. */
   async type(keys: string): Promise<string> {
     const reader = new KeyReader();
     for (const input of [...reader.read(keys), ...reader.decide()]) this.app.press(input);
-    return await this.look();
+    return await this.render();
   }
 
   /** Renders the frame after its requests have completed, collapsing runs of empty lines. */
-  async look(): Promise<string> {
+  async render(): Promise<string> {
     await this.clock.advance(0);
     this.app.frame(this.size);
     await this.clock.advance(0);

@@ -15,10 +15,10 @@ t.test("inspecting the HTTP agent does not print the in-flight requests", async 
   const socketPath = join(directory, "engine.sock");
   const waiting = 8;
   const { promise: allWait, resolve } = Promise.withResolvers<void>();
-  let asked = 0;
+  let received = 0;
   const server = createServer(() => {
-    asked += 1;
-    if (asked === waiting) resolve();
+    received += 1;
+    if (received === waiting) resolve();
   }).listen(socketPath);
   const engine = await DockerEngine.open(socketPath);
   t.teardown(() => {
@@ -60,5 +60,5 @@ t.test("engine errors keep the missing executable and redact its arguments", asy
       'exec: "nope": executable file not found in $PATH',
     ],
   ] as const;
-  for (const [said, shown] of cases) t.equal(extractEngineMessage(new Error(said)), shown);
+  for (const [raw, redacted] of cases) t.equal(extractEngineMessage(new Error(raw)), redacted);
 });

@@ -7,7 +7,7 @@ import { template } from "../../../builders.ts";
 const request = { taskId: taskId("t1"), name: "shop-web-1", template: template(), labels: {} };
 
 /** Builds an error as the Docker client throws it. */
-function answer(statusCode: number, reason: string): Error {
+function engineError(statusCode: number, reason: string): Error {
   const text = `(HTTP code ${statusCode}) server error - ${reason} `;
   return Object.assign(new Error(text), { statusCode });
 }
@@ -23,12 +23,12 @@ t.test("distinguishes engine errors from invalid requests", async (t) => {
     ["mkdir /var/lib/docker/overlay2/a: no space left on device", "engine_failed"],
   ];
   for (const [reason, code] of cases) {
-    t.match(translateRunError(request, answer(500, reason)), { code }, reason);
+    t.match(translateRunError(request, engineError(500, reason)), { code }, reason);
   }
 });
 
 t.test("extracts the conflicting host port from each engine's message", async (t) => {
-  for (const words of [
+  for (const engineMessage of [
     "Bind for 0.0.0.0:8080 failed: port is already allocated",
     "Bind for :::8080 failed: port is already allocated",
     "Error starting userland proxy: listen tcp4 0.0.0.0:8080: bind: address already in use",
@@ -36,17 +36,18 @@ t.test("extracts the conflicting host port from each engine's message", async (t
     "failed to bind host port for [::]:8080:[fd00::2]:80/tcp: address already in use",
     "failed to bind host port 127.0.0.1:8080/udp: address already in use",
   ]) {
-    const reason = `driver failed programming external connectivity on endpoint web-1 (0123): ${words}`;
+    const reason = `driver failed programming external connectivity on endpoint web-1 (0123): ${engineMessage}`;
     t.match(
-      translateRunError(request, answer(500, reason)),
+      translateRunError(request, engineError(500, reason)),
       { code: "port_in_use", message: /^The port 8080 of/ },
-      words,
+      engineMessage,
     );
   }
 });
 
 t.test("a denied pull suggests skein registry login", async (t) => {
-  const said = (reason: string) => imageNotFoundError("r.test/a:1", reason, undefined).message;
-  t.match(said("no basic auth credentials"), /skein registry login r\.test$/);
-  t.notMatch(said("connection refused"), /login/);
+  const formatMessage = (reason: string) =>
+    imageNotFoundError("r.test/a:1", reason, undefined).message;
+  t.match(formatMessage("no basic auth credentials"), /skein registry login r\.test$/);
+  t.notMatch(formatMessage("connection refused"), /login/);
 });

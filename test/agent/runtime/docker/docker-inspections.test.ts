@@ -17,7 +17,7 @@ const containerOf = (id: string): Container => ({
   hostPorts: [],
 });
 
-function hearing(): InspectionCache {
+function createConnectedCache(): InspectionCache {
   const cache = new InspectionCache();
   cache.setConnected(true);
   return cache;
@@ -25,13 +25,13 @@ function hearing(): InspectionCache {
 
 /** Simulates an inspection during which `meanwhile` runs. */
 function inspect(cache: InspectionCache, id: string, meanwhile: () => void = () => undefined) {
-  const heardBefore = cache.sequence;
+  const sinceSequence = cache.sequence;
   meanwhile();
-  cache.store(summaryOf(id), containerOf(id), { sinceSequence: heardBefore });
+  cache.store(summaryOf(id), containerOf(id), { sinceSequence });
 }
 
 t.test("an inspection is cached until its container has an event", async (t) => {
-  const cache = hearing();
+  const cache = createConnectedCache();
   inspect(cache, "a");
   inspect(cache, "b");
   t.match(cache.find(summaryOf("a")), { id: "a" });
@@ -41,25 +41,25 @@ t.test("an inspection is cached until its container has an event", async (t) => 
 });
 
 t.test("another container's event during an inspection does not invalidate it", async (t) => {
-  const cache = hearing();
+  const cache = createConnectedCache();
   cache.invalidate("a");
   inspect(cache, "a", () => cache.invalidate("b"));
   t.match(cache.find(summaryOf("a")), { id: "a" });
 });
 
 t.test("a listing is current if each container was inspected after its last event", async (t) => {
-  const holdsAfter = (later: (cache: InspectionCache) => void) => {
-    const cache = hearing();
+  const isCurrentAfter = (later: (cache: InspectionCache) => void) => {
+    const cache = createConnectedCache();
     cache.invalidate("long gone");
-    const heardBefore = cache.sequence;
+    const sinceSequence = cache.sequence;
     cache.invalidate("a");
     inspect(cache, "a");
     const listed = [cache.find(summaryOf("a")) ?? []].flat();
     later(cache);
-    return cache.areUpToDate(listed, { sinceSequence: heardBefore });
+    return cache.areUpToDate(listed, { sinceSequence });
   };
-  t.ok(holdsAfter(() => undefined));
-  const spoilers: Readonly<Record<string, (cache: InspectionCache) => void>> = {
+  t.ok(isCurrentAfter(() => undefined));
+  const invalidations: Readonly<Record<string, (cache: InspectionCache) => void>> = {
     "it has another event": (cache) => cache.invalidate("a"),
     "an unlisted container has an event": (cache) => cache.invalidate("b"),
     "the event stream reconnected": (cache) => cache.setConnected(true),
@@ -68,7 +68,7 @@ t.test("a listing is current if each container was inspected after its last even
       inspect(cache, "a");
     },
   };
-  for (const [name, later] of Object.entries(spoilers)) t.notOk(holdsAfter(later), name);
+  for (const [name, later] of Object.entries(invalidations)) t.notOk(isCurrentAfter(later), name);
 });
 
 t.test("an inspection is not cached if it overlaps an invalidation", async (t) => {
@@ -85,14 +85,14 @@ t.test("an inspection is not cached if it overlaps an invalidation", async (t) =
     },
   };
   for (const [name, meanwhile] of Object.entries(cases)) {
-    const cache = hearing();
+    const cache = createConnectedCache();
     inspect(cache, "a", () => meanwhile(cache));
     t.equal(cache.find(summaryOf("a")), undefined, name);
   }
 });
 
 t.test("a container whose list entry has changed is inspected again", async (t) => {
-  const cache = hearing();
+  const cache = createConnectedCache();
   inspect(cache, "a");
   t.equal(cache.find(summaryOf("a", "exited")), undefined);
   t.equal(cache.find({ ...summaryOf("a"), Names: ["/renamed"] }), undefined);

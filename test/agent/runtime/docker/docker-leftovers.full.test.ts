@@ -19,10 +19,10 @@ const skip = (await whyNoDocker()) ?? false;
 
 const root = await mkdtemp(join(tmpdir(), "skein-home-"));
 t.teardown(() => rm(root, { recursive: true }));
-let named = 0;
+let nodeCount = 0;
 const newNode = () => {
-  named += 1;
-  return nodeId(`${contractOwner.clusterId}-${named}`);
+  nodeCount += 1;
+  return nodeId(`${contractOwner.clusterId}-${nodeCount}`);
 };
 
 t.test(
@@ -30,21 +30,21 @@ t.test(
   async (t) => {
     const directory = join(root, "with a space", "data");
     const [before, next] = [newNode(), newNode()];
-    const place = (await claimDataDirectory(directory, before)) ?? "";
-    t.equal(await resolveDataLocation(directory), place);
-    t.equal(await hasAbandonedLocation(before, place), false, "a stopped daemon may come back");
+    const location = (await claimDataDirectory(directory, before)) ?? "";
+    t.equal(await resolveDataLocation(directory), location);
+    t.equal(await hasAbandonedLocation(before, location), false, "a stopped daemon may come back");
     await rename(directory, `${directory}.away`);
-    t.equal(await hasAbandonedLocation(before, place), true);
+    t.equal(await hasAbandonedLocation(before, location), true);
     await claimDataDirectory(directory, next);
-    t.equal(await hasAbandonedLocation(before, place), true);
-    t.equal(await hasAbandonedLocation(next, place), false);
-    const sign = await openLivenessSocket(before);
+    t.equal(await hasAbandonedLocation(before, location), true);
+    t.equal(await hasAbandonedLocation(next, location), false);
+    const livenessSocket = await openLivenessSocket(before);
     t.equal(
-      await hasAbandonedLocation(before, place),
+      await hasAbandonedLocation(before, location),
       false,
       "its daemon is running, wherever its data is",
     );
-    sign[Symbol.dispose]();
+    livenessSocket[Symbol.dispose]();
     t.equal(
       await hasAbandonedLocation(before, "/dev/elsewhere /data"),
       false,
@@ -59,9 +59,9 @@ t.test(
   async (t) => {
     const signal = AbortSignal.timeout(80_000);
     const volume = `skein-leftovers-${contractOwner.clusterId}`;
-    const mine = `label=skein.cluster=${contractOwner.clusterId}`;
+    const filter = `label=skein.cluster=${contractOwner.clusterId}`;
     t.teardown(async () => {
-      const ids = await docker("ps", "-aq", "--filter", mine);
+      const ids = await docker("ps", "-aq", "--filter", filter);
       if (ids !== "") await docker("rm", "-fv", ...ids.split("\n"));
       await docker("volume", "rm", "-f", volume);
     });
@@ -73,8 +73,12 @@ t.test(
     const mounts: TaskTemplate["mounts"] = [
       { kind: "volume", source: volume, target: "/data", readOnly: false },
     ];
-    const request = (service: string, more: Partial<TaskTemplate> = {}) => {
-      const template = taskTemplate({ image: testImage, entrypoint: ["sleep", "1000"], ...more });
+    const request = (service: string, overrides: Partial<TaskTemplate> = {}) => {
+      const template = taskTemplate({
+        image: testImage,
+        entrypoint: ["sleep", "1000"],
+        ...overrides,
+      });
       const made = containerRequest({ ...template, stopSignal: "SIGKILL" });
       return { ...made, labels: { ...made.labels, "skein.service": `contract/${service}` } };
     };
@@ -86,7 +90,7 @@ t.test(
     await mkdir(lost);
     const former = await open(newNode(), lost);
     const writer = await former.run(request("db", { mounts }), { signal });
-    const harmless = await former.run(request("other"), { signal });
+    const unrelated = await former.run(request("other"), { signal });
     await former[Symbol.asyncDispose]();
     const neighbour = await open(newNode(), stopped);
     const kept = await neighbour.run(request("db", { mounts }), { signal });
@@ -100,7 +104,7 @@ t.test(
     t.ok(await isRunning(writer), "there is no conflict yet");
     await next.run(request("db", { mounts }), { signal });
     t.notOk(await isRunning(writer), "both would write to one volume");
-    t.ok(await isRunning(harmless));
+    t.ok(await isRunning(unrelated));
     t.ok(await isRunning(kept), "a stopped daemon's container keeps running");
     t.equal(await docker("volume", "ls", "-q", "--filter", `name=${volume}`), volume);
   },

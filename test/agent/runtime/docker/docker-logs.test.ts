@@ -6,8 +6,8 @@ t.test(
   "a character split between frames is restored, or with json-file becomes one U+FFFD",
   async (t) => {
     const stamp = Buffer.from("2030-01-01T00:00:00Z ");
-    const line = async (...pieces: readonly Buffer[]) => {
-      const frames = pieces.map((each) => ({
+    const line = async (...fragments: readonly Buffer[]) => {
+      const frames = fragments.map((each) => ({
         stream: "stdout",
         payload: Buffer.concat([stamp, each]),
       }));

@@ -8,7 +8,7 @@ import t, { type Test } from "tap";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
-import { valid } from "../../../compose/parse.ts";
+import { parseValid } from "../../../compose/parse.ts";
 import { shortDirectory } from "../../../e2e/directory.ts";
 import { containerRequest, contractOwner, taskTemplate } from "../container-runtime.contract.ts";
 
@@ -39,16 +39,16 @@ async function replay(t: Test, name: string, version = recorded.version) {
   const server = createServer(async (request, response) => {
     const [path = ""] = (request.url ?? "").split("?");
     const body = await text(request);
-    const answer = (status: number, value: unknown) =>
+    const respond = (status: number, value: unknown) =>
       response.writeHead(status).end(JSON.stringify(value));
-    if (path === "/version") return answer(200, version);
-    if (path === "/containers/json") return answer(200, []);
+    if (path === "/version") return respond(200, version);
+    if (path === "/containers/json") return respond(200, []);
     if (path === "/containers/one/json")
-      return answer(200, { HostConfig: { LogConfig: { Type: "none" } } });
-    if (path === "/containers/one/start") return answer(failure?.status ?? 204, failure);
-    if (path !== "/containers/create") return answer(404, {});
+      return respond(200, { HostConfig: { LogConfig: { Type: "none" } } });
+    if (path === "/containers/one/start") return respond(failure?.status ?? 204, failure);
+    if (path !== "/containers/create") return respond(404, {});
     sent.push(...JSON.parse(body).HostConfig.Mounts);
-    return answer(201, { Id: "one" });
+    return respond(201, { Id: "one" });
   });
   const socketPath = join(shortDirectory(t), "engine.sock");
   await once(server.listen(socketPath), "listening");
@@ -60,7 +60,9 @@ async function replay(t: Test, name: string, version = recorded.version) {
     clock,
   });
   const file = { services: { web: { image: "web", volumes: [mount] } }, volumes: { data: volume } };
-  const mounts = valid(JSON.stringify(file)).services.flatMap(({ template }) => template.mounts);
+  const mounts = parseValid(JSON.stringify(file)).services.flatMap(
+    ({ template }) => template.mounts,
+  );
   const outcome = await runtime
     .run(containerRequest(taskTemplate({ image: "web", mounts })), {
       signal: AbortSignal.timeout(20_000),
@@ -80,14 +82,14 @@ t.test("sends exactly the mount settings that worked in the recording", async (t
 });
 
 t.test("a failed mount is explained without leaking its password", async (t) => {
-  for (const [name, words] of Object.entries({
+  for (const [name, expected] of Object.entries({
     "NFS without a server": "the file server is not responding",
     "NFS without the export": "a volume's `device` does not exist",
     "CIFS with a wrong password": "the file server rejects this node or the credentials",
     "subpath that is missing": "cannot access path /var/lib/docker/volumes/plain/_data/none",
   })) {
     const { outcome } = await replay(t, name);
-    t.match(outcome, words);
+    t.match(outcome, expected);
     t.match(outcome, "invalid_request");
     t.notMatch(outcome, /shut|sesame/);
   }

@@ -7,7 +7,7 @@ import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import type { EngineOptions } from "../../../../src/model/spec/index.ts";
 import { containerRequest, contractOwner, taskTemplate } from "../container-runtime.contract.ts";
 import { testImage, whyNoDocker } from "../docker-fixture.ts";
-import { names, networkRig } from "../network-rig.ts";
+import { createNetworkHarness, discovery } from "../network-rig.ts";
 
 const skip = (await whyNoDocker()) ?? false;
 const settings = "grep '^[a-z]' /etc/resolv.conf | grep -vx 'search .' | sort";
@@ -18,7 +18,7 @@ const running = (script: string) => ({
 
 t.test("cluster names are resolved before the service's search domains", async (t) => {
   const optionsOf = (engine: EngineOptions, network: string) =>
-    buildDnsSettings({ ...containerRequest(taskTemplate({ engine })), discovery: names }, network)
+    buildDnsSettings({ ...containerRequest(taskTemplate({ engine })), discovery }, network)
       ?.DnsOptions;
   const dnsSearch = ["corp.test"];
   t.strictSame(optionsOf({ dnsSearch }, "bridge"), ["ndots:0"]);
@@ -33,7 +33,7 @@ t.test("cluster names are resolved before the service's search domains", async (
 
 t.test("container networks", { skip, timeout: 90_000 }, async (t) => {
   const runtime = await openDockerRuntime({ ...contractOwner, logger: silentLogger, clock });
-  const start = networkRig(t, runtime);
+  const start = createNetworkHarness(t, runtime);
 
   t.test("a pod uses only the cluster's resolver, and reports its listening ports", async (t) => {
     const main = await start({
@@ -45,10 +45,10 @@ t.test("container networks", { skip, timeout: 90_000 }, async (t) => {
     const { pid, ...network } = main.network ?? {};
     t.strictSame(network, { address, hostname, hasNames: true, tcp: [80, 81], udp: [] });
     t.type(pid, "number");
-    const companion = await start(running("true"), { networkOf: main.id });
-    t.equal(companion.network, undefined);
+    const sidecar = await start(running("true"), { networkOf: main.id });
+    t.equal(sidecar.network, undefined);
     t.equal(
-      await companion.shell(`${settings}; echo $SKEIN_TASK_ADDRESS`),
+      await sidecar.shell(`${settings}; echo $SKEIN_TASK_ADDRESS`),
       "nameserver 198.18.0.1\noptions attempts:2\n198.18.1.7",
     );
   });
@@ -64,7 +64,7 @@ t.test("container networks", { skip, timeout: 90_000 }, async (t) => {
       });
       t.equal(
         await shell(settings),
-        `nameserver 198.18.0.1\noptions ndots:5\nsearch ${names.clientDomain}`,
+        `nameserver 198.18.0.1\noptions ndots:5\nsearch ${discovery.clientDomain}`,
       );
       t.strictSame(
         [network?.address, network?.hostname, network?.tcp],

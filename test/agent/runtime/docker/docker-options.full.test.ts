@@ -255,7 +255,7 @@ const onlyTranslated: readonly {
   },
 ];
 
-function templateOf(lines: string) {
+function parseTemplate(lines: string) {
   const indented = lines.split("\n").map((line) => `    ${line}`);
   const text = ["services:", "  web:", `    image: ${testImage}`, ...indented].join("\n");
   const parsed = parseManifest({ files: [{ name: "c.yaml", text }], environment: {} });
@@ -275,11 +275,11 @@ t.test("every engine key has a test case", async (t) => {
   );
 });
 
-const placement = { ...contractOwner, network: "bridge", hostAddress: "" };
+const nodeSettings = { ...contractOwner, network: "bridge", hostAddress: "" };
 
 t.test("kernel-dependent keys are passed to the engine", async (t) => {
   for (const { key, lines, hostConfig } of onlyTranslated) {
-    const options = buildCreateOptions(containerRequest(templateOf(lines)), placement);
+    const options = buildCreateOptions(containerRequest(parseTemplate(lines)), nodeSettings);
     t.match(options.HostConfig, hostConfig, key);
   }
 });
@@ -298,7 +298,7 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   t.test("a daemon's first containers get log limits even when started concurrently", async (t) => {
     const options = { ...contractOwner, logger: silentLogger, clock: systemClock };
     await using fresh = await openDockerRuntime(options);
-    const template = { ...templateOf("logging: {driver: json-file}"), entrypoint: ["true"] };
+    const template = { ...parseTemplate("logging: {driver: json-file}"), entrypoint: ["true"] };
     const limitOf = async () => {
       const id = await fresh.run(containerRequest(template), { signal });
       t.teardown(async () => await runtime.remove(id, { signal }));
@@ -309,7 +309,7 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
 
   for (const { key, lines, inside, inspect, output } of cases) {
     t.test(`${key} takes effect`, async (t) => {
-      const template = { ...templateOf(lines), entrypoint: ["sleep"], command: ["100"] };
+      const template = { ...parseTemplate(lines), entrypoint: ["sleep"], command: ["100"] };
       const id = await runtime.run(containerRequest(template), { signal });
       t.teardown(async () => await runtime.remove(id, { signal }));
       const found =
@@ -321,13 +321,13 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   }
 
   t.test("[O5] a container is confined by default, and can be restricted or relaxed", async (t) => {
-    const look =
+    const script =
       "grep -E '^(Uid|CapEff|NoNewPrivs|Seccomp):' /proc/self/status; touch /x && echo writes";
-    const seen = async (lines: string) => {
-      const template = { ...templateOf(lines), entrypoint: ["sleep"], command: ["100"] };
+    const inspectSecurity = async (lines: string) => {
+      const template = { ...parseTemplate(lines), entrypoint: ["sleep"], command: ["100"] };
       const id = await runtime.run(containerRequest(template), { signal });
       t.teardown(async () => await runtime.remove(id, { signal }));
-      const output = await docker("exec", id, "sh", "-c", `(${look}) 2>/dev/null; true`);
+      const output = await docker("exec", id, "sh", "-c", `(${script}) 2>/dev/null; true`);
       const field = (name: string) => new RegExp(`^${name}:\\s+(\\w+)`, "m").exec(output)?.[1];
       return {
         uid: field("Uid"),
@@ -337,13 +337,15 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
         writes: output.includes("writes"),
       };
     };
-    const usual = await seen("tty: false");
-    const strict = await seen(
+    const standard = await inspectSecurity("tty: false");
+    const strict = await inspectSecurity(
       'user: "1000"\nread_only: true\ncap_drop: [ALL]\nsecurity_opt: ["no-new-privileges:true"]',
     );
-    const loose = await seen('cap_add: [SYS_PTRACE]\nsecurity_opt: ["seccomp:unconfined"]');
-    t.match(usual, { seccomp: "2", writes: true });
-    t.ok(usual.capabilities < loose.capabilities, "root's capabilities are reduced by default");
+    const loose = await inspectSecurity(
+      'cap_add: [SYS_PTRACE]\nsecurity_opt: ["seccomp:unconfined"]',
+    );
+    t.match(standard, { seccomp: "2", writes: true });
+    t.ok(standard.capabilities < loose.capabilities, "root's capabilities are reduced by default");
     t.strictSame(strict, {
       ...{ uid: "1000", capabilities: 0n, seccomp: "2", noNewPrivileges: "1", writes: false },
     });
@@ -352,7 +354,7 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
 
   t.test("a TTY container's log is read line by line", async (t) => {
     const template = {
-      ...templateOf("tty: true"),
+      ...parseTemplate("tty: true"),
       entrypoint: ["sh", "-c"],
       command: ["tty; echo two; printf three"],
     };
@@ -379,10 +381,10 @@ t.test("logs get default limits if neither the manifest nor the engine sets any"
   );
   t.strictSame(requiredLogLimits({ Type: "journald", Config: {} }), {});
   const logOf = (lines: string) =>
-    buildCreateOptions(containerRequest(templateOf(lines)), placement, { logLimits: limits })
+    buildCreateOptions(containerRequest(parseTemplate(lines)), nodeSettings, { logLimits: limits })
       .HostConfig?.LogConfig;
   t.strictSame(logOf(""), { Type: "json-file", Config: limits });
-  const said = logOf('logging: {options: {max-size: "1g", tag: web}}');
-  t.strictSame(said?.Config, { ...limits, "max-size": "1g", tag: "web" });
+  const explicit = logOf('logging: {options: {max-size: "1g", tag: web}}');
+  t.strictSame(explicit?.Config, { ...limits, "max-size": "1g", tag: "web" });
   t.equal(logOf("logging: {driver: none}")?.Type, "none");
 });

@@ -36,7 +36,7 @@ t.test("[J7] an image is pinned to the digest of its own repository", async (t) 
 });
 
 t.test("[J7] only images from a registry are pinned, in the containerd store too", async (t) => {
-  const answers: Record<string, object> = {
+  const responses: Record<string, object> = {
     "/images/classic/json": { Id: two, RepoDigests: [`classic@${one}`] },
     "/images/built/json": { Id: one, RepoDigests: [`built@${one}`] },
     "/distribution/built/json": { Descriptor: { digest: two } },
@@ -45,8 +45,8 @@ t.test("[J7] only images from a registry are pinned, in the containerd store too
   };
   const socket = join(shortDirectory(t), "engine.sock");
   await using server = createServer(({ url = "" }, response) => {
-    const answer = answers[url.replace(/\?.*/, "")];
-    response.writeHead(answer ? 200 : 404).end(JSON.stringify(answer ?? {}));
+    const body = responses[url.replace(/\?.*/, "")];
+    response.writeHead(body ? 200 : 404).end(JSON.stringify(body ?? {}));
   }).listen(socket);
   await once(server, "listening");
   using engine = await DockerEngine.open(socket);

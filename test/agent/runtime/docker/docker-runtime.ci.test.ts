@@ -14,14 +14,14 @@ import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { matchWhole } from "../../../match-whole.ts";
-import { consoleContract, execRequest, outputOf } from "../console.contract.ts";
+import { collectOutput, execRequest, execSessionContract } from "../console.contract.ts";
 import {
   collect,
   containerRequest,
   containerRuntimeContract,
   contractOwner,
   taskTemplate,
-  whenContainer,
+  waitForContainer,
 } from "../container-runtime.contract.ts";
 import {
   docker,
@@ -75,14 +75,14 @@ t.test("Docker exec sessions", { skip, timeout: 90_000 }, async (t) => {
   const signal = AbortSignal.timeout(80_000);
   const runs = async (id: string, mark: string) =>
     (await docker("top", id, "-eo", "pid,args")).includes(mark);
-  await consoleContract(t, { runtime, image: testImage, runs });
+  await execSessionContract(t, { runtime, image: testImage, runs });
 
   await t.test("[D8] a TTY session supports resizing and control keys", async (t) => {
     const template = taskTemplate({ image: testImage, entrypoint: ["sleep"], command: ["1000"] });
     const id = await runtime.run(containerRequest(template), { signal });
     const request = execRequest(["sh"], { tty: true, stdin: true });
-    await using console = await runtime.openExec(id, request, { signal });
-    await console.resize({ columns: 101, rows: 33 });
+    await using session = await runtime.openExec(id, request, { signal });
+    await session.resize({ columns: 101, rows: 33 });
     let printed = "";
     const sent = new Set<string>();
     const step = async (after: RegExp, keys: string) => {
@@ -90,12 +90,12 @@ t.test("Docker exec sessions", { skip, timeout: 90_000 }, async (t) => {
       const text = printed.replaceAll(controlSequences, "");
       if (sent.has(keys) || !after.test(text)) return;
       sent.add(keys);
-      if (keys === "stty size\n") await console.resize({ columns: 101, rows: 33 });
+      if (keys === "stty size\n") await session.resize({ columns: 101, rows: 33 });
       // This shell loses an interrupt that arrives between two commands of a line.
       while (keys === "\x03" && !(await runs(id, "sleep 77")));
-      await console.write(Buffer.from(keys));
+      await session.write(Buffer.from(keys));
     };
-    for await (const { stream, bytes } of console.output()) {
+    for await (const { stream, bytes } of session.output()) {
       t.equal(stream, "stdout", "a TTY has one output stream");
       printed += Buffer.from(bytes).toString();
       await step(/[#$] $/, "stty size\n");
@@ -103,7 +103,7 @@ t.test("Docker exec sessions", { skip, timeout: 90_000 }, async (t) => {
       await step(/\nasleep/, "\x03");
       await step(/\^C[\s\S]*[#$] $/, "exit 7\n");
     }
-    t.same(await console.outcome(), { kind: "exited", exitCode: 7 });
+    t.same(await session.outcome(), { kind: "exited", exitCode: 7 });
     await runtime.remove(id, { signal });
   });
 });
@@ -130,10 +130,10 @@ t.test("a Docker container that starts attached", { skip, timeout: 60_000 }, asy
       if (starting !== undefined) await docker("inspect", "--type=image", testImage);
       const joining = join();
       starting ??= start();
-      await using console = await joining;
-      await console.write(Buffer.from("second"));
-      console.endInput();
-      t.match(await outputOf(console), {
+      await using session = await joining;
+      await session.write(Buffer.from("second"));
+      session.endInput();
+      t.match(await collectOutput(session), {
         stdout: "first\nsecond",
         outcome: { kind: "exited", exitCode: 9 },
       });
@@ -144,13 +144,13 @@ t.test("a Docker container that starts attached", { skip, timeout: 60_000 }, asy
   await t.test("can be reattached and signalled while it runs", async (t) => {
     const request = attached("trap 'exit 4' USR1; echo up; while :; do sleep 0.1; done");
     const starting = runtime.run(request, { signal });
-    const console = await runtime.attach(request.taskId, { signal });
-    for await (const _up of console.output()) break;
-    await console[Symbol.asyncDispose]();
+    const session = await runtime.attach(request.taskId, { signal });
+    for await (const _up of session.output()) break;
+    await session[Symbol.asyncDispose]();
     const id = await starting;
-    await using again = await runtime.attach(request.taskId, { signal });
-    await again.signal?.("SIGUSR1");
-    t.same((await outputOf(again)).outcome, { kind: "exited", exitCode: 4 });
+    await using reattached = await runtime.attach(request.taskId, { signal });
+    await reattached.signal?.("SIGUSR1");
+    t.same((await collectOutput(reattached)).outcome, { kind: "exited", exitCode: 4 });
     await t.rejects(runtime.attach(request.taskId, { signal }), { message: /has exited/ });
     await remove(id);
   });
@@ -168,9 +168,9 @@ t.test("a Docker container that starts attached", { skip, timeout: 60_000 }, asy
 
   await t.test("does not start for a client that has disconnected", async (t) => {
     const request = attached("true");
-    const leave = new AbortController();
-    const joining = runtime.attach(request.taskId, { signal: leave.signal });
-    leave.abort(new Error("cancelled by the test"));
+    const disconnect = new AbortController();
+    const joining = runtime.attach(request.taskId, { signal: disconnect.signal });
+    disconnect.abort(new Error("cancelled by the test"));
     await t.rejects(joining, { message: "cancelled by the test" });
     const abandon = new AbortController();
     const starting = runtime.run(request, { signal: abandon.signal });
@@ -251,7 +251,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       { Type: "tmpfs" },
     );
     const volume = mounts.find((mount) => mount.Destination === "/anonymous")?.Name ?? "none";
-    const container = await whenContainer(runtime, id, (each) => each !== undefined, signal);
+    const container = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
     matchWhole(t, container?.hostPorts, [{ target: 53, protocol: "udp" }]);
     t.same(
       container?.endpoints.map(({ port }) => port),
@@ -273,12 +273,14 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     await docker("commit", "--change", check, from, image);
     await docker("rm", from);
     t.teardown(async () => void (await docker("rmi", "-f", image)));
-    const run = async (part: Partial<TaskTemplate>) =>
-      await runtime.run(containerRequest(taskTemplate({ ...idle, image, ...part })), { signal });
+    const run = async (overrides: Partial<TaskTemplate>) =>
+      await runtime.run(containerRequest(taskTemplate({ ...idle, image, ...overrides })), {
+        signal,
+      });
 
     const plain = await run({});
     const isUnhealthy = (each?: Container) => each?.imageHealth?.status === "unhealthy";
-    const found = await whenContainer(runtime, plain, isUnhealthy, signal);
+    const found = await waitForContainer(runtime, plain, isUnhealthy, signal);
     t.strictSame(found?.imageHealth, {
       status: "unhealthy",
       message: "The health check of the image ended with exit code 1. no answer",
@@ -294,16 +296,16 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     ];
     for (const id of others) {
       t.equal(await docker("inspect", "-f", "{{.Config.Healthcheck.Test}}", id), "[NONE]");
-      const container = await whenContainer(runtime, id, (each) => each !== undefined, signal);
+      const container = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
       t.equal(container?.imageHealth, undefined);
     }
-    const rarely = await run({ imageHealthTiming: { intervalMs: 60_000 } });
+    const retimed = await run({ imageHealthTiming: { intervalMs: 60_000 } });
     t.equal(
-      await docker("inspect", "-f", "{{json .Config.Healthcheck}}", rarely),
+      await docker("inspect", "-f", "{{json .Config.Healthcheck}}", retimed),
       '{"Test":["CMD-SHELL","echo no answer; exit 1"],"Interval":60000000000,"Timeout":5000000000,"Retries":1}',
       "the service's timing is merged with the image's",
     );
-    for (const id of [plain, rarely, ...others]) await runtime.remove(id, { signal });
+    for (const id of [plain, retimed, ...others]) await runtime.remove(id, { signal });
   });
 
   await t.test("neither lists nor touches another node's containers", async (t) => {
@@ -438,12 +440,12 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
 
   await t.test("a cancelled exec is killed", async (t) => {
     const id = await runtime.run(containerRequest(taskTemplate(idle)), { signal });
-    const giveUp = new AbortController();
+    const cancel = new AbortController();
     const argv = ["sh", "-c", "touch /begun; exec sleep 77"];
-    const isGivenUp = t.rejects(runtime.exec(id, argv, { signal: giveUp.signal }), /too long/);
+    const isCancelled = t.rejects(runtime.exec(id, argv, { signal: cancel.signal }), /too long/);
     await runtime.exec(id, ["sh", "-c", waitFor("/begun")], { signal });
-    giveUp.abort(new Error("It took too long."));
-    await isGivenUp;
+    cancel.abort(new Error("It took too long."));
+    await isCancelled;
     const processes = await docker("top", id);
     t.notMatch(processes, /sleep 77/);
   });
@@ -461,9 +463,9 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       });
       const id = await runtime.run(containerRequest(taskTemplate(idle)), { signal });
       const run = async (line: string) => await runtime.exec(id, ["sh", "-c", line], { signal });
-      const giveUp = new AbortController();
+      const cancel = new AbortController();
       const argv = ["sh", "-c", `touch /begun; ${waitFor("/end")}`];
-      const begun = client.exec(id, argv, { signal: giveUp.signal });
+      const begun = client.exec(id, argv, { signal: cancel.signal });
       const isUnknown = t.rejects(
         begun,
         { code: "engine_unreachable" },
@@ -473,7 +475,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       proxy.freeze();
       await run("touch /end");
       while ((await docker("inspect", "--format={{len .ExecIDs}}", id)) !== "0");
-      giveUp.abort(new Error("It took too long."));
+      cancel.abort(new Error("It took too long."));
       for (const each of [id, "not-looked-up"]) {
         const late = client.exec(each, ["true"], { signal: AbortSignal.timeout(100) });
         await t.rejects(late, { code: "engine_unreachable" }, "it never started");
@@ -498,12 +500,12 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     const exposing = { ...web, exposedPorts: [8080, 9090], mounts: [...mounts] };
     const networkOf = await runtime.run(containerRequest(exposing), { signal });
     const volumesFrom = [{ containerId: networkOf, readOnly: true }];
-    const guest = { ...containerRequest(taskTemplate(idle)), networkOf, volumesFrom };
-    const id = await runtime.run(guest, { signal });
+    const sidecar = { ...containerRequest(taskTemplate(idle)), networkOf, volumesFrom };
+    const id = await runtime.run(sidecar, { signal });
     const run = async (line: string) => await runtime.exec(id, ["sh", "-c", line], { signal });
-    const asked =
+    const fetchScript =
       "for i in 1 2 3 4 5 6 7 8 9; do wget -qO- 127.0.0.1:8080 && break; sleep 0.2; done";
-    t.same(await run(asked), { exitCode: 0, output: "shared\n" });
+    t.same(await run(fetchScript), { exitCode: 0, output: "shared\n" });
     t.same(await run("cat /www/index.html"), { exitCode: 0, output: "shared\n" });
     t.match(await run("echo more > /www/index.html"), { exitCode: 1, output: /[Rr]ead-only/ });
     for (const each of [id, networkOf]) await runtime.remove(each, { signal });
@@ -546,13 +548,13 @@ t.test(
     const { proxy, runtime, id } = await startBehindProxy(t, signal);
     proxy.cut();
     await t.rejects(runtime.list({ signal }), { code: "engine_unreachable" });
-    const heard = Promise.withResolvers<void>();
-    const undo = runtime.subscribe(() => heard.resolve());
+    const notified = Promise.withResolvers<void>();
+    const unsubscribe = runtime.subscribe(() => notified.resolve());
     await docker("kill", id);
-    proxy.mend();
-    await heard.promise;
-    undo();
-    const container = await whenContainer(runtime, id, (each) => each !== undefined, signal);
+    proxy.restore();
+    await notified.promise;
+    unsubscribe();
+    const container = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
     t.match(container?.state, { kind: "exited", exitCode: 137 });
   },
 );
@@ -561,7 +563,7 @@ t.test("lists containers only when one may have changed", { skip }, async (t) =>
   const signal = AbortSignal.timeout(30_000);
   const { proxy, runtime, id } = await startBehindProxy(t, signal);
   const isRunning = (each?: Container) => each?.state.kind === "running";
-  await whenContainer(runtime, id, isRunning, signal);
+  await waitForContainer(runtime, id, isRunning, signal);
   // Its start event may still be in flight.
   let before = -1;
   while (before !== proxy.lists) {
@@ -571,7 +573,7 @@ t.test("lists containers only when one may have changed", { skip }, async (t) =>
     await runtime.list({ signal });
   }
   await docker("kill", id);
-  await whenContainer(runtime, id, (each) => each?.state.kind === "exited", signal);
+  await waitForContainer(runtime, id, (each) => each?.state.kind === "exited", signal);
   t.ok(proxy.lists > before, "an event invalidates the listing");
   await runtime.remove(id, { signal });
   t.notOk(

@@ -18,7 +18,7 @@ chown 3000000:70 d/f .; chmod 4750 d/f; chmod 700 .; touch -d '2001-02-03 04:05:
 const describe = "find . | sort | xargs stat -c '%N %F %u:%g %a %h %Y'; cat caf$(printf '\\351') z";
 
 t.test("a volume's files survive a round trip through an archive", { skip }, async (t) => {
-  const wanted = { signal: AbortSignal.timeout(60_000) };
+  const options = { signal: AbortSignal.timeout(60_000) };
   using engine = await DockerEngine.open(engineSocketPath(process.env["DOCKER_HOST"]));
   const store = new DockerVolumeStore(engine, contractOwner);
   const a = `skein-test-${randomBytes(4).toString("hex")}`;
@@ -28,19 +28,19 @@ t.test("a volume's files survive a round trip through an archive", { skip }, asy
     docker("run", "--rm", "--network=none", "-v", `${volume}:/a`, testImage, "sh", "-ec", line);
 
   await t.rejects(
-    buffer(store.read(a, wanted)),
+    buffer(store.read(a, options)),
     { code: "not_found" },
     "reading does not create a volume",
   );
   const original = await inside(a, `${fill}; ${describe}`);
-  await store.create({ name: b }, wanted);
-  const archive = await buffer(store.read(a, wanted));
-  await store.write(b, Readable.from([archive]), wanted);
+  await store.create({ name: b }, options);
+  const archive = await buffer(store.read(a, options));
+  await store.write(b, Readable.from([archive]), options);
   t.equal(await inside(b, `cd /a; ${describe}`), original, "with owners, modes, links and times");
 
-  await t.rejects(buffer(store.read(a, { path: "no", ...wanted })), { code: "not_found" });
+  await t.rejects(buffer(store.read(a, { path: "no", ...options })), { code: "not_found" });
   await t.rejects(
-    store.write(b, Readable.from([archive.subarray(0, -1024)]), wanted),
+    store.write(b, Readable.from([archive.subarray(0, -1024)]), options),
     /is truncated/,
   );
   // A helper container, as left by an engine restart during a read.
@@ -52,14 +52,14 @@ t.test("a volume's files survive a round trip through an archive", { skip }, asy
     testImage,
     "true",
   );
-  const reading = store.read(a, wanted);
+  const reading = store.read(a, options);
   await reading.next();
-  await store.remove(b, wanted);
+  await store.remove(b, options);
   t.not(
     (await docker("ps", "-aq", `--filter=volume=${a}`)).trim(),
     "",
     "a read in progress keeps its container",
   );
   await reading.return(undefined);
-  t.equal(await store.find(b, wanted), undefined, "the leaked helper does not block the removal");
+  t.equal(await store.find(b, options), undefined, "the leaked helper does not block the removal");
 });

@@ -25,9 +25,9 @@ t.test("anonymous volumes come from the image and from mounts without a source",
   const declared = ["/named/", "/scratch", "/fast", "/shared", "/data"];
   const targets = listAnonymousTargets(mounts, { declared, taken: ["/shared"] });
   t.strictSame(targets, ["/scratch", "/data"]);
-  const kept = targets.map((target) => ({ target, name: `kept${target}`, labels: {} }));
+  const anonymous = targets.map((target) => ({ target, name: `kept${target}`, labels: {} }));
   t.strictSame(
-    buildMountSettings(mounts, kept).map(({ Source, Target, ReadOnly }) => [
+    buildMountSettings(mounts, anonymous).map(({ Source, Target, ReadOnly }) => [
       Source,
       Target,
       ReadOnly,
@@ -55,10 +55,10 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
       clock: systemClock,
     });
   let runtime = await open();
-  const mine = `label=skein.cluster=${contractOwner.clusterId}`;
+  const filter = `label=skein.cluster=${contractOwner.clusterId}`;
   t.teardown(async () => {
     await runtime[Symbol.asyncDispose]();
-    for (const [what, rest] of [
+    for (const [listArgs, removeArgs] of [
       [
         ["ps", "-aq"],
         ["rm", "-fv"],
@@ -68,8 +68,8 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
         ["volume", "rm", "-f"],
       ],
     ] as const) {
-      const ids = await docker(...what, "--filter", mine);
-      if (ids !== "") await docker(...rest, ...ids.split("\n"));
+      const ids = await docker(...listArgs, "--filter", filter);
+      if (ids !== "") await docker(...removeArgs, ...ids.split("\n"));
     }
     await docker("rmi", image);
     await rm(context, { recursive: true });

@@ -85,7 +85,9 @@ t.test("external names go to the engine's servers unless the service has its own
     ...defaults,
   });
   t.strictSame(
-    names?.services.map((asker) => resolveName(new ServiceDirectory(names), asker, "db.corp.test")),
+    names?.services.map((client) =>
+      resolveName(new ServiceDirectory(names), client, "db.corp.test"),
+    ),
     ["192.0.2.9", "192.0.2.1"].map((server) => ({ kind: "outside", servers: [server] })),
   );
 });

@@ -33,9 +33,9 @@ async function startEngine(t: Test) {
   return {
     socketPath,
     /** Creates a detector as a restarted daemon would, from the same file. */
-    life: () => new EngineRestartDetector({ socketPath, file, logger: silentLogger }),
-    goDown: close,
-    comeUp: async ({ bridge = engine.bridge, hasLiveRestore = false } = {}) => {
+    createDetector: () => new EngineRestartDetector({ socketPath, file, logger: silentLogger }),
+    stop: close,
+    start: async ({ bridge = engine.bridge, hasLiveRestore = false } = {}) => {
       Object.assign(engine, { bridge, hasLiveRestore });
       server = await open();
     },
@@ -50,36 +50,36 @@ function container(id: string, finishedAtMs?: number): Container {
   return { id, taskId: taskId(id), labels: {}, state, endpoints: [], hostPorts: [] };
 }
 
-async function interrupted(life: EngineRestartDetector, containers: readonly Container[]) {
-  const judged = await life.classifyExits(containers, { signal });
-  return judged.flatMap(({ id, state }) =>
+async function listInterrupted(detector: EngineRestartDetector, containers: readonly Container[]) {
+  const classified = await detector.classifyExits(containers, { signal });
+  return classified.flatMap(({ id, state }) =>
     state.kind === "exited" && state.isInterrupted === true ? id : [],
   );
 }
 
 t.test("distinguishes exits caused by an engine restart from normal exits", async (t) => {
   const engine = await startEngine(t);
-  const life = engine.life();
-  t.strictSame(await interrupted(life, [container("a", 5), container("b")]), []);
-  await engine.goDown();
-  life.markDisconnected();
-  const dying = life.classifyExits([container("a", 5), container("b", 9)], { signal });
+  const detector = engine.createDetector();
+  t.strictSame(await listInterrupted(detector, [container("a", 5), container("b")]), []);
+  await engine.stop();
+  detector.markDisconnected();
+  const duringShutdown = detector.classifyExits([container("a", 5), container("b", 9)], { signal });
   await t.rejects(
-    dying,
+    duringShutdown,
     { code: "engine_unreachable" },
     "exits cannot be classified during the shutdown",
   );
-  await engine.comeUp({ bridge: "b2" });
+  await engine.start({ bridge: "b2" });
   const ended = [container("a", 5), container("b", 9)];
-  t.strictSame(await interrupted(life, ended), ["b"]);
+  t.strictSame(await listInterrupted(detector, ended), ["b"]);
   t.strictSame(
-    await interrupted(engine.life(), ended),
+    await listInterrupted(engine.createDetector(), ended),
     ["b"],
     "the result survives a daemon restart",
   );
   const again = [container("a", 5), container("b", 20)];
   t.strictSame(
-    await interrupted(life, again),
+    await listInterrupted(detector, again),
     [],
     "a later exit of the same container is a normal one",
   );
@@ -87,58 +87,65 @@ t.test("distinguishes exits caused by an engine restart from normal exits", asyn
 
 t.test("a stale listing from the old engine hides no interruption", async (t) => {
   const engine = await startEngine(t);
-  const life = engine.life();
-  await interrupted(life, [container("a"), container("b"), container("c")]);
-  await engine.goDown();
-  await engine.comeUp({ bridge: "b2" });
+  const detector = engine.createDetector();
+  await listInterrupted(detector, [container("a"), container("b"), container("c")]);
+  await engine.stop();
+  await engine.start({ bridge: "b2" });
   const halfway = [container("a", 5), container("b"), container("c")];
-  t.strictSame(await interrupted(life, halfway), ["a"]);
+  t.strictSame(await listInterrupted(detector, halfway), ["a"]);
   const ended = [container("a", 5), container("b", 6), container("c", Date.now() + 1_000)];
-  t.strictSame(await interrupted(life, ended), ["a", "b"], "c exited under the new engine");
+  t.strictSame(await listInterrupted(detector, ended), ["a", "b"], "c exited under the new engine");
 });
 
 t.test("detects an engine restart that happened while the daemon was down", async (t) => {
   const engine = await startEngine(t);
-  t.strictSame(await interrupted(engine.life(), [container("a", 5), container("b")]), []);
-  await engine.goDown();
-  await engine.comeUp({ bridge: "b2" });
+  t.strictSame(
+    await listInterrupted(engine.createDetector(), [container("a", 5), container("b")]),
+    [],
+  );
+  await engine.stop();
+  await engine.start({ bridge: "b2" });
   const ended = [container("a", 5), container("b", 9)];
-  t.strictSame(await interrupted(engine.life(), ended), ["b"]);
+  t.strictSame(await listInterrupted(engine.createDetector(), ended), ["b"]);
 });
 
 t.test("with live restore, exits during an engine outage are normal exits", async (t) => {
   const engine = await startEngine(t);
-  const life = engine.life();
-  t.strictSame(await interrupted(life, [container("a"), container("b")]), []);
-  await engine.goDown();
-  life.markDisconnected();
-  await engine.comeUp({ hasLiveRestore: true });
-  t.strictSame(await interrupted(life, [container("a"), container("b", 9)]), []);
-  await engine.goDown();
-  life.markDisconnected();
-  await engine.comeUp({ bridge: "b2", hasLiveRestore: true }); // A new bridge, since no container was running.
-  t.strictSame(await interrupted(life, [container("a", 12), container("b", 9)]), []);
+  const detector = engine.createDetector();
+  t.strictSame(await listInterrupted(detector, [container("a"), container("b")]), []);
+  await engine.stop();
+  detector.markDisconnected();
+  await engine.start({ hasLiveRestore: true });
+  t.strictSame(await listInterrupted(detector, [container("a"), container("b", 9)]), []);
+  await engine.stop();
+  detector.markDisconnected();
+  await engine.start({ bridge: "b2", hasLiveRestore: true }); // A new bridge, since no container was running.
+  t.strictSame(await listInterrupted(detector, [container("a", 12), container("b", 9)]), []);
 });
 
 t.test("an error during an engine shutdown becomes engine_unreachable", async (t) => {
   const engine = await startEngine(t);
-  const life = engine.life();
-  await life.classifyExits([], { signal });
+  const detector = engine.createDetector();
+  await detector.classifyExits([], { signal });
   const refused = new RuntimeError("invalid_request", "no such file or directory");
   t.equal(
-    await life.classifyError(refused, { signal }),
+    await detector.classifyError(refused, { signal }),
     refused,
     "a healthy engine's error is kept",
   );
-  await engine.goDown();
-  t.match(await life.classifyError(refused, { signal }), { code: "engine_unreachable" });
-  await engine.comeUp({ bridge: "b2" });
+  await engine.stop();
+  t.match(await detector.classifyError(refused, { signal }), { code: "engine_unreachable" });
+  await engine.start({ bridge: "b2" });
   t.match(
-    await life.classifyError(refused, { signal }),
+    await detector.classifyError(refused, { signal }),
     { code: "engine_unreachable" },
     "even if the engine is already back",
   );
-  life.markDisconnected();
-  await life.classifyExits([], { signal });
-  t.equal(await life.classifyError(refused, { signal }), refused, "the new engine's error is kept");
+  detector.markDisconnected();
+  await detector.classifyExits([], { signal });
+  t.equal(
+    await detector.classifyError(refused, { signal }),
+    refused,
+    "the new engine's error is kept",
+  );
 });

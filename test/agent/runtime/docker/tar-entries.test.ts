@@ -18,7 +18,7 @@ const tar = (...options: readonly string[]) =>
   execFileSync("tar", ["-cb1", ...options, folder], { cwd });
 const random = seededRandom(7);
 
-async function* inParts(bytes: Buffer): AsyncGenerator<Uint8Array> {
+async function* splitRandomly(bytes: Buffer): AsyncGenerator<Uint8Array> {
   for (let rest = bytes; rest.length > 0; ) {
     const length = randomBelow(random, 700);
     yield rest.subarray(0, length);
@@ -29,8 +29,8 @@ async function* inParts(bytes: Buffer): AsyncGenerator<Uint8Array> {
 t.test("ustar, GNU and pax archives stay readable after their entries are prefixed", async (t) => {
   for (const format of ["ustar", "gnu", "pax"]) {
     const archive = tar(`--format=${format}`);
-    t.ok(archive.equals(await buffer(verifyTarComplete(inParts(archive)))));
-    const input = await buffer(prefixTarEntries("in", inParts(archive)));
+    t.ok(archive.equals(await buffer(verifyTarComplete(splitRandomly(archive)))));
+    const input = await buffer(prefixTarEntries("in", splitRandomly(archive)));
     t.equal(
       execFileSync("tar", ["-xO", `in/${folder}/${name}`], { input }).toString(),
       "x".repeat(700),
@@ -41,22 +41,27 @@ t.test("ustar, GNU and pax archives stay readable after their entries are prefix
 t.test("rejects truncated and corrupt archives, and paths that escape the volume", async (t) => {
   const archive = tar();
   for (let end = 0; end <= archive.length - 1_024; end += 256) {
-    await t.rejects(buffer(verifyTarComplete(inParts(archive.subarray(0, end)))), /is truncated/);
+    await t.rejects(
+      buffer(verifyTarComplete(splitRandomly(archive.subarray(0, end)))),
+      /is truncated/,
+    );
   }
   await t.rejects(
-    buffer(verifyTarComplete(inParts(archive.fill(1, 520, 521)))),
+    buffer(verifyTarComplete(splitRandomly(archive.fill(1, 520, 521)))),
     /corrupt at byte 512/,
   );
   await t.rejects(
-    buffer(prefixTarEntries("in", inParts(tar("-P", "--transform=s,^,../,")))),
+    buffer(prefixTarEntries("in", splitRandomly(tar("-P", "--transform=s,^,../,")))),
     /points outside/,
   );
 });
 
 t.test("the fingerprint changes with the owner, mode or name", async (t) => {
   const archives = [tar(), tar("--owner=:7"), tar("--mode=1"), tar("--transform=s,f,g,")];
-  const prints = await Promise.all(archives.map((each) => fingerprintTar(Readable.from([each]))));
-  t.equal(new Set(prints).size, archives.length);
+  const fingerprints = await Promise.all(
+    archives.map((each) => fingerprintTar(Readable.from([each]))),
+  );
+  t.equal(new Set(fingerprints).size, archives.length);
 });
 
 t.test("the root entry's owner survives a round trip, even with a large id", async (t) => {
@@ -68,7 +73,7 @@ t.test("the root entry's owner survives a round trip, even with a large id", asy
   for (const archive of [input, tar("--format=gnu", "--owner=:3000000", "--group=:70", ".")]) {
     const owners: object[] = [];
     await buffer(
-      prefixTarEntries(".", inParts(archive), (root) => owners.push(readTarOwner(root))),
+      prefixTarEntries(".", splitRandomly(archive), (root) => owners.push(readTarOwner(root))),
     );
     t.strictSame(owners, [{ uid: 3_000_000, gid: 70 }]);
   }

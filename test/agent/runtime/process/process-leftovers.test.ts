@@ -20,8 +20,10 @@ t.test("programs of a former identity", { skip, timeout: 60_000 }, async (t) => 
       ...{ nodeId: nodeId(`${run}-${name}`), clusterId: run, dataDir: join(root, directory) },
       ...{ logger: silentLogger, clock: systemClock },
     });
-  const request = (service: string, more: Partial<TaskTemplate> = {}) => {
-    const made = containerRequest(taskTemplate({ image: "sleep", command: ["1000"], ...more }));
+  const request = (service: string, overrides: Partial<TaskTemplate> = {}) => {
+    const made = containerRequest(
+      taskTemplate({ image: "sleep", command: ["1000"], ...overrides }),
+    );
     return { ...made, labels: { ...made.labels, "skein.service": `${run}/${service}` } };
   };
   const port = await freePort();
@@ -29,28 +31,29 @@ t.test("programs of a former identity", { skip, timeout: 60_000 }, async (t) => 
     { target: 80, published: port, protocol: "tcp", mode: "host", appProtocol: "auto" },
   ] as TaskTemplate["hostPorts"];
 
-  for (const how of ["moved away", "deleted"]) {
-    await t.test(`are stopped on conflict if their data directory was ${how}`, async (t) => {
-      const data = how.replace(" ", "-");
+  for (const loss of ["moved away", "deleted"]) {
+    await t.test(`are stopped on conflict if their data directory was ${loss}`, async (t) => {
+      const data = loss.replace(" ", "-");
       const former = await open(`${data}-former`, data);
       await former.run(request("port", { hostPorts }), { signal });
       await former.run(request("job"), { signal });
       await former[Symbol.asyncDispose]();
-      if (how === "deleted") await rm(join(root, data), { recursive: true });
+      if (loss === "deleted") await rm(join(root, data), { recursive: true });
       else await rename(join(root, data), join(root, `${data}.away`));
 
       await using next = await open(`${data}-next`, data);
-      const left = async () => (await next.listOrphans?.({ signal }))?.filter(isOurs).length;
+      const countOrphans = async () =>
+        (await next.listOrphans?.({ signal }))?.filter(isOurs).length;
       const before = new Set(await next.listOrphans?.({ signal }));
       const isOurs = (id: string) => before.has(id);
       t.ok(before.size >= 2, "both are listed");
-      const all = (await left()) ?? 0;
+      const all = (await countOrphans()) ?? 0;
       const ids = [await next.run(request("other"), { signal })];
-      t.equal(await left(), all, "there is no conflict yet");
+      t.equal(await countOrphans(), all, "there is no conflict yet");
       ids.push(await next.run(request("another", { hostPorts }), { signal }));
-      t.equal(await left(), all - 1, "the one with the same port is stopped");
+      t.equal(await countOrphans(), all - 1, "the one with the same port is stopped");
       ids.push(await next.run(request("job"), { signal }));
-      t.equal(await left(), all - 2, "the one of the same service is stopped");
+      t.equal(await countOrphans(), all - 2, "the one of the same service is stopped");
       for (const id of ids) await next.remove(id, { signal });
     });
   }

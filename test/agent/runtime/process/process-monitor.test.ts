@@ -25,12 +25,12 @@ await t.test(
       },
     });
     monitor.close();
-    const ask = async () => [(await monitor.check()).kind, isWritten];
+    const check = async () => [(await monitor.check()).kind, isWritten];
     const first = monitor.check();
-    const next = ask();
+    const next = check();
     await first;
     writeFileSync(join(folder.path, "stdout"), "last words\n");
     writeFileSync(join(folder.path, "exit"), "7\n");
-    for (const heard of await Promise.all([next, ask()])) t.same(heard, ["exited", true]);
+    for (const result of await Promise.all([next, check()])) t.same(result, ["exited", true]);
   },
 );

@@ -10,7 +10,7 @@ import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/pro
 import { silentLogger as logger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { contractOwner } from "../container-runtime.contract.ts";
-import { names, networkRig } from "../network-rig.ts";
+import { createNetworkHarness, discovery } from "../network-rig.ts";
 
 const skip = process.platform === "linux" ? false : "the process runtime needs Linux";
 const mayMount =
@@ -32,7 +32,7 @@ Promise.all([tcp(0), tcp(PORT, "127.0.0.1"), tcp(0, "127.0.0.1"), udp(+PORT), ud
 t.test("a program", { skip }, async (t) => {
   const dataDir = await mkdtemp(join(tmpdir(), "skein-process-"));
   t.teardown(() => rm(dataDir, { recursive: true }));
-  const start = networkRig(
+  const start = createNetworkHarness(
     t,
     await openProcessRuntime({ ...contractOwner, dataDir, logger, clock }),
   );
@@ -43,11 +43,11 @@ t.test("a program", { skip }, async (t) => {
       command: ["-c", '("$0" -e "$1" &); exec sleep 1000', process.execPath, server],
       exposedPorts: [8080, 9000],
     });
-    const [own, given] = printed.split(" ").map(Number);
+    const [own, assigned] = printed.split(" ").map(Number);
     t.strictSame(network?.sockets, [
-      { protocol: "tcp", target: 8080, address: "127.0.0.1", port: given },
+      { protocol: "tcp", target: 8080, address: "127.0.0.1", port: assigned },
       { protocol: "tcp", target: own, address: "127.0.0.1", port: own },
-      { protocol: "udp", target: 8080, address: "127.0.0.1", port: given },
+      { protocol: "udp", target: 8080, address: "127.0.0.1", port: assigned },
     ]);
   });
 
@@ -55,19 +55,19 @@ t.test("a program", { skip }, async (t) => {
     "uses the cluster's resolver, as do its exec commands",
     { skip: !mayMount && "no mount namespaces here" },
     async (t) => {
-      const ofMachine = await readFile("/etc/resolv.conf", "utf8");
+      const hostResolvConf = await readFile("/etc/resolv.conf", "utf8");
       const script = "echo $(cat /etc/resolv.conf) $SKEIN_TASK_ADDRESS $(id -u) $(pwd -P)";
       const { network, printed, shell } = await start({
         image: "sh",
         command: ["-c", `${script}; exec sleep 1000`],
         workingDirectory: "/usr",
       });
-      const settings = `nameserver ${names.resolver} search ${names.clientDomain} options ndots:5`;
-      t.equal(printed, `${settings} ${names.address} ${process.geteuid?.()} /usr`);
+      const settings = `nameserver ${discovery.resolver} search ${discovery.clientDomain} options ndots:5`;
+      t.equal(printed, `${settings} ${discovery.address} ${process.geteuid?.()} /usr`);
       t.equal(await shell(script), printed);
       t.match(network, { hasNames: true });
       t.strictSame(network?.sockets, [], "another program's sockets are not included");
-      t.equal(await readFile("/etc/resolv.conf", "utf8"), ofMachine);
+      t.equal(await readFile("/etc/resolv.conf", "utf8"), hostResolvConf);
     },
   );
 
@@ -82,8 +82,8 @@ t.test("a connection counts as inbound only at the listener's end", { skip }, as
   const { port } = listener.address() as AddressInfo;
   const client = connect({ port, host: "127.0.0.1", localAddress: "127.0.0.77" });
   await Promise.all([once(listener, "connection"), once(client, "connect")]);
-  const callers = await readInboundConnections(process.pid);
-  const own = callers.filter((each) => each.port === port || each.port === client.localPort);
+  const connections = await readInboundConnections(process.pid);
+  const own = connections.filter((each) => each.port === port || each.port === client.localPort);
   client.destroy();
   t.strictSame(own, [{ peer: "127.0.0.77", port }]);
 });

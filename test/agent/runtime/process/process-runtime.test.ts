@@ -22,14 +22,14 @@ import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/pro
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
-import { consoleContract, execRequest } from "../console.contract.ts";
+import { execRequest, execSessionContract } from "../console.contract.ts";
 import {
   collect,
   containerRequest,
   containerRuntimeContract,
   contractOwner,
   taskTemplate,
-  whenContainer,
+  waitForContainer,
 } from "../container-runtime.contract.ts";
 
 const skip = process.platform === "linux" ? false : "the process runtime needs Linux";
@@ -75,7 +75,7 @@ t.test("process exec sessions", { skip, timeout: 90_000 }, async (t) => {
   const runtime = await open(dataDir);
   t.teardown(async () => await runtime[Symbol.asyncDispose]());
   const signal = AbortSignal.timeout(80_000);
-  await consoleContract(t, {
+  await execSessionContract(t, {
     runtime,
     image: "sh",
     runs: async (_, mark) => await runsAnywhere(mark),
@@ -220,7 +220,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     ];
     const ports = new Set<number>();
     for (const id of ids) {
-      const container = await whenContainer(runtime, id, (each) => each !== undefined, signal);
+      const container = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
       const [first, second] = container?.endpoints ?? [];
       for await (const { text } of runtime.logs(id, { follow: true, signal })) {
         t.equal(text, `${first?.port} ${first?.port} ${second?.port} 127.0.0.1`);
@@ -239,24 +239,24 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
         image: "sh",
         command: ["-c", "echo $SKEIN_PORT_80 $PORT $SKEIN_ADDRESS"],
       });
-      const guest = { ...containerRequest(template), networkOf: owner };
-      const id = await runtime.run(guest, { signal });
+      const sidecar = { ...containerRequest(template), networkOf: owner };
+      const id = await runtime.run(sidecar, { signal });
       const port = (await runtime.list({ signal })).find((each) => each.id === owner)?.endpoints[0];
       t.same(await outputOf(id), [`${port?.port} 127.0.0.1`], "PORT is not set");
     },
   );
 
   await t.test("keeps the user's PORT, unless it names an exposed port", async (t) => {
-    const ofDatabase = await runScript("echo $PORT", {
+    const withOtherPort = await runScript("echo $PORT", {
       exposedPorts: [80],
       environment: { PORT: "5432" },
     });
-    t.same(await outputOf(ofDatabase), ["5432"]);
-    const ofItself = await runScript('test "$PORT" = "$SKEIN_PORT_81" && echo same', {
+    t.same(await outputOf(withOtherPort), ["5432"]);
+    const withExposedPort = await runScript('test "$PORT" = "$SKEIN_PORT_81" && echo same', {
       exposedPorts: [80, 81],
       environment: { PORT: "81" },
     });
-    t.same(await outputOf(ofItself), ["same"]);
+    t.same(await outputOf(withExposedPort), ["same"]);
   });
 
   await t.test("does not leak the daemon's environment", async (t) => {
@@ -272,7 +272,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     ] as const) {
       const id = await run({ image: "sleep", command: ["50"] });
       await runtime.stop(id, { graceMs: 5_000, stopSignal, signal });
-      const container = await whenContainer(runtime, id, isExited, signal);
+      const container = await waitForContainer(runtime, id, isExited, signal);
       t.match(container?.state, { exitCode });
     }
   });
@@ -288,7 +288,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
       }
     }
     await runtime.stop(id, { graceMs: 5_000, signal });
-    await whenContainer(runtime, left, isExited, signal);
+    await waitForContainer(runtime, left, isExited, signal);
     for (const child of children) await whenGone(child);
     t.equal(children.length, 2);
   });
@@ -304,7 +304,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
       // No runtime is open, so poll for the supervisor's exit.
       await whenGone(supervisor);
       runtime = await open(dataDir);
-      const container = await whenContainer(runtime, id, isExited, signal);
+      const container = await waitForContainer(runtime, id, isExited, signal);
       t.match(container?.state, { exitCode: 42, error: "" });
       t.same(await outputOf(id), ["late"]);
     },
@@ -314,10 +314,10 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     const id = await run({ image: "sleep", command: ["63"] });
     const program = await processIdOf(dataDir, id, "program");
     process.kill(await processIdOf(dataDir, id, "supervisor"), "SIGKILL");
-    const orphan = await whenContainer(runtime, id, (each) => each !== undefined, signal);
+    const orphan = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
     t.equal(orphan?.state.kind, "running", "the program keeps running");
     process.kill(program, "SIGKILL");
-    const container = await whenContainer(runtime, id, isExited, signal);
+    const container = await waitForContainer(runtime, id, isExited, signal);
     t.match(container?.state, { exitCode: 255, error: /is unknown/ });
   });
 
@@ -347,7 +347,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     const id = await run({ image: "sleep", command: ["65"] });
     const program = await processIdOf(dataDir, id, "program");
     await rm(folderOf(dataDir, id), { recursive: true });
-    await whenContainer(runtime, id, (each) => each === undefined, signal);
+    await waitForContainer(runtime, id, (each) => each === undefined, signal);
     await whenGone(program);
     t.pass("it has exited");
   });
@@ -419,7 +419,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
 
   await t.test("bounds the log size under continuous output", async (t) => {
     const id = await runScript(`yes ${"x".repeat(100)} | head -c 60000000; echo; echo last`);
-    await whenContainer(runtime, id, isExited, signal);
+    await waitForContainer(runtime, id, isExited, signal);
     const [last] = await collect(runtime.logs(id, { follow: false, tail: 1, signal }));
     t.equal(last?.text, "last");
     // A fast program may print everything between two collections. Most is then dropped instead of

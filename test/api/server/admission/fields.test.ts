@@ -5,8 +5,8 @@ import type { AnyRule } from "../../../../src/model/spec/field-rules.ts";
 import type { ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { serviceSpecSchema } from "../../../../src/model/spec/service-spec.ts";
 import { serviceSpec, template } from "../../../builders.ts";
-import { down, handlers, port, put, putSecret, Rig, volume } from "./rig.ts";
-import { fieldsOf, isFreeText, jsonSchemaOf, sampleOf } from "./schema-fields.ts";
+import { AdmissionFixture, down, handlers, port, put, putSecret, volume } from "./rig.ts";
+import { createSample, isFreeText, listFields, toJsonSchema } from "./schema-fields.ts";
 
 /**
  * Tries every field that names something with a token for `shop`: once with a name of its own, which
@@ -14,7 +14,7 @@ import { fieldsOf, isFreeText, jsonSchemaOf, sampleOf } from "./schema-fields.ts
  * until it is listed.
  */
 
-const namesOf = (namespace: string, dns: string, number: number) => ({
+const createNames = (namespace: string, dns: string, number: number) => ({
   namespace,
   dns,
   number,
@@ -25,8 +25,8 @@ const namesOf = (namespace: string, dns: string, number: number) => ({
   image: `${namespace}-app`,
   host: `${dns}.example`,
 });
-const own = namesOf("shop", "cart", 7000);
-const foreign = namesOf("shop_prod", "db", 8000);
+const own = createNames("shop", "cart", 7000);
+const foreign = createNames("shop_prod", "db", 8000);
 type Names = typeof own;
 
 const edge = { key: "edge", name: "edge", isExternal: true } as const;
@@ -36,7 +36,7 @@ const secretFile = (name: string) =>
   ({ kind: "secret", name, version: 1, target: "/key" }) as const;
 const built = (image: string) => `${image}@content:${"a".repeat(64)}`;
 
-function serviceOf(names: Names): ServiceSpec {
+function createService(names: Names): ServiceSpec {
   return serviceSpec({
     namespace: names.namespace,
     name: names.dns,
@@ -51,11 +51,11 @@ function serviceOf(names: Names): ServiceSpec {
   });
 }
 
-const running = (rules = 7) =>
-  new Rig(rules).admin(
+const running = (clusterVersion = 7) =>
+  new AdmissionFixture(clusterVersion).admin(
     putSecret(own.secret),
     putSecret(foreign.secret),
-    put(serviceOf(own), serviceOf(foreign)),
+    put(createService(own), createService(foreign)),
   );
 const situations = {
   running,
@@ -184,7 +184,7 @@ function ruleAt(path: string): AnyRule | undefined {
 }
 
 t.test("every spec field is classified, and each that names something has a probe", async (t) => {
-  const paths = fieldsOf(jsonSchemaOf(serviceSpecSchema)).map(([path]) => path);
+  const paths = listFields(toJsonSchema(serviceSpecSchema)).map(([path]) => path);
   t.strictSame(
     paths.filter((path) => ruleAt(path) === undefined),
     [],
@@ -196,7 +196,7 @@ t.test("every spec field is classified, and each that names something has a prob
 t.test("a spec field without a rule is refused", async (t) => {
   const mounts = [{ ...volume(own.volume), hostDevice: "/dev/sda" }];
   t.match(
-    new Rig().commit(put(serviceSpec({ template: template({ mounts }) }))),
+    new AdmissionFixture().commit(put(serviceSpec({ template: template({ mounts }) }))),
     /^forbidden.*unclassified field `hostDevice`/,
   );
 });
@@ -238,9 +238,9 @@ const requests = await Promise.all(
     .map(async (name) => {
       const contract = await loadContract(name);
       const parts = (["params", "query", "body"] as const).flatMap((part) =>
-        contract[part] ? [{ part, schema: jsonSchemaOf(contract[part]) }] : [],
+        contract[part] ? [{ part, schema: toJsonSchema(contract[part]) }] : [],
       );
-      const all = parts.flatMap(({ part, schema }) => fieldsOf(schema, [part]));
+      const all = parts.flatMap(({ part, schema }) => listFields(schema, [part]));
       const takesSpecs = all.some(([path]) => path === "body.services.template.image");
       const fields = all
         .filter(
@@ -261,7 +261,7 @@ const requests = await Promise.all(
         return Object.fromEntries(
           parts.map(({ part, schema }) => [
             part,
-            sampleOf(schema, { ...values, "params.kind": "secret" }, part) as object,
+            createSample(schema, { ...values, "params.kind": "secret" }, part) as object,
           ]),
         );
       };
@@ -282,16 +282,16 @@ t.test(
 );
 
 /** The verdicts of every route that takes specs, and of the state machine. */
-async function verdictsOn(rig: Rig, spec: ServiceSpec): Promise<string[]> {
+async function verdictsOn(fixture: AdmissionFixture, spec: ServiceSpec): Promise<string[]> {
   // A port from a range is chosen after the permission check.
-  if (spec.ports.some(({ among }) => among)) return [rig.commit(put(spec))];
-  const ofRoutes = requests
+  if (spec.ports.some(({ among }) => among)) return [fixture.commit(put(spec))];
+  const routeVerdicts = requests
     // A takeover plan runs nothing, and looks up none of these names for such a token.
     .filter(({ name, takesSpecs }) => takesSpecs && name !== "planTakeover")
     .map(({ name, build }) =>
-      rig.request(name, { ...build(), body: { ...build()["body"], services: [spec] } }),
+      fixture.request(name, { ...build(), body: { ...build()["body"], services: [spec] } }),
     );
-  return [...(await Promise.all(ofRoutes)), rig.commit(put(spec))];
+  return [...(await Promise.all(routeVerdicts)), fixture.commit(put(spec))];
 }
 
 for (const [situation, arrange] of Object.entries(situations)) {
@@ -311,11 +311,11 @@ for (const [situation, arrange] of Object.entries(situations)) {
   });
 
   t.test(`no request field reaches a namespace that is ${situation}`, async (t) => {
-    const rig = arrange();
+    const fixture = arrange();
     for (const { name, fields, build } of requests) {
       for (const { path } of fields.filter(({ pick }) => pick)) {
-        t.equal(await rig.request(name, build()), "", `${name} ${path}: own`);
-        t.match(await rig.request(name, build(path)), /^forbidden/, `${name} ${path}: foreign`);
+        t.equal(await fixture.request(name, build()), "", `${name} ${path}: own`);
+        t.match(await fixture.request(name, build(path)), /^forbidden/, `${name} ${path}: foreign`);
       }
     }
   });

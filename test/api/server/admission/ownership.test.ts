@@ -13,7 +13,7 @@ import { encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
 import { ClusterStore, type Command, formatAuthor } from "../../../../src/model/state/index.ts";
 import { createSubmit } from "../../../../src/node/consensus/submit.ts";
 import { applyAll, serviceSpec, template } from "../../../builders.ts";
-import { down, port, put, putSecret, Rig, volume } from "./rig.ts";
+import { AdmissionFixture, down, port, put, putSecret, volume } from "./rig.ts";
 
 const web = (fields: Partial<TaskTemplate> = {}, more: Partial<ServiceSpec> = {}) =>
   serviceSpec({ template: template(fields), ...more });
@@ -52,10 +52,10 @@ t.test("a token cannot roll back to a spec that it may not submit", async (t) =>
     [/could match any image/, { image: "3f2a" }],
   ];
   for (const [reason, fields] of cases) {
-    const rig = new Rig().admin(put(web(fields)), put(web()));
-    t.match(await rig.request("applyServices", { body: { services: [web(fields)] } }), reason);
+    const fixture = new AdmissionFixture().admin(put(web(fields)), put(web()));
+    t.match(await fixture.request("applyServices", { body: { services: [web(fields)] } }), reason);
     const params = { namespace: "shop", name: "web" };
-    t.match(await rig.request("rollBackService", { params, body: { revision: 1 } }), reason);
+    t.match(await fixture.request("rollBackService", { params, body: { revision: 1 } }), reason);
   }
 });
 
@@ -108,13 +108,13 @@ t.test("a command that was admissible is refused once one input has changed", as
     ],
     "the token is revoked": [[], put(web()), { kind: "revoke_token", tokenId: "ci" }],
   };
-  for (const [name, [before, asked, change]] of Object.entries(cases)) {
-    const rig = new Rig().admin(...before);
-    const { state } = rig;
-    t.equal(rig.commit(asked), "", `before ${name}`);
+  for (const [name, [before, command, change]] of Object.entries(cases)) {
+    const fixture = new AdmissionFixture().admin(...before);
+    const { state } = fixture;
+    t.equal(fixture.commit(command), "", `before ${name}`);
     // The same objects, so that a cached verdict would show.
-    rig.state = applyAll([change], state);
-    t.match(rig.commit(asked), /^(?:forbidden|token_invalid)/, `after ${name}`);
+    fixture.state = applyAll([change], state);
+    t.match(fixture.commit(command), /^(?:forbidden|token_invalid)/, `after ${name}`);
   }
 });
 
@@ -122,11 +122,11 @@ t.test(
   "a label cannot redirect the template of a borrowed volume or an earlier revision",
   async (t) => {
     const mount = volume('{{index .Service.Labels "v"}}');
-    const rig = new Rig().admin(put(mounting(mount, { labels: { v: "media" } })));
+    const fixture = new AdmissionFixture().admin(put(mounting(mount, { labels: { v: "media" } })));
     const labels = { v: "blog_data" };
-    t.match(rig.commit(put(mounting(mount, { labels }))), /not for the volume blog_data/);
-    t.match(rig.commit(put(web({}, { labels }))), /not for the volume blog_data/);
-    t.equal(rig.commit(put(mounting(mount, { labels: { v: "media", team: "a" } }))), "");
+    t.match(fixture.commit(put(mounting(mount, { labels }))), /not for the volume blog_data/);
+    t.match(fixture.commit(put(web({}, { labels }))), /not for the volume blog_data/);
+    t.equal(fixture.commit(put(mounting(mount, { labels: { v: "media", team: "a" } }))), "");
   },
 );
 
@@ -134,34 +134,34 @@ t.test(
   "a volume that an admin defined as a host directory is not mounted by its name",
   async (t) => {
     const driver = { name: "local", options: { type: "none", o: "bind", device: "/etc" } };
-    const rig = new Rig().admin(put(mounting({ ...volume("shop_etc"), driver })));
+    const fixture = new AdmissionFixture().admin(put(mounting({ ...volume("shop_etc"), driver })));
     const byName = put(mounting(volume("shop_etc"), { name: "other" }));
-    t.match(rig.commit(byName), /directory of the host/);
-    t.match(rig.admin(down("shop")).commit(byName), /not for the volume shop_etc/);
+    t.match(fixture.commit(byName), /directory of the host/);
+    t.match(fixture.admin(down("shop")).commit(byName), /not for the volume shop_etc/);
   },
 );
 
 t.test("a token may retire an admin's privileged service, but not change it", async (t) => {
   const privileged = web({ engine: { privileged: true } });
-  const rig = new Rig().admin(put(privileged));
-  t.match(rig.commit(put({ ...toRetiredSpec(privileged), labels: { a: "b" } })), /^forbidden/);
-  t.equal(rig.commit(put(toRetiredSpec(privileged))), "");
+  const fixture = new AdmissionFixture().admin(put(privileged));
+  t.match(fixture.commit(put({ ...toRetiredSpec(privileged), labels: { a: "b" } })), /^forbidden/);
+  t.equal(fixture.commit(put(toRetiredSpec(privileged))), "");
 });
 
 t.test("a command that admission does not list is for admins", async (t) => {
-  t.match(new Rig().commit(assign(host, "shop")), /^forbidden.*set_owners/);
+  t.match(new AdmissionFixture().commit(assign(host, "shop")), /^forbidden.*set_owners/);
 });
 
 t.test("below version 7 nothing is recorded, and the proposer admits", async (t) => {
-  const rig = new Rig(6).admin(put(site("blog")));
+  const fixture = new AdmissionFixture(6).admin(put(site("blog")));
   const store = new ClusterStore();
-  store.restore(encodeState(rig.state), rig.state.index);
+  store.restore(encodeState(fixture.state), fixture.state.index);
   const log = { propose: () => Promise.reject(new Error("proposed")) } as never;
   const submit = createSubmit({
     self: nodeId("n1"),
     store,
     log,
-    observations: new Cell(rig.observations),
+    observations: new Cell(fixture.observations),
     now: () => 1,
     tokenNow: () => 1,
   });
@@ -172,79 +172,89 @@ t.test("below version 7 nothing is recorded, and the proposer admits", async (t)
       code: "forbidden",
     },
   );
-  t.equal(rig.commit(command), "", "the state machine agrees with version 0.2");
-  t.equal(rig.state.owners, undefined);
+  t.equal(fixture.commit(command), "", "the state machine agrees with version 0.2");
+  t.equal(fixture.state.owners, undefined);
 });
 
 t.test(
   "an address is free once it is released, dropped from its service, or reassigned",
   async (t) => {
-    const ways = [
+    const scenarios = [
       [down("blog"), release(host)],
       [put(web({}, { namespace: "blog" }))],
       [down("blog"), assign(host, "shop")],
       [down("blog"), put(site("shop")), down("shop")],
     ];
-    for (const commands of ways) {
-      const rig = new Rig().admin(put(site("blog")), ...commands);
-      t.equal(rig.commit(put(site("shop"))), "");
-      t.equal(rig.ownerOf("host a.example"), "shop");
+    for (const commands of scenarios) {
+      const fixture = new AdmissionFixture().admin(put(site("blog")), ...commands);
+      t.equal(fixture.commit(put(site("shop"))), "");
+      t.equal(fixture.ownerOf("host a.example"), "shop");
     }
   },
 );
 
 t.test("a borrower does not inherit from an owner that is down", async (t) => {
-  const rig = new Rig().admin(put(site("blog")), put(site("shop", "/a")), down("blog"));
-  t.equal(rig.commit(put({ ...site("shop", "/a"), labels: { a: "b" } })), "");
-  t.match(rig.commit(put(site("shop"))), /another namespace owns the host name/);
-  t.match(rig.commit(release(host)), /^forbidden/);
+  const fixture = new AdmissionFixture().admin(
+    put(site("blog")),
+    put(site("shop", "/a")),
+    down("blog"),
+  );
+  t.equal(fixture.commit(put({ ...site("shop", "/a"), labels: { a: "b" } })), "");
+  t.match(fixture.commit(put(site("shop"))), /another namespace owns the host name/);
+  t.match(fixture.commit(release(host)), /^forbidden/);
 });
 
 t.test("a port chosen from a range avoids that of a namespace that is down", async (t) => {
-  const rig = new Rig().admin(
+  const fixture = new AdmissionFixture().admin(
     put(web({}, { namespace: "blog", ports: [port({ published: 9000 })] })),
     down("blog"),
   );
-  t.equal(rig.commit(put(web({}, { ports: [port({ among: { first: 9000, last: 9001 } })] }))), "");
-  t.equal(rig.ownerOf("port 9001/tcp"), "shop");
+  t.equal(
+    fixture.commit(put(web({}, { ports: [port({ among: { first: 9000, last: 9001 } })] }))),
+    "",
+  );
+  t.equal(fixture.ownerOf("port 9001/tcp"), "shop");
 });
 
 t.test("a secret keeps its owner until it is removed", async (t) => {
   const secret = { kind: "secret", name: "shop_key" } as const;
-  const rig = new Rig().admin(
+  const fixture = new AdmissionFixture().admin(
     putSecret(secret.name),
     put(web({ values: [{ ...secret, version: 1, target: "/k" }] })),
   );
-  t.match(rig.commit(release(secret)), /is used by shop\/web/);
-  t.match(rig.admin(down("shop")).commit(release(secret)), /while it exists/);
-  t.equal(rig.admin({ kind: "remove_value", value: secret }).ownerOf("secret shop_key"), undefined);
+  t.match(fixture.commit(release(secret)), /is used by shop\/web/);
+  t.match(fixture.admin(down("shop")).commit(release(secret)), /while it exists/);
+  t.equal(
+    fixture.admin({ kind: "remove_value", value: secret }).ownerOf("secret shop_key"),
+    undefined,
+  );
 });
 
 t.test("a recorded owner overrides a name's prefix, and an admin gets a notice", async (t) => {
-  const rig = new Rig().admin(
+  const fixture = new AdmissionFixture().admin(
     put(mounting(volume("shop_eu_data"))),
     put(mounting(volume("shop_cache"), { namespace: "shop_eu" })),
     down("shop"),
   );
-  t.equal(rig.commit(put(mounting(volume("shop_eu_data")))), "");
-  t.match(rig.commit(put(mounting(volume("shop_cache")))), /^forbidden/);
+  t.equal(fixture.commit(put(mounting(volume("shop_eu_data")))), "");
+  t.match(fixture.commit(put(mounting(volume("shop_cache")))), /^forbidden/);
   const clashing = mounting(volume("shop_eu_data"), { namespace: "shop_eu" });
-  t.match(noticeForeignOwners([clashing], rig.state).join(), /shop_eu_data belongs to another/);
+  t.match(noticeForeignOwners([clashing], fixture.state).join(), /shop_eu_data belongs to another/);
 });
 
 t.test("the owner of unrecorded data is taken from the engines' volume labels", async (t) => {
-  const rig = new Rig().admin(putSecret("shop_prod_key"));
-  rig.discover = async () => [
+  const fixture = new AdmissionFixture().admin(putSecret("shop_prod_key"));
+  fixture.discover = async () => [
     volumeOwnership("shop_prod_data", "shop_prod"),
     volumeOwnership("shop_data", "shop"),
   ];
-  t.equal(await rig.request("exportVolume", { params: { volume: "shop_data" }, body: {} }), "");
+  t.equal(await fixture.request("exportVolume", { params: { volume: "shop_data" }, body: {} }), "");
   for (const [route, request] of [
     ["exportVolume", { params: { volume: "shop_prod_data" }, body: {} }],
     ["applyServices", { body: { services: [mounting(volume("shop_prod_data"))] } }],
     ["removeValue", { params: { kind: "secret", name: "shop_prod_key" } }],
   ] as const)
-    t.match(await rig.request(route, request), /^forbidden/, route);
+    t.match(await fixture.request(route, request), /^forbidden/, route);
 });
 
 t.test("the table of owners is bounded, and never drops what is in use", async (t) => {
@@ -256,9 +266,15 @@ t.test("the table of owners is bounded, and never drops what is in use", async (
       namespace: "shop",
     })),
   });
-  t.match(new Rig().admin(fill(maxOwnedPerNamespace)).commit(put(web())), /would own more than/);
-  const rig = new Rig().admin(put(site("blog")));
-  rig.admin(fill(maxOwners - (rig.state.owners?.size ?? 0)), put(web()));
-  t.equal(rig.state.owners?.size, maxOwners);
-  t.strictSame([rig.ownerOf("host a.example"), rig.ownerOf("host h0")], ["blog", undefined]);
+  t.match(
+    new AdmissionFixture().admin(fill(maxOwnedPerNamespace)).commit(put(web())),
+    /would own more than/,
+  );
+  const fixture = new AdmissionFixture().admin(put(site("blog")));
+  fixture.admin(fill(maxOwners - (fixture.state.owners?.size ?? 0)), put(web()));
+  t.equal(fixture.state.owners?.size, maxOwners);
+  t.strictSame(
+    [fixture.ownerOf("host a.example"), fixture.ownerOf("host h0")],
+    ["blog", undefined],
+  );
 });

@@ -9,7 +9,7 @@ import { applyAuthorized } from "../../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
 import { type Command, noObservations } from "../../../../src/model/state/index.ts";
 import { clusterOf } from "../../../builders.ts";
-import { reportOf } from "../../../model/state/reports.ts";
+import { reportEntry } from "../../../model/state/reports.ts";
 import { declaredHandlers } from "../../handlers.ts";
 
 export const handlers = await declaredHandlers();
@@ -44,14 +44,14 @@ export const putSecret = (name: string): Command => ({
 const grant = { role: "deploy", namespaces: ["shop"] } as const;
 
 /** A cluster with a deploy token for `shop`. A verdict is empty if the token is admitted. */
-export class Rig {
+export class AdmissionFixture {
   state = clusterOf("n1");
   discover: DiscoverOwners | undefined;
-  readonly observations = { ...noObservations, reports: new Map([reportOf("n1")]) };
+  readonly observations = { ...noObservations, reports: new Map([reportEntry("n1")]) };
 
-  constructor(rules = 7) {
+  constructor(clusterVersion = 7) {
     const token = { ...grant, id: "ci", secretHash: "", expiresAtMs: 9, createdAtMs: 0 };
-    this.admin({ kind: "raise_rules", rules }, { kind: "put_token", token });
+    this.admin({ kind: "raise_rules", rules: clusterVersion }, { kind: "put_token", token });
   }
 
   /** Applies commands, then restarts from a snapshot. */

@@ -7,12 +7,12 @@ import { readMessage, writeMessage } from "../../../../src/proxy/discovery/io/dn
 import type { Resolution } from "../../../../src/proxy/discovery/resolution.ts";
 import { addresses, dataOf, edns, query, records, serve } from "../dns-fixtures.ts";
 
-const of = (count: number) =>
+const withAddresses = (count: number) =>
   ({ kind: "addresses", addresses: addresses(count), ttlSeconds: 5 }) as const;
 const known: Readonly<Record<string, Resolution>> = {
-  web: of(1),
-  three: of(3),
-  many: of(200),
+  web: withAddresses(1),
+  three: withAddresses(3),
+  many: withAddresses(200),
   "1.2.0.192.in-addr.arpa": { kind: "pointer", name: "web.1.shop", ttlSeconds: 5 },
   unsure: { kind: "failure" },
   ignored: { kind: "ignored" },
@@ -93,7 +93,7 @@ t.test("a slow query does not block others on the same TCP connection", async (t
   t.equal(await next(), "web");
   socket.end(bytes.subarray(-5));
   t.equal(await next(), "three");
-  slow.resolve(of(1));
+  slow.resolve(withAddresses(1));
   t.equal(await next(), "slow");
 });
 
@@ -137,7 +137,7 @@ t.test("one source cannot exhaust the query quota", async (t) => {
   const first = askFrom("127.0.0.2", query("a"), query("b"), query("c"));
   t.equal((await askFrom("127.0.0.3", query("web"))).rcode, "NOERROR");
   t.equal(waiting, 2);
-  held.resolve(of(1));
+  held.resolve(withAddresses(1));
   await first;
   t.equal(
     (await askFrom("127.0.0.2", query("d"))).rcode,

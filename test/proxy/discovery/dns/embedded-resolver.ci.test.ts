@@ -5,7 +5,7 @@ import { formatRedirectCommand } from "../../../../src/proxy/discovery/io/dns/em
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
 const resolver = "198.18.0.1";
-const asked = ["127.0.0.11", resolver, "127.0.0.11"];
+const queried = ["127.0.0.11", resolver, "127.0.0.11"];
 
 /** One socket queries both addresses alternately. */
 const program = `
@@ -18,7 +18,7 @@ const program = `
   await once(server.bind(53, "${resolver}"), "listening");
   await once(createServer((socket) => socket.end("!")).listen(53, "${resolver}"), "listening");
   const from = [];
-  for (const address of ${JSON.stringify(asked)}) {
+  for (const address of ${JSON.stringify(queried)}) {
     client.send("?", 53, address);
     from.push((await once(client, "message"))[1].address);
     await once(connect(53, address), "data");
@@ -42,6 +42,6 @@ for (const [how, before, isTracked] of [
     const printed = execFileSync("unshare", ["--net", "sh", "-ec", script, "sh", ...node], {
       timeout: 30_000,
     });
-    t.strictSame(JSON.parse(`${printed}`), { from: asked, isTracked });
+    t.strictSame(JSON.parse(`${printed}`), { from: queried, isTracked });
   });
 }

@@ -4,7 +4,7 @@ import type { FlowListener } from "../../../../src/proxy/discovery/io/carrier.ts
 import { listenUdp } from "../../../../src/proxy/discovery/io/listen.ts";
 import { UdpFlowTable } from "../../../../src/proxy/discovery/io/netfilter/flows.ts";
 
-async function flowsOf(t: Test) {
+async function createFlowTable(t: Test) {
   const socket = await listenUdp("127.0.0.1", 0);
   t.teardown(() => void socket.close());
   const flows = new UdpFlowTable();
@@ -29,7 +29,7 @@ async function flowsOf(t: Test) {
 }
 
 t.test("a socket's datagrams stay in order on one flow, and replies return to it", async (t) => {
-  const { opened, send, socket } = await flowsOf(t);
+  const { opened, send, socket } = await createFlowTable(t);
   const { port } = socket.address();
   await Promise.all([send(port, "a", "b"), send(1, "x")]);
   await send(port, "c");
@@ -42,7 +42,7 @@ t.test("a socket's datagrams stay in order on one flow, and replies return to it
 });
 
 t.test("an idle or stale flow is closed, and the next datagram opens a new one", async (t) => {
-  const { flows, opened, send } = await flowsOf(t);
+  const { flows, opened, send } = await createFlowTable(t);
   for (const port of [1, 2, 3]) await send(port, "a");
   flows.sweep(1_000);
   await Promise.all([send(2, "b"), send(3, "b")]);
@@ -56,7 +56,7 @@ t.test("an idle or stale flow is closed, and the next datagram opens a new one",
 });
 
 t.test("the number of flows and their buffered bytes are limited", async (t) => {
-  const { opened, send } = await flowsOf(t);
+  const { opened, send } = await createFlowTable(t);
   await send(1, ...Array(100).fill("x".repeat(65_000)));
   t.equal(opened[0]?.got.length, 65);
   await Promise.all(Array.from({ length: 4_095 }, (_, i) => send(i + 2, "a")));

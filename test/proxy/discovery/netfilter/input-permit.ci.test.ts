@@ -22,12 +22,12 @@ t.test(
   "permitInput adds one rule per bridge to a default-deny chain, and removes them again",
   { skip },
   async (t) => {
-    const said = execFileSync(
+    const output = execFileSync(
       "unshare",
       ["--net", process.execPath, "--input-type=module", "-e", script],
       { encoding: "utf8" },
     );
-    t.strictSame(said.trim().split("\n"), [
+    t.strictSame(output.trim().split("\n"), [
       "-i lo",
       "-i docker0 -i lo",
       "-i mine -i docker0 -i lo",

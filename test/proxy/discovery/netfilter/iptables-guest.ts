@@ -10,23 +10,23 @@ import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
 
 const firewalls = new Map<string, DiscoveryFirewall>();
 
-async function firewallOf(resolver: string): Promise<DiscoveryFirewall> {
+async function getFirewall(resolver: string): Promise<DiscoveryFirewall> {
   const firewall = firewalls.get(resolver) ?? (await openIptables(resolver));
   firewalls.set(resolver, firewall);
   return firewall;
 }
 
-const orders = {
+const commands = {
   sh: async (script: string) => execFileSync("sh", ["-ec", script], { encoding: "utf8" }),
-  apply: async (wiring: NatPlan) => (await firewallOf(wiring.resolver)).apply(wiring),
+  apply: async (natPlan: NatPlan) => (await getFirewall(natPlan.resolver)).apply(natPlan),
   restart: async () => firewalls.clear(),
-  remove: async (by: string, resolver: string) => (await firewallOf(by)).remove(resolver),
+  remove: async (by: string, resolver: string) => (await getFirewall(by)).remove(resolver),
 
   async examine(resolver: string) {
-    const firewall = await firewallOf(resolver);
-    const isWhole = await firewall.isIntact();
-    if (!isWhole) firewall.invalidate();
-    return { isWhole, problems: firewall.problems, resolvers: await firewall.resolvers() };
+    const firewall = await getFirewall(resolver);
+    const isIntact = await firewall.isIntact();
+    if (!isIntact) firewall.invalidate();
+    return { isIntact, problems: firewall.problems, resolvers: await firewall.resolvers() };
   },
 
   /** Starts servers that reply with the address and port that the client reached. */
@@ -44,8 +44,8 @@ const orders = {
   },
 
   /** Connects as in `SOURCE HOST:PORT[/udp]`. Returns the reply, `refused` or `dropped`. */
-  async call(what: string, waitMs: number): Promise<string> {
-    const [source = "", host = "", port, protocol] = what.split(/[ :/]/);
+  async call(spec: string, waitMs: number): Promise<string> {
+    const [source = "", host = "", port, protocol] = spec.split(/[ :/]/);
     const signal = AbortSignal.timeout(waitMs);
     try {
       if (protocol === undefined) {
@@ -62,11 +62,11 @@ const orders = {
   },
 };
 
-export type Orders = typeof orders;
+export type GuestCommands = typeof commands;
 
 process.on("disconnect", () => process.exit());
-process.on("message", ([id, name, args]: [number, keyof Orders, unknown[]]) => {
-  Reflect.apply(orders[name], undefined, args).then(
+process.on("message", ([id, name, args]: [number, keyof GuestCommands, unknown[]]) => {
+  Reflect.apply(commands[name], undefined, args).then(
     (value: unknown) => process.send?.({ id, value }),
     (error: unknown) => process.send?.({ id, error: String(error) }),
   );

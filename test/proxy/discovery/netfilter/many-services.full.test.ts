@@ -7,7 +7,7 @@ import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { proxyCommand } from "../../../../src/node/start-proxy.ts";
 import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { configuration, plan, shortDirectory, until } from "../../fixtures/rig.ts";
-import { Town } from "../town.ts";
+import { DiscoveryFixture } from "../town.ts";
 
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
@@ -33,8 +33,8 @@ t.test(
     });
     await using _stopped = { [Symbol.asyncDispose]: () => proxy.stop() };
     const pid = /"pid":(\d+)/.exec(readFileSync(`${socketPath}.log`, "utf8"))?.[1];
-    const town = new Town();
-    const send = () => proxy.setTable(plan({ names: town.table() }), { signal });
+    const cluster = new DiscoveryFixture();
+    const send = () => proxy.setTable(plan({ names: cluster.table() }), { signal });
     const megabytes = () => {
       return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
     };
@@ -43,9 +43,9 @@ t.test(
     // Deploy thirty projects in sequence.
     for (let i = 0; i < 300; i += 1) {
       const [project, name] = [`p${Math.floor(i / 10)}`, `s${i}x`];
-      town.add(`${project}/${name}`, ["n1", "n2", "n3"]);
+      cluster.add(`${project}/${name}`, ["n1", "n2", "n3"]);
       for (const slot of [1, 2, 3])
-        town.listen(`${project}${name}${slot}`, {
+        cluster.setNetwork(`${project}${name}${slot}`, {
           tcp: [80, 9_000 + (i % 40)],
           udp: i % 10 === 0 ? [53] : [],
         });

@@ -11,30 +11,25 @@ import {
 import { diffNftTables, type NftTable } from "../../../../src/proxy/discovery/nft-script.ts";
 import { planNat, planServicePorts } from "../../../../src/proxy/discovery/plan-wiring.ts";
 import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
-import { on, Town } from "../town.ts";
+import { DiscoveryFixture, on } from "../town.ts";
 
 const resolver = "198.18.0.1";
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
 
-function tablesOf(town: Town, expects?: NatPlan["expects"]): readonly NftTable[] {
-  const directory = town.directory();
-  const doors = planServicePorts(directory, resolver).map((door) => ({
-    ...door,
-    listener: 61_000 + door.port + (door.protocol === "udp" ? 1 : 0),
+function buildTables(cluster: DiscoveryFixture, expects?: NatPlan["expects"]): readonly NftTable[] {
+  const directory = cluster.directory();
+  const servicePorts = planServicePorts(directory, resolver).map((servicePort) => ({
+    ...servicePort,
+    listener: 61_000 + servicePort.port + (servicePort.protocol === "udp" ? 1 : 0),
   }));
-  const machine = {
-    resolver,
-    bridges: ["docker0"],
-    subnets: ["172.17.0.0/16"],
-    servicePorts: doors,
-  };
-  const wiring = { ...planNat(directory, machine), expects };
-  return [buildIpTable(wiring), buildBridgeTable(wiring)];
+  const host = { resolver, bridges: ["docker0"], subnets: ["172.17.0.0/16"], servicePorts };
+  const natPlan = { ...planNat(directory, host), expects };
+  return [buildIpTable(natPlan), buildBridgeTable(natPlan)];
 }
 
 /** Normalizes the kernel's ruleset, ignoring creation order. */
-function contentOf(listed: string) {
+function normalizeRuleset(listed: string) {
   const items: { rule?: { family: string; chain: string } }[] = JSON.parse(listed, (key, value) => {
     if (key === "handle") return undefined;
     return key === "elem" && Array.isArray(value)
@@ -50,16 +45,16 @@ t.test("incremental updates give the same ruleset as writing from scratch", { sk
   const random = seededRandom(19);
   const pick = <T>(...all: readonly T[]) => all[randomBelow(random, all.length)] as T;
   const steps = Array.from({ length: 12 }, () => {
-    const town = new Town();
+    const cluster = new DiscoveryFixture();
     for (const name of ["a", "b", "c", "d"]) {
       const where = Array.from({ length: pick(0, 1, 2, 3) }, () => pick("n1", "n1", "n2"));
-      town.add(
+      cluster.add(
         name,
         where,
         pick<object>({}, on("x"), on("x", "default"), { network: { allow: ["a"] } }),
       );
     }
-    return tablesOf(town, pick(undefined, "apart", "internal"));
+    return buildTables(cluster, pick(undefined, "apart", "internal"));
   });
   const scripts = steps.flatMap((tables, i) =>
     [steps[i - 1], undefined].map((before) =>
@@ -72,17 +67,17 @@ t.test("incremental updates give the same ruleset as writing from scratch", { sk
   const listed = execFileSync("unshare", ["--net", "sh", "-ec", loop, "sh", ...files], {
     encoding: "utf8",
   });
-  const contents = listed.trim().split("\n").map(contentOf);
+  const contents = listed.trim().split("\n").map(normalizeRuleset);
   t.equal(contents.length, 24);
   for (const i of steps.keys()) t.strictSame(contents[2 * i], contents[2 * i + 1], `step ${i}`);
 });
 
 t.test("a change on another node updates only the affected set elements", async (t) => {
-  const town = new Town().add("web").add("db", ["n2"]);
-  const before = tablesOf(town);
-  const changes = () => tablesOf(town).flatMap((table, i) => diffNftTables(before[i], table));
+  const cluster = new DiscoveryFixture().add("web").add("db", ["n2"]);
+  const before = buildTables(cluster);
+  const changes = () => buildTables(cluster).flatMap((table, i) => diffNftTables(before[i], table));
   t.strictSame(changes(), []);
-  town.listen("db1", { tcp: [81] });
+  cluster.setNetwork("db1", { tcp: [81] });
   t.strictSame(changes(), [
     "delete element ip skein tcp_doors { 198.18.1.2 . 80, 198.18.1.3 . 80 }",
     "add element ip skein tcp_doors { 198.18.1.2 . 81 : 61081, 198.18.1.3 . 81 : 61081 }",
@@ -91,10 +86,10 @@ t.test("a change on another node updates only the affected set elements", async 
 });
 
 t.test("startup isolation only appends rules, since deleting would delay the start", async (t) => {
-  const town = new Town().add("web");
-  const before = tablesOf(town);
+  const cluster = new DiscoveryFixture().add("web");
+  const before = buildTables(cluster);
   t.strictSame(
-    tablesOf(town, "apart").flatMap((table, i) => diffNftTables(before[i], table)),
+    buildTables(cluster, "apart").flatMap((table, i) => diffNftTables(before[i], table)),
     [
       "add rule ip skein between drop",
       "add rule ip skein forwarding ip daddr 172.17.0.0/16 ct status & dnat == 0 drop",
@@ -105,10 +100,10 @@ t.test("startup isolation only appends rules, since deleting would delay the sta
 });
 
 t.test("the sets list the fast paths and the internal containers", async (t) => {
-  const town = new Town()
+  const cluster = new DiscoveryFixture()
     .add("web", ["n1", "n2"])
     .add("db", ["n1"], { network: { attachments: [{ key: "x", isInternal: true }] } });
-  const [table] = tablesOf(town);
+  const [table] = buildTables(cluster);
   const elements = (name: string) => table?.sets.get(name)?.elements;
   t.strictSame(elements("internal"), ["172.17.0.4"]);
   t.strictSame(elements("containers"), ["172.17.0.4", "172.17.0.2"]);
@@ -119,7 +114,7 @@ t.test("the sets list the fast paths and the internal containers", async (t) => 
   t.strictSame(new Set(elements("listeners")), new Set(["61053", "61080"]));
   const dropping = (expects?: NatPlan["expects"]) =>
     ["between", "forwarding", "guard"].flatMap((name) =>
-      tablesOf(town, expects)[0]
+      buildTables(cluster, expects)[0]
         ?.chains.get(name)
         ?.rules.filter((rule) => rule.endsWith("drop")),
     );

@@ -9,22 +9,22 @@ import { systemClock } from "../../../../src/lib/io/system.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../../../src/proxy/control-frames.ts";
 import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { startProxyServer } from "../../../../src/proxy/io/proxy-process.ts";
-import type { FeederOrders } from "../../fixtures/feeder-main.ts";
+import type { FakeDaemonOptions } from "../../fixtures/feeder-main.ts";
 import {
-  ask,
+  assertPortTaken,
   configuration,
   freePort,
-  isTaken,
-  lend,
   listen,
   local,
   plan,
   published,
   remote,
+  sendRequest,
   shortDirectory,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
+  tunnelTarget,
   until,
 } from "../../fixtures/rig.ts";
 
@@ -57,37 +57,46 @@ function isRunning(pid: number): boolean {
 t.test(
   "a proxy outlives its daemon, and the next daemon continues its table versions",
   async (t) => {
-    const given = await options(t);
+    const clientOptions = await options(t);
     const backend = await startBackend(t, "still here");
     const port = await freePort();
     const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
-    const { socketPath, command, configuration: settings } = given;
-    const orders: FeederOrders = { socketPath, command, configuration: settings, plan: routes };
-    const feeder = spawn(process.execPath, [fixture("feeder-main.ts"), JSON.stringify(orders)], {
-      stdio: ["ignore", "pipe", "inherit"],
+    const { socketPath, command, configuration: settings } = clientOptions;
+    const daemonOptions: FakeDaemonOptions = {
+      socketPath,
+      command,
+      configuration: settings,
+      plan: routes,
+    };
+    const daemon = spawn(
+      process.execPath,
+      [fixture("feeder-main.ts"), JSON.stringify(daemonOptions)],
+      {
+        stdio: ["ignore", "pipe", "inherit"],
+      },
+    );
+    let output = "";
+    daemon.stdout.on("data", (chunk: Buffer) => {
+      output += chunk.toString();
     });
-    let said = "";
-    feeder.stdout.on("data", (chunk: Buffer) => {
-      said += chunk.toString();
-    });
-    await until(() => said === "table 1\n", "the first daemon has sent a table");
+    await until(() => output === "table 1\n", "the first daemon has sent a table");
     t.equal(statSync(socketPath).mode & 0o777, 0o600, "the control socket is private");
     const pid = proxyPid(socketPath);
-    t.equal((await ask(port)).body.toString(), "still here");
-    const dead = new Promise((resolve) => feeder.once("exit", resolve));
-    feeder.kill("SIGKILL");
+    t.equal((await sendRequest(port)).body.toString(), "still here");
+    const dead = new Promise((resolve) => daemon.once("exit", resolve));
+    daemon.kill("SIGKILL");
     await dead;
-    t.equal((await ask(port)).body.toString(), "still here", "it serves without a daemon");
+    t.equal((await sendRequest(port)).body.toString(), "still here", "it serves without a daemon");
 
-    const next = await startProxy(given);
+    const next = await startProxy(clientOptions);
     t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
     t.strictSame(next.previous, { ...routes, version: 1 }, "the client reads its previous table");
     t.equal((await next.setTable(routes, { signal })).version, 2);
     await next.detach();
-    t.equal((await ask(port)).status, 200, "it serves after a detach");
+    t.equal((await sendRequest(port)).status, 200, "it serves after a detach");
     t.ok(isRunning(pid));
 
-    const last = await startProxy(given);
+    const last = await startProxy(clientOptions);
     await last.stop();
     await until(() => !isRunning(pid), "the proxy exits after a stop");
     t.notOk(existsSync(socketPath), "the socket is removed");
@@ -95,48 +104,48 @@ t.test(
 );
 
 t.test("a proxy without its daemon reaches a replica that another node has replaced", async (t) => {
-  const given = await options(t);
-  const other = await startRig(t, "n2");
+  const clientOptions = await options(t);
+  const other = await startProxyHarness(t, "n2");
   const backends = [await startBackend(t, "old"), await startBackend(t, "new")];
   const update = async (id: string, replica: number) =>
     other.route({
       publishedPorts: [published(await freePort(), [local(id, replica)])],
-      local: [lend(id, replica)],
+      local: [tunnelTarget(id, replica)],
     });
   const [old = 0, successor = 0] = backends.map((each) => each.port);
   await update("a", old);
-  const client = await startProxy(given);
+  const client = await startProxy(clientOptions);
   const port = await freePort();
   const publishedPorts = [published(port, [remote("a", "n2", other.configuration.edgePort)])];
   await client.setTable(plan({ publishedPorts }), { signal });
   await client.detach();
-  t.equal((await ask(port)).body.toString(), "old");
+  t.equal((await sendRequest(port)).body.toString(), "old");
   await update("b", successor);
   backends[0]?.close();
-  t.equal((await ask(port)).body.toString(), "new");
-  await (await startProxy(given)).stop();
+  t.equal((await sendRequest(port)).body.toString(), "new");
+  await (await startProxy(clientOptions)).stop();
 });
 
 t.test("a killed proxy is restarted with its configuration and table", async (t) => {
-  const given = await options(t);
-  const client = await startProxy(given);
+  const clientOptions = await options(t);
+  const client = await startProxy(clientOptions);
   t.teardown(() => client.stop());
   const backend = await startBackend(t, "a");
   const port = await freePort();
   const publishedPorts = [published(port, [local("a", backend.port)])];
   await client.setTable(plan({ publishedPorts }), { signal });
-  t.equal((await ask(port)).status, 200);
-  process.kill(proxyPid(given.socketPath), "SIGKILL");
+  t.equal((await sendRequest(port)).status, 200);
+  process.kill(proxyPid(clientOptions.socketPath), "SIGKILL");
   await until(() => !client.isAttached, "the client notices");
   await t.rejects(client.inUse([taskId("a")], { signal }), { code: "proxy_unreachable" });
   const again = await client.setTable(plan({ publishedPorts, stateIndex: 2 }), { signal });
   t.ok(again.version >= 1, "setTable waits for the restart");
-  t.equal((await ask(port)).status, 200);
+  t.equal((await sendRequest(port)).status, 200);
 });
 
 t.test("clients of a killed proxy wait for the next one instead of being refused", async (t) => {
-  const given = await options(t);
-  const client = await startProxy(given);
+  const clientOptions = await options(t);
+  const client = await startProxy(clientOptions);
   t.teardown(() => client.stop());
   const backend = await startBackend(t, "a");
   const port = await freePort();
@@ -145,7 +154,7 @@ t.test("clients of a killed proxy wait for the next one instead of being refused
   const echo = await startTcpServer(t, (socket) => socket.pipe(socket));
   const routes = [...publishedPorts, published(tcp, [local("b", echo)], "tcp")];
   await client.setTable(plan({ publishedPorts: routes }), { signal });
-  process.kill(proxyPid(given.socketPath), "SIGKILL");
+  process.kill(proxyPid(clientOptions.socketPath), "SIGKILL");
   await until(() => !client.isAttached, "the client notices");
   // This happens before the next proxy can have started.
   await until(async () => (await connects(port)) && (await connects(tcp)), "the ports are held");
@@ -156,10 +165,12 @@ t.test("clients of a killed proxy wait for the next one instead of being refused
     echoed += chunk.toString();
   });
   half.end("honk");
-  const answers = Array.from({ length: 20 }, () => ask(port, { method: "POST", body: "x" }));
-  for (const answer of answers) t.equal((await answer).body.toString(), "a");
+  const responses = Array.from({ length: 20 }, () =>
+    sendRequest(port, { method: "POST", body: "x" }),
+  );
+  for (const response of responses) t.equal((await response).body.toString(), "a");
   await until(() => echoed === "honk", "a half-closed connection is served");
-  t.equal((await ask(port)).status, 200, "new connections are served");
+  t.equal((await sendRequest(port)).status, 200, "new connections are served");
 });
 
 t.test("a stopping proxy releases inherited ports that it never used", async (t) => {
@@ -182,8 +193,8 @@ function connects(port: number): Promise<boolean> {
 }
 
 t.test("setTable coalesces tables and resolves every caller", async (t) => {
-  const given = await options(t);
-  const client = await startProxy(given);
+  const clientOptions = await options(t);
+  const client = await startProxy(clientOptions);
   t.teardown(() => client.stop());
   const taken = await startBackend(t, "other process");
   const routes = plan({ publishedPorts: [published(taken.port, [])] });
@@ -194,23 +205,23 @@ t.test("setTable coalesces tables and resolves every caller", async (t) => {
   );
   const versions = acks.map(({ version }) => version);
   t.ok(Math.max(...versions) < 10, `50 calls sent ${Math.max(...versions)} tables`);
-  isTaken(t, acks.at(-1)?.problems, taken.port);
+  assertPortTaken(t, acks.at(-1)?.problems, taken.port);
 });
 
 t.test("a port problem clears once the port is free", async (t) => {
-  const given = await options(t);
-  const client = await startProxy(given);
+  const clientOptions = await options(t);
+  const client = await startProxy(clientOptions);
   t.teardown(() => client.stop());
   const taken = await startBackend(t, "other process");
   await client.setTable(plan({ publishedPorts: [published(taken.port, [])] }), { signal });
-  isTaken(t, await client.problems({ signal }), taken.port);
+  assertPortTaken(t, await client.problems({ signal }), taken.port);
   taken.close();
   await until(async () => (await client.problems({ signal })).length === 0, "it is bound");
 });
 
 t.test("inUse counts in-flight requests, but not idle connections", async (t) => {
-  const given = await options(t);
-  const client = await startProxy(given);
+  const clientOptions = await options(t);
+  const client = await startProxy(clientOptions);
   t.teardown(() => client.stop());
   const waiting: (() => void)[] = [];
   const backend = await startBackend(t, "a", (_request, response) => {
@@ -219,7 +230,7 @@ t.test("inUse counts in-flight requests, but not idle connections", async (t) =>
   const port = await freePort();
   const endpoint = local("a", backend.port);
   await client.setTable(plan({ publishedPorts: [published(port, [endpoint])] }), { signal });
-  const answers = [ask(port), ask(port)];
+  const responses = [sendRequest(port), sendRequest(port)];
   await until(() => waiting.length === 2, "two requests are in flight");
   await client.setTable(plan({ publishedPorts: [published(port, [])] }), { signal });
   const [task, other] = [taskId("a"), taskId("b")];
@@ -233,14 +244,14 @@ t.test("inUse counts in-flight requests, but not idle connections", async (t) =>
     "a task that left the table is still counted",
   );
   for (const finish of waiting) finish();
-  for (const answer of answers) t.equal((await answer).body.toString(), "done");
+  for (const response of responses) t.equal((await response).body.toString(), "done");
   t.strictSame([...(await client.inUse([task], { signal }))], [["a", 0]]);
 });
 
 t.test("a stopping proxy finishes in-flight requests while its successor runs", async (t) => {
-  const given = await options(t);
-  const client = await startProxy(given);
-  const { promise: asked, resolve } = Promise.withResolvers<() => void>();
+  const clientOptions = await options(t);
+  const client = await startProxy(clientOptions);
+  const { promise: requested, resolve } = Promise.withResolvers<() => void>();
   const backend = await startBackend(t, "a", (_request, response) => {
     response.write("be");
     resolve(() => response.end("gun"));
@@ -248,23 +259,23 @@ t.test("a stopping proxy finishes in-flight requests while its successor runs", 
   const port = await freePort();
   const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
   await client.setTable(routes, { signal });
-  const pid = proxyPid(given.socketPath);
-  const answer = ask(port);
+  const pid = proxyPid(clientOptions.socketPath);
+  const response = sendRequest(port);
   const idle = connect(port, "127.0.0.1").on("error", () => undefined);
-  const finish = await asked;
+  const finish = await requested;
   await client.stop();
   t.ok(isRunning(pid));
-  const successor = await startProxy(given);
+  const successor = await startProxy(clientOptions);
   t.teardown(() => successor.stop());
   await successor.setTable(routes, { signal });
-  t.not(proxyPid(given.socketPath), pid);
+  t.not(proxyPid(clientOptions.socketPath), pid);
   finish();
-  t.equal((await answer).body.toString(), "begun");
+  t.equal((await response).body.toString(), "begun");
   await until(() => !isRunning(pid) && idle.destroyed, "the old proxy exits");
 });
 
 t.test("a proxy with another protocol version is stopped and replaced", async (t) => {
-  const given = await options(t);
+  const clientOptions = await options(t);
   let wasStopped = false;
   const old = createServer((socket) => {
     const reader = new ControlFrameReader();
@@ -282,16 +293,16 @@ t.test("a proxy with another protocol version is stopped and replaced", async (t
       }
     });
   });
-  await new Promise<void>((resolve) => old.listen(given.socketPath, resolve));
-  const client = await startProxy(given);
+  await new Promise<void>((resolve) => old.listen(clientOptions.socketPath, resolve));
+  const client = await startProxy(clientOptions);
   t.teardown(() => client.stop());
   t.ok(wasStopped);
   t.equal((await client.setTable(plan(), { signal })).version, 1);
 });
 
 t.test("startProxy names the program that it cannot start", async (t) => {
-  const given = await options(t);
-  await t.rejects(startProxy({ ...given, command: ["/nonexistent/skein"] }), {
+  const clientOptions = await options(t);
+  await t.rejects(startProxy({ ...clientOptions, command: ["/nonexistent/skein"] }), {
     code: "proxy_unreachable",
     message: /Cannot start the proxy with \/nonexistent\/skein/,
   });
@@ -304,9 +315,9 @@ t.test("a live control socket blocks a second proxy, and a stale one does not", 
     code: "already_running",
   });
   await first[Symbol.asyncDispose]();
-  const given = { ...(await options(t)), socketPath };
+  const clientOptions = { ...(await options(t)), socketPath };
   const command = [process.execPath, fixture("proxy-main.ts"), socketPath];
-  const client = await startProxy({ ...given, command });
+  const client = await startProxy({ ...clientOptions, command });
   process.kill(proxyPid(socketPath), "SIGKILL");
   await until(() => !client.isAttached, "its socket file is left behind");
   await client.setTable(plan(), { signal });
@@ -315,51 +326,51 @@ t.test("a live control socket blocks a second proxy, and a stale one does not", 
 });
 
 t.test("an invalid configuration is refused and changes nothing", async (t) => {
-  const given = await options(t);
-  const client = await startProxy(given);
+  const clientOptions = await options(t);
+  const client = await startProxy(clientOptions);
   t.teardown(() => client.stop());
-  const tls = { ...given.configuration.tls, key: "no key" };
-  await t.rejects(client.configure({ ...given.configuration, tls }, { signal }), {
+  const tls = { ...clientOptions.configuration.tls, key: "no key" };
+  await t.rejects(client.configure({ ...clientOptions.configuration, tls }, { signal }), {
     code: "proxy_refused",
   });
   t.equal((await client.setTable(plan(), { signal })).version, 1);
 });
 
 t.test("startProxy fails and stops the proxy if the cluster port is taken", async (t) => {
-  const given = await options(t);
+  const clientOptions = await options(t);
   const holder = createServer().listen(
-    given.configuration.edgePort,
-    given.configuration.listenAddress,
+    clientOptions.configuration.edgePort,
+    clientOptions.configuration.listenAddress,
   );
   t.teardown(() => holder.close());
   await new Promise((resolve) => holder.once("listening", resolve));
-  await t.rejects(startProxy(given), {
+  await t.rejects(startProxy(clientOptions), {
     code: "port_taken",
-    message: new RegExp(`Port ${given.configuration.edgePort} .*taken`),
+    message: new RegExp(`Port ${clientOptions.configuration.edgePort} .*taken`),
   });
-  await until(() => !isRunning(proxyPid(given.socketPath)), "the proxy exits");
+  await until(() => !isRunning(proxyPid(clientOptions.socketPath)), "the proxy exits");
 });
 
 t.test("a daemon that finds a hung proxy reports its pid", async (t) => {
   t.jobs = 2;
   for (const remedy of ["SIGKILL", "SIGCONT"]) {
     void t.test(`and serves after ${remedy}`, async (t) => {
-      const given = await options(t);
-      await (await startProxy(given)).detach();
-      const pid = proxyPid(given.socketPath);
+      const clientOptions = await options(t);
+      await (await startProxy(clientOptions)).detach();
+      const pid = proxyPid(clientOptions.socketPath);
       t.teardown(() => isRunning(pid) && process.kill(pid, "SIGKILL"));
       process.kill(pid, "SIGSTOP");
-      await (await startProxy(given)).detach();
-      const mark = `${given.socketPath}.hangs`;
+      await (await startProxy(clientOptions)).detach();
+      const mark = `${clientOptions.socketPath}.hangs`;
       t.ok(existsSync(mark), "a marker records the hang for the next daemon");
-      const client = await startProxy(given);
+      const client = await startProxy(clientOptions);
       t.match(client.outage.get()?.message, new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
       const [backend, port] = [await startBackend(t, "back"), await freePort()];
       const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
       const routed = client.setTable(routes, { signal });
       process.kill(pid, remedy);
       await routed;
-      t.equal((await ask(port)).body.toString(), "back");
+      t.equal((await sendRequest(port)).body.toString(), "back");
       t.equal(client.outage.get(), undefined);
       t.notOk(existsSync(mark));
       t.equal(client.hasStarted, remedy === "SIGKILL");

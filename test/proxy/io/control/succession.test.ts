@@ -6,12 +6,12 @@ import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
 import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
 import {
-  ask,
   configuration,
   freePort,
   local,
   plan,
   published,
+  sendRequest,
   shortDirectory,
   startBackend,
   until,
@@ -53,13 +53,14 @@ t.test(
     );
 
     const statuses = new Set<unknown>();
-    const keepAsking = async () => {
-      while (proxy.pid.get() === first && !signal.aborted) statuses.add((await ask(port)).status);
+    const sendRequests = async () => {
+      while (proxy.pid.get() === first && !signal.aborted)
+        statuses.add((await sendRequest(port)).status);
     };
-    await Promise.all([keepAsking(), control.request({ kind: "handOver", command }, { signal })]);
+    await Promise.all([sendRequests(), control.request({ kind: "handOver", command }, { signal })]);
     t.strictSame([...statuses], [200]);
     await until(() => readProcessIdentity(first) === undefined, "the old proxy exits");
-    t.equal((await ask(port)).status, 200);
+    t.equal((await sendRequest(port)).status, 200);
     using next = await ControlConnection.open(socketPath);
     t.has(await next.request({ kind: "hello" }, { signal }), { pid: proxy.pid.get() });
   },

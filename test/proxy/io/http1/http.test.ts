@@ -5,42 +5,42 @@ import t from "tap";
 import { taskId } from "../../../../src/lib/index.ts";
 import { upstreamIdleTimeoutMs } from "../../../../src/proxy/io/limits.ts";
 import {
-  ask,
   exchangeRaw,
   freePort,
   local,
   published,
+  sendRequest,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
   until,
 } from "../../fixtures/rig.ts";
 
 t.test("300 requests spread over three replicas, with keep-alive on both sides", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const names = ["a", "b", "c"];
   const backends = await Promise.all(names.map((name) => startBackend(t, name)));
   const port = await freePort();
   const endpoints = backends.map((each, i) => local(names[i] ?? "", each.port));
-  await rig.route({ publishedPorts: [published(port, endpoints)] });
+  await harness.route({ publishedPorts: [published(port, endpoints)] });
   const agents = Array.from({ length: 6 }, () => new Agent({ keepAlive: true, maxSockets: 1 }));
   for (const agent of agents) {
     t.teardown(() => agent.destroy());
-    await ask(port, { agent });
+    await sendRequest(port, { agent });
   }
   await Promise.all(
-    agents.flatMap((agent) => Array.from({ length: 49 }, () => ask(port, { agent }))),
+    agents.flatMap((agent) => Array.from({ length: 49 }, () => sendRequest(port, { agent }))),
   );
   for (const { seen } of backends) {
     t.ok(seen.requests >= 85 && seen.requests <= 115, `${seen.requests} of 300`);
     t.ok(seen.connections <= 4, `over ${seen.connections} connections`);
   }
-  t.equal(rig.engine.stats().requests, 300);
-  t.ok(rig.engine.stats().connections <= 6, "the client uses at most six connections");
+  t.equal(harness.engine.stats().requests, 300);
+  t.ok(harness.engine.stats().connections <= 6, "the client uses at most six connections");
 });
 
 t.test("the proxy sets the forwarding headers and strips hop-by-hop headers", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   let seen: NodeJS.Dict<string | string[]> = {};
   const { port: target } = await startBackend(t, "a", (request, response) => {
     seen = request.headers;
@@ -49,8 +49,8 @@ t.test("the proxy sets the forwarding headers and strips hop-by-hop headers", as
     response.end();
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-  const answer = await ask(port, {
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
+  const response = await sendRequest(port, {
     headers: {
       "X-Forwarded-For": "6.6.6.6",
       Forwarded: "for=6.6.6.6",
@@ -59,8 +59,8 @@ t.test("the proxy sets the forwarding headers and strips hop-by-hop headers", as
       "X-Kept": "2",
     },
   });
-  t.equal(answer.headers["x-own"], "1");
-  t.equal(answer.headers["keep-alive"], undefined);
+  t.equal(response.headers["x-own"], "1");
+  t.equal(response.headers["keep-alive"], undefined);
   t.match(seen, {
     host: "a.example",
     "x-forwarded-for": "127.0.0.1",
@@ -82,26 +82,26 @@ const addressFields = [
 ];
 
 t.test("a client cannot spoof its address through any header", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   let seen: readonly string[] = [];
   const { port: target } = await startBackend(t, "a", (request, response) => {
     seen = request.rawHeaders;
     response.end();
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-  const honest = { "X-Forwarder": "kept", Api_Key: "kept" };
-  const lies = Object.fromEntries(addressFields.map((name) => [name, "6.6.6.6"]));
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
+  const harmless = { "X-Forwarder": "kept", Api_Key: "kept" };
+  const spoofed = Object.fromEntries(addressFields.map((name) => [name, "6.6.6.6"]));
   const hosts = { X_Forwarded_Host: "6.6.6.6", X_Forwarded_Proto: "6.6.6.6" };
-  await ask(port, { headers: { ...honest, ...lies, ...hosts } });
-  const lied = seen.filter((_, i) => seen[i + 1] === "6.6.6.6");
-  t.strictSame(lied, []);
+  await sendRequest(port, { headers: { ...harmless, ...spoofed, ...hosts } });
+  const leaked = seen.filter((_, i) => seen[i + 1] === "6.6.6.6");
+  t.strictSame(leaked, []);
   t.equal(seen.filter((text) => text === "kept").length, 2, "other headers are forwarded");
   t.equal(seen[seen.indexOf("X-Forwarded-For") + 1], "127.0.0.1");
 });
 
 t.test("a 6 MB body passes both ways unchanged, with Content-Length and chunked", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const { port: target } = await startBackend(t, "echo", (request, response) => {
     if (request.headers["content-length"] !== undefined) {
       response.setHeader("Content-Length", request.headers["content-length"]);
@@ -109,19 +109,19 @@ t.test("a 6 MB body passes both ways unchanged, with Content-Length and chunked"
     request.pipe(response);
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
   const body = randomBytes(6 * 1024 * 1024);
   const sum = createHash("sha256").update(body).digest("hex");
-  const ways = [
+  const framings = [
     { "Content-Length": `${body.length}` },
     { "Transfer-Encoding": "chunked" },
     { "Content-Length": `${body.length}`, Expect: "100-continue" },
   ];
-  for (const headers of ways) {
-    const answer = await ask(port, { method: "POST", body, headers });
-    t.equal(answer.status, 200);
+  for (const headers of framings) {
+    const response = await sendRequest(port, { method: "POST", body, headers });
+    t.equal(response.status, 200);
     t.equal(
-      createHash("sha256").update(answer.body).digest("hex"),
+      createHash("sha256").update(response.body).digest("hex"),
       sum,
       Object.keys(headers).join(),
     );
@@ -129,7 +129,7 @@ t.test("a 6 MB body passes both ways unchanged, with Content-Length and chunked"
 });
 
 t.test("a slow client applies backpressure to the replica", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   let sent = 0;
   const total = 64 * 1024 * 1024;
   const { port: target } = await startBackend(t, "big", (_request, response) => {
@@ -147,7 +147,7 @@ t.test("a slow client applies backpressure to the replica", async (t) => {
     more();
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
   const socket = connect(port, "127.0.0.1");
   socket.on("error", () => undefined);
   t.teardown(() => socket.destroy());
@@ -169,14 +169,14 @@ t.test("a slow client applies backpressure to the replica", async (t) => {
 });
 
 t.test("a slow replica applies backpressure to the client", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const held: Socket[] = [];
   const target = await startTcpServer(t, (socket) => {
     socket.pause();
     held.push(socket);
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)], "http")] });
+  await harness.route({ publishedPorts: [published(port, [local("a", target)], "http")] });
   const socket = connect(port, "127.0.0.1");
   socket.on("error", () => undefined);
   t.teardown(() => socket.destroy());
@@ -189,7 +189,7 @@ t.test("a slow replica applies backpressure to the client", async (t) => {
     before = socket.bytesWritten - socket.writableLength;
     await new Promise((resolve) => setTimeout(resolve, 200));
   }
-  t.ok(rig.engine.inUse(taskId("a")) === 1);
+  t.ok(harness.engine.inUse(taskId("a")) === 1);
   const memory = process.memoryUsage().arrayBuffers;
   t.ok(memory < 3 * total, `${memory} bytes of buffers, of which the client holds ${total}`);
   let received = 0;
@@ -201,7 +201,7 @@ t.test("a slow replica applies backpressure to the client", async (t) => {
 });
 
 t.test("WebSocket messages pass through, and the tunnel counts as in use", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const target = await startTcpServer(t, (socket) => {
     socket.once("data", (head: Buffer) => {
       const key = /sec-websocket-key: (\S+)/i.exec(head.toString())?.[1] ?? "";
@@ -214,26 +214,26 @@ t.test("WebSocket messages pass through, and the tunnel counts as in use", async
       );
       socket.on("data", (frame: Buffer) => {
         const isClose = frame[0] === 0x88;
-        socket.write(unmasked(frame), () => isClose && socket.end());
+        socket.write(unmask(frame), () => isClose && socket.end());
       });
       socket.on("end", () => socket.end());
     });
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
   const client = new WebSocket(`ws://127.0.0.1:${port}/chat`);
   const echoed = Promise.withResolvers<unknown>();
   client.onmessage = (event) => echoed.resolve(event.data);
   client.onerror = () => echoed.reject(new Error("The WebSocket failed."));
   client.onopen = () => client.send("honk");
   t.equal(await echoed.promise, "honk");
-  t.equal(rig.engine.inUse(taskId("a")), 1);
+  t.equal(harness.engine.inUse(taskId("a")), 1);
   client.close();
-  await until(() => rig.engine.inUse(taskId("a")) === 0, "the tunnel is closed");
+  await until(() => harness.engine.inUse(taskId("a")) === 0, "the tunnel is closed");
 });
 
 /** The server's echo of one short masked frame. */
-function unmasked(frame: Buffer): Buffer {
+function unmask(frame: Buffer): Buffer {
   const length = (frame[1] ?? 0) & 0x7f;
   const payload = Buffer.from(frame.subarray(6, 6 + length));
   for (let i = 0; i < length; i += 1) payload[i] = (payload[i] ?? 0) ^ (frame[2 + (i % 4)] ?? 0);
@@ -241,47 +241,53 @@ function unmasked(frame: Buffer): Buffer {
 }
 
 t.test("[A5] no request fails when one replica refuses connections", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const good = await startBackend(t, "good");
   const closed = await freePort();
   const port = await freePort();
-  await rig.route({
+  await harness.route({
     publishedPorts: [published(port, [local("a", closed), local("b", good.port)])],
   });
   for (const method of ["GET", "POST"]) {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 50 }, () =>
-        ask(port, { method, ...(method === "POST" && { body: "x" }) }),
+        sendRequest(port, { method, ...(method === "POST" && { body: "x" }) }),
       ),
     );
     t.ok(
-      answers.every(({ status, body }) => status === 200 && body.toString() === "good"),
+      responses.every(({ status, body }) => status === 200 && body.toString() === "good"),
       method,
     );
   }
-  t.ok(rig.engine.stats().retries > 0);
+  t.ok(harness.engine.stats().retries > 0);
 });
 
 t.test("a GET is retried on another replica when its connection drops", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const good = await startBackend(t, "good");
   const dying = await startTcpServer(t, (socket) => socket.once("data", () => socket.destroy()));
   const port = await freePort();
-  await rig.route({
+  await harness.route({
     publishedPorts: [published(port, [local("a", dying), local("b", good.port)])],
   });
-  for (let i = 0; i < 6; i += 1) t.equal((await ask(port)).status, 200);
-  await rig.route({ publishedPorts: [published(port, [local("a", dying)])] });
-  t.equal((await ask(port, { method: "POST", body: "x" })).status, 502, "a POST is not retried");
+  for (let i = 0; i < 6; i += 1) t.equal((await sendRequest(port)).status, 200);
+  await harness.route({ publishedPorts: [published(port, [local("a", dying)])] });
+  t.equal(
+    (await sendRequest(port, { method: "POST", body: "x" })).status,
+    502,
+    "a POST is not retried",
+  );
 });
 
 t.test("no request fails when a replica leaves the table under load", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const slow = (name: string) =>
     startBackend(t, name, (_request, response) => setTimeout(() => response.end(name), 5));
   const [a, b] = await Promise.all([slow("a"), slow("b")]);
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", a.port), local("b", b.port)])] });
+  await harness.route({
+    publishedPorts: [published(port, [local("a", a.port), local("b", b.port)])],
+  });
   const agent = new Agent({ keepAlive: true, maxSockets: 16 });
   t.teardown(() => agent.destroy());
   const failures: unknown[] = [];
@@ -290,15 +296,17 @@ t.test("no request fails when a replica leaves the table under load", async (t) 
   const load = Array.from({ length: 16 }, async (_, i) => {
     while (!isOver) {
       const options = i % 2 === 0 ? { agent } : { agent, method: "POST", body: "x" };
-      const answer = await ask(port, options).catch((error: unknown) => failures.push(error));
-      if (typeof answer !== "number") {
-        statuses.set(answer.status, (statuses.get(answer.status) ?? 0) + 1);
+      const response = await sendRequest(port, options).catch((error: unknown) =>
+        failures.push(error),
+      );
+      if (typeof response !== "number") {
+        statuses.set(response.status, (statuses.get(response.status) ?? 0) + 1);
       }
     }
   });
   await until(() => b.seen.requests > 100, "both are under load");
-  await rig.route({ publishedPorts: [published(port, [local("a", a.port)])] });
-  await until(() => rig.engine.inUse(taskId("b")) === 0, "its requests have ended");
+  await harness.route({ publishedPorts: [published(port, [local("a", a.port)])] });
+  await until(() => harness.engine.inUse(taskId("b")) === 0, "its requests have ended");
   b.close();
   const left = a.seen.requests;
   await until(() => a.seen.requests > left + 200, "the remaining replica keeps serving");
@@ -309,14 +317,14 @@ t.test("no request fails when a replica leaves the table under load", async (t) 
 });
 
 t.test("requests are routed by host and path, and failures explain their cause", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const [a, b] = await Promise.all([startBackend(t, "a"), startBackend(t, "b")]);
   const at = (host: string, path: string, endpoints: ReturnType<typeof local>[]) => ({
     host,
     path,
     backend: published(0, endpoints).backend,
   });
-  await rig.route({
+  await harness.route({
     hostRoutes: [
       at("a.example", "/", [local("a", a.port)]),
       at("a.example", "/b", [local("b", b.port)]),
@@ -325,9 +333,9 @@ t.test("requests are routed by host and path, and failures explain their cause",
       at("dead.example", "/", [local("d", await freePort())]),
     ],
   });
-  const { httpPort } = rig.configuration;
+  const { httpPort } = harness.configuration;
   const get = async (host: string, path = "/") => {
-    const { status, body } = await ask(httpPort, { host, path });
+    const { status, body } = await sendRequest(httpPort, { host, path });
     return `${status} ${body}`;
   };
   t.equal(await get("a.example"), "200 a");
@@ -339,18 +347,18 @@ t.test("requests are routed by host and path, and failures explain their cause",
 });
 
 t.test("the HTTP port stays closed until the first table", async (t) => {
-  const rig = await startRig(t);
-  const { httpPort } = rig.configuration;
-  await t.rejects(ask(httpPort), { code: "ECONNREFUSED" });
-  await rig.route({});
-  t.equal((await ask(httpPort)).status, 404);
+  const harness = await startProxyHarness(t);
+  const { httpPort } = harness.configuration;
+  await t.rejects(sendRequest(httpPort), { code: "ECONNREFUSED" });
+  await harness.route({});
+  t.equal((await sendRequest(httpPort)).status, 404);
 });
 
 t.test("malformed requests are rejected before they reach a replica", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const target = await startBackend(t, "a");
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target.port)], "http")] });
+  await harness.route({ publishedPorts: [published(port, [local("a", target.port)], "http")] });
   const both =
     "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n";
   t.match(await exchangeRaw(port, `${both}0\r\n\r\n`), /^HTTP\/1\.1 400 /);
@@ -364,12 +372,12 @@ t.test("malformed requests are rejected before they reach a replica", async (t) 
 t.test(
   "pipelined requests are answered in order, and HTTP/1.0 closes the connection",
   async (t) => {
-    const rig = await startRig(t);
+    const harness = await startProxyHarness(t);
     const { port: target } = await startBackend(t, "a", (request, response) => {
       setTimeout(() => response.end(request.url), request.url === "/1" ? 50 : 0);
     });
     const port = await freePort();
-    await rig.route({ publishedPorts: [published(port, [local("a", target)], "http")] });
+    await harness.route({ publishedPorts: [published(port, [local("a", target)], "http")] });
     const get = (path: string, more = "") => `GET ${path} HTTP/1.1\r\nHost: a\r\n${more}\r\n`;
     const text = await exchangeRaw(
       port,
@@ -384,7 +392,7 @@ t.test(
 );
 
 t.test("bare LFs become CRLFs in a response head, but not in its body", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   for (const head of [
     "HTTP/1.1 200 OK\r\nA: b\n\n",
     "HTTP/1.1 200 OK\nA: b\nContent-Length: 4\n\r\n",
@@ -394,14 +402,14 @@ t.test("bare LFs become CRLFs in a response head, but not in its body", async (t
       socket.once("data", () => socket.end(`${head}\nx\n\n`)),
     );
     const port = await freePort();
-    await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
+    await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
     const text = await exchangeRaw(port, "GET / HTTP/1.0\r\n\r\n");
     t.match(text, /^HTTP\/1\.1 200 OK\r\nA: b\r\n(.+\r\n)*\r\n\nx\n\n$/, JSON.stringify(head));
   }
 });
 
 /** Invalid responses, each sent over a new connection. */
-const badAnswers: readonly (readonly [name: string, text: string])[] = [
+const badResponses: readonly (readonly [name: string, text: string])[] = [
   ["two lengths", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx"],
   [
     "length and chunked",
@@ -413,53 +421,53 @@ const badAnswers: readonly (readonly [name: string, text: string])[] = [
 ];
 
 t.test("an invalid upstream response becomes a 502", async (t) => {
-  const rig = await startRig(t);
-  for (const [name, text] of badAnswers) {
+  const harness = await startProxyHarness(t);
+  for (const [name, text] of badResponses) {
     const target = await startTcpServer(t, (socket) =>
       socket.once("data", () => socket.write(text)),
     );
     const port = await freePort();
-    await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-    const { status, body } = await ask(port);
+    await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
+    const { status, body } = await sendRequest(port);
     t.equal(status, 502, name);
     t.match(body.toString(), /invalid HTTP response/);
   }
 });
 
 t.test("bytes after a response are discarded and close the upstream connection", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   let connections = 0;
   const target = await startTcpServer(t, (socket) => {
     connections += 1;
-    const answer = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
+    const response = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
     socket.on("data", () =>
-      socket.write(`${answer}HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil`),
+      socket.write(`${response}HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil`),
     );
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-  for (let i = 0; i < 3; i += 1) t.equal((await ask(port)).body.toString(), "ok");
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
+  for (let i = 0; i < 3; i += 1) t.equal((await sendRequest(port)).body.toString(), "ok");
   t.equal(connections, 3);
 });
 
 t.test("a truncated response does not look complete to the client", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const target = await startTcpServer(t, (socket) =>
     socket.once("data", () => socket.end("HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf")),
   );
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-  await t.rejects(ask(port));
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
+  await t.rejects(sendRequest(port));
 });
 
 t.test("a response without a length ends when the connection closes", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const target = await startTcpServer(t, (socket) =>
     socket.once("data", () => socket.end("HTTP/1.0 200 OK\r\n\r\nuntil the end")),
   );
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-  const { body, headers } = await ask(port);
+  await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
+  const { body, headers } = await sendRequest(port);
   t.equal(body.toString(), "until the end");
   t.equal(headers["connection"], "close");
 });
@@ -467,7 +475,7 @@ t.test("a response without a length ends when the connection closes", async (t) 
 t.test(
   "idle upstream connections close on timeout, and when the replica leaves the table",
   async (t) => {
-    const rig = await startRig(t);
+    const harness = await startProxyHarness(t);
     let open = 0;
     const target = await startTcpServer(t, (socket) => {
       open += 1;
@@ -478,16 +486,16 @@ t.test(
       socket.on("data", () => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"));
     });
     const port = await freePort();
-    await rig.route({ publishedPorts: [published(port, [local("a", target)])] });
-    await ask(port);
+    await harness.route({ publishedPorts: [published(port, [local("a", target)])] });
+    await sendRequest(port);
     t.equal(open, 1);
-    t.equal(rig.engine.inUse(taskId("a")), 0, "an idle connection is not in use");
+    t.equal(harness.engine.inUse(taskId("a")), 0, "an idle connection is not in use");
     for (const time of ["first", "second"]) {
-      rig.engine.sweep(performance.now() + upstreamIdleTimeoutMs + 1);
+      harness.engine.sweep(performance.now() + upstreamIdleTimeoutMs + 1);
       await until(() => open === 0, `it is closed for the ${time} time`);
-      await ask(port);
+      await sendRequest(port);
     }
-    await rig.route({ publishedPorts: [published(port, [])] });
+    await harness.route({ publishedPorts: [published(port, [])] });
     await until(() => open === 0, "the idle connection is closed");
   },
 );

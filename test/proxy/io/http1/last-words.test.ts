@@ -6,29 +6,29 @@ import type { Endpoint } from "../../../../src/proxy/index.ts";
 import { serveHttp } from "../../../../src/proxy/io/listeners/published-port.ts";
 import { LocalUsage } from "../../../../src/proxy/io/upstream/local-usage.ts";
 import { UpstreamEndpoint } from "../../../../src/proxy/io/upstream/upstream-endpoint.ts";
-import { contextWith } from "../../fixtures/context.ts";
+import { createProxyContext } from "../../fixtures/context.ts";
 import {
   exchangeRaw,
   freePort,
-  lend,
   listen,
   local,
   published,
   remote,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
+  tunnelTarget,
   until,
   web,
 } from "../../fixtures/rig.ts";
 
 /** Publishes one replica on its own node and on another. */
 async function publishTwice(t: Test, replica: number, appProtocol?: "tcp") {
-  const [own, other] = [await startRig(t, "n1"), await startRig(t, "n2")];
+  const [own, other] = [await startProxyHarness(t, "n1"), await startProxyHarness(t, "n2")];
   const [near, far] = [await freePort(), await freePort()];
   await own.route({
     publishedPorts: [published(near, [local("a", replica)], appProtocol)],
-    local: [lend("a", replica)],
+    local: [tunnelTarget("a", replica)],
   });
   const endpoint = remote("a", "n1", own.configuration.edgePort);
   await other.route({ publishedPorts: [published(far, [endpoint], appProtocol)] });
@@ -39,7 +39,7 @@ async function publishTwice(t: Test, replica: number, appProtocol?: "tcp") {
 }
 
 /** Sends `head`, then more data until a response arrives or the connection ends. */
-async function sendUntilAnswered(port: number, head: string): Promise<string> {
+async function sendUntilResponse(port: number, head: string): Promise<string> {
   const socket = connect(port, "127.0.0.1");
   const { promise, resolve } = Promise.withResolvers<string>();
   let received = "";
@@ -48,40 +48,40 @@ async function sendUntilAnswered(port: number, head: string): Promise<string> {
   });
   socket.on("error", (error) => resolve(`${received}${error.message}`));
   socket.on("end", () => resolve(received));
-  const piece = Buffer.alloc(100_000);
-  const sendOn = () => {
-    if (socket.writable && received === "") socket.write(piece, sendOn);
+  const chunk = Buffer.alloc(100_000);
+  const sendMore = () => {
+    if (socket.writable && received === "") socket.write(chunk, sendMore);
   };
-  socket.write(head, sendOn);
+  socket.write(head, sendMore);
   return await promise.finally(() => socket.destroy());
 }
 
 /** Starts a server that responds to the first read and closes with the rest unread. */
-function startRefusing(t: Test, answer: string): Promise<number> {
+function startRefusing(t: Test, response: string): Promise<number> {
   return startTcpServer(t, (socket) => {
     socket.once("data", () => {
       socket.pause();
-      socket.write(answer, () => socket.destroy());
+      socket.write(response, () => socket.destroy());
     });
   });
 }
 
 t.test("an early error response reaches a client that is still uploading", async (t) => {
-  const answer = "HTTP/1.1 413 Content Too Large\r\nContent-Length: 8\r\n\r\ntoo long";
+  const response = "HTTP/1.1 413 Content Too Large\r\nContent-Length: 8\r\n\r\ntoo long";
   const head = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000000\r\n\r\n";
-  for (const [way, port] of await publishTwice(t, await startRefusing(t, answer))) {
+  for (const [path, port] of await publishTwice(t, await startRefusing(t, response))) {
     for (let i = 0; i < 5; i += 1) {
-      const received = await sendUntilAnswered(port, head);
-      t.match(received, /^HTTP\/1\.1 413 .*\r\nConnection: close\r\n\r\ntoo long$/s, way);
+      const received = await sendUntilResponse(port, head);
+      t.match(received, /^HTTP\/1\.1 413 .*\r\nConnection: close\r\n\r\ntoo long$/s, path);
     }
   }
 });
 
 t.test("a server's final data reaches a TCP client that is still sending", async (t) => {
   const replica = await startRefusing(t, "quota exceeded");
-  for (const [way, port] of await publishTwice(t, replica, "tcp")) {
+  for (const [path, port] of await publishTwice(t, replica, "tcp")) {
     for (let i = 0; i < 5; i += 1) {
-      t.equal(await sendUntilAnswered(port, "store"), "quota exceeded", way);
+      t.equal(await sendUntilResponse(port, "store"), "quota exceeded", path);
     }
   }
 });
@@ -89,16 +89,16 @@ t.test("a server's final data reaches a TCP client that is still sending", async
 t.test("a server's final data reaches the client of an upgraded connection", async (t) => {
   const upgrade = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n";
   const head = "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n";
-  for (const [way, port] of await publishTwice(t, await startRefusing(t, `${upgrade}bye`))) {
-    t.equal(await sendUntilAnswered(port, head), `${upgrade}bye`, way);
+  for (const [path, port] of await publishTwice(t, await startRefusing(t, `${upgrade}bye`))) {
+    t.equal(await sendUntilResponse(port, head), `${upgrade}bye`, path);
   }
 });
 
 t.test("a client that keeps sending after the server has closed is disconnected", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const replica = await startRefusing(t, "bye");
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", replica)], "tcp")] });
+  await harness.route({ publishedPorts: [published(port, [local("a", replica)], "tcp")] });
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   let isClosed = false;
   socket.on("error", () => undefined);
@@ -128,7 +128,7 @@ async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () =>
     listenBalancer: balancer,
     tally: new RequestHistogram(),
   };
-  const context = contextWith({ nowMs, usage });
+  const context = createProxyContext({ nowMs, usage });
   return { client, socket, connection: serveHttp(socket, () => ({ backend }), context) };
 }
 
@@ -169,14 +169,14 @@ t.test("a client that reads nothing for two minutes is disconnected", async (t) 
 });
 
 t.test("a truncated close-delimited response resets the client connection", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const replica = await startTcpServer(t, (socket) =>
     socket.once("data", () =>
       socket.write("HTTP/1.1 200 OK\r\n\r\nhalf", () => socket.resetAndDestroy()),
     ),
   );
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", replica)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", replica)])] });
   const { promise, resolve } = Promise.withResolvers<string | undefined>();
   const socket = connect(port, "127.0.0.1");
   socket.on("error", (error: NodeJS.ErrnoException) => resolve(error.code));
@@ -186,17 +186,17 @@ t.test("a truncated close-delimited response resets the client connection", asyn
 });
 
 t.test("a removed port ends each connection with a Connection: close response", async (t) => {
-  const rig = await startRig(t);
-  const { promise: asked, resolve: ask } = Promise.withResolvers<() => void>();
+  const harness = await startProxyHarness(t);
+  const { promise: requested, resolve: onRequest } = Promise.withResolvers<() => void>();
   const replica = await startTcpServer(t, (socket) =>
     socket.once("data", () => {
       socket.write("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nbe");
-      ask(() => socket.write("gun"));
+      onRequest(() => socket.write("gun"));
     }),
   );
   const [port, other] = [await freePort(), await freePort()];
   const routes = [published(port, [local("a", replica)]), published(other, [])];
-  await rig.route({ publishedPorts: routes });
+  await harness.route({ publishedPorts: routes });
   const socket = connect(port, "127.0.0.1");
   let received = "";
   socket.on("data", (chunk: Buffer) => {
@@ -204,9 +204,9 @@ t.test("a removed port ends each connection with a Connection: close response", 
   });
   const ended = new Promise((resolve) => socket.once("end", resolve));
   socket.write("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
-  const finish = await asked;
+  const finish = await requested;
   await until(() => received.endsWith("be"), "a keep-alive response has started");
-  await rig.route({ publishedPorts: routes.slice(1) });
+  await harness.route({ publishedPorts: routes.slice(1) });
   finish();
   await until(() => received.endsWith("begun"), "the response completes");
   received = "";
@@ -220,12 +220,12 @@ t.test("a removed port ends each connection with a Connection: close response", 
 });
 
 t.test("a client that half-closes after its request gets the response", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const { port: replica } = await startBackend(t, "a", (request, response) => {
     request.pipe(response);
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", replica)], "http")] });
+  await harness.route({ publishedPorts: [published(port, [local("a", replica)], "http")] });
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   let received = "";
   socket.on("data", (chunk: Buffer) => {

@@ -3,12 +3,12 @@ import { EventEmitter, once } from "node:events";
 import { promisify } from "node:util";
 import grpc from "@grpc/grpc-js";
 import t from "tap";
-import { authority, lend, local, remote, startRig } from "../../fixtures/rig.ts";
-import { hostRoute, startSecureRig } from "../../fixtures/secure-rig.ts";
+import { authority, local, remote, startProxyHarness, tunnelTarget } from "../../fixtures/rig.ts";
+import { hostRoute, startTlsHarness } from "../../fixtures/secure-rig.ts";
 
 type Call = grpc.ServerDuplexStream<Buffer, Buffer>;
 
-const same = (bytes: Buffer) => bytes;
+const identity = (bytes: Buffer) => bytes;
 const calls = new EventEmitter();
 const nextCall = async (): Promise<Call> => (await once(calls, "call"))[0];
 
@@ -18,8 +18,14 @@ async function startServer(name: string) {
     if (`${request}` === "fail") callback({ code: grpc.status.NOT_FOUND, details: "não há\n☺" });
     else callback(null, request.length > 0 ? request : Buffer.from(name), metadata);
   };
-  server.register("/t.T/Unary", unary, same, same, "unary");
-  server.register("/t.T/Stream", (call: Call) => calls.emit("call", call), same, same, "bidi");
+  server.register("/t.T/Unary", unary, identity, identity, "unary");
+  server.register(
+    "/t.T/Stream",
+    (call: Call) => calls.emit("call", call),
+    identity,
+    identity,
+    "bidi",
+  );
   const port = await promisify(server.bindAsync).call(
     server,
     "127.0.0.1:0",
@@ -30,13 +36,13 @@ async function startServer(name: string) {
 }
 
 const [near, far] = [await startServer("near"), await startServer("far")];
-const owner = await startRig(t, "n2");
-await owner.route({ local: [lend("far", far.port)] });
+const owner = await startProxyHarness(t, "n2");
+await owner.route({ local: [tunnelTarget("far", far.port)] });
 const elsewhere = hostRoute("a.test", remote("far", "n2", owner.configuration.edgePort));
 // The route does not declare h2c.
-const rig = await startSecureRig(t, [elsewhere]);
+const harness = await startTlsHarness(t, [elsewhere]);
 
-function clientOf(port: number, credentials: grpc.ChannelCredentials): grpc.Client {
+function createClient(port: number, credentials: grpc.ChannelCredentials): grpc.Client {
   const client = new grpc.Client(`ipv4:127.0.0.1:${port}`, credentials, {
     "grpc.default_authority": "a.test",
     "grpc.ssl_target_name_override": "a.test",
@@ -47,8 +53,8 @@ function clientOf(port: number, credentials: grpc.ChannelCredentials): grpc.Clie
   return client;
 }
 
-const secure = clientOf(rig.port, grpc.credentials.createSsl(Buffer.from(authority.pem)));
-const plain = clientOf(rig.configuration.httpPort, grpc.credentials.createInsecure());
+const secure = createClient(harness.port, grpc.credentials.createSsl(Buffer.from(authority.pem)));
+const plain = createClient(harness.configuration.httpPort, grpc.credentials.createInsecure());
 
 async function unary(
   request: string | Buffer,
@@ -57,8 +63,8 @@ async function unary(
   const { promise, resolve } = Promise.withResolvers<Buffer | undefined>();
   const call = client.makeUnaryRequest(
     path,
-    same,
-    same,
+    identity,
+    identity,
     Buffer.from(request),
     metadata,
     (_error, response) => resolve(response),
@@ -68,7 +74,7 @@ async function unary(
 }
 
 function stream(options: grpc.CallOptions = {}) {
-  const call = secure.makeBidiStreamRequest("/t.T/Stream", same, same, options);
+  const call = secure.makeBidiStreamRequest("/t.T/Stream", identity, identity, options);
   call.on("error", () => undefined);
   return { call, status: new Promise<grpc.StatusObject>((resolve) => call.on("status", resolve)) };
 }
@@ -97,10 +103,10 @@ t.test("both directions of a stream send and end independently", async (t) => {
   t.equal(`${await once(call, "data")}`, "first");
   call.end(Buffer.from("second"));
   t.equal(`${await Promise.all([once(served, "data"), once(served, "end")])}`, "second,");
-  const words = Array.from({ length: 200 }, (_, i) => `${i}`);
-  for (const word of words) served.write(Buffer.from(word));
+  const messages = Array.from({ length: 200 }, (_, i) => `${i}`);
+  for (const message of messages) served.write(Buffer.from(message));
   served.end();
-  t.strictSame((await call.toArray()).map(String), words);
+  t.strictSame((await call.toArray()).map(String), messages);
   t.has(await status, { code: grpc.status.OK });
 
   const unfinished = stream();
@@ -123,7 +129,7 @@ t.test("cancellation and deadlines reach the replica", async (t) => {
 t.test("the calls of one channel are balanced, and a stream outlives its route", async (t) => {
   const { call } = stream();
   const served = await nextCall();
-  await rig.route({
+  await harness.route({
     hostRoutes: [hostRoute("a.test", local("a", near.port), local("b", far.port))],
   });
   const names = new Set<string>();
@@ -135,12 +141,12 @@ t.test("the calls of one channel are balanced, and a stream outlives its route",
 });
 
 t.test("a dying or missing replica gives UNAVAILABLE", async (t) => {
-  await rig.route({ hostRoutes: [elsewhere] });
+  await harness.route({ hostRoutes: [elsewhere] });
   const { call, status } = stream();
   (await nextCall()).write(Buffer.from("begun"));
   await once(call, "data");
   far.server.forceShutdown();
   t.match(await status, { code: grpc.status.UNAVAILABLE, details: /shop\/web/ });
-  await rig.route({ hostRoutes: [hostRoute("a.test")] });
+  await harness.route({ hostRoutes: [hostRoute("a.test")] });
   t.has(await unary(""), { code: grpc.status.UNAVAILABLE });
 });

@@ -12,9 +12,9 @@ import {
   setting,
   uint32,
 } from "../../fixtures/frames.ts";
-import { h2cRoute, hurry } from "../../fixtures/http2.ts";
+import { h2cRoute, speedUpClock } from "../../fixtures/http2.ts";
 import { local, startTcpServer, until } from "../../fixtures/rig.ts";
-import { hostRoute, shakeHands, startSecureRig } from "../../fixtures/secure-rig.ts";
+import { hostRoute, startTlsHarness, tlsHandshake } from "../../fixtures/secure-rig.ts";
 
 const random = seededRandom(1);
 const pick = <T>(...choices: T[]) => choices[randomBelow(random, choices.length)] as T;
@@ -39,7 +39,7 @@ async function pause(): Promise<void> {
   for (let left = pick(0, 1, 3, 12); left > 0; left -= 1) await turn();
 }
 
-async function ramble(socket: Socket, ...opening: readonly Buffer[][]): Promise<void> {
+async function sendRandomFrames(socket: Socket, ...opening: readonly Buffer[][]): Promise<void> {
   const rest = Array.from({ length: 3 }, () => Array.from({ length: pick(0, 1, 2, 3) }, anyFrame));
   socket
     .on("error", () => undefined)
@@ -64,7 +64,7 @@ function anyRequest(stream: number): Buffer {
   return head(stream, { ":authority": pick("a.test", "old.test"), ...kind }, flag);
 }
 
-function answerAnyhow(socket: Socket): void {
+function respondRandomly(socket: Socket): void {
   const status = pick("200", "200", "200", "101", "103", "204", "205", "999");
   const framing = pick(
     "Transfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\nSum: 1",
@@ -72,9 +72,9 @@ function answerAnyhow(socket: Socket): void {
     "Connection: upgrade\r\nUpgrade: websocket",
   );
   socket.once("data", (first: Buffer) => {
-    const answer = fieldsFrame(1, { ":status": status }, pick(flags.endHeaders, flags.whole));
+    const response = fieldsFrame(1, { ":status": status }, pick(flags.endHeaders, flags.whole));
     if (first.includes("PRI"))
-      void ramble(socket, [setting(4, pick(0, 4, 100))], pick([answer], []));
+      void sendRandomFrames(socket, [setting(4, pick(0, 4, 100))], pick([response], []));
     else socket.end(`HTTP/1.1 ${status} X\r\n${framing}\r\n\r\n`);
   });
 }
@@ -83,8 +83,8 @@ function answerAnyhow(socket: Socket): void {
 t.test(
   "the proxy survives random frame sequences from clients and replicas without leaks",
   async (t) => {
-    const port = await startTcpServer(t, answerAnyhow);
-    const rig = await startSecureRig(t, [
+    const port = await startTcpServer(t, respondRandomly);
+    const harness = await startTlsHarness(t, [
       h2cRoute(local("a", port)),
       hostRoute("old.test", local("a", port)),
     ]);
@@ -92,19 +92,19 @@ t.test(
     for (let round = 0; round < rounds; round += 1) {
       const socket =
         round % 4 === 0
-          ? await shakeHands(rig.port, { ALPNProtocols: ["h2"] })
-          : connect(rig.configuration.httpPort, "127.0.0.1");
-      await ramble(
+          ? await tlsHandshake(harness.port, { ALPNProtocols: ["h2"] })
+          : connect(harness.configuration.httpPort, "127.0.0.1");
+      await sendRandomFrames(
         socket,
         [preface, setting(4, pick(0, 4, 100)), anyRequest(1), anyRequest(3)],
         [],
       );
     }
-    hurry(t);
+    speedUpClock(t);
     await until(
-      () => rig.engine.stats().connections + rig.engine.inUse(taskId("a")) === 0,
+      () => harness.engine.stats().connections + harness.engine.inUse(taskId("a")) === 0,
       "all connections are released",
     );
-    t.ok(rig.engine.stats().requests > rounds / 2, "many requests reach a replica");
+    t.ok(harness.engine.stats().requests > rounds / 2, "many requests reach a replica");
   },
 );

@@ -5,18 +5,26 @@ import { connect as connectTls } from "node:tls";
 import t from "tap";
 import { Http2FloodDetector } from "../../../../src/proxy/http/http2-conduct.ts";
 import { coalesceSmallFrames } from "../../../../src/proxy/io/http2/small-frames.ts";
-import { flags, frame, head, preface, setting, uint32, verdict } from "../../fixtures/frames.ts";
-import { askOver, hurry, openSession, resultOf } from "../../fixtures/http2.ts";
+import {
+  flags,
+  frame,
+  head,
+  preface,
+  readOutcome,
+  setting,
+  uint32,
+} from "../../fixtures/frames.ts";
+import { collectStream, http2Request, openSession, speedUpClock } from "../../fixtures/http2.ts";
 import { local, startBackend, until } from "../../fixtures/rig.ts";
-import { hostRoute, startSecureRig, trusting } from "../../fixtures/secure-rig.ts";
+import { hostRoute, startTlsHarness, tlsClientOptions } from "../../fixtures/secure-rig.ts";
 
 const replica = await startBackend(t, "a", (request, response) => {
   request.resume().on("end", () => response.end(`ok${request.headers["evil"] ?? ""}`));
 });
-const rig = await startSecureRig(t, [hostRoute("a.test", local("a", replica.port))]);
+const harness = await startTlsHarness(t, [hostRoute("a.test", local("a", replica.port))]);
 
 function send(frames: readonly Buffer[]) {
-  const socket = connect(rig.configuration.httpPort, "127.0.0.1").on("error", () => undefined);
+  const socket = connect(harness.configuration.httpPort, "127.0.0.1").on("error", () => undefined);
   socket.write(Buffer.concat([preface, ...frames]));
   return socket;
 }
@@ -69,14 +77,14 @@ const cases: readonly (readonly [string, Buffer[], RegExp])[] = [
 t.test("frames are validated per RFC 9113, and none injects a line into HTTP/1", async (t) => {
   for (const [name, frames, expected] of cases) {
     const socket = send(frames);
-    t.match(await verdict(socket), expected, name);
+    t.match(await readOutcome(socket), expected, name);
     socket.destroy();
   }
-  await until(() => rig.engine.stats().connections === 0, "all connections are closed");
+  await until(() => harness.engine.stats().connections === 0, "all connections are closed");
 });
 
 t.test("flooding clients are disconnected, and other clients are unaffected", async (t) => {
-  const other = await openSession(t, rig.port);
+  const other = await openSession(t, harness.port);
   const floods = {
     resets: times(1_500, (stream) => [head(stream), frame("reset", stream, uint32(8))]),
     provoked: times(1_500, (stream) => [open(stream), frame("window", stream, uint32(0))]),
@@ -86,45 +94,45 @@ t.test("flooding clients are disconnected, and other clients are unaffected", as
     tinyFrames: [open(1), ...times(2_000, () => [frame("data", 1, x)])],
     endless: [head(1, {}, 0), ...times(100, () => [frame("continuation", 1)])],
   };
-  const before = rig.engine.stats().requests;
+  const before = harness.engine.stats().requests;
   const sockets = Object.values(floods).flatMap((frames) => {
-    const greeted = connectTls({
-      ...trusting,
+    const secure = connectTls({
+      ...tlsClientOptions,
       host: "127.0.0.1",
-      port: rig.port,
+      port: harness.port,
       ALPNProtocols: ["h2"],
     });
-    greeted.on("error", () => undefined).write(preface);
-    greeted.once("data", () => greeted.write(Buffer.concat(frames)));
-    return [send(frames).resume(), greeted];
+    secure.on("error", () => undefined).write(preface);
+    secure.once("data", () => secure.write(Buffer.concat(frames)));
+    return [send(frames).resume(), secure];
   });
   await until(() => sockets.every((socket) => socket.destroyed), "all are closed");
-  t.ok(rig.engine.stats().requests - before < 100, "few requests reach the replica");
-  t.has(await askOver(other), { body: "ok" });
+  t.ok(harness.engine.stats().requests - before < 100, "few requests reach the replica");
+  t.has(await http2Request(other), { body: "ok" });
 });
 
 t.test("cancelling all open streams is allowed, but rapid reset is not", async (t) => {
   const cancel = (stream: number) => frame("reset", stream, uint32(8));
-  const verdictOn = async (frames: readonly Buffer[]) => {
+  const outcomeFor = async (frames: readonly Buffer[]) => {
     const socket = send([]);
     t.teardown(() => socket.destroy());
     await once(socket, "data");
     socket.write(Buffer.concat([...frames, head(201)]));
-    return await verdict(socket);
+    return await readOutcome(socket);
   };
-  const asked = times(100, (stream) => [head(stream)]);
-  t.equal(await verdictOn([...asked, ...times(100, (stream) => [cancel(stream)])]), "data ok");
+  const requests = times(100, (stream) => [head(stream)]);
+  t.equal(await outcomeFor([...requests, ...times(100, (stream) => [cancel(stream)])]), "data ok");
   t.match(
-    await verdictOn(times(40, (stream) => [head(stream), cancel(stream)])),
+    await outcomeFor(times(40, (stream) => [head(stream), cancel(stream)])),
     /^(goaway 11|closed)$/,
   );
 });
 
 t.test("small frames are coalesced in order", async (t) => {
   const stream = new PassThrough();
-  const pieces: string[] = [];
+  const chunks: string[] = [];
   coalesceSmallFrames(
-    stream.on("data", (piece) => pieces.push(`${piece}`)),
+    stream.on("data", (chunk) => chunks.push(`${chunk}`)),
     () => true,
   );
   await once(stream, "resume");
@@ -132,16 +140,16 @@ t.test("small frames are coalesced in order", async (t) => {
   for (const text of sent) stream.push(Buffer.from(text));
   stream.push(null);
   await once(stream, "end");
-  t.equal(pieces.join(""), sent.join(""));
-  t.equal(pieces.length, 11);
+  t.equal(chunks.join(""), sent.join(""));
+  t.equal(chunks.length, 11);
 });
 
 t.test("a body of small frames that exceeds all windows is delivered", async (t) => {
-  const stream = (await openSession(t, rig.port)).request({
+  const stream = (await openSession(t, harness.port)).request({
     ":method": "POST",
     ":authority": "a.test",
   });
-  const result = resultOf(stream);
+  const result = collectStream(stream);
   for (let i = 0; i < 1_200; i += 1)
     await new Promise((sent) => stream.write("x".repeat(1_000), sent));
   stream.end();
@@ -149,31 +157,31 @@ t.test("a body of small frames that exceeds all windows is delivered", async (t)
 });
 
 t.test("steady cancellations and large uploads are not a flood", async (t) => {
-  const conduct = new Http2FloodDetector(0);
+  const detector = new Http2FloodDetector(0);
   for (let second = 1; second <= 60; second += 1) {
-    for (let i = 0; i < 200; i += 1) conduct.recordWastedStream();
-    conduct.recordPayload(1e6);
-    conduct.check(second * 1000, { readBytes: second * 1e6 + 5e6, heldBytes: 5e6 });
+    for (let i = 0; i < 200; i += 1) detector.recordWastedStream();
+    detector.recordPayload(1e6);
+    detector.check(second * 1000, { readBytes: second * 1e6 + 5e6, heldBytes: 5e6 });
   }
-  t.notOk(conduct.isFlooding);
-  conduct.check(61_000, { readBytes: 66e6, heldBytes: 0 });
-  t.ok(conduct.isFlooding);
+  t.notOk(detector.isFlooding);
+  detector.check(61_000, { readBytes: 66e6, heldBytes: 0 });
+  t.ok(detector.isFlooding);
 });
 
 t.test(
   "a client times out when it stalls in the handshake, while idle, sending or reading",
   async (t) => {
     const before = replica.seen.requests;
-    const hello = connect(rig.port, "127.0.0.1").resume();
+    const hello = connect(harness.port, "127.0.0.1").resume();
     hello.write(Buffer.of(0x16, 3, 1));
-    const verdicts = Promise.all([
+    const outcomes = Promise.all([
       once(hello, "close").then(() => "closed"),
-      verdict(send([])),
-      verdict(send([open(1)])).then((words) => words.slice(0, 8)),
-      verdict(send([setting(4, 0), head(1)])),
+      readOutcome(send([])),
+      readOutcome(send([open(1)])).then((outcome) => outcome.slice(0, 8)),
+      readOutcome(send([setting(4, 0), head(1)])),
     ]);
     await until(() => replica.seen.requests === before + 2, "both requests have arrived");
-    hurry(t);
-    t.strictSame(await verdicts, ["closed", "goaway 0", "data 408", "reset 2"]);
+    speedUpClock(t);
+    t.strictSame(await outcomes, ["closed", "goaway 0", "data 408", "reset 2"]);
   },
 );

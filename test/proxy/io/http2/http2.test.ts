@@ -8,54 +8,63 @@ import { gunzipSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { taskId } from "../../../../src/lib/index.ts";
 import { fieldsFrame, flags, frame } from "../../fixtures/frames.ts";
-import { askOver, h2cRoute, openSession, resultOf, startH2cServer } from "../../fixtures/http2.ts";
 import {
-  ask,
+  collectStream,
+  h2cRoute,
+  http2Request,
+  openSession,
+  startH2cServer,
+} from "../../fixtures/http2.ts";
+import {
   exchangeRaw,
   freePort,
-  lend,
   listen,
   local,
   published,
   remote,
+  sendRequest,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
+  tunnelTarget,
   until,
 } from "../../fixtures/rig.ts";
-import { hostRoute, startSecureRig } from "../../fixtures/secure-rig.ts";
+import { hostRoute, startTlsHarness } from "../../fixtures/secure-rig.ts";
 
 const large = randomBytes(1_200_000).toString("latin1");
 const post = { ":authority": "a.test", ":method": "POST" };
 
-async function before(t: Test, replicaPort: number) {
-  const rig = await startSecureRig(t, [hostRoute("a.test", local("a", replicaPort))]);
-  return { ...rig, session: await openSession(t, rig.port) };
+async function startProxyFor(t: Test, replicaPort: number) {
+  const harness = await startTlsHarness(t, [hostRoute("a.test", local("a", replicaPort))]);
+  return { ...harness, session: await openSession(t, harness.port) };
 }
 
-const beforeHttp1 = async (t: Test, handler: RequestListener) =>
-  await before(t, (await startBackend(t, "a", handler)).port);
+const startWithHttp1Replica = async (t: Test, handler: RequestListener) =>
+  await startProxyFor(t, (await startBackend(t, "a", handler)).port);
 
 /** Starts a replica whose requests the test answers itself. */
-async function byHand(t: Test) {
+async function startManualReplica(t: Test) {
   const events = new EventEmitter();
-  const rig = await beforeHttp1(t, (...both) => events.emit("request", ...both));
+  const harness = await startWithHttp1Replica(t, (...both) => events.emit("request", ...both));
   return {
-    ...rig,
+    ...harness,
     next: async () => (await once(events, "request")) as [IncomingMessage, ServerResponse],
   };
 }
 
 t.test("an HTTP/2 request is translated for an HTTP/1 replica", async (t) => {
-  const { session, configuration } = await beforeHttp1(t, ({ headers, url }, response) => {
-    response.writeHead(url === "/none" ? 204 : 200, {
-      "Set-Cookie": ["a=1", "b=2"],
-      ETag: ["1", "2"],
-      "X-Word": "\xc3\xa0",
-    });
-    response.end(Buffer.from(JSON.stringify({ url, ...headers })));
-  });
-  const { headers, body } = await askOver(session, {
+  const { session, configuration } = await startWithHttp1Replica(
+    t,
+    ({ headers, url }, response) => {
+      response.writeHead(url === "/none" ? 204 : 200, {
+        "Set-Cookie": ["a=1", "b=2"],
+        ETag: ["1", "2"],
+        "X-Word": "\xc3\xa0",
+      });
+      response.end(Buffer.from(JSON.stringify({ url, ...headers })));
+    },
+  );
+  const { headers, body } = await http2Request(session, {
     ":path": "/p?q",
     cookie: ["c=1", "d=2"],
     "x-forwarded-for": "192.0.2.1",
@@ -68,27 +77,27 @@ t.test("an HTTP/2 request is translated for an HTTP/1 replica", async (t) => {
     "x-forwarded-for": "127.0.0.1",
     "x-forwarded-proto": "https",
   });
-  for (const [asked, status] of [
+  for (const [request, status] of [
     [{ ":method": "HEAD" }, 200],
     [{ ":path": "/none" }, 204],
     [{ ":authority": "b.test" }, 404],
     [{ host: "b.test" }, 400],
     [{ long: "x".repeat(40_000) }, 431],
   ] as const)
-    t.has(await askOver(session, asked), { headers: { ":status": status }, code: 0 });
+    t.has(await http2Request(session, request), { headers: { ":status": status }, code: 0 });
   const plain = await openSession(t, configuration.httpPort, "http");
   t.match(
-    (await askOver(plain)).body,
+    (await http2Request(plain)).body,
     '"x-forwarded-proto":"http"',
     "prior knowledge works without TLS",
   );
 });
 
 t.test("bodies of any size pass both ways, with and without a length", async (t) => {
-  const { session } = await beforeHttp1(t, (request, response) => request.pipe(response));
+  const { session } = await startWithHttp1Replica(t, (request, response) => request.pipe(response));
   for (const body of ["", "short", large]) {
     const both = await Promise.all(
-      [{}, { "content-length": body.length }].map((fields) => askOver(session, fields, body)),
+      [{}, { "content-length": body.length }].map((fields) => http2Request(session, fields, body)),
     );
     t.ok(
       both.every((each) => each.body === body && each.code === 0),
@@ -110,12 +119,12 @@ t.test("trailers pass between all HTTP versions, except forbidden fields", async
     stream.respond({}, { waitForTrailers: true });
     stream.pipe(stream);
   });
-  const { session, route, configuration } = await before(t, old.port);
+  const { session, route, configuration } = await startProxyFor(t, old.port);
   for (const each of [hostRoute("a.test", local("a", old.port)), h2cRoute(local("b", h2c))]) {
     await route({ hostRoutes: [each] });
     const stream = session.request(post, { waitForTrailers: true }).end("body");
     stream.on("wantTrailers", () => stream.sendTrailers({ sum: "1", "x-real-ip": "192.0.2.1" }));
-    t.has(await resultOf(stream), { body: "body", trailers: { seen: "sum" } });
+    t.has(await collectStream(stream), { body: "body", trailers: { seen: "sum" } });
     const request =
       "POST / HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nbody\r\n0\r\nX_Real_IP: 1\r\nSum: 1\r\nHost: b\r\n\r\n";
     t.match(
@@ -126,9 +135,9 @@ t.test("trailers pass between all HTTP versions, except forbidden fields", async
 });
 
 t.test("truncation and resets propagate in both directions", async (t) => {
-  const { session, next, engine } = await byHand(t);
+  const { session, next, engine } = await startManualReplica(t);
   const broken = session.request({ ":authority": "a.test" });
-  const result = resultOf(broken);
+  const result = collectStream(broken);
   const [, response] = await next();
   response.write("half");
   await once(broken, "data");
@@ -147,8 +156,8 @@ t.test("truncation and resets propagate in both directions", async (t) => {
 });
 
 t.test("a stopping proxy sends GOAWAY and finishes its streams", async (t) => {
-  const { session, next, engine } = await byHand(t);
-  const result = askOver(session);
+  const { session, next, engine } = await startManualReplica(t);
+  const result = http2Request(session);
   const [, response] = await next();
   const [[code], { ended }] = await Promise.all([once(session, "goaway"), engine.close()]);
   t.equal(code, 0);
@@ -161,23 +170,25 @@ t.test("a stopping proxy sends GOAWAY and finishes its streams", async (t) => {
 t.test("an extended CONNECT becomes a WebSocket upgrade to the replica", async (t) => {
   const port = await startTcpServer(t, (socket) =>
     socket.once("data", (head) => {
-      const isAsked = /^GET \/ws .*sec-websocket-key: \S{22}==\r.*upgrade: websocket/is.test(
+      const isUpgrade = /^GET \/ws .*sec-websocket-key: \S{22}==\r.*upgrade: websocket/is.test(
         `${head}`,
       );
       socket.write(
-        isAsked
+        isUpgrade
           ? "HTTP/1.1 101 Yes\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\nhello "
           : "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n",
       );
       socket.pipe(socket);
     }),
   );
-  const { session } = await before(t, port);
+  const { session } = await startProxyFor(t, port);
   const connect = { ":method": "CONNECT", ":protocol": "websocket", ":path": "/ws" };
-  const { headers, body, code } = await askOver(session, connect, large);
+  const { headers, body, code } = await http2Request(session, connect, large);
   t.strictSame([headers[":status"], body === `hello ${large}`, code], [200, true, 0]);
-  t.has(await askOver(session, { ...connect, ":path": "/" }, ""), { headers: { ":status": 502 } });
-  t.has(await askOver(session, { ":method": "CONNECT" }, ""), { headers: { ":status": 405 } });
+  t.has(await http2Request(session, { ...connect, ":path": "/" }, ""), {
+    headers: { ":status": 502 },
+  });
+  t.has(await http2Request(session, { ":method": "CONNECT" }, ""), { headers: { ":status": 405 } });
 });
 
 t.test("clients of all HTTP versions share one connection to a remote h2c replica", async (t) => {
@@ -187,16 +198,18 @@ t.test("clients of all HTTP versions share one connection to a remote h2c replic
     stream.respond();
     stream.pipe(stream);
   });
-  const owner = await startRig(t, "n2");
-  await owner.route({ local: [lend("a", port)] });
-  const rig = await startSecureRig(t, [h2cRoute(remote("a", "n2", owner.configuration.edgePort))]);
-  const { httpPort } = rig.configuration;
-  const session = await openSession(t, rig.port);
-  const answers = await Promise.all(
-    ["a", "b", large].map(async (body) => (await askOver(session, {}, body)).body === body),
+  const owner = await startProxyHarness(t, "n2");
+  await owner.route({ local: [tunnelTarget("a", port)] });
+  const harness = await startTlsHarness(t, [
+    h2cRoute(remote("a", "n2", owner.configuration.edgePort)),
+  ]);
+  const { httpPort } = harness.configuration;
+  const session = await openSession(t, harness.port);
+  const responses = await Promise.all(
+    ["a", "b", large].map(async (body) => (await http2Request(session, {}, body)).body === body),
   );
-  t.strictSame(answers, [true, true, true]);
-  const { body } = await ask(httpPort, {
+  t.strictSame(responses, [true, true, true]);
+  const { body } = await sendRequest(httpPort, {
     host: "a.test",
     method: "PUT",
     body: Buffer.from(large),
@@ -207,7 +220,7 @@ t.test("clients of all HTTP versions share one connection to a remote h2c replic
     /\r\n\r\nold$/,
   );
   t.equal(sessions.size, 1);
-  await rig.route({});
+  await harness.route({});
   await until(() => owner.engine.inUse(taskId("a")) === 0, "the replica is not in use");
 });
 
@@ -219,11 +232,11 @@ t.test("streams that a replica's GOAWAY refuses are replayed", async (t) => {
   });
   const session = await openSession(
     t,
-    (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
+    (await startTlsHarness(t, [h2cRoute(local("a", port))])).port,
   );
-  const answers = await Promise.all(["a", "b"].map((body) => askOver(session, {}, body)));
+  const responses = await Promise.all(["a", "b"].map((body) => http2Request(session, {}, body)));
   t.strictSame(
-    answers.map(({ body }) => body),
+    responses.map(({ body }) => body),
     ["a", "b"],
   );
   t.strictSame(bodies.sort(), ["a", "b"], "each request is processed once");
@@ -233,9 +246,9 @@ t.test("a replica that is declared h2c but is not gives a descriptive 502", asyn
   const { port } = await startBackend(t, "a");
   const session = await openSession(
     t,
-    (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
+    (await startTlsHarness(t, [h2cRoute(local("a", port))])).port,
   );
-  t.match(await askOver(session), {
+  t.match(await http2Request(session), {
     headers: { ":status": 502 },
     body: /shop\/web.*does not support cleartext HTTP\/2/,
   });
@@ -248,7 +261,7 @@ t.test(
       "s",
       await startH2cServer(t, (stream, headers) => stream.end(`${headers["x-forwarded-for"]}`)),
     );
-    const { port, route, configuration } = await startSecureRig(t, []);
+    const { port, route, configuration } = await startTlsHarness(t, []);
     const [read, unread] = [await freePort(), await freePort()];
     await route({
       hostRoutes: [hostRoute("a.test")],
@@ -258,7 +271,7 @@ t.test(
       ],
     });
     const other = async (at: number, scheme = "http") =>
-      await askOver(await openSession(t, at, scheme), { ":authority": "unrouted.test" });
+      await http2Request(await openSession(t, at, scheme), { ":authority": "unrouted.test" });
     t.has(await other(unread), { body: "undefined" });
     t.has(await other(read), { body: "127.0.0.1" });
     t.has(await other(configuration.httpPort), { body: "127.0.0.1" });
@@ -267,7 +280,7 @@ t.test(
 );
 
 t.test("a slow client gets the whole response after the replica has closed", async (t) => {
-  const answer = Buffer.concat([
+  const response = Buffer.concat([
     frame("settings", 0),
     frame("settings", 0, undefined, flags.acknowledged),
     fieldsFrame(1, { ":status": "200" }, flags.endHeaders),
@@ -276,14 +289,14 @@ t.test("a slow client gets the whole response after the replica has closed", asy
   ]);
   const gone = Promise.withResolvers();
   const port = await startTcpServer(t, (socket) =>
-    socket.once("data", () => socket.end(answer)).on("close", gone.resolve),
+    socket.once("data", () => socket.end(response)).on("close", gone.resolve),
   );
   const session = await openSession(
     t,
-    (await startSecureRig(t, [h2cRoute(local("a", port))])).port,
+    (await startTlsHarness(t, [h2cRoute(local("a", port))])).port,
   );
   const stream = session.request({ ":authority": "a.test" }).pause();
-  const result = resultOf(stream);
+  const result = collectStream(stream);
   await gone.promise;
   stream.resume();
   const { body, code } = await result;
@@ -299,11 +312,13 @@ t.test("middleware applies to HTTP/2 requests and h2c responses", async (t) => {
     });
   });
   const options = { stripsPrefix: true, compresses: true, maxBodyBytes: 10 } as const;
-  const rig = await startSecureRig(t, [{ ...h2cRoute(local("a", port)), path: "/api", options }]);
-  const session = await openSession(t, rig.port);
-  const { body } = await askOver(session, { ":path": "/api/x", "accept-encoding": "gzip" });
+  const harness = await startTlsHarness(t, [
+    { ...h2cRoute(local("a", port)), path: "/api", options },
+  ]);
+  const session = await openSession(t, harness.port);
+  const { body } = await http2Request(session, { ":path": "/api/x", "accept-encoding": "gzip" });
   t.equal(`${gunzipSync(Buffer.from(body, "latin1"))}`, "/x".repeat(1_000));
-  t.has(await askOver(session, { ":path": "/api" }, "more than ten"), {
+  t.has(await http2Request(session, { ":path": "/api" }, "more than ten"), {
     headers: { ":status": 413 },
   });
 });
@@ -314,9 +329,9 @@ t.test("a malformed response header does not break the client's session", async 
   const port = await startTcpServer(t, (socket) =>
     socket.once("data", () => socket.end(`HTTP/1.0 200 OK\r\n${left.shift()}\r\n\r\nbody`)),
   );
-  const { session } = await before(t, port);
+  const { session } = await startProxyFor(t, port);
   for (const line of lines)
-    t.match(await askOver(session), { body: /^(body$|502)/, code: 0 }, JSON.stringify(line));
+    t.match(await http2Request(session), { body: /^(body$|502)/, code: 0 }, JSON.stringify(line));
 });
 
 t.test(
@@ -324,9 +339,9 @@ t.test(
   async (t) => {
     const server = createServer();
     const silent = local("a", await listen(server));
-    const rig = await startSecureRig(t, [h2cRoute(silent)]);
-    const session = await openSession(t, rig.port);
-    void askOver(session, {}, "lost");
+    const harness = await startTlsHarness(t, [h2cRoute(silent)]);
+    const session = await openSession(t, harness.port);
+    void http2Request(session, {}, "lost");
     const [socket] = await once(server, "connection");
     t.teardown(() => socket.destroy());
     await once(
@@ -336,6 +351,8 @@ t.test(
     server.close();
     const now = performance.now.bind(performance);
     t.capture(performance, "now", () => now() + 1_000);
-    t.match(await askOver(session, {}, "unsent"), { body: /No replica .* accepted a connection/ });
+    t.match(await http2Request(session, {}, "unsent"), {
+      body: /No replica .* accepted a connection/,
+    });
   },
 );

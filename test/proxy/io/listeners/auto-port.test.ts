@@ -7,17 +7,17 @@ import type { Endpoint } from "../../../../src/proxy/index.ts";
 import { ProtocolSniffer } from "../../../../src/proxy/io/listeners/published-port.ts";
 import { LocalUsage } from "../../../../src/proxy/io/upstream/local-usage.ts";
 import { UpstreamEndpoint } from "../../../../src/proxy/io/upstream/upstream-endpoint.ts";
-import { contextWith } from "../../fixtures/context.ts";
+import { createProxyContext } from "../../fixtures/context.ts";
 import {
   freePort,
-  lend,
   listen,
   local,
   published,
   remote,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
+  tunnelTarget,
   until,
   web,
 } from "../../fixtures/rig.ts";
@@ -60,12 +60,12 @@ async function serveUndecided(
     listenBalancer: balancer,
     tally: new RequestHistogram(),
   };
-  const context = contextWith({ nowMs, usage });
+  const context = createProxyContext({ nowMs, usage });
   return { client, socket, connection: new ProtocolSniffer(socket, () => backend, context) };
 }
 
 /** Sends a keep-alive request, and resolves with the body, which is the replica's name. */
-async function askOn(client: Client): Promise<string> {
+async function requestOn(client: Client): Promise<string> {
   client.received = "";
   client.socket.write("GET / HTTP/1.1\r\nHost: a.example\r\n\r\n");
   await until(() => /\r\n\r\n\w+$/.test(client.received) || client.isEnded, "a response arrives");
@@ -73,42 +73,46 @@ async function askOn(client: Client): Promise<string> {
 }
 
 t.test("a client that connects early is pinned to a replica until that is removed", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const [a, b] = [await startBackend(t, "a"), await startBackend(t, "b")];
   const port = await freePort();
   const [atA, atB] = [local("a", a.port), local("b", b.port)];
-  await rig.route({ publishedPorts: [published(port, [atA, atB])] });
+  await harness.route({ publishedPorts: [published(port, [atA, atB])] });
   const client = connectSilently(t, port);
   await until(() => a.seen.connections + b.seen.connections === 1, "a replica is connected");
-  t.equal(rig.engine.inUse(taskId("a")) + rig.engine.inUse(taskId("b")), 0, "no replica is in use");
-  const answers = [await askOn(client), await askOn(client), await askOn(client)];
-  t.equal(new Set(answers).size, 1);
-  const [old, next] = answers[0] === "a" ? [a, atB] : [b, atA];
-  await rig.route({ publishedPorts: [published(port, [next])] });
+  t.equal(
+    harness.engine.inUse(taskId("a")) + harness.engine.inUse(taskId("b")),
+    0,
+    "no replica is in use",
+  );
+  const responses = [await requestOn(client), await requestOn(client), await requestOn(client)];
+  t.equal(new Set(responses).size, 1);
+  const [old, next] = responses[0] === "a" ? [a, atB] : [b, atA];
+  await harness.route({ publishedPorts: [published(port, [next])] });
   old.close();
   for (let i = 0; i < 3; i += 1)
-    t.equal(await askOn(client), next.taskId, "requests move to the remaining replica");
+    t.equal(await requestOn(client), next.taskId, "requests move to the remaining replica");
 });
 
 t.test("single requests from clients that connect early reach all replicas", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const backends = [await startBackend(t, "a"), await startBackend(t, "b")];
   const port = await freePort();
   const endpoints = backends.map((each, i) => local(`${i}`, each.port));
-  await rig.route({ publishedPorts: [published(port, endpoints)] });
+  await harness.route({ publishedPorts: [published(port, endpoints)] });
   const connections = () => backends.reduce((sum, { seen }) => sum + seen.connections, 0);
-  const answers = new Set<string>();
+  const responses = new Set<string>();
   for (let i = 0; i < 4; i += 1) {
     const before = connections();
     const client = connectSilently(t, port);
     await until(() => connections() > before, "a replica is connected");
-    answers.add(await askOn(client));
+    responses.add(await requestOn(client));
   }
-  t.strictSame(answers, new Set(["a", "b"]));
+  t.strictSame(responses, new Set(["a", "b"]));
 });
 
 t.test("a silent client survives the replacement of replicas", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const open = new Map<string, number>();
   const start = (name: string) =>
     startTcpServer(t, (socket) => {
@@ -119,67 +123,70 @@ t.test("a silent client survives the replacement of replicas", async (t) => {
     });
   const [a, b] = [local("a", await start("a")), local("b", await start("b"))];
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [a])] });
+  await harness.route({ publishedPorts: [published(port, [a])] });
   const client = connectSilently(t, port);
   await until(() => open.get("a") === 1, "the first replica is connected");
-  await rig.route({ publishedPorts: [published(port, [b])] });
+  await harness.route({ publishedPorts: [published(port, [b])] });
   await until(() => open.get("a") === 0 && open.get("b") === 1, "its successor is connected");
-  await rig.route({ publishedPorts: [published(port, [])] });
+  await harness.route({ publishedPorts: [published(port, [])] });
   await until(() => open.get("b") === 0, "no replica is connected");
-  await rig.route({ publishedPorts: [published(port, [a])] });
+  await harness.route({ publishedPorts: [published(port, [a])] });
   client.socket.write("honk");
   await until(() => client.received === "a received honk", "the client is served once it sends");
   t.notOk(client.isEnded);
 });
 
 t.test("non-HTTP traffic uses the replica connection that is already open", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   let connections = 0;
   const echo = await startTcpServer(t, (socket) => {
     connections += 1;
     socket.pipe(socket);
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", echo)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", echo)])] });
   const client = connectSilently(t, port);
   await until(() => connections === 1, "the replica is connected");
   client.socket.write("honk");
   await until(() => client.received === "honk", "it is echoed");
   t.equal(connections, 1);
-  t.equal(rig.engine.inUse(taskId("a")), 1, "the replica is now in use");
+  t.equal(harness.engine.inUse(taskId("a")), 1, "the replica is now in use");
   client.socket.end();
-  await until(() => client.isEnded && rig.engine.inUse(taskId("a")) === 0, "the connection ends");
+  await until(
+    () => client.isEnded && harness.engine.inUse(taskId("a")) === 0,
+    "the connection ends",
+  );
 });
 
 t.test("a slow server-first greeting is relayed", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const { promise: accepted, resolve: accept } = Promise.withResolvers<Socket>();
   const mail = await startTcpServer(t, accept);
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", mail)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", mail)])] });
   const client = connectSilently(t, port);
   (await accepted).write("220 mail.example ESMTP\r\n");
   await until(
     () => client.received === "220 mail.example ESMTP\r\n",
     "the client receives the greeting",
   );
-  t.equal(rig.engine.inUse(taskId("a")), 1, "the replica is now in use");
+  t.equal(harness.engine.inUse(taskId("a")), 1, "the replica is now in use");
   client.socket.write("GET / HTTP/1.1\r\n\r\n");
-  const heard = await new Promise<Buffer>((resolve) =>
+  const received = await new Promise<Buffer>((resolve) =>
     accepted.then((s) => s.once("data", resolve)),
   );
-  t.equal(heard.toString(), "GET / HTTP/1.1\r\n\r\n", "later client data is relayed unparsed");
+  t.equal(received.toString(), "GET / HTTP/1.1\r\n\r\n", "later client data is relayed unparsed");
 });
 
 t.test("a remote replica may speak first, and silent clients do not block its drain", async (t) => {
-  const near = await startRig(t, "n1");
-  const far = await startRig(t, "n2");
+  const near = await startProxyHarness(t, "n1");
+  const far = await startProxyHarness(t, "n2");
   const greeters: Socket[] = [];
   const replica = await startTcpServer(t, (socket) => {
     greeters.push(socket);
     socket.on("end", () => socket.end()).resume();
   });
-  await far.route({ local: [lend("a", replica)] });
+  await far.route({ local: [tunnelTarget("a", replica)] });
   const port = await freePort();
   const endpoint = remote("a", "n2", far.configuration.edgePort);
   await near.route({ publishedPorts: [published(port, [endpoint])] });
@@ -196,41 +203,41 @@ t.test("a remote replica may speak first, and silent clients do not block its dr
 });
 
 t.test("no request bypasses the parser, for any method or split", async (t) => {
-  const rig = await startRig(t);
-  let heard = "";
+  const harness = await startProxyHarness(t);
+  let received = "";
   const replica = await startTcpServer(t, (socket) => {
     socket.on("end", () => socket.end());
     socket.on("data", (chunk: Buffer) => {
-      heard += chunk.toString("latin1");
+      received += chunk.toString("latin1");
       socket.write("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n");
     });
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", replica)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", replica)])] });
   const rest = " HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 6.6.6.6\r\nConnection: close\r\n\r\n";
   for (const start of ["PURGE /", "purge\t/", "\n\nGET /", `${"X".repeat(30)} /`]) {
     const client = connectSilently(t, port);
     client.socket.write(start + rest);
     await until(() => client.isEnded || client.socket.destroyed, "it is answered");
   }
-  const before = heard;
+  const before = received;
   const client = connectSilently(t, port);
   client.socket.write("PURG");
-  await until(() => heard !== before, "an unclear start is relayed");
+  await until(() => received !== before, "an unclear start is relayed");
   client.socket.write(`E /${rest}`);
   await until(() => client.socket.destroyed || client.isEnded, "the client is disconnected");
-  t.match(heard, /^PURGE \/ HTTP\/1\.1\r\n/, "extension methods are served");
-  t.notMatch(heard, /6\.6\.6\.6/);
+  t.match(received, /^PURGE \/ HTTP\/1\.1\r\n/, "extension methods are served");
+  t.notMatch(received, /6\.6\.6\.6/);
 });
 
 t.test("a client that half-closes without sending gets the server's reply", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const counter = await startTcpServer(t, (socket) => {
     socket.resume();
     socket.on("end", () => socket.end("0 bytes"));
   });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", counter)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", counter)])] });
   const client = connectSilently(t, port);
   client.socket.end();
   await until(() => client.isEnded, "the server sees the EOF");
@@ -238,13 +245,13 @@ t.test("a client that half-closes without sending gets the server's reply", asyn
 });
 
 t.test("removing a port closes its silent connections", async (t) => {
-  const rig = await startRig(t);
+  const harness = await startProxyHarness(t);
   const web = await startBackend(t, "web");
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [local("a", web.port)])] });
+  await harness.route({ publishedPorts: [published(port, [local("a", web.port)])] });
   const client = connectSilently(t, port);
   await until(() => web.seen.connections === 1, "the replica is connected");
-  await rig.route({});
+  await harness.route({});
   await until(() => client.isEnded, "the connection closes gracefully");
 });
 

@@ -7,48 +7,48 @@ import { nodeId, taskId } from "../../../../src/lib/index.ts";
 import { encodePreamble } from "../../../../src/proxy/preamble.ts";
 import { makeAuthority } from "../../fixtures/certificates.ts";
 import {
-  ask,
   authority,
   exchangeRaw,
   freePort,
-  lend,
   listen,
   published,
   remote,
+  sendRequest,
   shortDirectory,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
   tlsExchange,
+  tunnelTarget,
   until,
 } from "../../fixtures/rig.ts";
 
 const target = 80;
 
 t.test("requests reach remote replicas over reused mTLS tunnels", async (t) => {
-  const near = await startRig(t, "n1");
-  const far = await startRig(t, "n2");
+  const near = await startProxyHarness(t, "n1");
+  const far = await startProxyHarness(t, "n2");
   const replica = await startBackend(t, "far", (request, response) => {
     request.pipe(response);
   });
-  await far.route({ local: [lend("a", replica.port)] });
+  await far.route({ local: [tunnelTarget("a", replica.port)] });
   const port = await freePort();
   const { edgePort } = far.configuration;
   await near.route({ publishedPorts: [published(port, [remote("a", "n2", edgePort)])] });
   for (let i = 0; i < 20; i += 1) {
-    t.equal((await ask(port, { method: "PUT", body: `${i}` })).body.toString(), `${i}`);
+    t.equal((await sendRequest(port, { method: "PUT", body: `${i}` })).body.toString(), `${i}`);
   }
   t.ok(replica.seen.connections <= 2, `${replica.seen.connections} tunnels for 20 requests`);
   const body = randomBytes(6 * 1024 * 1024);
-  t.ok((await ask(port, { method: "POST", body })).body.equals(body), "6 MB both ways");
+  t.ok((await sendRequest(port, { method: "POST", body })).body.equals(body), "6 MB both ways");
   t.ok(far.engine.inUse(taskId("a")) > 0, "the replica's node counts tunnels");
   await near.route({ publishedPorts: [published(port, [])] });
   await until(() => far.engine.inUse(taskId("a")) === 0, "idle tunnels are closed with the route");
 });
 
 t.test("a TCP tunnel supports half-close and server-first protocols", async (t) => {
-  const near = await startRig(t, "n1");
-  const far = await startRig(t, "n2");
+  const near = await startProxyHarness(t, "n1");
+  const far = await startProxyHarness(t, "n2");
   const replica = await startTcpServer(t, (socket) => {
     socket.write("hello ");
     let seen = "";
@@ -57,7 +57,7 @@ t.test("a TCP tunnel supports half-close and server-first protocols", async (t) 
     });
     socket.on("end", () => socket.end(`you said ${seen}`));
   });
-  await far.route({ local: [lend("a", replica)] });
+  await far.route({ local: [tunnelTarget("a", replica)] });
   const port = await freePort();
   const endpoints = [remote("a", "n2", far.configuration.edgePort)];
   await near.route({ publishedPorts: [published(port, endpoints, "tcp")] });
@@ -72,41 +72,43 @@ t.test("a TCP tunnel supports half-close and server-first protocols", async (t) 
 });
 
 t.test("an endpoint that its node does not know or cannot reach is skipped", async (t) => {
-  const near = await startRig(t, "n1");
-  const far = await startRig(t, "n2");
+  const near = await startProxyHarness(t, "n1");
+  const far = await startProxyHarness(t, "n2");
   const replica = await startBackend(t, "good");
-  await far.route({ local: [lend("a", replica.port), lend("b", await freePort())] });
+  await far.route({
+    local: [tunnelTarget("a", replica.port), tunnelTarget("b", await freePort())],
+  });
   const port = await freePort();
   const { edgePort } = far.configuration;
   const endpoints = ["a", "b", "c"].map((id) => remote(id, "n2", edgePort));
   await near.route({ publishedPorts: [published(port, endpoints)] });
   for (let i = 0; i < 9; i += 1) {
-    t.equal((await ask(port, { method: "POST", body: "x" })).status, 200);
+    t.equal((await sendRequest(port, { method: "POST", body: "x" })).status, 200);
   }
 });
 
 t.test("a node with another node's certificate gets no requests", async (t) => {
-  const near = await startRig(t, "n1");
-  const far = await startRig(t, "n2");
+  const near = await startProxyHarness(t, "n1");
+  const far = await startProxyHarness(t, "n2");
   const replica = await startBackend(t, "secret");
-  await far.route({ local: [lend("a", replica.port)] });
+  await far.route({ local: [tunnelTarget("a", replica.port)] });
   const port = await freePort();
   const { edgePort } = far.configuration;
   await near.route({ publishedPorts: [published(port, [remote("a", "n3", edgePort)])] });
-  t.equal((await ask(port)).status, 502);
+  t.equal((await sendRequest(port)).status, 502);
   t.equal(replica.seen.requests, 0);
 });
 
 t.test("a certificate may identify its node by common name", async (t) => {
-  const near = await startRig(t, "n1");
+  const near = await startProxyHarness(t, "n1");
   const tls = await authority.issue(nodeId("n2"), "common-name");
-  const far = await startRig(t, "n2", { tls });
+  const far = await startProxyHarness(t, "n2", { tls });
   const replica = await startBackend(t, "far");
-  await far.route({ local: [lend("a", replica.port)] });
+  await far.route({ local: [tunnelTarget("a", replica.port)] });
   const port = await freePort();
   const { edgePort } = far.configuration;
   await near.route({ publishedPorts: [published(port, [remote("a", "n2", edgePort)])] });
-  t.equal((await ask(port)).status, 200);
+  t.equal((await sendRequest(port)).status, 200);
 });
 
 t.test("later connections to a node resume the TLS session", async (t) => {
@@ -122,7 +124,7 @@ t.test("later connections to a node resume the TLS session", async (t) => {
     socket.once("data", () => socket.end("\0served"));
   });
   t.teardown(() => far.close());
-  const near = await startRig(t, "n1");
+  const near = await startProxyHarness(t, "n1");
   const port = await freePort();
   const farPort = await listen(far);
   const endpoints = [remote("a", "n2", farPort)];
@@ -136,17 +138,17 @@ t.test("later connections to a node resume the TLS session", async (t) => {
 });
 
 t.test("the data path rejects unauthenticated peers", async (t) => {
-  const rig = await startRig(t, "n1");
+  const harness = await startProxyHarness(t, "n1");
   const replica = await startBackend(t, "secret");
-  await rig.route({ local: [lend("a", replica.port)] });
-  const { edgePort } = rig.configuration;
+  await harness.route({ local: [tunnelTarget("a", replica.port)] });
+  const { edgePort } = harness.configuration;
   const preamble = encodePreamble({ taskId: taskId("a"), target });
   const data = { ALPNProtocols: ["skein-data/1"] };
   const member = await authority.issue(nodeId("n2"));
-  const stranger = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
+  const foreign = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
   t.equal(await tlsExchange(edgePort, preamble, data), "", "without a certificate");
   t.equal(
-    await tlsExchange(edgePort, preamble, { ...data, ...stranger }),
+    await tlsExchange(edgePort, preamble, { ...data, ...foreign }),
     "",
     "with another cluster's certificate",
   );
@@ -174,22 +176,22 @@ t.test("the data path rejects unauthenticated peers", async (t) => {
 });
 
 t.test("a remote proxy with another cluster's certificate is not trusted", async (t) => {
-  const near = await startRig(t, "n1");
+  const near = await startProxyHarness(t, "n1");
   const tls = await (await makeAuthority("another cluster")).issue(nodeId("n2"));
-  const far = await startRig(t, "n2", { tls });
+  const far = await startProxyHarness(t, "n2", { tls });
   const replica = await startBackend(t, "far");
-  await far.route({ local: [lend("a", replica.port)] });
+  await far.route({ local: [tunnelTarget("a", replica.port)] });
   const port = await freePort();
   const endpoints = [remote("a", "n2", far.configuration.edgePort)];
   await near.route({ publishedPorts: [published(port, endpoints)] });
-  t.equal((await ask(port)).status, 502);
+  t.equal((await sendRequest(port)).status, 502);
 });
 
 t.test("a removed node's tunnels are closed, and new ones are rejected", async (t) => {
-  const near = await startRig(t, "n1");
-  const far = await startRig(t, "n2");
+  const near = await startProxyHarness(t, "n1");
+  const far = await startProxyHarness(t, "n2");
   const replica = await startTcpServer(t, (socket) => socket.write("hello"));
-  const local = [lend("a", replica)];
+  const local = [tunnelTarget("a", replica)];
   await far.route({ local, removedNodes: [nodeId("n3")] });
   const port = await freePort();
   const endpoints = [remote("a", "n2", far.configuration.edgePort)];
@@ -219,8 +221,12 @@ t.test("a removed node's tunnels are closed, and new ones are rejected", async (
 });
 
 t.test("a proxy without its daemon learns of removals from peers", async (t) => {
-  const [n1, n2, n3] = [await startRig(t, "n1"), await startRig(t, "n2"), await startRig(t, "n3")];
-  const place = ({ configuration: { nodeId, edgePort } }: typeof n1) => ({
+  const [n1, n2, n3] = [
+    await startProxyHarness(t, "n1"),
+    await startProxyHarness(t, "n2"),
+    await startProxyHarness(t, "n3"),
+  ];
+  const toRecipient = ({ configuration: { nodeId, edgePort } }: typeof n1) => ({
     nodeId,
     host: "127.0.0.1",
     port: edgePort,
@@ -230,57 +236,69 @@ t.test("a proxy without its daemon learns of removals from peers", async (t) => 
   const [own, via3] = [await freePort(), await freePort()];
   // Neither n2 nor n3 knows that n3 was removed.
   await n2.route({
-    local: [lend("a", replica.port)],
+    local: [tunnelTarget("a", replica.port)],
     publishedPorts: [published(own, [remote("b", "n3", n3.configuration.edgePort)])],
   });
   await n3.route({
-    local: [lend("b", removedReplica.port)],
+    local: [tunnelTarget("b", removedReplica.port)],
     publishedPorts: [published(via3, [remote("a", "n2", n2.configuration.edgePort)])],
   });
-  t.equal((await ask(via3)).body.toString(), "secret");
-  t.equal((await ask(own)).body.toString(), "removed");
+  t.equal((await sendRequest(via3)).body.toString(), "secret");
+  t.equal((await sendRequest(own)).body.toString(), "removed");
   // The removed node reports another as removed first.
-  await n3.route({ removedNodes: [nodeId("n1")], unattendedNodes: [place(n2)] });
+  await n3.route({ removedNodes: [nodeId("n1")], unattendedNodes: [toRecipient(n2)] });
   await until(() => n2.engine.table?.removedNodes?.length === 1, "the first notice is applied");
   const publishedPorts = [published(via3, [remote("a", "n2", n2.configuration.edgePort)])];
   await n3.route({ publishedPorts });
-  await n1.route({ removedNodes: [nodeId("n3")], unattendedNodes: [place(n2)] });
+  await n1.route({ removedNodes: [nodeId("n3")], unattendedNodes: [toRecipient(n2)] });
   await until(() => n2.engine.table?.removedNodes?.length === 2, "the second notice is applied");
-  t.equal((await ask(via3)).status, 502, "the removed node reaches no container");
-  t.equal((await ask(own)).status, 503, "the removed node gets no requests");
-  await n2.route({ local: [lend("a", replica.port)] });
-  t.equal((await ask(via3)).status, 200, "a new table from the daemon overrides the notices");
+  t.equal((await sendRequest(via3)).status, 502, "the removed node reaches no container");
+  t.equal((await sendRequest(own)).status, 503, "the removed node gets no requests");
+  await n2.route({ local: [tunnelTarget("a", replica.port)] });
+  t.equal(
+    (await sendRequest(via3)).status,
+    200,
+    "a new table from the daemon overrides the notices",
+  );
 });
 
 t.test("removal notices are accepted only from current members", async (t) => {
   const notice = JSON.stringify({ removedNodes: ["n1"] });
-  const attended = await startRig(t, "n1", { isDaemonAttached: true });
-  const alone = await startRig(t, "n1");
+  const attended = await startProxyHarness(t, "n1", { isDaemonAttached: true });
+  const alone = await startProxyHarness(t, "n1");
   await attended.route({});
   await alone.route({ removedNodes: [nodeId("n3")] });
-  const tell = async (rig: typeof alone, tls: object) => {
+  const sendNotice = async (harness: typeof alone, tls: object) => {
     const socket = tlsConnect({
-      port: rig.configuration.edgePort,
+      port: harness.configuration.edgePort,
       ALPNProtocols: ["skein-removed/1"],
       rejectUnauthorized: false,
       ...tls,
     });
-    let answer = "";
+    let response = "";
     socket.on("data", (chunk: Buffer) => {
-      answer += chunk.toString("latin1");
+      response += chunk.toString("latin1");
     });
     socket.on("error", () => undefined);
     socket.on("secureConnect", () => socket.end(notice));
     await new Promise((resolve) => socket.once("close", resolve));
-    return answer;
+    return response;
   };
   const member = await authority.issue(nodeId("n2"));
-  t.equal(await tell(alone, {}), "", "an unauthenticated peer is rejected");
-  t.equal(await tell(alone, await authority.issue(nodeId("n3"))), "", "a removed node is rejected");
+  t.equal(await sendNotice(alone, {}), "", "an unauthenticated peer is rejected");
+  t.equal(
+    await sendNotice(alone, await authority.issue(nodeId("n3"))),
+    "",
+    "a removed node is rejected",
+  );
   t.strictSame(alone.engine.table?.removedNodes, ["n3"]);
-  t.equal(await tell(attended, member), "\0", "a proxy with a daemon confirms without applying");
+  t.equal(
+    await sendNotice(attended, member),
+    "\0",
+    "a proxy with a daemon confirms without applying",
+  );
   t.equal(attended.engine.table?.removedNodes, undefined);
-  t.equal(await tell(alone, member), "\0");
+  t.equal(await sendNotice(alone, member), "\0");
   t.strictSame(alone.engine.table?.removedNodes, ["n3", "n1"]);
 });
 
@@ -290,12 +308,12 @@ t.test("the cluster port demultiplexes libp2p and the API, and rejects the rest"
   const api = createUnixServer((socket) => socket.once("data", () => socket.end("from the API")));
   await new Promise<void>((resolve) => api.listen(apiSocketPath, resolve));
   t.teardown(() => api.close());
-  const rig = await startRig(t, "n1", {
+  const harness = await startProxyHarness(t, "n1", {
     libp2p: { host: "127.0.0.1", port: libp2p },
     apiSocketPath,
     isDaemonAttached: true,
   });
-  const { edgePort } = rig.configuration;
+  const { edgePort } = harness.configuration;
   const socket = connect(edgePort, "127.0.0.1");
   let received = "";
   socket.on("data", (chunk: Buffer) => {
@@ -315,16 +333,16 @@ t.test("the cluster port demultiplexes libp2p and the API, and rejects the rest"
 
 t.test("without a daemon, libp2p and API connections are refused immediately", async (t) => {
   const libp2p = await startTcpServer(t, (socket) => socket.pipe(socket));
-  const rig = await startRig(t, "n1", { libp2p: { host: "127.0.0.1", port: libp2p } });
-  const { edgePort } = rig.configuration;
+  const harness = await startProxyHarness(t, "n1", { libp2p: { host: "127.0.0.1", port: libp2p } });
+  const { edgePort } = harness.configuration;
   t.equal(await exchangeRaw(edgePort, "\x13/multistream/1.0.0\n"), "");
   const http = { ALPNProtocols: ["http/1.1"] };
   t.match(await tlsExchange(edgePort, "GET / HTTP/1.1\r\n\r\n", http), /^HTTP\/1\.1 503 /);
 });
 
 t.test("unclassified connections are limited per source and in total", async (t) => {
-  const rig = await startRig(t, "n1");
-  const { edgePort } = rig.configuration;
+  const harness = await startProxyHarness(t, "n1");
+  const { edgePort } = harness.configuration;
   const from = (localAddress: string) => {
     const socket = connect({ port: edgePort, host: "127.0.0.1", localAddress });
     t.teardown(() => socket.destroy());
@@ -339,14 +357,14 @@ t.test("unclassified connections are limited per source and in total", async (t)
     );
   };
   for (let i = 0; i < 70; i += 1) from("127.0.0.2");
-  await until(() => rig.engine.stats().connections === 64, "the per-source limit is reached");
+  await until(() => harness.engine.stats().connections === 64, "the per-source limit is reached");
   t.ok(
     (await closedAfterMs("127.0.0.2")) < 1_000,
     "another from that source is closed immediately",
   );
   t.match(await exchangeRaw(edgePort, "GET / HTTP/1.1\r\n\r\n"), /400/, "others are served");
   for (let i = 0; i < 7 * 64; i += 1) from(`127.0.0.${3 + Math.floor(i / 64)}`);
-  await until(() => rig.engine.stats().connections === 512, "the total limit is reached");
+  await until(() => harness.engine.stats().connections === 512, "the total limit is reached");
   t.ok((await closedAfterMs("127.0.0.20")) < 1_000, "one more is closed at once");
 });
 
@@ -355,8 +373,8 @@ t.test("API connections are limited per source", async (t) => {
   const api = createUnixServer((socket) => socket.resume());
   t.teardown(() => api.close());
   await new Promise<void>((resolve) => api.listen(apiSocketPath, resolve));
-  const rig = await startRig(t, "n1", { apiSocketPath, isDaemonAttached: true });
-  const { edgePort: port } = rig.configuration;
+  const harness = await startProxyHarness(t, "n1", { apiSocketPath, isDaemonAttached: true });
+  const { edgePort: port } = harness.configuration;
   let closed = 0;
   for (let i = 0; i < 128; i += 1) {
     const socket = tlsConnect({ port, host: "127.0.0.1", rejectUnauthorized: false });
@@ -378,32 +396,32 @@ t.test("only recent libp2p connections count towards the limit", async (t) => {
     open.add(socket);
     socket.on("close", () => open.delete(socket));
   });
-  const rig = await startRig(t, "n1", {
+  const harness = await startProxyHarness(t, "n1", {
     libp2p: { host: "127.0.0.1", port: libp2p },
     isDaemonAttached: true,
   });
-  const { edgePort } = rig.configuration;
-  const knock = (localAddress: string) => {
+  const { edgePort } = harness.configuration;
+  const dial = (localAddress: string) => {
     const socket = connect({ port: edgePort, host: "127.0.0.1", localAddress });
     t.teardown(() => socket.destroy());
     socket.on("error", () => undefined);
     socket.on("connect", () => socket.write("\x13/multistream/1.0.0\n"));
   };
-  for (let i = 0; i < 60; i += 1) knock("127.0.0.2");
+  for (let i = 0; i < 60; i += 1) dial("127.0.0.2");
   await until(() => open.size === 48, "the per-source limit is reached");
-  knock("127.0.0.3");
+  dial("127.0.0.3");
   await until(() => open.size === 49, "another source is accepted");
-  const retry = setInterval(() => knock("127.0.0.2"), 100);
+  const retry = setInterval(() => dial("127.0.0.2"), 100);
   t.teardown(() => clearInterval(retry));
   await until(() => open.size > 60, "the first source is accepted once its connections have aged");
 });
 
 t.test("requests that wait on an unresponsive node fail over", async (t) => {
-  const near = await startRig(t, "n1");
-  const far = await startRig(t, "n2");
+  const near = await startProxyHarness(t, "n1");
+  const far = await startProxyHarness(t, "n2");
   const hanging = await startBackend(t, "hanging", () => undefined);
   const good = await startBackend(t, "good");
-  await far.route({ local: [lend("a", hanging.port)] });
+  await far.route({ local: [tunnelTarget("a", hanging.port)] });
   const port = await freePort();
   const { edgePort } = far.configuration;
   const gone = remote("a", "n2", edgePort);
@@ -413,8 +431,8 @@ t.test("requests that wait on an unresponsive node fail over", async (t) => {
     via: { kind: "local", address: "127.0.0.1", port: good.port },
   } as const;
   await near.route({ publishedPorts: [published(port, [gone])] });
-  const get = ask(port);
-  const post = ask(port, { method: "POST", body: "x" });
+  const get = sendRequest(port);
+  const post = sendRequest(port, { method: "POST", body: "x" });
   await until(() => hanging.seen.requests === 2, "both requests are waiting");
   const publishedPorts = [published(port, [here])];
   await near.route({ publishedPorts, silentNodes: [{ nodeId: nodeId("n2"), isLost: false }] });

@@ -11,14 +11,21 @@ import { planRoutes } from "../../../../src/proxy/index.ts";
 import { findUnsupportedPorts } from "../../../../src/proxy/older-proxy.ts";
 import { web } from "../../../compose/parse.ts";
 import { put, stateAfter } from "../../../model/state/states.ts";
-import { backend, freePort, local, published, startBackend, startRig } from "../../fixtures/rig.ts";
+import {
+  backend,
+  freePort,
+  local,
+  published,
+  startBackend,
+  startProxyHarness,
+} from "../../fixtures/rig.ts";
 
 /** Returns the response body or the error code. */
 async function get(address: string, port: number, host = "other.test"): Promise<string> {
   const socket = connect(port, address);
   socket.write(`GET / HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`);
   return await text(socket).then(
-    (answer) => answer.split("\r\n\r\n")[1],
+    (response) => response.split("\r\n\r\n")[1],
     ({ code }) => code,
   );
 }
@@ -27,33 +34,36 @@ const replica = async (name: string) => local(name, (await startBackend(t, name)
 const [a, b] = [await replica("a"), await replica("b")];
 
 t.test("a port that changes from all addresses to two is served only on those", async (t) => {
-  const rig = await startRig(t, "n1", { isEverywhere: true });
+  const harness = await startProxyHarness(t, "n1", { isEverywhere: true });
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [a])] });
+  await harness.route({ publishedPorts: [published(port, [a])] });
   t.equal(await get("127.0.0.3", port), "a");
   const ports = Object.entries({ "127.0.0.1": a, "127.0.0.2": b, "2001:db8::1": b });
-  await rig.route({
+  await harness.route({
     narrowPorts: ports.map(([address, to]) => ({ ...published(port, [to]), address })),
   });
   t.equal(await get("127.0.0.1", port), "a");
   t.equal(await get("127.0.0.2", port), "b");
   t.equal(await get("127.0.0.3", port), "ECONNREFUSED");
-  t.strictSame(rig.engine.problems, [], "another host's address is not a problem");
+  t.strictSame(harness.engine.problems, [], "another host's address is not a problem");
 });
 
 t.test("a service on the HTTP port gets the requests that match no ingress host", async (t) => {
-  const rig = await startRig(t, "n1", { isEverywhere: true });
-  const { httpPort: port } = rig.configuration;
+  const harness = await startProxyHarness(t, "n1", { isEverywhere: true });
+  const { httpPort: port } = harness.configuration;
   const hostRoutes = [{ host: "a.test", path: "/", backend: backend(a) }];
   for (const protocol of ["auto", "http", "tcp"] as const) {
-    await rig.route({ hostRoutes, publishedPorts: [published(port, [b], protocol)] });
+    await harness.route({ hostRoutes, publishedPorts: [published(port, [b], protocol)] });
     t.equal(await get("127.0.0.1", port, "a.test"), "a");
     t.equal(await get("127.0.0.1", port), "b");
   }
-  await rig.route({ hostRoutes, narrowPorts: [{ ...published(port, [b]), address: "127.0.0.2" }] });
+  await harness.route({
+    hostRoutes,
+    narrowPorts: [{ ...published(port, [b]), address: "127.0.0.2" }],
+  });
   t.equal(await get("127.0.0.2", port), "b");
   t.match(await get("127.0.0.1", port), "No route matches");
-  t.strictSame(rig.engine.problems, []);
+  t.strictSame(harness.engine.problems, []);
 });
 
 t.test(
@@ -68,9 +78,13 @@ t.test(
     });
     t.strictSame(routes.publishedPorts, []);
     t.strictSame(Object.keys(planPublishedRanges(ports)), ["openings"]);
-    const told = (revision: number) => findUnsupportedPorts({ revision, socketPath: "/s" }, routes);
-    t.match(told(3)[0]?.message, /127.0.0.1:53\/tcp is closed.*skein proxy --stop --socket \/s/);
-    t.strictSame(told(4), []);
+    const problemsAt = (revision: number) =>
+      findUnsupportedPorts({ revision, socketPath: "/s" }, routes);
+    t.match(
+      problemsAt(3)[0]?.message,
+      /127.0.0.1:53\/tcp is closed.*skein proxy --stop --socket \/s/,
+    );
+    t.strictSame(problemsAt(4), []);
   },
 );
 

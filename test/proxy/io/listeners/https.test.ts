@@ -10,13 +10,13 @@ import { clientHandshakesMax } from "../../../../src/proxy/io/limits.ts";
 import { matchWhole } from "../../../match-whole.ts";
 import { notLong } from "../../../tier.ts";
 import {
-  ask,
   authority,
   exchangeRaw,
   freePort,
   listen,
   local,
   published,
+  sendRequest,
   shortDirectory,
   startBackend,
   startTcpServer,
@@ -25,9 +25,9 @@ import {
 import {
   hostRoute,
   keys,
-  shakeHands,
-  startSecureRig,
-  trusting,
+  startTlsHarness,
+  tlsClientOptions,
+  tlsHandshake,
 } from "../../fixtures/secure-rig.ts";
 
 const replica = await startBackend(t, "a", ({ headers }, response) =>
@@ -36,7 +36,7 @@ const replica = await startBackend(t, "a", ({ headers }, response) =>
 const hostRoutes = ["a.test", "*.w.test", "bare.test"].map((host) =>
   hostRoute(host, local("a", replica.port)),
 );
-const page = "https 127.0.0.1";
+const expectedBody = "https 127.0.0.1";
 
 async function getOver(socket: TLSSocket): Promise<string | undefined> {
   socket.write("GET / HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\n\r\n");
@@ -45,14 +45,14 @@ async function getOver(socket: TLSSocket): Promise<string | undefined> {
 
 /** Returns the body or the error code. */
 const get = (port: number, options?: ConnectionOptions) =>
-  shakeHands(port, options).then(getOver, ({ code }) => code);
-const shows = (socket: TLSSocket, { chainPem }: { readonly chainPem: string }) =>
+  tlsHandshake(port, options).then(getOver, ({ code }) => code);
+const presents = (socket: TLSSocket, { chainPem }: { readonly chainPem: string }) =>
   socket.getPeerCertificate().fingerprint === new X509Certificate(chainPem).fingerprint;
 
 t.test("only routed names with a certificate are served, over TLS 1.2 and 1.3", async (t) => {
-  const { port } = await startSecureRig(t, hostRoutes);
-  t.equal(await get(port, { minVersion: "TLSv1.3" }), page);
-  t.equal(await get(port, { maxVersion: "TLSv1.2", servername: "X.w.test" }), page);
+  const { port } = await startTlsHarness(t, hostRoutes);
+  t.equal(await get(port, { minVersion: "TLSv1.3" }), expectedBody);
+  t.equal(await get(port, { maxVersion: "TLSv1.2", servername: "X.w.test" }), expectedBody);
   t.match(
     await get(port, { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-SHA" }),
     /HANDSHAKE_FAILURE/,
@@ -64,20 +64,20 @@ t.test("only routed names with a certificate are served, over TLS 1.2 and 1.3", 
 
 const hasIpv6 = networkInterfaces()["lo"]?.some(({ address }) => address === "::1");
 t.test("HTTPS is served over IPv6", { skip: !hasIpv6 && "no IPv6 here" }, async (t) => {
-  const { port } = await startSecureRig(t, hostRoutes, { isEverywhere: true });
+  const { port } = await startTlsHarness(t, hostRoutes, { isEverywhere: true });
   t.equal(await get(port, { host: "::1" }), "https ::1");
 });
 
 t.test("a TLS session resumes on another node with the same ticket keys", async (t) => {
-  const [one, other] = [await startSecureRig(t, hostRoutes), await startSecureRig(t, hostRoutes)];
+  const [one, other] = [await startTlsHarness(t, hostRoutes), await startTlsHarness(t, hostRoutes)];
   for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
-    const first = connectTls({ ...trusting, port: one.port, maxVersion });
+    const first = connectTls({ ...tlsClientOptions, port: one.port, maxVersion });
     const [[session]] = await Promise.all([once(first, "session"), getOver(first)]);
     for (const ticketKeys of [keys.ticketKeys, Buffer.alloc(48, 8)]) {
       other.engine.setKeys({ ...keys, ticketKeys });
-      const second = await shakeHands(other.port, { session, maxVersion });
+      const second = await tlsHandshake(other.port, { session, maxVersion });
       t.equal(second.isSessionReused(), ticketKeys === keys.ticketKeys, maxVersion);
-      t.equal(await getOver(second), page);
+      t.equal(await getOver(second), expectedBody);
     }
   }
 });
@@ -85,31 +85,34 @@ t.test("a TLS session resumes on another node with the same ticket keys", async 
 t.test(
   "a new certificate applies immediately, keeps open connections, and tolerates a bad one",
   async (t) => {
-    const { port, engine } = await startSecureRig(t, hostRoutes);
-    const open = await shakeHands(port);
+    const { port, engine } = await startTlsHarness(t, hostRoutes);
+    const open = await tlsHandshake(port);
     const renewed = await authority.issueFor("a.test");
     engine.setKeys({
       ...keys,
       certificates: [renewed, { ...renewed, names: ["bare.test"], keyPem: "none" }],
     });
     t.match(await get(port, { servername: "bare.test" }), /UNRECOGNIZED_NAME/);
-    t.ok(shows(await shakeHands(port), renewed));
-    t.equal(await getOver(open), page);
+    t.ok(presents(await tlsHandshake(port), renewed));
+    t.equal(await getOver(open), expectedBody);
   },
 );
 
 t.test("ACME challenge responses are served only for challenge requests", async (t) => {
-  const { port, engine, configuration } = await startSecureRig(t, hostRoutes);
-  const proof = { ...(await authority.issueFor("a.test")), name: "a.test" };
-  engine.setKeys({ ...keys, challenges: { http: [{ token: "t", answer: "t.k" }], alpn: [proof] } });
-  const issuer = await shakeHands(port, { ALPNProtocols: ["acme-tls/1"] });
-  t.ok(shows(issuer, proof));
+  const { port, engine, configuration } = await startTlsHarness(t, hostRoutes);
+  const challenge = { ...(await authority.issueFor("a.test")), name: "a.test" };
+  engine.setKeys({
+    ...keys,
+    challenges: { http: [{ token: "t", answer: "t.k" }], alpn: [challenge] },
+  });
+  const issuer = await tlsHandshake(port, { ALPNProtocols: ["acme-tls/1"] });
+  t.ok(presents(issuer, challenge));
   t.equal(issuer.alpnProtocol, "acme-tls/1");
-  t.notOk(shows(await shakeHands(port), proof));
-  const answer = async (token: string) =>
-    `${(await ask(configuration.httpPort, { host: "a.test", path: `/.well-known/acme-challenge/${token}` })).body}`;
-  t.equal(await answer("t"), "t.k");
-  t.equal(await answer("u"), "http 127.0.0.1", "unknown tokens go to the service");
+  t.notOk(presents(await tlsHandshake(port), challenge));
+  const fetchChallenge = async (token: string) =>
+    `${(await sendRequest(configuration.httpPort, { host: "a.test", path: `/.well-known/acme-challenge/${token}` })).body}`;
+  t.equal(await fetchChallenge("t"), "t.k");
+  t.equal(await fetchChallenge("u"), "http 127.0.0.1", "unknown tokens go to the service");
 });
 
 t.test("a service that publishes the HTTPS port gets all other names by passthrough", async (t) => {
@@ -122,7 +125,7 @@ t.test("a service that publishes the HTTPS port gets all other names by passthro
     const secure = new TLSSocket(socket, { cert, key, isServer: true });
     secure.once("data", () => secure.end("service"));
   });
-  const { port, route, engine } = await startSecureRig(t, []);
+  const { port, route, engine } = await startTlsHarness(t, []);
   for (const protocol of ["auto", "tcp"] as const) {
     const own = published(port, [local("s", service)], protocol);
     await route({ publishedPorts: [own] });
@@ -134,7 +137,7 @@ t.test("a service that publishes the HTTPS port gets all other names by passthro
       "service",
       "an open connection survives the change",
     );
-    t.equal(await get(port), page);
+    t.equal(await get(port), expectedBody);
     for (const servername of ["b.test", "unrouted.test", "bare.test"])
       t.equal(await get(port, { servername }), "service");
     await route({ hostRoutes, narrowPorts: [{ ...own, address: "127.0.0.1" }] });
@@ -144,10 +147,10 @@ t.test("a service that publishes the HTTPS port gets all other names by passthro
 });
 
 t.test("the HTTPS port stays unbound without TLS routes, or for a host mode task", async (t) => {
-  const { port, route, engine } = await startSecureRig(t, []);
+  const { port, route, engine } = await startTlsHarness(t, []);
   t.equal(await get(port), "ECONNREFUSED");
   await route({ hostRoutes });
-  t.equal(await get(port), page);
+  t.equal(await get(port), expectedBody);
   await route({ hostRoutes: hostRoutes.map((each) => ({ ...each, hasNoTls: true })) });
   t.equal(await get(port), "ECONNREFUSED");
   await route({ hostRoutes, httpsPortHolder: web });
@@ -160,31 +163,31 @@ t.test(
   async (t) => {
     const other = createServer();
     const httpsPort = await listen(other, "127.0.0.1", await freePort());
-    const unasked = { httpsPort, httpsLeftPath: join(shortDirectory(t), "left") };
-    const first = await startSecureRig(t, hostRoutes, unasked);
+    const defaultPort = { httpsPort, httpsLeftPath: join(shortDirectory(t), "left") };
+    const first = await startTlsHarness(t, hostRoutes, defaultPort);
     matchWhole(t, first.engine.problems, [{ message: /no longer tries to bind it.*--https-port/ }]);
     await once(other.close(), "close");
     await first.route({ hostRoutes });
-    await startSecureRig(t, hostRoutes, unasked);
+    await startTlsHarness(t, hostRoutes, defaultPort);
     t.equal(await get(httpsPort), "ECONNREFUSED", "neither this proxy nor the next binds it");
-    await startSecureRig(t, hostRoutes, { httpsPort });
-    t.equal(await get(httpsPort), page);
+    await startTlsHarness(t, hostRoutes, { httpsPort });
+    t.equal(await get(httpsPort), expectedBody);
   },
 );
 
 t.test("a client without SNI gets the certificate of a routed IP address", async (t) => {
-  const { port, engine } = await startSecureRig(t, [hostRoute("127.0.0.1")]);
+  const { port, engine } = await startTlsHarness(t, [hostRoute("127.0.0.1")]);
   const own = await authority.issueFor("127.0.0.1");
   engine.setKeys({ ...keys, certificates: [own] });
-  t.ok(shows(await shakeHands(port, { servername: "", rejectUnauthorized: false }), own));
+  t.ok(presents(await tlsHandshake(port, { servername: "", rejectUnauthorized: false }), own));
 });
 
 t.test("stalled handshakes are evicted for new ones", { skip: notLong ?? false }, async (t) => {
-  const { port, engine } = await startSecureRig(t, hostRoutes);
-  const heard = Promise.withResolvers<Buffer>();
-  const listener = await startTcpServer(t, (socket) => socket.once("data", heard.resolve));
-  const client = connectTls({ ...trusting, port: listener });
-  const hello = await heard.promise;
+  const { port, engine } = await startTlsHarness(t, hostRoutes);
+  const received = Promise.withResolvers<Buffer>();
+  const listener = await startTcpServer(t, (socket) => socket.once("data", received.resolve));
+  const client = connectTls({ ...tlsClientOptions, port: listener });
+  const hello = await received.promise;
   client.destroy();
   // Freeze the clock, so that no handshake times out.
   t.capture(performance, "now", () => 0);
@@ -193,6 +196,6 @@ t.test("stalled handshakes are evicted for new ones", { skip: notLong ?? false }
     socket.write(hello);
     await once(socket, "data");
   }
-  t.equal(await get(port), page);
+  t.equal(await get(port), expectedBody);
   t.ok(engine.stats().connections <= clientHandshakesMax);
 });

@@ -5,36 +5,36 @@ import { connectNode, createTlsIdentity } from "../../../../src/proxy/io/mesh/da
 import { connectTcp } from "../../../../src/proxy/io/sockets/connect-tcp.ts";
 import {
   configurations,
-  echoed,
-  endingOf,
-  startCarriers,
+  echo,
   startEcho,
+  startMeshPair,
+  untilEnded,
 } from "../../fixtures/carriers.ts";
 import { startTcpServer } from "../../fixtures/rig.ts";
 
-const word = "not for the wire";
+const message = "not for the wire";
 const tlsData = 0x17;
 
 /** Captures the network traffic for one message and its echo on a new link. */
-async function overheard(t: Test, protocols?: readonly string[]): Promise<Buffer[]> {
-  const { call, cable, dialer, node } = await startCarriers(t);
+async function captureTraffic(t: Test, protocols?: readonly string[]): Promise<Buffer[]> {
+  const { dial, network, dialer, node } = await startMeshPair(t);
   if (protocols !== undefined) {
     const address = { ...node, connect: () => connectTcp({ ...node, timeoutMs: 10_000 }) };
     const identity = createTlsIdentity(configurations.a.tls);
     dialer.dialMesh = () =>
       connectNode(address, identity, { protocols, negotiate: async (link) => link });
   }
-  const { client } = await call(await startEcho(t));
+  const { client } = await dial(await startEcho(t));
   const chunks: Buffer[] = [];
-  cable.tap = (chunk) => chunks.push(chunk);
-  t.equal(await echoed(client, word), word);
-  t.notOk(Buffer.concat(chunks).includes(word), "the message is encrypted");
+  network.tap = (chunk) => chunks.push(chunk);
+  t.equal(await echo(client, message), message);
+  t.notOk(Buffer.concat(chunks).includes(message), "the message is encrypted");
   return chunks;
 }
 
 t.test("service traffic stays in TLS, also when a 0.2 proxy offers its record layer", async (t) => {
   const offeredBy02 = ["skein-calls/2", "skein-calls/1"];
-  const chunks = [...(await overheard(t)), ...(await overheard(t, offeredBy02))];
+  const chunks = [...(await captureTraffic(t)), ...(await captureTraffic(t, offeredBy02))];
   t.strictSame(
     chunks.map(([kind]) => kind),
     Array(4).fill(tlsData),
@@ -42,16 +42,16 @@ t.test("service traffic stays in TLS, also when a 0.2 proxy offers its record la
 });
 
 t.test("nodes agree on a hybrid key exchange", async (t) => {
-  const { dialer, node } = await startCarriers(t);
+  const { dialer, node } = await startMeshPair(t);
   const link = await dialer.dialMesh(node);
   t.match(link.getEphemeralKeyInfo(), { name: "X25519MLKEM768" });
   link.destroy();
 });
 
 t.test("the ClientHello has only the hybrid key share", async (t) => {
-  const { cable, dialer, node } = await startCarriers(t);
+  const { network, dialer, node } = await startMeshPair(t);
   const chunks: Buffer[] = [];
-  cable.tap = (chunk) => chunks.push(chunk);
+  network.tap = (chunk) => chunks.push(chunk);
   (await dialer.dialMesh(node)).destroy();
   // RFC 8446 §4.2.8: extension 51 with one 1,216-byte key share of group 0x11ec.
   const keyShares = Buffer.from("0033" + "04c6" + "04c4" + "11ec" + "04c0", "hex");
@@ -59,23 +59,23 @@ t.test("the ClientHello has only the hybrid key share", async (t) => {
 });
 
 t.test("a resumed session uses fresh keys", async (t) => {
-  const { call, cable, links } = await startCarriers(t);
+  const { dial, network, links } = await startMeshPair(t);
   const port = await startEcho(t);
   const records = new Set<string>();
-  for (const turn of [0, 1]) {
-    const { client } = await call(port);
-    t.equal(links[turn]?.isSessionReused(), turn === 1);
-    cable.tap = (chunk) => records.add(chunk.toString("hex"));
-    await echoed(client, word);
-    cable.tap = undefined;
-    links[turn]?.destroy();
-    await endingOf(client);
+  for (const attempt of [0, 1]) {
+    const { client } = await dial(port);
+    t.equal(links[attempt]?.isSessionReused(), attempt === 1);
+    network.tap = (chunk) => records.add(chunk.toString("hex"));
+    await echo(client, message);
+    network.tap = undefined;
+    links[attempt]?.destroy();
+    await untilEnded(client);
   }
   t.equal(records.size, 4);
 });
 
 t.test("traffic with a peer that offers only skein-calls/1 stays in TLS", async (t) => {
-  const chunks = await overheard(t, ["skein-calls/1"]);
+  const chunks = await captureTraffic(t, ["skein-calls/1"]);
   t.strictSame(
     chunks.map(([kind]) => kind),
     [tlsData, tlsData],
@@ -85,21 +85,21 @@ t.test("traffic with a peer that offers only skein-calls/1 stays in TLS", async 
 t.test(
   "a corrupted record resets the link's connections, and the next opens a new link",
   async (t) => {
-    const { call, cable } = await startCarriers(t);
+    const { dial, network } = await startMeshPair(t);
     const port = await startEcho(t);
-    const { client } = await call(port);
-    cable.tap = (chunk) => chunk.writeUInt8(chunk.readUInt8(12) ^ 1, 12);
-    client.write(word);
-    t.equal(await endingOf(client), "ECONNRESET");
+    const { client } = await dial(port);
+    network.tap = (chunk) => chunk.writeUInt8(chunk.readUInt8(12) ^ 1, 12);
+    client.write(message);
+    t.equal(await untilEnded(client), "ECONNRESET");
     t.equal(client.bytesRead, 0);
-    cable.tap = undefined;
-    t.equal(await echoed((await call(port)).client, word), word);
-    t.equal(cable.connections, 2);
+    network.tap = undefined;
+    t.equal(await echo((await dial(port)).client, message), message);
+    t.equal(network.connections, 2);
   },
 );
 
 t.test("a link works if its dialler is suspected before the first ping", async (t) => {
-  const { b, call, cable } = await startCarriers(t);
+  const { b, dial, network } = await startMeshPair(t);
   const serve = b.serve.bind(b);
   b.serve = (socket, nodes) => {
     serve(socket, nodes);
@@ -108,25 +108,25 @@ t.test("a link works if its dialler is suspected before the first ping", async (
       removedNodes: [],
     });
   };
-  const { client, failure } = await call(await startEcho(t));
+  const { client, failure } = await dial(await startEcho(t));
   if (!t.equal(failure, undefined)) return;
-  await echoed(client, word);
+  await echo(client, message);
   b.sweep(performance.now() + lostLinkTimeoutMs);
-  t.equal(await echoed(client, word), word, "the suspicion is cleared");
-  t.equal(cable.connections, 1);
+  t.equal(await echo(client, message), message, "the suspicion is cleared");
+  t.equal(network.connections, 1);
 });
 
 t.test("a stopping proxy keeps a link on which only it is sending", async (t) => {
-  const { call, edge } = await startCarriers(t);
-  const served = t.capture(edge, "serve", edge.serve);
+  const { dial, clusterPort } = await startMeshPair(t);
+  const served = t.capture(clusterPort, "serve", clusterPort.serve);
   const dots = 30;
   const port = await startTcpServer(t, (socket) => {
-    const say = () => (socket.bytesWritten < dots ? socket.write(".") : socket.end());
-    const timer = setInterval(say, (2 * shutdownSilenceMs) / dots);
+    const sendDot = () => (socket.bytesWritten < dots ? socket.write(".") : socket.end());
+    const timer = setInterval(sendDot, (2 * shutdownSilenceMs) / dots);
     t.teardown(() => clearInterval(timer));
   });
-  const { client } = await call(port);
+  const { client } = await dial(port);
   (served()[0] as unknown as { returned: ServedConnection }).returned.drainForShutdown();
-  t.equal(await endingOf(client), "end");
+  t.equal(await untilEnded(client), "end");
   t.equal(client.bytesRead, dots);
 });

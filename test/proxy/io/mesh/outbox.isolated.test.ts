@@ -14,15 +14,15 @@ import { DeferredRead } from "../../../../src/proxy/io/sockets/waiting-read.ts";
 import { until } from "../../fixtures/rig.ts";
 
 const { data, end, opened, pong } = frameKinds;
-const nothing = new Uint8Array();
+const empty = new Uint8Array();
 
-function outboxOn(line: PassThrough): Outbox {
+function outboxOn(socket: PassThrough): Outbox {
   return new Outbox({
     get isWritable() {
-      return line.writable;
+      return socket.writable;
     },
-    write: (bytes, onSent) => line.write(bytes, onSent),
-    destroy: () => line.destroy(),
+    write: (bytes, onSent) => socket.write(bytes, onSent),
+    destroy: () => socket.destroy(),
   });
 }
 
@@ -41,15 +41,15 @@ function instantOutbox(t: Test, onWrite: (bytes: Uint8Array) => void): Outbox {
 t.test(
   "on a congested link, senders wait and control frames overtake data, but end frames do not",
   async (t) => {
-    const line = new PassThrough({ highWaterMark: 1 });
-    const outbox = outboxOn(line);
+    const socket = new PassThrough({ highWaterMark: 1 });
+    const outbox = outboxOn(socket);
     let [taken, wakes] = [0, 0];
     while (outbox.add(data, 1, new Uint8Array(payloadMaxBytes), () => wakes++)) taken++;
-    outbox.add(end, 1, nothing);
-    outbox.add(opened, 2, nothing);
+    outbox.add(end, 1, empty);
+    outbox.add(opened, 2, empty);
     const kinds: number[] = [];
     const reader = new MeshFrameReader(({ kind }) => kinds.push(kind) > 0);
-    line.on("data", (chunk) => reader.read(chunk));
+    socket.on("data", (chunk) => reader.read(chunk));
     await until(() => outbox.isEmpty, "all frames are sent");
     t.strictSame(kinds, [data, data, opened, ...Array(taken - 1).fill(data), end]);
     t.equal(wakes, 1);
@@ -73,13 +73,13 @@ t.test("short frames are batched per turn, and sent immediately on a quiet link"
   const writes: number[] = [];
   const write = (bytes: Uint8Array) => writes.push(bytes.length / headerBytes);
   const outbox = instantOutbox(t, write);
-  for (let i = 0; i < 5; i++) outbox.add(data, 1, nothing);
+  for (let i = 0; i < 5; i++) outbox.add(data, 1, empty);
   t.strictSame(writes, []);
   await endOfTurn();
   t.strictSame(writes, [5]);
   let atOnce = 0;
   for (let i = 0; i < 100; i++) {
-    outbox.add(data, 1, nothing);
+    outbox.add(data, 1, empty);
     if (outbox.isEmpty) atOnce++;
     await endOfTurn();
   }
@@ -92,33 +92,33 @@ t.test("a turn's link writes are flushed before its link reads are delivered", a
   const write = () => order.push("sent");
   const outbox = instantOutbox(t, write);
   const read = new DeferredRead(ioBatcher.lateReads, {
-    onDeferredRead: (lent) => order.push(`${lent}`),
+    onDeferredRead: (borrowed) => order.push(`${borrowed}`),
   });
   while (!read.defer(Buffer.from("came")));
-  outbox.add(data, 1, nothing);
+  outbox.add(data, 1, empty);
   await endOfTurn();
   t.strictSame(order, ["sent", "came"]);
 });
 
 t.test("no frame overtakes the open frame of its stream", async (t) => {
-  const line = new PassThrough({ highWaterMark: 1 });
-  const outbox = outboxOn(line);
+  const socket = new PassThrough({ highWaterMark: 1 });
+  const outbox = outboxOn(socket);
   for (let stream = 1; stream <= 1_000; stream++) {
     outbox.add(frameKinds.open, stream, new Uint8Array(1_000));
-    outbox.add(frameKinds.reset, stream, nothing);
+    outbox.add(frameKinds.reset, stream, empty);
   }
   const last = new Map<number, number>();
   const reader = new MeshFrameReader(({ kind, stream }) => last.set(stream, kind).size > 0);
-  line.on("data", (chunk) => reader.read(chunk));
+  socket.on("data", (chunk) => reader.read(chunk));
   await until(() => outbox.isEmpty, "all frames are sent");
   t.equal([...last.values()].filter((kind) => kind === frameKinds.reset).length, 1_000);
 });
 
 t.test("a peer that never reads is disconnected at the frame limit", async (t) => {
-  const line = new PassThrough({ highWaterMark: 1 });
-  const outbox = outboxOn(line);
-  for (let i = 0; i < linkBacklogFramesMax; i++) outbox.add(pong, 0, nothing);
-  t.notOk(line.destroyed);
-  outbox.add(pong, 0, nothing);
-  t.ok(line.destroyed);
+  const socket = new PassThrough({ highWaterMark: 1 });
+  const outbox = outboxOn(socket);
+  for (let i = 0; i < linkBacklogFramesMax; i++) outbox.add(pong, 0, empty);
+  t.notOk(socket.destroyed);
+  outbox.add(pong, 0, empty);
+  t.ok(socket.destroyed);
 });

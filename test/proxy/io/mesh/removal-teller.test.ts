@@ -7,38 +7,38 @@ t.test(
   "the notifier retries with backoff until confirmed, and sends again for a new removal",
   async (t) => {
     let nowMs = 0;
-    let isThere = false;
-    const told: string[] = [];
-    const teller = new RemovalNotifier({
+    let isReachable = false;
+    const sent: string[] = [];
+    const notifier = new RemovalNotifier({
       notify: async ({ nodeId }, removedNodes) => {
-        told.push(`${nodeId} at ${nowMs}: ${removedNodes.join()}`);
-        if (!isThere) throw new Error("no answer");
+        sent.push(`${nodeId} at ${nowMs}: ${removedNodes.join()}`);
+        if (!isReachable) throw new Error("no answer");
       },
       nowMs: () => nowMs,
     });
     const unattendedNodes = [{ nodeId: nodeId("n2"), host: "n2", port: 7946 }];
     const table = { ...emptyRouteTable, unattendedNodes, removedNodes: [nodeId("n3")] };
-    const passTo = async (ms: number) => {
+    const advanceTo = async (ms: number) => {
       for (; nowMs < ms; nowMs += 1_000) {
-        teller.retry();
+        notifier.retry();
         await new Promise((resolve) => setImmediate(resolve));
       }
     };
-    teller.apply(table);
-    await passTo(20_000);
-    isThere = true;
-    await passTo(100_000);
-    t.strictSame(told.splice(0), [
+    notifier.apply(table);
+    await advanceTo(20_000);
+    isReachable = true;
+    await advanceTo(100_000);
+    t.strictSame(sent.splice(0), [
       "n2 at 0: n3",
       "n2 at 5000: n3",
       "n2 at 15000: n3",
       "n2 at 35000: n3",
     ]);
-    teller.apply(table);
-    teller.apply({ ...table, removedNodes: [nodeId("n3"), nodeId("n4")] });
-    t.strictSame(told, ["n2 at 100000: n3,n4"]);
-    teller.apply(emptyRouteTable);
-    await passTo(200_000);
-    t.equal(told.length, 1, "a node whose daemon is back gets no notice");
+    notifier.apply(table);
+    notifier.apply({ ...table, removedNodes: [nodeId("n3"), nodeId("n4")] });
+    t.strictSame(sent, ["n2 at 100000: n3,n4"]);
+    notifier.apply(emptyRouteTable);
+    await advanceTo(200_000);
+    t.equal(sent.length, 1, "a node whose daemon is back gets no notice");
   },
 );

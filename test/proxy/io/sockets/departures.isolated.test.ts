@@ -5,31 +5,31 @@ import { DisconnectPacer } from "../../../../src/proxy/io/sockets/departures.ts"
 import { until } from "../../fixtures/rig.ts";
 
 t.test("a mass disconnect is handled in order, without delaying later single ones", async (t) => {
-  const departures = new DisconnectPacer();
-  const crowd = Array.from({ length: 200 }, (_, i) => i);
-  const admitted = () => crowd.filter(() => departures.admits()).length;
-  const gone: number[] = [];
-  t.equal(admitted(), disconnectsPerTurn);
-  for (const each of crowd) departures.defer(() => gone.push(each));
-  departures.onAccept();
-  t.strictSame(gone, [0], "each accept releases one disconnect");
+  const pacer = new DisconnectPacer();
+  const burst = Array.from({ length: 200 }, (_, i) => i);
+  const countAdmitted = () => burst.filter(() => pacer.admits()).length;
+  const handled: number[] = [];
+  t.equal(countAdmitted(), disconnectsPerTurn);
+  for (const each of burst) pacer.defer(() => handled.push(each));
+  pacer.onAccept();
+  t.strictSame(handled, [0], "each accept releases one disconnect");
   await nextTurn();
-  t.equal(admitted(), 1);
-  await until(() => gone.length === crowd.length, "all disconnects are handled");
-  t.strictSame(gone, crowd);
-  t.equal(admitted(), disconnectsPerTurn);
+  t.equal(countAdmitted(), 1);
+  await until(() => handled.length === burst.length, "all disconnects are handled");
+  t.strictSame(handled, burst);
+  t.equal(countAdmitted(), disconnectsPerTurn);
 });
 
 t.test("the pacer waits while disconnects are still arriving", async (t) => {
   const timers = t.capture(globalThis, "setInterval", () => 0);
-  const departures = new DisconnectPacer();
+  const pacer = new DisconnectPacer();
   const tick = () => timers.calls[0]?.args[0]();
-  let gone = 0;
+  let handled = 0;
   for (let i = 0; i < 100; i++) {
-    departures.defer(() => gone++);
+    pacer.defer(() => handled++);
     tick();
   }
-  t.equal(gone, 0);
+  t.equal(handled, 0);
   tick();
-  t.equal(gone, disconnectsPerMs);
+  t.equal(handled, disconnectsPerMs);
 });

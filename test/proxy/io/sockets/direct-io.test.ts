@@ -52,32 +52,32 @@ t.test("reads bypass the stream until an idle timeout is set", async (t) => {
   t.strictSame(byStream, [false, true]);
 });
 
-for (const [leave, told] of [
+for (const [disconnect, event] of [
   ["destroy", "end"],
   ["resetAndDestroy", "error"],
 ] as const) {
-  t.test(`in a mass disconnect, only a few sockets emit ${told} per turn`, async (t) => {
+  t.test(`in a mass disconnect, only a few sockets emit ${event} per turn`, async (t) => {
     const count = 20 * disconnectsPerTurn;
     const greeted: Socket[] = [];
-    let heard = 0;
+    let emitted = 0;
     const server = createServer((socket) => {
       allowDeferredEnd(socket);
-      socket.on("data", (word) => `${word}` === "hello" && greeted.push(socket));
-      socket.on(told, () => heard++);
+      socket.on("data", (data) => `${data}` === "hello" && greeted.push(socket));
+      socket.on(event, () => emitted++);
     });
     t.teardown(() => void server.close());
     const port = await listen(server);
     const clients = Array.from({ length: count }, () => connect(port, "127.0.0.1"));
     for (const client of clients) client.write("hello");
     await until(() => greeted.length === count, "all clients have sent data");
-    for (const client of clients) client[leave]();
-    let most = 0;
-    while (heard < count) {
-      const before = heard;
+    for (const client of clients) client[disconnect]();
+    let max = 0;
+    while (emitted < count) {
+      const before = emitted;
       await nextTurn();
-      most = Math.max(most, heard - before);
+      max = Math.max(max, emitted - before);
     }
-    t.ok(most <= 2 * disconnectsPerTurn, `at most ${most} in a turn`);
+    t.ok(max <= 2 * disconnectsPerTurn, `at most ${max} in a turn`);
     await until(() => greeted.every(({ closed }) => closed), "all are closed");
   });
 }

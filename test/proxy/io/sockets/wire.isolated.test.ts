@@ -20,38 +20,38 @@ async function listen(t: Test) {
   return async () => {
     const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
     const [[far]] = await Promise.all([once(server, "connection"), once(socket, "connect")]);
-    return { socket, wire: new BatchedSocket(socket), far: far as Socket };
+    return { socket, batched: new BatchedSocket(socket), far: far as Socket };
   };
 }
 
 /** Writes until a write is deferred, since a quiet batcher sends the first ones immediately. */
-function makeBusy(wire: BatchedSocket): void {
-  do wire.write(".");
-  while (wire.isFlushed);
+function makeBusy(batched: BatchedSocket): void {
+  do batched.write(".");
+  while (batched.isFlushed);
 }
 
 t.test("a deferred write is flushed at the end of the turn", async (t) => {
-  const { wire, far } = await (await listen(t))();
-  makeBusy(wire);
-  wire.write("last");
-  t.notOk(wire.isFlushed);
+  const { batched, far } = await (await listen(t))();
+  makeBusy(batched);
+  batched.write("last");
+  t.notOk(batched.isFlushed);
   await nextTurn();
-  t.ok(wire.isFlushed);
-  wire.end();
+  t.ok(batched.isFlushed);
+  batched.end();
   t.match(await text(far), /^\.+last$/);
 });
 
 for (const closing of ["end", "destroy"] as const) {
   t.test(`a deferred write keeps its order and survives ${closing}`, async (t) => {
-    const { wire, far } = await (await listen(t))();
+    const { batched, far } = await (await listen(t))();
     const long = "l".repeat(singleWriteMaxBytes + 1);
-    makeBusy(wire);
-    wire.write("a");
-    wire.write(Buffer.from("b"));
-    wire.writeBorrowed("c", Buffer.from("d"), "e");
-    wire.write(long);
-    wire.write("f");
-    wire[closing]();
+    makeBusy(batched);
+    batched.write("a");
+    batched.write(Buffer.from("b"));
+    batched.writeBorrowed("c", Buffer.from("d"), "e");
+    batched.write(long);
+    batched.write("f");
+    batched[closing]();
     t.equal((await text(far)).replace(/^\.+/, ""), `abcde${long}f`);
   });
 }
@@ -60,26 +60,26 @@ t.test("sockets get their own bytes when a turn's writes overflow the batch", as
   const open = await listen(t);
   const pairs = [];
   for (let i = 0; i < 20; i += 1) pairs.push(await open());
-  const ownOf = (place: number) => Buffer.alloc(singleWriteMaxBytes, 97 + place);
+  const payloadFor = (index: number) => Buffer.alloc(singleWriteMaxBytes, 97 + index);
   const busy = await open();
-  makeBusy(busy.wire);
-  for (const [place, { wire }] of pairs.entries()) {
-    const lent = ownOf(place);
-    wire.writeBorrowed("", lent, "");
-    lent.fill("?");
+  makeBusy(busy.batched);
+  for (const [index, { batched }] of pairs.entries()) {
+    const borrowed = payloadFor(index);
+    batched.writeBorrowed("", borrowed, "");
+    borrowed.fill("?");
   }
   await nextTurn();
   for (const { socket } of [...pairs, busy]) socket.end();
   busy.far.resume();
-  for (const [place, { far }] of pairs.entries()) t.equal(await text(far), `${ownOf(place)}`);
+  for (const [index, { far }] of pairs.entries()) t.equal(await text(far), `${payloadFor(index)}`);
 });
 
 t.test("a closed socket's deferred write does not reach a reused file descriptor", async (t) => {
-  const { wire, socket, far } = await (await listen(t))();
+  const { batched, socket, far } = await (await listen(t))();
   const directory = t.testdir();
   const number = (socket as unknown as { _handle: { fd: number } })._handle.fd;
-  makeBusy(wire);
-  wire.write("private");
+  makeBusy(batched);
+  batched.write("private");
   socket.destroy();
   const opened = [];
   while (opened.at(-1) !== number) opened.push(openSync(`${directory}/reused`, "a"));
@@ -92,19 +92,19 @@ t.test("a closed socket's deferred write does not reach a reused file descriptor
 t.test("deferred reads keep their bytes and order", async (t) => {
   const open = await listen(t);
   const [busy, client] = [await open(), await open()];
-  const { wire } = client;
+  const { batched } = client;
   const reads: string[] = [];
-  wire.read({ onData: (lent) => reads.push(`${lent}`) });
-  const lend = (word: string) => {
-    const lent = Buffer.from(word);
-    wire.onData(lent);
-    lent.fill("?");
+  batched.read({ onData: (borrowed) => reads.push(`${borrowed}`) });
+  const injectRead = (data: string) => {
+    const borrowed = Buffer.from(data);
+    batched.onData(borrowed);
+    borrowed.fill("?");
   };
-  makeBusy(busy.wire);
-  lend("one");
+  makeBusy(busy.batched);
+  injectRead("one");
   t.strictSame(reads, []);
-  lend("two");
-  lend("three");
+  injectRead("two");
+  injectRead("three");
   t.strictSame(reads, ["one", "two"]);
   await nextTurn();
   t.strictSame(reads, ["one", "two", "three"]);
@@ -116,12 +116,13 @@ t.test("a socket's second read in a turn does not corrupt another's deferred rea
   const pairs = [await open(), await open(), await open()] as const;
   const [busy, one, other] = pairs;
   const reads: string[] = [];
-  for (const { wire } of [one, other]) wire.read({ onData: (lent) => reads.push(`${lent}`) });
-  makeBusy(busy.wire);
-  one.wire.onData(Buffer.from("1"));
-  other.wire.onData(Buffer.from("other"));
-  one.wire.deliver();
-  one.wire.onData(Buffer.from("a longer one"));
+  for (const { batched } of [one, other])
+    batched.read({ onData: (borrowed) => reads.push(`${borrowed}`) });
+  makeBusy(busy.batched);
+  one.batched.onData(Buffer.from("1"));
+  other.batched.onData(Buffer.from("other"));
+  one.batched.deliver();
+  one.batched.onData(Buffer.from("a longer one"));
   await nextTurn();
   t.strictSame(reads, ["1", "other", "a longer one"]);
   for (const { socket, far } of pairs) for (const each of [socket, far]) each.destroy();
@@ -132,30 +133,30 @@ async function busyUpstream(t: Test) {
   const busy = await (await listen(t))();
   t.teardown(() => void [busy.socket.destroy(), busy.far.destroy()]);
   const socket = new Socket();
-  const nothing = () => undefined;
-  const owner = { beginUse: nothing, endUse: nothing, release: nothing, forget: nothing };
+  const noop = () => undefined;
+  const owner = { beginUse: noop, endUse: noop, release: noop, forget: noop };
   const connection = new UpstreamConnection(socket, owner);
-  return { socket, connection, beBusy: () => makeBusy(busy.wire) };
+  return { socket, connection, beBusy: () => makeBusy(busy.batched) };
 }
 
 for (const end of ["end", "close"]) {
   t.test(`a deferred response is delivered before the connection's ${end}`, async (t) => {
     const { socket, connection, beBusy } = await busyUpstream(t);
-    const heard: string[] = [];
+    const events: string[] = [];
     const exchange = {
       isSent: true,
       processResponseHead: () => "",
-      respondBorrowed: (_head: string, body: Buffer) => heard.push(`${body}`) > 0,
-      responseEnded: () => heard.push("ended"),
-      upstreamFailed: () => heard.push("failed"),
+      respondBorrowed: (_head: string, body: Buffer) => events.push(`${body}`) > 0,
+      responseEnded: () => events.push("ended"),
+      upstreamFailed: () => events.push("failed"),
     };
     socket.on("error", () => undefined);
     connection.begin(exchange as unknown as Exchange, "GET / HTTP/1.1\r\n\r\n");
     beBusy();
     socket.emit("data", Buffer.from("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi"));
-    t.strictSame(heard, []);
+    t.strictSame(events, []);
     socket.emit(end);
-    t.strictSame(heard, ["hi", "ended"]);
+    t.strictSame(events, ["hi", "ended"]);
   });
 }
 
@@ -167,18 +168,18 @@ t.test("unsolicited data on an idle upstream connection closes it immediately", 
 });
 
 t.test("writes queue behind a backlog, and are direct again once it drains", async (t) => {
-  const { wire, socket, far } = await (await listen(t))();
+  const { batched, socket, far } = await (await listen(t))();
   const long = Buffer.alloc(2 ** 25, "l");
-  t.equal(wire.writeBorrowed("", long, ""), false);
-  t.ok(wire.needsDrain);
+  t.equal(batched.writeBorrowed("", long, ""), false);
+  t.ok(batched.needsDrain);
   const before = socket.writableLength;
-  wire.write("a");
+  batched.write("a");
   t.equal(socket.writableLength, before + 1, "the write queues behind the backlog");
   const all = text(far);
   await once(socket, "drain");
   const streamed = socket.bytesWritten;
-  wire.write("b");
-  wire.end();
+  batched.write("b");
+  batched.end();
   t.equal(socket.bytesWritten, streamed, "the write bypasses the stream");
   t.equal((await all).slice(long.length - 1), "lab");
 });
@@ -191,12 +192,12 @@ t.test("a slow TLS client receives no other client's data", async (t) => {
   const socket = new TLSSocket(plain.far, { isServer: true, key, cert });
   const client = connectTls({ socket: plain.socket, servername: "a.test", ca: authority.pem });
   await once(socket, "secure");
-  const wire = new BatchedSocket(socket);
+  const batched = new BatchedSocket(socket);
   other.far.resume();
   let sent = 0;
   const send = async (ahead?: string) => {
-    makeBusy(other.wire);
-    wire.write("a".repeat(singleWriteMaxBytes));
+    makeBusy(other.batched);
+    batched.write("a".repeat(singleWriteMaxBytes));
     if (ahead !== undefined) socket.write(ahead);
     sent += singleWriteMaxBytes + (ahead?.length ?? 0);
     ioBatcher.writes.flush();
@@ -205,11 +206,11 @@ t.test("a slow TLS client receives no other client's data", async (t) => {
   };
   for (const ahead of ["a", ""]) {
     await send(ahead);
-    await until(() => wire.isFlushed, "the stream is flushed");
+    await until(() => batched.isFlushed, "the stream is flushed");
   }
-  while (!wire.needsDrain) await send();
-  wire.end();
-  other.wire.end();
+  while (!batched.needsDrain) await send();
+  batched.end();
+  other.batched.end();
   const received = await text(client);
   t.equal(received.length, sent);
   t.equal(received.search(/[^a]/), -1);

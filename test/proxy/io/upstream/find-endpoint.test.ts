@@ -5,23 +5,23 @@ import { tunnelTimeoutMs } from "../../../../src/proxy/io/limits.ts";
 import { findEndpoint } from "../../../../src/proxy/io/upstream/find-endpoint.ts";
 import { LocalUsage } from "../../../../src/proxy/io/upstream/local-usage.ts";
 import { UpstreamEndpoint } from "../../../../src/proxy/io/upstream/upstream-endpoint.ts";
-import { contextWith } from "../../fixtures/context.ts";
+import { createProxyContext } from "../../fixtures/context.ts";
 import { remote } from "../../fixtures/rig.ts";
 
 /** Every dial takes its full timeout. Only `good` accepts, and `old` has left the table. */
 async function search(...names: string[]) {
-  const asked: string[] = [];
+  const dialled: string[] = [];
   const usage = new LocalUsage();
-  const context = contextWith({ nowMs: () => asked.length * tunnelTimeoutMs, usage });
+  const context = createProxyContext({ nowMs: () => dialled.length * tunnelTimeoutMs, usage });
   context.dialer.dial = ({ taskId }) => {
-    asked.push(taskId);
+    dialled.push(taskId);
     return taskId === "good" ? Promise.resolve(new Socket()) : Promise.reject(new Error("late"));
   };
   const endpoints = names.map((name) => new UpstreamEndpoint(remote(name, "n2", 1), usage));
   endpoints.find(({ taskId }) => taskId === "old")?.retire();
   const balancer = new Balancer(endpoints, 0);
   const found = await findEndpoint({ balancer }, context, { tried: new Set() });
-  return { found: found?.endpoint.taskId, attempts: asked.length };
+  return { found: found?.endpoint.taskId, attempts: dialled.length };
 }
 
 t.test("findEndpoint reaches a working replica after slow failures", async (t) => {

@@ -3,37 +3,37 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { NodeLivenessMonitor, probeNode } from "../../../../src/proxy/io/upstream/node-vigil.ts";
 import {
-  ask,
   freePort,
-  lend,
   local,
   published,
   remote,
+  sendRequest,
   startBackend,
-  startRig,
+  startProxyHarness,
   startTcpServer,
+  tunnelTarget,
   until,
 } from "../../fixtures/rig.ts";
 
 /** Starts a monitor that watches one endpoint, with a manual timer. */
-function startVigil(t: Test) {
+function startMonitor(t: Test) {
   const timers = t.capture(globalThis, "setInterval", () => setTimeout(() => undefined));
   const stops = t.capture(globalThis, "clearInterval");
-  const machine = {
+  const node = {
     isOn: true,
     probes: 0,
     isInUse: true,
     isUnreachable: false,
     onNodeUnreachable: () => {
-      machine.isUnreachable = true;
+      node.isUnreachable = true;
     },
   };
-  const knock = async () => {
-    machine.probes += 1;
-    return machine.isOn;
+  const probe = async () => {
+    node.probes += 1;
+    return node.isOn;
   };
-  const vigil = new NodeLivenessMonitor({ timeoutMs: 1_000, probe: knock });
-  vigil.watch(machine);
+  const monitor = new NodeLivenessMonitor({ timeoutMs: 1_000, probe });
+  monitor.watch(node);
   const isStopped = () => stops.calls.length > 0;
   const tick = async (times: number) => {
     for (let i = 0; i < times && !isStopped(); i += 1) {
@@ -41,52 +41,52 @@ function startVigil(t: Test) {
       await nextTurn();
     }
   };
-  return { vigil, machine, tick, isStopped };
+  return { monitor, node, tick, isStopped };
 }
 
 t.test("a silent node becomes suspect, then unreachable", async (t) => {
-  const { vigil, machine, tick } = startVigil(t);
-  machine.isOn = false;
+  const { monitor, node, tick } = startMonitor(t);
+  node.isOn = false;
   await tick(1);
-  t.notOk(vigil.isSuspect);
+  t.notOk(monitor.isSuspect);
   await tick(3);
-  t.strictSame([vigil.isSuspect, machine.isUnreachable], [true, false]);
+  t.strictSame([monitor.isSuspect, node.isUnreachable], [true, false]);
   await tick(1);
-  t.strictSame([vigil.isSuspect, machine.isUnreachable], [true, true]);
-  vigil.recordActivity();
-  t.notOk(vigil.isSuspect);
+  t.strictSame([monitor.isSuspect, node.isUnreachable], [true, true]);
+  monitor.recordActivity();
+  t.notOk(monitor.isSuspect);
 });
 
 t.test(
   "a slow replica and a few lost probes are tolerated, and probing stops eventually",
   async (t) => {
-    const { machine, tick, isStopped } = startVigil(t);
-    machine.isOn = false;
+    const { node, tick, isStopped } = startMonitor(t);
+    node.isOn = false;
     await tick(3);
-    machine.isOn = true;
+    node.isOn = true;
     await tick(50);
-    t.strictSame([machine.isUnreachable, isStopped()], [false, true]);
+    t.strictSame([node.isUnreachable, isStopped()], [false, true]);
   },
 );
 
 t.test("a suspended monitor does not mark an upgrading node unreachable", async (t) => {
-  const { vigil, machine, tick } = startVigil(t);
-  machine.isOn = false;
-  vigil.isSuspended = true;
+  const { monitor, node, tick } = startMonitor(t);
+  node.isOn = false;
+  monitor.isSuspended = true;
   await tick(20);
-  t.strictSame([vigil.isSuspect, machine.isUnreachable], [false, false]);
-  vigil.isSuspended = false;
+  t.strictSame([monitor.isSuspect, node.isUnreachable], [false, false]);
+  monitor.isSuspended = false;
   await tick(5);
-  t.ok(machine.isUnreachable);
+  t.ok(node.isUnreachable);
 });
 
 t.test("no probe is sent while responses arrive or nothing is waiting", async (t) => {
-  const { vigil, machine, tick, isStopped } = startVigil(t);
-  vigil.recordActivity();
+  const { monitor, node, tick, isStopped } = startMonitor(t);
+  monitor.recordActivity();
   await tick(1);
-  machine.isInUse = false;
+  node.isInUse = false;
   await tick(1);
-  t.strictSame([machine.probes, isStopped()], [0, true]);
+  t.strictSame([node.probes, isStopped()], [0, true]);
 });
 
 t.test("probeNode succeeds whether the node accepts or refuses", async (t) => {
@@ -100,29 +100,38 @@ t.test("probeNode fails on timeout", async (t) => {
 });
 
 t.test("the route table's isUpgrading suspends the monitor", async (t) => {
-  const asked = t.capture(NodeLivenessMonitor.prototype, "asked");
-  const [n1, n2] = [await startRig(t, "n1", { machinePatienceMs: 1_000 }), await startRig(t, "n2")];
+  const watch = t.capture(NodeLivenessMonitor.prototype, "asked");
+  const [n1, n2] = [
+    await startProxyHarness(t, "n1", { machinePatienceMs: 1_000 }),
+    await startProxyHarness(t, "n2"),
+  ];
   const [port, far] = [await freePort(), remote("a", "n2", n2.configuration.edgePort)];
-  await n2.route({ local: [lend("a", (await startBackend(t, "a")).port)] });
+  await n2.route({ local: [tunnelTarget("a", (await startBackend(t, "a")).port)] });
   for (const isUpgrading of [true, false]) {
     const endpoint = { ...far, via: { ...far.via, isUpgrading } };
     await n1.route({ publishedPorts: [published(port, [endpoint], "http")] });
-    await ask(port);
-    t.match(asked.calls.at(-1)?.args[0], { vigil: { isExcused: isUpgrading } });
+    await sendRequest(port);
+    t.match(watch.calls.at(-1)?.args[0], { monitor: { isExcused: isUpgrading } });
   }
 });
 
 t.test("when a node becomes unreachable, a GET is retried and a POST fails", async (t) => {
-  const asked = t.capture(NodeLivenessMonitor.prototype, "asked");
-  const [n1, n2] = [await startRig(t, "n1", { machinePatienceMs: 1_000 }), await startRig(t, "n2")];
-  const [mute, sound] = [await startBackend(t, "", () => undefined), await startBackend(t, "b")];
+  const watch = t.capture(NodeLivenessMonitor.prototype, "asked");
+  const [n1, n2] = [
+    await startProxyHarness(t, "n1", { machinePatienceMs: 1_000 }),
+    await startProxyHarness(t, "n2"),
+  ];
+  const [hanging, healthy] = [
+    await startBackend(t, "", () => undefined),
+    await startBackend(t, "b"),
+  ];
   const [port, far] = [await freePort(), remote("a", "n2", n2.configuration.edgePort)];
-  await n2.route({ local: [lend("a", mute.port)] });
+  await n2.route({ local: [tunnelTarget("a", hanging.port)] });
   await n1.route({ publishedPorts: [published(port, [far], "http")] });
-  const [read, written] = [ask(port), ask(port, { method: "POST", body: "x" })];
-  await until(() => mute.seen.requests === 2, "both requests have arrived");
-  await n1.route({ publishedPorts: [published(port, [far, local("b", sound.port)], "http")] });
-  asked.calls[0]?.args[0].onNodeUnreachable();
+  const [read, written] = [sendRequest(port), sendRequest(port, { method: "POST", body: "x" })];
+  await until(() => hanging.seen.requests === 2, "both requests have arrived");
+  await n1.route({ publishedPorts: [published(port, [far, local("b", healthy.port)], "http")] });
+  watch.calls[0]?.args[0].onNodeUnreachable();
   t.equal(`${(await read).body}`, "b");
   t.match(`${(await written).body}`, /^502.*stopped responding/s);
 });

@@ -3,17 +3,17 @@ import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../../../src/lib/index.ts";
 import { encodePreamble } from "../../../../src/proxy/preamble.ts";
 import {
-  ask,
   authority,
   freePort,
-  lend,
   listen,
   local,
   published,
   remote,
+  sendRequest,
   startBackend,
-  startRig,
+  startProxyHarness,
   tlsExchange,
+  tunnelTarget,
   until,
   web,
 } from "../../fixtures/rig.ts";
@@ -21,7 +21,11 @@ import {
 const member = { ALPNProtocols: ["skein-data/2"], ...(await authority.issue(nodeId("n2"))) };
 
 t.test("a proxy with a stale table reaches the current replicas", async (t) => {
-  const [n1, n2, n3] = [await startRig(t, "n1"), await startRig(t, "n2"), await startRig(t, "n3")];
+  const [n1, n2, n3] = [
+    await startProxyHarness(t, "n1"),
+    await startProxyHarness(t, "n2"),
+    await startProxyHarness(t, "n3"),
+  ];
   const replica = await startBackend(t, "new");
   const port = await freePort();
   const [edge1, edge3] = [n1.configuration.edgePort, n3.configuration.edgePort];
@@ -30,12 +34,12 @@ t.test("a proxy with a stale table reaches the current replicas", async (t) => {
   // After the update there is one replica, which two nodes know about.
   await n1.route({
     publishedPorts: [published(await freePort(), [local("new", replica.port)])],
-    local: [lend("new", replica.port)],
+    local: [tunnelTarget("new", replica.port)],
   });
   await n3.route({ publishedPorts: [published(await freePort(), [remote("new", "n1", edge1)])] });
   for (let i = 0; i < 6; i += 1) {
-    const answer = await ask(port, { method: "POST", body: "x" });
-    t.equal(answer.body.toString(), "new");
+    const response = await sendRequest(port, { method: "POST", body: "x" });
+    t.equal(response.body.toString(), "new");
   }
   t.equal(n2.engine.stats().retries, 0, "each remote node finds a fallback");
   t.ok(n1.engine.inUse(taskId("new")) > 0, "the fallback counts as in use");
@@ -44,45 +48,45 @@ t.test("a proxy with a stale table reaches the current replicas", async (t) => {
 });
 
 t.test("a tunnel to an ended task gets no fallback", async (t) => {
-  const [n1, n3] = [await startRig(t, "n1"), await startRig(t, "n3")];
+  const [n1, n3] = [await startProxyHarness(t, "n1"), await startProxyHarness(t, "n3")];
   const replica = await startBackend(t, "new");
   const edgePort = n1.configuration.edgePort;
-  const wanted = { taskId: taskId("old"), target: 80, service: web };
-  const askFor = (preamble: Parameters<typeof encodePreamble>[0]) =>
+  const requested = { taskId: taskId("old"), target: 80, service: web };
+  const openTunnel = (preamble: Parameters<typeof encodePreamble>[0]) =>
     tlsExchange(edgePort, encodePreamble(preamble), member);
 
   const isElsewhere = [remote("new", "n3", n3.configuration.edgePort)];
   const isBack = [remote("new", "n1", edgePort)];
   await n1.route({ publishedPorts: [published(await freePort(), isElsewhere)] });
   await n3.route({ publishedPorts: [published(await freePort(), isBack)] });
-  t.equal(await askFor(wanted), "\x01", "if two nodes each route to the other");
+  t.equal(await openTunnel(requested), "\x01", "if two nodes each route to the other");
 
-  await n1.route({ local: [lend("new", replica.port)] });
-  t.equal(await askFor(wanted), "\x01", "if the service is not published");
+  await n1.route({ local: [tunnelTarget("new", replica.port)] });
+  t.equal(await openTunnel(requested), "\x01", "if the service is not published");
 
   const publishedPorts = [published(await freePort(), [local("new", replica.port)])];
-  await n1.route({ publishedPorts, local: [lend("new", replica.port)] });
+  await n1.route({ publishedPorts, local: [tunnelTarget("new", replica.port)] });
   t.equal(
-    await askFor({ ...wanted, service: undefined }),
+    await openTunnel({ ...requested, service: undefined }),
     "\x01",
     "if the preamble has no service",
   );
-  t.equal(await askFor({ ...wanted, target: 81 }), "\x01", "for another port");
+  t.equal(await openTunnel({ ...requested, target: 81 }), "\x01", "for another port");
   const other = serviceKey("shop", "other");
-  t.equal(await askFor({ ...wanted, service: other }), "\x01", "from another service");
+  t.equal(await openTunnel({ ...requested, service: other }), "\x01", "from another service");
   t.equal(replica.seen.connections, 0);
 });
 
 t.test("a failing replica that is still routed gets no fallback", async (t) => {
-  const rig = await startRig(t, "n1");
+  const harness = await startProxyHarness(t, "n1");
   const [good, closed] = [await startBackend(t, "good"), await freePort()];
   const endpoints = [local("a", closed), local("b", good.port)];
-  await rig.route({
+  await harness.route({
     publishedPorts: [published(await freePort(), endpoints)],
-    local: [lend("a", closed), lend("b", good.port)],
+    local: [tunnelTarget("a", closed), tunnelTarget("b", good.port)],
   });
   const preamble = encodePreamble({ taskId: taskId("a"), target: 80, service: web });
-  t.equal(await tlsExchange(rig.configuration.edgePort, preamble, member), "\x02");
+  t.equal(await tlsExchange(harness.configuration.edgePort, preamble, member), "\x02");
 });
 
 t.test("a peer with the older data protocol gets a preamble without a service", async (t) => {
@@ -99,10 +103,10 @@ t.test("a peer with the older data protocol gets a preamble without a service", 
   });
   t.teardown(() => earlier.close());
   const edgePort = await listen(earlier);
-  const rig = await startRig(t, "n2");
+  const harness = await startProxyHarness(t, "n2");
   const port = await freePort();
-  await rig.route({ publishedPorts: [published(port, [remote("a", "n1", edgePort)])] });
-  t.equal((await ask(port)).status, 204);
+  await harness.route({ publishedPorts: [published(port, [remote("a", "n1", edgePort)])] });
+  t.equal((await sendRequest(port)).status, 204);
   const { buffer } = encodePreamble({ taskId: taskId("a"), target: 80 });
   t.strictSame(preambles, [Buffer.from(buffer).toString("latin1")]);
 });
