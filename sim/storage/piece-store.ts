@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { Bytes } from "../../src/lib/piece.ts";
+import type { Bytes } from "../../src/lib/blob-ref.ts";
 import { ContentError } from "../../src/transport/blobs/errors.ts";
 import type { BlobStore } from "../../src/transport/blobs/piece-store.ts";
 

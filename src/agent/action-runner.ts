@@ -11,7 +11,7 @@ import {
   type TaskId,
   withTimeout,
 } from "../lib/index.ts";
-import { Semaphore } from "../lib/slots.ts";
+import { Semaphore } from "../lib/semaphore.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";

@@ -11,7 +11,7 @@ import {
   type ReadableCell,
   withTimeout,
 } from "../lib/index.ts";
-import { Semaphore } from "../lib/slots.ts";
+import { Semaphore } from "../lib/semaphore.ts";
 import {
   type ClusterState,
   type ImagePrefetch,

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from "commander";
+import { escapeControls } from "../lib/escape-controls.ts";
 import { messageOf } from "../lib/index.ts";
-import { escapeControls } from "../lib/visible.ts";
 import {
   addOptions,
   addProjectName,

@@ -5,7 +5,7 @@ import { execProgram } from "../features/upgrade/io/launch.ts";
 import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programPath } from "../features/upgrade/io/package.ts";
 import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
-import { returnFreedMemory } from "../lib/io/freed-memory.ts";
+import { returnFreedMemory } from "../lib/io/malloc-trim.ts";
 import { ignoreReloadSignals } from "../lib/io/signals.ts";
 import { systemClock } from "../lib/io/system.ts";
 import type { DaemonOptions } from "../node/context.ts";

@@ -22,7 +22,6 @@ export {
 } from "./cell.ts";
 export { type Clock, elapsedMs, isFarAhead, maxClockSkewMs, type SleepOptions } from "./clock.ts";
 export { type Controller, startController } from "./controller.ts";
-export { pluralize } from "./counted.ts";
 export { assert, assertNever, CodedError, codeOf, messageOf } from "./errors.ts";
 export {
   type NodeId,
@@ -34,6 +33,7 @@ export {
   taskId,
 } from "./ids.ts";
 export { type Logger, type LogLevel, logLevels, silentLogger } from "./logger.ts";
+export { pluralize } from "./pluralize.ts";
 export { type Random, randomBelow, randomName, seededRandom } from "./random.ts";
-export { shellQuote, shellQuoteIfNeeded } from "./shell-word.ts";
+export { shellQuote, shellQuoteIfNeeded } from "./shell-quote.ts";
 export { Wakeup } from "./wakeup.ts";

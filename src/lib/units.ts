@@ -1,5 +1,5 @@
 /** Parsing and formatting of durations, sizes and CPU amounts. */
-import { pluralize } from "./counted.ts";
+import { pluralize } from "./pluralize.ts";
 
 const unitMs = {
   ns: 1e-6,

@@ -2,10 +2,10 @@
 
 import pino, { type DestinationStream } from "pino";
 import { z } from "zod";
+import { escapeControls } from "../lib/escape-controls.ts";
 import type { Logger, LogLevel } from "../lib/index.ts";
 import { logDestination } from "../lib/io/log-destination.ts";
 import { LogLevelSwitch } from "../lib/io/log-level.ts";
-import { escapeControls } from "../lib/visible.ts";
 
 const lineSchema = z.looseObject({ time: z.number(), level: z.number(), msg: z.string() });
 

@@ -7,7 +7,7 @@ import { ProcSocketScanner } from "../agent/io/socket-look.ts";
 import { readInboundConnections } from "../agent/io/socket-tables.ts";
 import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
-import { kernelCounters } from "../lib/stats/io/control-groups.ts";
+import { kernelCounters } from "../lib/stats/io/kernel-counters.ts";
 import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
 import type { StartGate } from "../proxy/controller/start-gate.ts";
 import type { LocalContext, NodeContext } from "./context.ts";

@@ -6,7 +6,7 @@
 import type { z } from "zod";
 import { type Abortable, deadline } from "../lib/async.ts";
 import { type Clock, messageOf, type NodeId } from "../lib/index.ts";
-import { Semaphore } from "../lib/slots.ts";
+import { Semaphore } from "../lib/semaphore.ts";
 import { NetworkError } from "./errors.ts";
 import { PeerCodec } from "./peer-codec.ts";
 import type { PeerNetwork } from "./peer-network.ts";

@@ -1,7 +1,7 @@
 // Fits container requests to the host: caps CPU limits and assigns generic resources such as GPUs.
 
 import { CodedError } from "../../lib/index.ts";
-import { Semaphore } from "../../lib/slots.ts";
+import { Semaphore } from "../../lib/semaphore.ts";
 import { clampCpuLimit, type NodeDevices } from "../../model/spec/index.ts";
 import {
   type Container,

@@ -1,7 +1,7 @@
 // Typed client for the HTTP API, independent of the transport.
 
+import type { BlobRef, Bytes } from "../../lib/blob-ref.ts";
 import type { Abortable } from "../../lib/index.ts";
-import type { BlobRef, Bytes } from "../../lib/piece.ts";
 import type { ExecStream } from "../contract/console/link.ts";
 import { blobsPath, maxRequestBytes } from "../contract/http.ts";
 import { ApiError, isProblem, parseProblem, problemStatus } from "../contract/problem.ts";

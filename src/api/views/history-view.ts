@@ -1,4 +1,4 @@
-import { formatIsoTime } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { formatFieldChange } from "../../model/reasons/field-change.ts";
 import { compareSpecs, type SpecDiffOptions } from "../../model/spec/index.ts";
 import type { Service } from "../../model/state/index.ts";

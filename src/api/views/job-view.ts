@@ -1,4 +1,4 @@
-import { formatIsoTime } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";

@@ -1,7 +1,7 @@
 // Builds the API views of nodes from the desired and observed state.
 
+import { formatIsoTime } from "../../lib/format-time.ts";
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
-import { formatIsoTime } from "../../lib/time-text.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { reservationOf } from "../../model/spec/index.ts";
 import {

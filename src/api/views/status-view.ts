@@ -1,7 +1,7 @@
 // Builds the cluster status that `skein status` shows.
 
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { type NodeId, type ServiceKey, serviceKey } from "../../lib/index.ts";
-import { formatIsoTime } from "../../lib/time-text.ts";
 import { type Audience, redactWarning } from "../../model/reasons/redact.ts";
 import type { WarningFields } from "../../model/reasons/warning.ts";
 import {

@@ -1,4 +1,4 @@
-import { formatIsoTime } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import type { Token } from "../../model/state/index.ts";
 import type { TokenView } from "../contract/cluster/tokens.ts";
 

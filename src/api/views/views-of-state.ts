@@ -1,7 +1,7 @@
 // Builds the API views of services and tasks from the desired and observed state.
 
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
-import { formatIsoTime } from "../../lib/time-text.ts";
 import { reportedFailure } from "../../model/reasons/failure.ts";
 import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";

@@ -3,8 +3,8 @@
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import { uploadMissingBlobs } from "../../features/file-sync/io/deploy/upload.ts";
+import type { BlobRef } from "../../lib/blob-ref.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
-import type { BlobRef } from "../../lib/piece.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";

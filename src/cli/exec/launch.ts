@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ExecEndFrame } from "../../api/contract/console/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
+import { escapeControls } from "../../lib/escape-controls.ts";
 import { codeOf, messageOf, taskId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { escapeControls } from "../../lib/visible.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";

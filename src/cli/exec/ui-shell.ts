@@ -1,6 +1,6 @@
 import type { ApiClient } from "../../api/client/client.ts";
+import { escapeControls } from "../../lib/escape-controls.ts";
 import { taskId } from "../../lib/index.ts";
-import { escapeControls } from "../../lib/visible.ts";
 import type { ShellTarget } from "../../ui/tui/index.ts";
 import type { Tty } from "../../ui/tui/io/tty.ts";
 import { makeRaw, runExecSession } from "./console.ts";

@@ -1,8 +1,8 @@
 // Declares `skein completion` and the hidden `__complete` that its scripts call.
 
 import { Argument, type Command } from "commander";
+import { escapeControls } from "../../lib/escape-controls.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { escapeControls } from "../../lib/visible.ts";
 import { makeSession } from "../project/process-session.ts";
 
 /** Short, because the shell blocks while it waits for candidates. */

@@ -1,9 +1,9 @@
 // Adds "Did you mean" suggestions to not-found errors.
 
 import type { Command } from "commander";
+import { editDistance, findClosestMatch } from "../../lib/did-you-mean.ts";
 import { messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { editDistance, findClosestMatch } from "../../lib/nearest.ts";
 import { suggestDeployedName } from "../project/other-name.ts";
 import type { GlobalOptions } from "../project/process-session.ts";
 import { CliError } from "../session/cli-error.ts";

@@ -1,4 +1,4 @@
-import { findClosestMatch } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import { containersOf, type Manifest, type ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 

@@ -11,7 +11,7 @@ import {
   parseManifest,
   readManifestOutline,
 } from "../../compose/parse-manifest.ts";
-import { findClosestMatch } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import type { Manifest, ManifestProblem } from "../../model/spec/index.ts";
 import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";

@@ -1,7 +1,7 @@
 // Creates a command's `Session` from the global flags and this process's environment and stdio.
 
 import { isatty } from "node:tty";
-import { escapeControls, escapeControlsExceptColours } from "../../lib/visible.ts";
+import { escapeControls, escapeControlsExceptColours } from "../../lib/escape-controls.ts";
 import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { NamedContext } from "../session/contexts/chosen-context.ts";

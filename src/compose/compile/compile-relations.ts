@@ -1,7 +1,7 @@
 // Compiles the keys that refer to other services: `depends_on`, `network_mode`, `x-pod` and
 // `volumes_from`.
 
-import { didYouMean } from "../../lib/nearest.ts";
+import { didYouMean } from "../../lib/did-you-mean.ts";
 import type { DependencySpec, Position, TaskTemplate } from "../../model/spec/service-spec.ts";
 import type { PositionedText, Section } from "../load/section.ts";
 import { dependencyConditions } from "../schema/service-keys.ts";

@@ -1,6 +1,6 @@
 // Checks manifest keys against the key schema, and suggests corrections.
 
-import { didYouMean, editDistance } from "../../lib/nearest.ts";
+import { didYouMean, editDistance } from "../../lib/did-you-mean.ts";
 import type { KeySchema, SectionName, ValueType } from "../schema/key-rule.ts";
 import { keyTable } from "../schema/key-table.ts";
 import { excerpt, type MapEntry, type Tree } from "../schema/tree.ts";

@@ -1,6 +1,6 @@
 // Resolves the `extends` key of services.
 
-import { didYouMean } from "../../lib/nearest.ts";
+import { didYouMean } from "../../lib/did-you-mean.ts";
 import type { Position } from "../../model/spec/service-spec.ts";
 import { excerpt, type MapEntry, type MapTree, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { type Container, containerLabels, type LogLine } from "../../agent/runtime/index.ts";
 import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import {
   backoffMs,
   codeOf,
@@ -11,7 +12,6 @@ import {
   type TaskId,
   taskId,
 } from "../../lib/index.ts";
-import { formatIsoTime } from "../../lib/time-text.ts";
 import {
   type ClusterState,
   nodeName,

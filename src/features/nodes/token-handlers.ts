@@ -6,7 +6,7 @@ import { commit } from "../../api/server/commit.ts";
 import type { CallerContext, Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { tokenView } from "../../api/views/token-view.ts";
-import { formatIsoTime } from "../../lib/time-text.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { compareText, parseAuthorToken } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { TokenSpec } from "../../node/pki/issue-token.ts";

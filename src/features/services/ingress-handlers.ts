@@ -10,7 +10,7 @@ import { formatBalancing } from "../../api/views/balancing-text.ts";
 import { withSecretsHidden } from "../../api/views/hidden-values.ts";
 import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/views/ingress-urls.ts";
 import type { ClusterFacts } from "../../api/views/views-of-state.ts";
-import { findClosestMatch } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import { mask } from "../../model/reasons/mask.ts";
 import { isHttpPort, renderRouteKeys } from "../../model/spec/index.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";

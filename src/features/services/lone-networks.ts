@@ -1,4 +1,4 @@
-import { findClosestMatch } from "../../lib/nearest.ts";
+import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { describeServices } from "../../proxy/discovery/index.ts";

@@ -1,6 +1,7 @@
 // Streams a snapshot and then row changes to each subscriber of the watch API.
 
 import type { EventView, WatchDocument } from "../../api/contract/index.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import {
   type Abortable,
   type Clock,
@@ -10,7 +11,6 @@ import {
   startController,
   Wakeup,
 } from "../../lib/index.ts";
-import { formatIsoTime } from "../../lib/time-text.ts";
 import { compareText } from "../../model/state/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 import { groupVisibleChanges } from "./documents.ts";

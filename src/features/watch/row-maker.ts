@@ -9,8 +9,8 @@ import type {
 import { nodeViews } from "../../api/views/node-views-of-state.ts";
 import { quorumView } from "../../api/views/status-view.ts";
 import { type ClusterFacts, serviceView, taskView } from "../../api/views/views-of-state.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import type { ServiceKey } from "../../lib/index.ts";
-import { formatIsoTime } from "../../lib/time-text.ts";
 import { nodeName, rollbackTargets, type Service } from "../../model/state/index.ts";
 import type { AlertEvaluation, Alert as Concern, TaskObservation } from "../alerts/index.ts";
 import type { TableContents } from "./tables.ts";

@@ -1,7 +1,7 @@
 // Stores the last hour of a node's metrics in a bounded amount of memory.
 
 import type { ServiceKey } from "../index.ts";
-import { type Traffic, trafficWidth } from "./tally.ts";
+import { type Traffic, trafficWidth } from "./request-histogram.ts";
 import { sumTraffic } from "./traffic.ts";
 import { sumUsage, type Usage, usageWidth } from "./usage.ts";
 

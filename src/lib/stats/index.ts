@@ -2,7 +2,7 @@
  * Metrics primitives: resource usage, OOM kills, CPU throttling, request histograms and one hour of
  * history. `io/` reads cgroups and /proc.
  */
-export type { Cgroup, KernelCounters } from "./control-group.ts";
+export type { Cgroup, KernelCounters } from "./cgroup.ts";
 export {
   type Entry,
   historySteps,
@@ -13,16 +13,16 @@ export {
   type SeriesKey,
   stepMs,
 } from "./history.ts";
-export { OomKillCounter } from "./kill-count.ts";
+export { OomKillCounter } from "./oom-kill-counter.ts";
 export type { NetworkBytes } from "./processes.ts";
-export { tickAt, ticksBetween } from "./stopwatch.ts";
 export {
   latencyBoundsMs,
   RequestHistogram,
   type Traffic,
   trafficOffsets,
   trafficWidth,
-} from "./tally.ts";
+} from "./request-histogram.ts";
+export { tickAt, ticksBetween } from "./stopwatch.ts";
 export { TaskMeter, type TaskTotals } from "./task-meter.ts";
 export { ThrottlingMeter } from "./throttling.ts";
 export { summarizeTraffic, sumTraffic } from "./traffic.ts";

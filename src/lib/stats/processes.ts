@@ -1,6 +1,6 @@
 // Reads the usage of process trees and network interfaces from /proc.
 
-import type { ReadTextFile, UsageSource } from "./control-group.ts";
+import type { ReadTextFile, UsageSource } from "./cgroup.ts";
 
 /** USER_HZ is 100 on every architecture that Node supports. */
 const msPerTick = 10;

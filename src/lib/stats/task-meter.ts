@@ -1,7 +1,7 @@
 // Accumulates the CPU, memory and network usage of this node's tasks.
 
 import type { TaskId } from "../index.ts";
-import type { KernelCounters, UsageSource } from "./control-group.ts";
+import type { KernelCounters, UsageSource } from "./cgroup.ts";
 import type { NetworkBytes } from "./processes.ts";
 import type { Totals } from "./usage.ts";
 

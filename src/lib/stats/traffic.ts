@@ -1,6 +1,11 @@
 // Merges request histograms, and derives rates and latency percentiles from them.
 
-import { latencyBoundsMs, type Traffic, trafficOffsets, trafficWidth } from "./tally.ts";
+import {
+  latencyBoundsMs,
+  type Traffic,
+  trafficOffsets,
+  trafficWidth,
+} from "./request-histogram.ts";
 
 export function sumTraffic(rows: Iterable<Traffic>): Float64Array {
   const sum = new Float64Array(trafficWidth);

@@ -1,7 +1,7 @@
 // The manifest of an image that is distributed as content-addressed blobs, without a registry.
 
 import { z } from "zod";
-import { type BlobRef, blobRefSchema, digestSchema } from "../../lib/piece.ts";
+import { type BlobRef, blobRefSchema, digestSchema } from "../../lib/blob-ref.ts";
 
 /** Engines support about 125 layers, and each layer takes a few kilobytes of metadata. */
 const maxLayers = 512;

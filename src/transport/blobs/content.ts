@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
+import { type BlobRef, type Bytes, blobRefSchema } from "../../lib/blob-ref.ts";
 import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
-import { type BlobRef, type Bytes, blobRefSchema } from "../../lib/piece.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../index.ts";
 import { serveBlobVerification } from "./damage.ts";
 import { ContentError } from "./errors.ts";

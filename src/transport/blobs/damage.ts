@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
+import { digestSchema } from "../../lib/blob-ref.ts";
 import type { NodeId } from "../../lib/index.ts";
-import { digestSchema } from "../../lib/piece.ts";
 import { type RpcHost, serveUnary, unaryClient, unaryProtocol } from "../index.ts";
 import type { BlobStore } from "./piece-store.ts";
 

@@ -1,7 +1,7 @@
 // Finds a node that has a blob and downloads it, with retries and resumption.
 
+import type { BlobRef } from "../../lib/blob-ref.ts";
 import { backoffMs, Cell, type Clock, codeOf, messageOf, type NodeId } from "../../lib/index.ts";
-import type { BlobRef } from "../../lib/piece.ts";
 import { awaitPeer, NetworkError, type PeerNetwork } from "../index.ts";
 import { requestBlobVerification } from "./damage.ts";
 import { ContentError } from "./errors.ts";

@@ -1,5 +1,5 @@
+import type { BlobRef, Bytes } from "../../lib/blob-ref.ts";
 import type { Abortable } from "../../lib/index.ts";
-import type { BlobRef, Bytes } from "../../lib/piece.ts";
 
 /** One node's blob storage. A blob is either complete and durable, or absent. */
 export interface BlobStore {

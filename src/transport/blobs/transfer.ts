@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Abortable } from "../../lib/async.ts";
+import { type BlobRef, type Bytes, digestSchema } from "../../lib/blob-ref.ts";
 import type { Clock, NodeId } from "../../lib/index.ts";
-import { type BlobRef, type Bytes, digestSchema } from "../../lib/piece.ts";
 import { formatSeconds } from "../../lib/units.ts";
 import { NetworkError, openDuplex, type PeerStream, type RpcHost, serveDuplex } from "../index.ts";
 import { decodeMessage, encodeMessage } from "../rpc.ts";

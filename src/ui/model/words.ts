@@ -1,8 +1,8 @@
 // The status labels and colours that both UIs show for the cluster, services, tasks and nodes.
 
 import type { Alert, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
+import { formatLocalTime } from "../../lib/format-time.ts";
 import { pluralize } from "../../lib/index.ts";
-import { formatLocalTime } from "../../lib/time-text.ts";
 import { findCrashLoopingTasks, findPortAlerts, isNotListening } from "./causes.ts";
 import type { WatchClient } from "./live.ts";
 import type { Mirror } from "./mirror.ts";

@@ -1,6 +1,6 @@
 // The terminal UI's scrollable log viewport.
 
-import { formatLocalTime } from "../../lib/time-text.ts";
+import { formatLocalTime } from "../../lib/format-time.ts";
 import type { KeyAction, LogBuffer, LogLine } from "../model/index.ts";
 import { type Colour, hardWrap, type Line, lineWidth, quiet, span, truncateLine } from "./line.ts";
 

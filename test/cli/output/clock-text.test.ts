@@ -1,6 +1,6 @@
 import t from "tap";
 import { parseSinceMs, parseTimeMs } from "../../../src/cli/output/clock-text.ts";
-import { formatLocalTime } from "../../../src/lib/time-text.ts";
+import { formatLocalTime } from "../../../src/lib/format-time.ts";
 
 // Local time, in any time zone.
 const now = new Date(2026, 0, 31, 14, 5, 0).getTime();

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { formatTable } from "../../../src/cli/output/table.ts";
+import { escapeControls, escapeControlsExceptColours } from "../../../src/lib/escape-controls.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
-import { escapeControls, escapeControlsExceptColours } from "../../../src/lib/visible.ts";
 import { formatLogLine } from "../../../src/node/log-output.ts";
 import { serviceView, taskView } from "../views.ts";
 

@@ -8,7 +8,7 @@ import t from "tap";
 import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { root } from "../../../scripts/run.ts";
-import { listListeningSockets } from "../../../src/lib/io/listening.ts";
+import { listListeningSockets } from "../../../src/lib/io/inherited-sockets.ts";
 import { shortDirectory } from "../directory.ts";
 import { type OpenApi, OpenApiValidator } from "../documented.ts";
 import { eventually } from "../figures/pair.ts";

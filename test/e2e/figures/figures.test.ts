@@ -5,7 +5,7 @@ import t from "tap";
 import { capture, request, skein } from "../../../scripts/demo/cluster.ts";
 import type { MetricHistory, MetricsView } from "../../../src/api/contract/index.ts";
 import type { TopRow } from "../../../src/cli/commands/observe/top/columns.ts";
-import { kernelCounters } from "../../../src/lib/stats/io/control-groups.ts";
+import { kernelCounters } from "../../../src/lib/stats/io/kernel-counters.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { whyNoNode } from "../one-node.ts";
 import { eventually, startPair } from "./pair.ts";

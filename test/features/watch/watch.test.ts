@@ -7,8 +7,8 @@ import {
 import { type ClusterFacts, taskViews } from "../../../src/api/views/views-of-state.ts";
 import { watchHeartbeatMs } from "../../../src/features/watch/feed.ts";
 import { feedLingerMs, WatchService } from "../../../src/features/watch/live.ts";
+import { formatIsoTime } from "../../../src/lib/format-time.ts";
 import { Cell, nodeId, randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
-import { formatIsoTime } from "../../../src/lib/time-text.ts";
 import { type NodeReport, type Observations, sameValue } from "../../../src/model/state/index.ts";
 import { listServiceChanges } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";

@@ -4,7 +4,7 @@ import { LimitMonitor } from "../../../src/agent/limits/limit-watch.ts";
 import { parseContainerInspection } from "../../../src/agent/runtime/io/docker/containers/docker-container.ts";
 import { parseDockerEvent } from "../../../src/agent/runtime/io/docker/docker-events.ts";
 import { assert } from "../../../src/lib/index.ts";
-import { findCgroup } from "../../../src/lib/stats/control-group.ts";
+import { findCgroup } from "../../../src/lib/stats/cgroup.ts";
 import { health } from "../../agent/containers.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { template } from "../../builders.ts";

@@ -1,5 +1,5 @@
 import type { Container } from "../../../src/agent/runtime/index.ts";
-import { findCgroup } from "../../../src/lib/stats/control-group.ts";
+import { findCgroup } from "../../../src/lib/stats/cgroup.ts";
 import { TaskMeter } from "../../../src/lib/stats/index.ts";
 import { measureProcessTree, readNetworkBytes } from "../../../src/lib/stats/processes.ts";
 

@@ -4,7 +4,7 @@ import t from "tap";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { assert, taskId } from "../../../src/lib/index.ts";
 import { summarizeUsage, TaskMeter, usageBetween } from "../../../src/lib/stats/index.ts";
-import { kernelCounters } from "../../../src/lib/stats/io/control-groups.ts";
+import { kernelCounters } from "../../../src/lib/stats/io/kernel-counters.ts";
 import { readHostNetworkBytes } from "../../../src/lib/stats/processes.ts";
 import { createFakeMeter, type Files } from "./kernel.ts";
 

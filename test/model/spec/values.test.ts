@@ -1,5 +1,5 @@
 import t from "tap";
-import { findClosestMatch } from "../../../src/lib/nearest.ts";
+import { findClosestMatch } from "../../../src/lib/did-you-mean.ts";
 import { parseBytes } from "../../../src/lib/units.ts";
 import {
   readCpuMillis,

@@ -3,7 +3,7 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
-import type { Bytes } from "../../../lib/piece.ts";
+import type { Bytes } from "../../../lib/blob-ref.ts";
 import { ApiError } from "../../contract/problem.ts";
 
 /** Sends `body` until it ends or the daemon has responded. `onError` receives read errors. */

@@ -1,7 +1,7 @@
 // API contract for rolling upgrades of Skein, and the messages of upgrade verification.
 
 import { z } from "zod";
-import { blobRefSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/blob-ref.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** A claim expires unless it is renewed, so a killed command does not hold it forever. */

@@ -1,7 +1,7 @@
 // API contract for finding and replicating content-addressed blobs.
 
 import { z } from "zod";
-import { blobRefSchema, digestSchema } from "../../../lib/piece.ts";
+import { blobRefSchema, digestSchema } from "../../../lib/blob-ref.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 export const routes = {

@@ -2,7 +2,7 @@
 // use the term `delivery`.
 
 import { z } from "zod";
-import { blobRefSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/blob-ref.ts";
 import { taskTemplateSchema } from "../../../model/spec/service-spec.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";

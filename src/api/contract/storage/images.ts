@@ -1,7 +1,7 @@
 // API contract for listing, distributing and pruning images.
 
 import { z } from "zod";
-import { blobRefSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/blob-ref.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
 import { parseImageFingerprint } from "../../../model/spec/images/image-reference.ts";
 import { imageManifestSchema } from "../../../model/spec/parcel.ts";

@@ -1,7 +1,7 @@
 // API contract for listing, copying, exporting, importing and removing volumes.
 
 import { z } from "zod";
-import { blobRefSchema } from "../../../lib/piece.ts";
+import { blobRefSchema } from "../../../lib/blob-ref.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 const texts = z.record(z.string(), z.string());

@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import type { FastifyInstance } from "fastify";
 import { z } from "zod";
-import { digestSchema } from "../../../lib/piece.ts";
+import { digestSchema } from "../../../lib/blob-ref.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
 import { blobsPath } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";

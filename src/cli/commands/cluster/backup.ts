@@ -2,8 +2,8 @@
 
 import { resolve } from "node:path";
 import type { Change, NamespaceView } from "../../../api/contract/index.ts";
+import { escapeControls } from "../../../lib/escape-controls.ts";
 import { pluralize } from "../../../lib/index.ts";
-import { escapeControls } from "../../../lib/visible.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { prepareBlobRestore, saveBlobs } from "../../backup/backup-deliveries.ts";

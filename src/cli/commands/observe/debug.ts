@@ -2,8 +2,8 @@
 
 import { pack } from "tar-stream";
 import type { BundleFile, LogLevelsView } from "../../../api/contract/index.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { logLevels } from "../../../lib/index.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";

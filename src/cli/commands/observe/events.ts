@@ -1,7 +1,7 @@
 // Implements `skein events`, which lists or follows cluster events.
 
 import type { EventsView, EventView } from "../../../api/contract/index.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatActor } from "../../output/asker-text.ts";
 import { parseSinceMs } from "../../output/clock-text.ts";
 import { formatTable } from "../../output/table.ts";

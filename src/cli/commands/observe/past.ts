@@ -1,5 +1,5 @@
 import type { EventView, PastTaskView, PastView } from "../../../api/contract/index.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { parseTimeMs } from "../../output/clock-text.ts";
 import { formatAge } from "../../output/table.ts";
 import { qualifyEventObject } from "../../session/bare-names.ts";

@@ -8,8 +8,8 @@ import type {
   TaskView,
   WhyView,
 } from "../../../api/contract/index.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { pluralize } from "../../../lib/index.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
 import { formatAge, formatTable, formatTimeLeft, shortImage } from "../../output/table.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { CliError } from "../../session/cli-error.ts";

@@ -1,5 +1,5 @@
 import type { EventView } from "../../../api/contract/index.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatTable } from "../../output/table.ts";
 import type { Session } from "../../session/session.ts";
 import { noteUnreachableNodes } from "./past.ts";

@@ -1,9 +1,9 @@
 // Implements `skein top`, which shows resource usage and request metrics, once or live.
 
 import { hasReason } from "../../../api/contract/problem.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { backoffMs, codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock } from "../../../lib/io/system.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
 import { wordWrap } from "../../../ui/tui/text-width.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";

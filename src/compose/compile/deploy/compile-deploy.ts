@@ -1,6 +1,6 @@
 // Compiles the `deploy` key: mode, update config, restart policy and placement.
 
-import { didYouMean } from "../../../lib/nearest.ts";
+import { didYouMean } from "../../../lib/did-you-mean.ts";
 import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { readInteger } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";

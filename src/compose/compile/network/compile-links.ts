@@ -1,6 +1,6 @@
 // Compiles `links` and `external_links` into DNS aliases and start dependencies.
 
-import { didYouMean } from "../../../lib/nearest.ts";
+import { didYouMean } from "../../../lib/did-you-mean.ts";
 import type { DependencySpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";

@@ -1,6 +1,6 @@
 // Compiles the top-level `networks` and each service's network membership.
 
-import { didYouMean } from "../../../lib/nearest.ts";
+import { didYouMean } from "../../../lib/did-you-mean.ts";
 import { defaultAttachment, networkName } from "../../../model/spec/network/network-names.ts";
 import type { NetworkAttachment } from "../../../model/spec/network/network-spec.ts";
 import type { TaskTemplate } from "../../../model/spec/service-spec.ts";

@@ -1,6 +1,6 @@
 // Adds networks, DNS aliases and network policy to compiled services.
 
-import { didYouMean } from "../../../lib/nearest.ts";
+import { didYouMean } from "../../../lib/did-you-mean.ts";
 import { networksOf } from "../../../model/spec/network/network-names.ts";
 import type { NetworkSpec } from "../../../model/spec/network/network-spec.ts";
 import { isLoopback } from "../../../model/spec/network/port-address.ts";

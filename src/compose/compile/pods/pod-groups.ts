@@ -1,6 +1,6 @@
 // Groups Compose services into pods.
 
-import { didYouMean } from "../../../lib/nearest.ts";
+import { didYouMean } from "../../../lib/did-you-mean.ts";
 import { serviceNameRule, servicePattern } from "../../../model/spec/service-name.ts";
 import type { Manifest, Position } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";

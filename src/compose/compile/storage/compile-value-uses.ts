@@ -1,4 +1,4 @@
-import { findClosestMatch } from "../../../lib/nearest.ts";
+import { findClosestMatch } from "../../../lib/did-you-mean.ts";
 import type { FileSpec, MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import {
   defaultValueMode,

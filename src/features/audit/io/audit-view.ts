@@ -1,7 +1,7 @@
 import { splitCommaList } from "../../../api/contract/common/queries.ts";
 import type { AuditRecordView, AuditView } from "../../../api/contract/index.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
-import { formatIsoTime } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import { parseOptionalTime } from "../../events/event-handlers.ts";
 import {
   type ClusterEvent,

@@ -7,9 +7,9 @@ import {
   type EventView,
   type WhyView,
 } from "../../../api/contract/index.ts";
+import { findClosestMatch } from "../../../lib/did-you-mean.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { ServiceKey } from "../../../lib/index.ts";
-import { findClosestMatch } from "../../../lib/nearest.ts";
-import { formatIsoTime } from "../../../lib/time-text.ts";
 import type { Actor, ClusterState } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventsBackend } from "../event-handlers.ts";

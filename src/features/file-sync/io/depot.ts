@@ -2,9 +2,9 @@
 
 import { containerLabels, type Volume, type VolumeStore } from "../../../agent/runtime/index.ts";
 import type { SyncCheckRequest, SyncFindings } from "../../../api/contract/storage/file-sync.ts";
+import type { BlobRef } from "../../../lib/blob-ref.ts";
 import type { Abortable } from "../../../lib/index.ts";
-import type { BlobRef } from "../../../lib/piece.ts";
-import { Semaphore } from "../../../lib/slots.ts";
+import { Semaphore } from "../../../lib/semaphore.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import {

@@ -1,5 +1,5 @@
+import type { BlobRef } from "../../../lib/blob-ref.ts";
 import type { NodeId } from "../../../lib/index.ts";
-import type { BlobRef } from "../../../lib/piece.ts";
 import type { MountSpec } from "../../../model/spec/index.ts";
 import { FileSyncError, isInnerPath } from "../index.ts";
 import { digestContent } from "./digest.ts";

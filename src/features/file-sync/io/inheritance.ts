@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
+import { blobRefSchema } from "../../../lib/blob-ref.ts";
 import type { NodeId } from "../../../lib/index.ts";
-import { blobRefSchema } from "../../../lib/piece.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { encodeListing, type FileEntry } from "../index.ts";

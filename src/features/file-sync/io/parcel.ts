@@ -1,7 +1,7 @@
 // Packs local files into content-addressed blobs.
 
 import { readFileSync } from "node:fs";
-import type { BlobRef } from "../../../lib/piece.ts";
+import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { encodeListing, type FileEntry } from "../listing.ts";
 import { joinPath } from "../paths.ts";
 import { digestContent } from "./digest.ts";

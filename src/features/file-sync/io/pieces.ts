@@ -1,8 +1,8 @@
 // Reads file listings and packed files from the blob store.
 
 import { buffer } from "node:stream/consumers";
+import type { BlobRef } from "../../../lib/blob-ref.ts";
 import type { Abortable } from "../../../lib/index.ts";
-import type { BlobRef } from "../../../lib/piece.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
 import { decodeListing, type FileEntry, FileSyncError } from "../index.ts";
 

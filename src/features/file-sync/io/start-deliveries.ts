@@ -2,8 +2,8 @@
 
 import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
+import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { abortOnDispose, type Controller, startController } from "../../../lib/index.ts";
-import type { BlobRef } from "../../../lib/piece.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import { type ClusterState, usesOfVolume } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";

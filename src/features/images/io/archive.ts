@@ -6,8 +6,8 @@ import { pipeline } from "node:stream/promises";
 import { extract, pack } from "tar-stream";
 import { z } from "zod";
 import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
+import type { BlobRef, Bytes } from "../../../lib/blob-ref.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
-import type { BlobRef, Bytes } from "../../../lib/piece.ts";
 import {
   type ImageManifest,
   listImageBlobs,

@@ -2,8 +2,8 @@
 
 import type { ImageStore, LocalImageInfo } from "../../../agent/runtime/image-store.ts";
 import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
+import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
-import type { BlobRef } from "../../../lib/piece.ts";
 import {
   isPinned,
   parseImageFingerprint,

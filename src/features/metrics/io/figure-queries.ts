@@ -1,9 +1,9 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { stepMs } from "../../../lib/stats/index.ts";
-import { formatIsoTime } from "../../../lib/time-text.ts";
 import { type ClusterState, compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { listHttpRouteNames } from "../../../proxy/index.ts";

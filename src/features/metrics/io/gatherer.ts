@@ -2,7 +2,7 @@
 
 import { type Abortable, deadline } from "../../../lib/async.ts";
 import { type Clock, type NodeId, raceAbort } from "../../../lib/index.ts";
-import { Semaphore } from "../../../lib/slots.ts";
+import { Semaphore } from "../../../lib/semaphore.ts";
 import { fanOut, type UnaryClient } from "../../../transport/index.ts";
 import { type CurrentSample, sampledStep } from "./recorder.ts";
 import { type NodeHistory, parseCurrentSample, parseNodeHistory } from "./shares.ts";

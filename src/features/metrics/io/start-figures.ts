@@ -11,7 +11,7 @@ import {
   type TaskTotals,
   type Traffic,
 } from "../../../lib/stats/index.ts";
-import { kernelCounters } from "../../../lib/stats/io/control-groups.ts";
+import { kernelCounters } from "../../../lib/stats/io/kernel-counters.ts";
 import type { HostUsage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { createHostMeter, type HostMeter } from "../../../node/report/machine-usage.ts";

@@ -2,7 +2,7 @@ import { ApiError, type QueuedChangeView } from "../../../api/contract/index.ts"
 import type { AuditRecorder } from "../../../api/server/audit.ts";
 import type { SubmitOrQueue } from "../../../api/server/commit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
-import { formatIsoTime } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning, type WarningText } from "../../../model/reasons/warning.ts";
 import { compareText, nodeName } from "../../../model/state/index.ts";

@@ -9,7 +9,7 @@ import { checkOwnership, checkStoredValue } from "../../../api/server/rbac/deplo
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { maskValues } from "../../../api/server/rbac/without-values.ts";
-import { formatIsoTime } from "../../../lib/time-text.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import {
   compareText,
   describeMissingValue,

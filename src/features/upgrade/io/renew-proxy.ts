@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { whenCell } from "../../../lib/index.ts";
-import { listListeningSockets } from "../../../lib/io/listening.ts";
+import { listListeningSockets } from "../../../lib/io/inherited-sockets.ts";
 import { spawnDetached } from "../../../lib/io/spawn-detached.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeContext } from "../../../node/context.ts";

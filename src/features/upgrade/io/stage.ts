@@ -14,9 +14,9 @@ import {
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { ReleasePackage } from "../../../api/contract/cluster/upgrade.ts";
+import type { BlobRef, Bytes } from "../../../lib/blob-ref.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
-import type { BlobRef, Bytes } from "../../../lib/piece.ts";
 import { UpgradeError } from "../index.ts";
 import { formatExitCause } from "./last-words.ts";
 import { nodePackage, programPath, readPackageManifest } from "./package.ts";

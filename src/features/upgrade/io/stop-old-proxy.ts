@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { messageOf } from "../../../lib/index.ts";
-import type { ListenerDescriptor } from "../../../lib/io/listening.ts";
+import type { ListenerDescriptor } from "../../../lib/io/inherited-sockets.ts";
 import { runTool, toolEnvironment } from "../../../lib/io/run-tool.ts";
 import type { NodeContext } from "../../../node/context.ts";
 

@@ -3,7 +3,7 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { extract } from "tar-stream";
-import type { Bytes } from "../../../lib/piece.ts";
+import type { Bytes } from "../../../lib/blob-ref.ts";
 
 /** Several times the size of Node.js. */
 const unpackedMaxBytes = 2 ** 30;

@@ -12,8 +12,8 @@ import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { maskValues } from "../../../api/server/rbac/without-values.ts";
+import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
-import { batchChunks } from "../../../lib/portions.ts";
 import {
   type ClusterState,
   locationNodeName,

@@ -7,9 +7,9 @@ import {
 } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
+import { type BlobRef, blobRefSchema } from "../../../lib/blob-ref.ts";
+import { batchChunks, readAhead } from "../../../lib/chunks.ts";
 import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
-import { type BlobRef, blobRefSchema } from "../../../lib/piece.ts";
-import { batchChunks, readAhead } from "../../../lib/portions.ts";
 import { VolumeFiller } from "./fill-volume.ts";
 import type { LocalVolumes } from "./own-volumes.ts";
 import type { VolumeDeps } from "./volume-parts.ts";

@@ -3,7 +3,7 @@
 import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer, isIPv6, type Server } from "node:net";
-import { takeInheritedSocket } from "../../../lib/io/listening.ts";
+import { takeInheritedSocket } from "../../../lib/io/inherited-sockets.ts";
 
 /**
  * UDP receive buffer, capped by `net.core.rmem_max`. The default holds only 256 queries, and a

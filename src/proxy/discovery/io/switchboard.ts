@@ -10,7 +10,7 @@ import {
   randomBelow,
   whenCell,
 } from "../../../lib/index.ts";
-import { hasInheritedSockets } from "../../../lib/io/listening.ts";
+import { hasInheritedSockets } from "../../../lib/io/inherited-sockets.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type PortProblem, reservedAddresses } from "../../../model/state/index.ts";
 import { ServiceDirectory } from "../directory.ts";

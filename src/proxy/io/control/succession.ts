@@ -4,7 +4,7 @@ import {
   type ListenerDescriptor,
   listListeningSockets,
   registerInheritedSockets,
-} from "../../../lib/io/listening.ts";
+} from "../../../lib/io/inherited-sockets.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../control-frames.ts";
 import { type ControlRequest, controlRequestSchema } from "../../control-protocol.ts";
 

@@ -1,7 +1,7 @@
 // Binds TCP servers: dual-stack, shared with SO_REUSEPORT, or on an inherited socket.
 
 import { type AddressInfo, createServer, type Server } from "node:net";
-import { takeInheritedSocket } from "../../../lib/io/listening.ts";
+import { takeInheritedSocket } from "../../../lib/io/inherited-sockets.ts";
 
 /** A bind address that stands for all IPv4 and IPv6 addresses. */
 export const everyAddress = "*";

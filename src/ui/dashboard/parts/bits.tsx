@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { formatLocalTime } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import type { ChangeLine } from "../../../model/reasons/legacy/change-lines.ts";
 import {
   formatAgeCell,

@@ -1,7 +1,7 @@
 // An SVG line chart of one metric over time.
 
 import { useState } from "preact/hooks";
-import { formatLocalTime } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { useDashboard } from "../page.ts";
 
 export type ChartMarker = { readonly atMs: number; readonly label: string };

@@ -1,5 +1,5 @@
 import type { EventView } from "../../../api/contract/index.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { objectName, routeToObject } from "../../model/index.ts";
 import { formatRouteUrl } from "../address.ts";
 import { useDashboard } from "../page.ts";

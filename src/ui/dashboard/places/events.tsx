@@ -2,8 +2,8 @@
 
 import { useMemo, useState } from "preact/hooks";
 import type { EventView } from "../../../api/contract/index.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import { messageOf, pluralize } from "../../../lib/index.ts";
-import { formatIsoTime } from "../../../lib/time-text.ts";
 import { newestFirst, reconnectForever, searchableText } from "../../model/index.ts";
 import { useWhileVisible } from "../hooks.ts";
 import { useDashboard } from "../page.ts";

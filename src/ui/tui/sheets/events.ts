@@ -1,7 +1,7 @@
 // The events screen, and the event rows of other screens.
 
 import type { EventView } from "../../../api/contract/index.ts";
-import { formatLocalTime } from "../../../lib/time-text.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
 import { objectName, routeToObject, searchableText } from "../../model/index.ts";
 import { quiet, span } from "../line.ts";
 import { navigateCommand } from "../offers.ts";

@@ -7,9 +7,9 @@ import { ApiError, type LogLevelsView } from "../../../../api/contract/index.ts"
 import { logLevelsViewSchema } from "../../../../api/contract/observability/debug.ts";
 import { redactSettings } from "../../../../api/server/for-strangers.ts";
 import type { Abortable } from "../../../../lib/async.ts";
+import { formatIsoTime } from "../../../../lib/format-time.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import type { EffectiveLogLevel, LogLevelChange } from "../../../../lib/io/log-level.ts";
-import { formatIsoTime } from "../../../../lib/time-text.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { describeFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";

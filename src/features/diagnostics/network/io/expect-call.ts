@@ -3,8 +3,8 @@
 import { firstEphemeralPort } from "../../../../agent/index.ts";
 import type { ReachTarget } from "../../../../api/contract/index.ts";
 import { formatListeningPorts } from "../../../../api/views/task-network.ts";
+import { findClosestMatch } from "../../../../lib/did-you-mean.ts";
 import { type NodeId, splitServiceKey } from "../../../../lib/index.ts";
-import { findClosestMatch } from "../../../../lib/nearest.ts";
 import {
   type ClusterState,
   ipv4ToNumber,

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { findClosestMatch } from "../../../../lib/nearest.ts";
+import { findClosestMatch } from "../../../../lib/did-you-mean.ts";
 import type { MountSpec } from "../../../../model/spec/index.ts";
 import { relativeWithin } from "../../index.ts";
 

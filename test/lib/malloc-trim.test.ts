@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import t from "tap";
 
-const module = new URL("../../src/lib/io/freed-memory.ts", import.meta.url);
+const module = new URL("../../src/lib/io/malloc-trim.ts", import.meta.url);
 
 const program = `
   const { returnFreedMemory } = await import("${module}");

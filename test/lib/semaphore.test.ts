@@ -1,5 +1,5 @@
 import t from "tap";
-import { Semaphore } from "../../src/lib/slots.ts";
+import { Semaphore } from "../../src/lib/semaphore.ts";
 
 const { signal } = new AbortController();
 

@@ -1,6 +1,6 @@
 import t from "tap";
 import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { findCgroup } from "../../../src/lib/stats/control-group.ts";
+import { findCgroup } from "../../../src/lib/stats/cgroup.ts";
 import { ThrottlingMeter } from "../../../src/lib/stats/index.ts";
 
 const id = "ccfe31ae9bbf";

@@ -1,7 +1,7 @@
 // Binds the cgroup and /proc readers to the real filesystem.
 
 import { readdirSync, readFileSync } from "node:fs";
-import { findCgroup, type KernelCounters } from "../control-group.ts";
+import { findCgroup, type KernelCounters } from "../cgroup.ts";
 import {
   measureProcessTree,
   type NetworkBytes,
