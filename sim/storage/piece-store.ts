@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import type { Bytes } from "../../src/lib/blob-ref.ts";
+import type { BlobStore } from "../../src/transport/blobs/blob-store.ts";
 import { ContentError } from "../../src/transport/blobs/errors.ts";
-import type { BlobStore } from "../../src/transport/blobs/piece-store.ts";
 
 /** Creates an in-memory blob store for the archives of copies and imports. */
 export function createMemoryBlobStore(): BlobStore {

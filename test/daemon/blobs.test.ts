@@ -7,7 +7,7 @@ import { startSecrets } from "../../src/features/secrets/io/start-values.ts";
 import { serviceKey } from "../../src/lib/index.ts";
 import type { NodeContext } from "../../src/node/context.ts";
 import { blobWarnings } from "../../src/node/report/blob-warning.ts";
-import { unusedBlobTtlMs } from "../../src/transport/blobs/content.ts";
+import { unusedBlobTtlMs } from "../../src/transport/blobs/content-service.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { describeBlob } from "../transport/blobs/members.ts";
 import { virtualCluster } from "./nodes.ts";

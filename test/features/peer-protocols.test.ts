@@ -24,9 +24,9 @@ import { upgradeProtocol } from "../../src/features/upgrade/io/start-upgrades.ts
 import { volumeProtocols } from "../../src/features/volumes/io/volume-peers.ts";
 import { dialBackProtocol } from "../../src/node/report/reachability.ts";
 import { peerRelayProtocol } from "../../src/proxy/controller/io/detour.ts";
-import { blobPullProtocol } from "../../src/transport/blobs/content.ts";
-import { blobVerifyProtocol } from "../../src/transport/blobs/damage.ts";
+import { blobPullProtocol } from "../../src/transport/blobs/content-service.ts";
 import { blobTransferProtocol } from "../../src/transport/blobs/transfer.ts";
+import { blobVerifyProtocol } from "../../src/transport/blobs/verify-protocol.ts";
 import { decodeMessage, encodeMessage } from "../../src/transport/rpc.ts";
 
 const messages = z.array(z.string().transform((hex) => Buffer.from(hex, "hex"))).min(1);

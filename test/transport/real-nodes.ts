@@ -5,8 +5,8 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { createLibp2pHost } from "../../src/transport/io/host.ts";
-import { JoinService, type JoinServiceOptions } from "../../src/transport/io/join/admission.ts";
+import { JoinService, type JoinServiceOptions } from "../../src/transport/io/join/join-service.ts";
+import { createLibp2pHost } from "../../src/transport/io/libp2p-host.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import type { ClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
 import {

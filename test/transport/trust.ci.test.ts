@@ -14,10 +14,9 @@ import {
 import { systemClock } from "../../src/lib/io/system.ts";
 import { isCertificateForNode } from "../../src/proxy/index.ts";
 import { encodeToken, type PeerNetwork } from "../../src/transport/index.ts";
-import { sendUnaryRequest, serveUnaryRequest } from "../../src/transport/io/exchange.ts";
-import { createLibp2pHost } from "../../src/transport/io/host.ts";
 import { joinCluster } from "../../src/transport/io/join/join.ts";
 import type { NodeAdmission } from "../../src/transport/io/join/join-messages.ts";
+import { createLibp2pHost } from "../../src/transport/io/libp2p-host.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
 import { decodeClusterKey, encodeClusterKey } from "../../src/transport/io/pki/cluster-key.ts";
@@ -31,6 +30,7 @@ import {
 } from "../../src/transport/io/pki/credentials.ts";
 import type { Identity } from "../../src/transport/io/pki/identity.ts";
 import { seal } from "../../src/transport/io/pki/seal.ts";
+import { sendUnaryRequest, serveUnaryRequest } from "../../src/transport/io/unary-request.ts";
 import { matchWhole } from "../match-whole.ts";
 import { issueCredentials, newIdentity, startJoinService } from "./real-nodes.ts";
 

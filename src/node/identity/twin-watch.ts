@@ -6,7 +6,7 @@ import type { Clock, ReadableCell } from "../../lib/index.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import type { CopyLocation } from "../../transport/io/join/twin.ts";
+import type { CopyLocation } from "../../transport/io/join/duplicate-node.ts";
 import { defaultName } from "../settings.ts";
 
 /**

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { CodedError } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 import { isDirectoryInUse } from "../../raft/io/directory-lock.ts";
-import { isDuplicateRunning } from "../../transport/io/join/twin.ts";
+import { isDuplicateRunning } from "../../transport/io/join/duplicate-node.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
 import type { NodeContext } from "../context.ts";
 import { resolveNodePaths } from "../paths.ts";

@@ -11,7 +11,7 @@ import {
 import { timeoutSignal } from "../../lib/io/system.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import type { JoinService } from "../../transport/io/join/admission.ts";
+import type { JoinService } from "../../transport/io/join/join-service.ts";
 import {
   type Credentials,
   generateTlsKey,

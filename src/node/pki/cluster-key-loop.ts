@@ -12,7 +12,7 @@ import {
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { RaftStatus } from "../../raft/index.ts";
-import type { JoinService } from "../../transport/io/join/admission.ts";
+import type { JoinService } from "../../transport/io/join/join-service.ts";
 import type { ClusterKey } from "../../transport/io/pki/cluster-key.ts";
 
 /** A demoted voter keeps the key for this long, in case it is promoted again. */

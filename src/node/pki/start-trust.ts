@@ -1,6 +1,6 @@
 import { Cell } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { JoinService } from "../../transport/io/join/admission.ts";
+import { JoinService } from "../../transport/io/join/join-service.ts";
 import {
   type ClusterKey,
   dropClusterKey,

@@ -3,10 +3,10 @@
 import type { BlobRef } from "../../lib/blob-ref.ts";
 import { backoffMs, Cell, type Clock, codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import { awaitPeer, NetworkError, type PeerNetwork } from "../index.ts";
-import { requestBlobVerification } from "./damage.ts";
+import type { BlobStore } from "./blob-store.ts";
 import { ContentError } from "./errors.ts";
-import type { BlobStore } from "./piece-store.ts";
 import { downloadBlob } from "./transfer.ts";
+import { requestBlobVerification } from "./verify-protocol.ts";
 
 /** How long to keep retrying a known holder without receiving any data. */
 const stallTimeoutMs = 60_000;

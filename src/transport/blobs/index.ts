@@ -2,4 +2,4 @@
  * Content-addressed blobs that nodes exchange: synced files, configs, image layers and volume
  * copies. The replicated state holds only their digests.
  */
-export { ContentService } from "./content.ts";
+export { ContentService } from "./content-service.ts";

@@ -5,9 +5,9 @@ import type { Clock, NodeId } from "../../lib/index.ts";
 import { formatSeconds } from "../../lib/units.ts";
 import { NetworkError, openDuplex, type PeerStream, type RpcHost, serveDuplex } from "../index.ts";
 import { decodeMessage, encodeMessage } from "../rpc.ts";
-import { requestBlobVerification } from "./damage.ts";
+import { CongestionWindow, type WindowReservation } from "./congestion-window.ts";
 import { ContentError } from "./errors.ts";
-import { CongestionWindow, type WindowReservation } from "./pace.ts";
+import { requestBlobVerification } from "./verify-protocol.ts";
 
 /**
  * Transfers one blob per stream: a request, a response that says whether the blob exists, and then

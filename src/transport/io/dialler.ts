@@ -12,15 +12,15 @@ import {
   nodeId,
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { DialQueue, type DialTicket } from "../dial-slots.ts";
+import { DialQueue, type DialTicket } from "../dial-queue.ts";
 import { NetworkError } from "../errors.ts";
 import { PeerCodec } from "../peer-codec.ts";
-import type { ConnectionMonitor } from "./connection-watch.ts";
-import { sendUnaryRequest, serveUnaryRequest } from "./exchange.ts";
-import { dialTimeoutMs, type Libp2pHost } from "./host.ts";
+import type { ConnectionMonitor } from "./connection-monitor.ts";
+import { dialTimeoutMs, type Libp2pHost } from "./libp2p-host.ts";
 import { toMultiaddr } from "./peer-address.ts";
 import { type Credentials, isMembershipExpired, readMembership } from "./pki/credentials.ts";
-import { helloProtocol, unauthenticatedLimits } from "./strangers.ts";
+import { sendUnaryRequest, serveUnaryRequest } from "./unary-request.ts";
+import { helloProtocol, unauthenticatedLimits } from "./unauthenticated-peers.ts";
 
 const packr = new PeerCodec();
 

@@ -18,15 +18,15 @@ import { timeoutSignal } from "../../lib/io/system.ts";
 import { awaitPeer, NetworkError, toAbortError } from "../errors.ts";
 import { checkSize, maxMessageBytes } from "../limits.ts";
 import type { PeerNetwork, PeerStream } from "../peer-network.ts";
-import { ConnectionMonitor } from "./connection-watch.ts";
+import { ConnectionMonitor } from "./connection-monitor.ts";
 import { Dialler } from "./dialler.ts";
-import { sendUnaryRequest, serveUnaryRequest, toStreamError } from "./exchange.ts";
 import { FramedStream } from "./framed-stream.ts";
-import { createLibp2pHost, type Libp2pHost } from "./host.ts";
-import { PeerConnector } from "./links.ts";
+import { createLibp2pHost, type Libp2pHost } from "./libp2p-host.ts";
+import { PeerConnector } from "./peer-connector.ts";
 import type { Credentials } from "./pki/credentials.ts";
 import type { Identity } from "./pki/identity.ts";
-import { admissionProtocols } from "./strangers.ts";
+import { sendUnaryRequest, serveUnaryRequest, toStreamError } from "./unary-request.ts";
+import { admissionProtocols } from "./unauthenticated-peers.ts";
 
 /** Timeout for negotiating a stream's protocol. */
 const negotiationMs = 4_000;

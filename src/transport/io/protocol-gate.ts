@@ -1,6 +1,6 @@
 import type { IdentifyComponents } from "@libp2p/identify";
 import type { Connection } from "@libp2p/interface";
-import { admissionProtocols } from "./strangers.ts";
+import { admissionProtocols } from "./unauthenticated-peers.ts";
 
 type Components = Pick<IdentifyComponents, "events" | "registrar">;
 

@@ -8,11 +8,11 @@ import { residentMib } from "../../../scripts/bench/processes.ts";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { CreatedToken, NodeView } from "../../../src/api/contract/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { sendUnaryRequest } from "../../../src/transport/io/exchange.ts";
-import { createLibp2pHost } from "../../../src/transport/io/host.ts";
+import { createLibp2pHost } from "../../../src/transport/io/libp2p-host.ts";
 import { toMultiaddr } from "../../../src/transport/io/peer-address.ts";
 import { createClusterCredentials } from "../../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
+import { sendUnaryRequest } from "../../../src/transport/io/unary-request.ts";
 import { isLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 

@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import { batchChunks } from "../../../lib/chunks.ts";
 import type { Abortable } from "../../../lib/index.ts";
-import { freeSpaceCheckBytes, requireFreeSpace } from "../../../transport/blobs/io/disk-room.ts";
+import { freeSpaceCheckBytes, requireFreeSpace } from "../../../transport/blobs/io/free-space.ts";
 import type { ExportArchive } from "../export-retention.ts";
 import { hasEntries } from "./inventory.ts";
 import type { VolumeDeps } from "./volume-parts.ts";

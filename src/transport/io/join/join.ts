@@ -8,8 +8,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { NetworkError, type NetworkErrorCode } from "../../errors.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import { type ClusterToken, decodeToken } from "../../token.ts";
-import { sendUnaryRequest } from "../exchange.ts";
-import { createLibp2pHost } from "../host.ts";
+import { createLibp2pHost } from "../libp2p-host.ts";
 import { splitAddress, toMultiaddr } from "../peer-address.ts";
 import {
   type Credentials,
@@ -19,7 +18,8 @@ import {
 } from "../pki/credentials.ts";
 import type { Identity } from "../pki/identity.ts";
 import { seal } from "../pki/seal.ts";
-import { joinProtocol } from "../strangers.ts";
+import { sendUnaryRequest } from "../unary-request.ts";
+import { joinProtocol } from "../unauthenticated-peers.ts";
 import {
   admittedSchema,
   type JoinRequest,

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { unusedBlobTtlMs } from "../../../src/transport/blobs/content.ts";
+import { unusedBlobTtlMs } from "../../../src/transport/blobs/content-service.ts";
 import { openFileBlobStore } from "../../../src/transport/blobs/io/file-store.ts";
 import { NetworkError } from "../../../src/transport/index.ts";
 import { describeBlob, threeMembers } from "./members.ts";

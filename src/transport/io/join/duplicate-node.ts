@@ -8,12 +8,12 @@ import { type NodeId, nodeId } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
-import { sendUnaryRequest } from "../exchange.ts";
-import { createLibp2pHost } from "../host.ts";
+import { createLibp2pHost } from "../libp2p-host.ts";
 import { splitAddress, toMultiaddr } from "../peer-address.ts";
 import type { Identity } from "../pki/identity.ts";
 import { createNodeSigner } from "../pki/node-signer.ts";
-import { joinProtocol } from "../strangers.ts";
+import { sendUnaryRequest } from "../unary-request.ts";
+import { joinProtocol } from "../unauthenticated-peers.ts";
 import type { JoinRequest } from "./join-messages.ts";
 
 /** Timeouts for the first response from the address, and for the rest of the check. */

@@ -16,7 +16,6 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { NetworkError } from "../../errors.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
-import { serveUnaryRequest } from "../exchange.ts";
 import type { Libp2pNetwork } from "../libp2p-network.ts";
 import {
   type ClusterKey,
@@ -28,8 +27,10 @@ import { type Credentials, checkTlsKey, issueNodeCertificates } from "../pki/cre
 import type { Identity } from "../pki/identity.ts";
 import { createNodeSigner } from "../pki/node-signer.ts";
 import { seal, unseal } from "../pki/seal.ts";
-import { joinProtocol, unauthenticatedLimits } from "../strangers.ts";
-import { JoinLimiter } from "./join-gate.ts";
+import { serveUnaryRequest } from "../unary-request.ts";
+import { joinProtocol, unauthenticatedLimits } from "../unauthenticated-peers.ts";
+import { type CopyLocation, decodeLocation, verifyDuplicateClaim } from "./duplicate-node.ts";
+import { JoinLimiter } from "./join-limiter.ts";
 import {
   type IssuedCertificates,
   issuedSchema,
@@ -38,7 +39,6 @@ import {
   type NodeAdmission,
   sealedJoinSchema,
 } from "./join-messages.ts";
-import { type CopyLocation, decodeLocation, verifyDuplicateClaim } from "./twin.ts";
 
 /** Forwards a join request from a non-voter to a voter. */
 const admitProtocol = "/skein/admit/1";

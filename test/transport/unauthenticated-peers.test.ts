@@ -13,12 +13,12 @@ import {
   silentLogger,
 } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { sendUnaryRequest } from "../../src/transport/io/exchange.ts";
-import { createLibp2pHost } from "../../src/transport/io/host.ts";
+import { createLibp2pHost } from "../../src/transport/io/libp2p-host.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
-import { unauthenticatedQuotaBytes } from "../../src/transport/io/stranger-allowance.ts";
+import { sendUnaryRequest } from "../../src/transport/io/unary-request.ts";
+import { unauthenticatedQuotaBytes } from "../../src/transport/io/unauthenticated-quota.ts";
 import { newIdentity, startJoinService, startNodes } from "./real-nodes.ts";
 
 const hello = "/skein/hello/1";

@@ -6,11 +6,11 @@ import { ping } from "@libp2p/ping";
 import { tcp } from "@libp2p/tcp";
 import { createLibp2p } from "libp2p";
 import { restrictGossipToMembers } from "./gossip-gate.ts";
-import { optimizedNoise } from "./lean-noise.ts";
+import { optimizedNoise } from "./optimized-noise.ts";
+import { patchedYamux } from "./patched-yamux.ts";
 import type { Identity } from "./pki/identity.ts";
 import { createProtocolGate } from "./protocol-gate.ts";
-import { patchedYamux } from "./steady-yamux.ts";
-import { withUnauthenticatedQuota } from "./stranger-allowance.ts";
+import { withUnauthenticatedQuota } from "./unauthenticated-quota.ts";
 
 /**
  * Timeout of one dial, including the certificate exchange. It allows for a host under startup load.

@@ -1,5 +1,5 @@
 import t from "tap";
-import { JoinLimiter } from "../../src/transport/io/join/join-gate.ts";
+import { JoinLimiter } from "../../src/transport/io/join/join-limiter.ts";
 
 const busy = { code: "busy", message: /Try again in a few seconds/ };
 

@@ -5,10 +5,10 @@ import type { Abortable } from "../../lib/async.ts";
 import { type BlobRef, type Bytes, blobRefSchema } from "../../lib/blob-ref.ts";
 import { codeOf, messageOf, type NodeId } from "../../lib/index.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../index.ts";
-import { serveBlobVerification } from "./damage.ts";
 import { ContentError } from "./errors.ts";
 import { BlobFetcher, type BlobFetcherOptions, type FetchOptions } from "./fetcher.ts";
 import { serveBlobs } from "./transfer.ts";
+import { serveBlobVerification } from "./verify-protocol.ts";
 
 const blobsPerRequest = 1_000;
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { DialQueue } from "../../src/transport/dial-slots.ts";
+import { DialQueue } from "../../src/transport/dial-queue.ts";
 
 /** Tracks the running dials by name. */
 class Dials {

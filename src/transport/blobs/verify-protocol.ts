@@ -3,7 +3,7 @@ import type { Abortable } from "../../lib/async.ts";
 import { digestSchema } from "../../lib/blob-ref.ts";
 import type { NodeId } from "../../lib/index.ts";
 import { type RpcHost, serveUnary, unaryClient, unaryProtocol } from "../index.ts";
-import type { BlobStore } from "./piece-store.ts";
+import type { BlobStore } from "./blob-store.ts";
 
 /**
  * Makes a node verify its copy of a blob. Blobs are sent unverified, so the receiver detects

@@ -1,4 +1,4 @@
-import type { optimizedNoise } from "./lean-noise.ts";
+import type { optimizedNoise } from "./optimized-noise.ts";
 
 type Encrypters = ReturnType<typeof optimizedNoise>;
 

@@ -1,5 +1,5 @@
 import t from "tap";
-import { CongestionWindow } from "../../../src/transport/blobs/pace.ts";
+import { CongestionWindow } from "../../../src/transport/blobs/congestion-window.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 const { signal } = new AbortController();

@@ -6,7 +6,10 @@ import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/ind
 import { systemClock } from "../../src/lib/io/system.ts";
 import { assertNoDuplicate, assertNoDuplicateAt } from "../../src/node/identity/twin.ts";
 import { lockDirectory } from "../../src/raft/io/directory-lock.ts";
-import { type CopyLocation, isDuplicateRunning } from "../../src/transport/io/join/twin.ts";
+import {
+  type CopyLocation,
+  isDuplicateRunning,
+} from "../../src/transport/io/join/duplicate-node.ts";
 import { startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { shortDirectory } from "../e2e/directory.ts";
