@@ -7,7 +7,7 @@ import {
 } from "../../src/agent/runtime/index.ts";
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import { leaseMs } from "../../src/model/spec/index.ts";
-import { clusterVersionOf, storageMinVersion } from "../../src/model/state/fsm/rules.ts";
+import { clusterVersionOf, storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import type { StateChecker } from "./agreed-checker.ts";
 import { serviceOf, taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";

@@ -1,7 +1,7 @@
 // Generates random service specs for the cluster simulation.
 
 import { type Random, randomBelow } from "../../src/lib/index.ts";
-import { minFenceAfterMs } from "../../src/model/spec/fence.ts";
+import { minFenceAfterMs } from "../../src/model/spec/fencing-lease.ts";
 import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 
 /** How a simulated container behaves. It is encoded in the container's environment. */

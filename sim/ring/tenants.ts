@@ -1,6 +1,6 @@
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import type { AppliedEntry } from "../../src/model/state/fsm/cluster-store.ts";
-import { storageMinVersion } from "../../src/model/state/fsm/rules.ts";
+import { storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import {
   type Command,
   clusterVersionOf,

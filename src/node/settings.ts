@@ -8,7 +8,7 @@ import { formatValidationError, quotesInput } from "../api/contract/validation-t
 import { CodedError, logLevels } from "../lib/index.ts";
 import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { addressRangeSyntax, isAddressRange } from "../model/spec/index.ts";
-import { readPort } from "../model/spec/values.ts";
+import { readPort } from "../model/spec/scalars.ts";
 import { validateAddressRange, voterCounts } from "../model/state/index.ts";
 import { discoveryBackends } from "../proxy/discovery/index.ts";
 import { proxyWorkersMax } from "../proxy/index.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { maxClusterVersion } from "../../src/model/state/fsm/rules.ts";
+import { maxClusterVersion } from "../../src/model/state/fsm/cluster-version.ts";
 
 t.test("the log format page names the newest cluster version", async (t) => {
   const page = readFileSync(new URL("../../docs/reference/log-format.md", import.meta.url), "utf8");

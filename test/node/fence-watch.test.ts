@@ -1,7 +1,7 @@
 import t from "tap";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
-import { storageMinVersion } from "../../src/model/state/fsm/rules.ts";
+import { storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
 import { settleTimeoutMs as settlingMs, watchSettled } from "../../src/node/consensus/settled.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";

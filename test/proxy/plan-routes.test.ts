@@ -10,7 +10,7 @@ import type {
   Task,
   TaskStatus,
 } from "../../src/model/state/index.ts";
-import { splitAddress } from "../../src/model/state/node-ways.ts";
+import { splitAddress } from "../../src/model/state/node-routes.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
 import { clusterNode, clusterOf, serviceSpec, task } from "../builders.ts";
 

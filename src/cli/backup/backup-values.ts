@@ -9,7 +9,7 @@ import { readSecretFile } from "../../features/secrets/io/deploy/value-bytes.ts"
 import { derivePassphraseKeys, type PassphraseLock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";
 import { type ServiceSpec, valueMountsOf } from "../../model/spec/index.ts";
-import { storedValueKinds } from "../../model/spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../model/spec/storage/stored-value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { hasHttpsKeys, httpsKeysLabel, saveHttps } from "./backup-https.ts";

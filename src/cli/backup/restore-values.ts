@@ -6,7 +6,7 @@ import {
   type ServiceSpec,
   valueMountsOf,
 } from "../../model/spec/index.ts";
-import { storedValueKey, type ValueMount } from "../../model/spec/storage/value-spec.ts";
+import { storedValueKey, type ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { hasHttpsKeys, httpsKeysLabel, restoreHttps } from "./backup-https.ts";

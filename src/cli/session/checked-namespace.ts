@@ -1,4 +1,4 @@
-import { validateNamespaceName } from "../../model/state/names.ts";
+import { validateNamespaceName } from "../../model/state/validate-names.ts";
 import { CliError } from "./cli-error.ts";
 
 /**

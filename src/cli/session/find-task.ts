@@ -1,7 +1,7 @@
 // Resolves arguments such as `web`, `shop/web.3` or `web/ID` to services and tasks.
 
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import { validateNamespaceName } from "../../model/state/names.ts";
+import { validateNamespaceName } from "../../model/state/validate-names.ts";
 import { CliError } from "./cli-error.ts";
 import { findSidecar, serviceNamesOf } from "./companions.ts";
 import { kindPrefixPattern } from "./kinds.ts";

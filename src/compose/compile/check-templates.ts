@@ -4,7 +4,7 @@ import {
   mapStrings,
   tryExpand,
 } from "../../model/spec/templates/swarm-templates.ts";
-import { buildTemplateContext } from "../../model/spec/templates/template-facts.ts";
+import { buildTemplateContext } from "../../model/spec/templates/template-context.ts";
 import type { Section } from "../load/section.ts";
 
 const sampleTask = {

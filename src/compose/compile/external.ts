@@ -1,4 +1,4 @@
-import { readBoolean } from "../../model/spec/values.ts";
+import { readBoolean } from "../../model/spec/scalars.ts";
 import { Section } from "../load/section.ts";
 
 /** Reads the `external` key of a top-level resource: a boolean, or the legacy `{name: NAME}`. */

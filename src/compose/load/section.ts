@@ -2,14 +2,14 @@
 
 import { assert } from "../../lib/index.ts";
 import { parseBytes } from "../../lib/units.ts";
-import type { Json, Position } from "../../model/spec/service-spec.ts";
 import {
   readBoolean,
   readCpuMillis,
   readDuration,
   readInteger,
   readNumber,
-} from "../../model/spec/values.ts";
+} from "../../model/spec/scalars.ts";
+import type { Json, Position } from "../../model/spec/service-spec.ts";
 import {
   describeType,
   isUnsupportedChoice,

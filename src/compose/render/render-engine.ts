@@ -1,5 +1,5 @@
 import { bytesLiteral } from "../../lib/units.ts";
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { EngineOptions, Json } from "../../model/spec/service-spec.ts";
 
 /** Renders container engine options as Compose service keys. */

@@ -1,4 +1,4 @@
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { Json, TaskTemplate } from "../../model/spec/service-spec.ts";
 
 /** Renders device requests and generic resources as keys of `deploy.resources.reservations`. */

@@ -1,13 +1,13 @@
 // Renders configs and secrets as Compose keys.
 
-import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { FileSpec, Json, Manifest } from "../../model/spec/service-spec.ts";
-import type { ValueMount } from "../../model/spec/storage/value-spec.ts";
 import {
   ingressSecretsOf,
   resolveValueTarget,
   valueMountsOf,
-} from "../../model/spec/storage/value-uses.ts";
+} from "../../model/spec/storage/stored-value-mounts.ts";
+import type { ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
 import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 
 type Keys = Record<string, Json>;

@@ -1,4 +1,4 @@
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { HookSpec, Json, TaskTemplate } from "../../model/spec/service-spec.ts";
 
 /** Renders the `post_start` and `pre_stop` lifecycle hooks. */

@@ -1,7 +1,7 @@
 // Renders a service's mode and its job settings as Compose keys.
 
 import { durationLiteral } from "../../lib/units.ts";
-import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import { isJobMode } from "../../model/spec/service-queries.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
 import { defaultRetries } from "../compile/deploy/compile-job.ts";

@@ -1,5 +1,5 @@
 import { Document, visit } from "yaml";
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { Json, Manifest } from "../../model/spec/service-spec.ts";
 import { filesToRender, renderFiles } from "./render-files.ts";
 import { VolumeRenderer } from "./render-mounts.ts";

@@ -1,4 +1,4 @@
-import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import { mountsOf } from "../../model/spec/pod.ts";
 import { formatTmpfsOptions } from "../../model/spec/service-queries.ts";
 import type { Json, MountSpec, ServiceSpec } from "../../model/spec/service-spec.ts";

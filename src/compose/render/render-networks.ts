@@ -1,4 +1,4 @@
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import { defaultAttachment, networkName } from "../../model/spec/network/network-names.ts";
 import type { NetworkAttachment } from "../../model/spec/network/network-spec.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";

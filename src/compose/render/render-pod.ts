@@ -1,7 +1,7 @@
 // Renders a service or pod as Compose services, one per container.
 
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
-import { defaultsToStopFirst } from "../../model/spec/exclusive.ts";
+import { defaultsToStopFirst } from "../../model/spec/default-update-order.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import { containersOf } from "../../model/spec/pod.ts";
 import { isJobMode } from "../../model/spec/service-queries.ts";
 import type {

@@ -1,16 +1,16 @@
 import { bytesLiteral, durationLiteral } from "../../lib/units.ts";
+import { omitDefault, omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
+import {
+  renderBalance,
+  renderHttps,
+  renderRouteOptions,
+} from "../../model/spec/diff/render-ingress.ts";
 import {
   renderFailover,
   renderRollback,
   renderStrategy,
   renderUpdate,
 } from "../../model/spec/diff/render-rollout.ts";
-import { omitDefault, omitEmpty } from "../../model/spec/diff/render-values.ts";
-import {
-  renderBalance,
-  renderHttps,
-  renderRouteOptions,
-} from "../../model/spec/diff/route-keys.ts";
 import { formatPortSpec, formatRequestedPorts } from "../../model/spec/network/port-claims.ts";
 import { mountSourcesOf } from "../../model/spec/pod.ts";
 import { forwardsToReplicas, isJobMode } from "../../model/spec/service-queries.ts";

@@ -1,6 +1,6 @@
 // Key schema of configs and secrets, and of a service's references to them.
 
-import { maxOwnerId } from "../../model/spec/storage/value-spec.ts";
+import { maxOwnerId } from "../../model/spec/storage/stored-value-spec.ts";
 import {
   choice,
   integer,

@@ -1,7 +1,7 @@
 // Converts Traefik routers to `x-ingress` entries.
 
 import { type Document, isPair, isScalar, stringify, visit } from "yaml";
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
 import { interpolate } from "../load/interpolate.ts";
 import type { TraefikRouter } from "./traefik-routers.ts";

@@ -1,8 +1,8 @@
 // Warns about routing labels for Traefik, Caddy or nginx-proxy, and suggests the equivalent
 // `x-ingress`.
 
+import { readBoolean } from "../../model/spec/scalars.ts";
 import type { Json, ServiceSpec } from "../../model/spec/service-spec.ts";
-import { readBoolean } from "../../model/spec/values.ts";
 import type { CompiledService } from "../compile/compile-service.ts";
 import { convertibleEntries } from "./convert.ts";
 import type { ProjectFiles } from "./mounted-files.ts";

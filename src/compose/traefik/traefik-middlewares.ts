@@ -1,13 +1,13 @@
 // Translates Traefik middlewares to `x-ingress` options.
 
-import { omitEmpty } from "../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import {
   detectHashKind,
   framingHeaderPattern,
   headerValuePattern,
-} from "../../model/spec/network/route-texts.ts";
+} from "../../model/spec/network/ingress-patterns.ts";
+import { readBoolean } from "../../model/spec/scalars.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
-import { readBoolean } from "../../model/spec/values.ts";
 import { splitUsers } from "../compile/ingress/compile-route-rules.ts";
 import { labelsUnder, listAt, localName, namesIn, type TraefikLabels } from "./traefik-labels.ts";
 

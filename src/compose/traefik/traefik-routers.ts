@@ -1,6 +1,6 @@
 import { containersOf } from "../../model/spec/pod.ts";
+import { readBoolean, readPort } from "../../model/spec/scalars.ts";
 import type { ServiceSpec } from "../../model/spec/service-spec.ts";
-import { readBoolean, readPort } from "../../model/spec/values.ts";
 import type { ProjectFiles } from "./mounted-files.ts";
 import {
   type EntryPoint,

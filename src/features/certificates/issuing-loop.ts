@@ -1,14 +1,14 @@
 // The leader's control loop that obtains and renews TLS certificates.
 
 import { type Abortable, startController } from "../../lib/index.ts";
-import { dayMs, dueAtMs, retainUntilMs } from "../../model/state/certificates/schedule.ts";
 import {
   type DesiredCertificate,
   desiredCertificates,
   httpsChanges,
   ingressRules,
   isAcme,
-} from "../../model/state/certificates/wanted.ts";
+} from "../../model/state/certificates/desired-certificates.ts";
+import { dayMs, dueAtMs, retainUntilMs } from "../../model/state/certificates/schedule.ts";
 import { getStoredHost } from "../../model/state/index.ts";
 import { accountKey, ticketKey } from "../secrets/index.ts";
 import { commitHttpsCommand } from "./host-file.ts";

@@ -1,7 +1,7 @@
 // Runs certificate issuance attempts with bounded concurrency and backoff.
 
 import { messageOf } from "../../lib/index.ts";
-import type { DesiredCertificate } from "../../model/state/certificates/wanted.ts";
+import type { DesiredCertificate } from "../../model/state/certificates/desired-certificates.ts";
 import { getStoredHost } from "../../model/state/index.ts";
 import { HostRecordWriter } from "./host-file.ts";
 import { obtainCertificate } from "./obtain.ts";

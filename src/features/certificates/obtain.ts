@@ -1,13 +1,16 @@
 // Obtains a certificate from an ACME issuer, from the user's secrets or from the local CA.
 
 import { type Abortable, assert } from "../../lib/index.ts";
+import { formatCertificateHint } from "../../model/state/certificates/custom-certificate-hint.ts";
+import {
+  type DesiredCertificate,
+  isAcme,
+} from "../../model/state/certificates/desired-certificates.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
-import { formatCertificateHint } from "../../model/state/certificates/own-secrets.ts";
 import {
   recordCertificateFailure,
   withCertificate,
 } from "../../model/state/certificates/schedule.ts";
-import { type DesiredCertificate, isAcme } from "../../model/state/certificates/wanted.ts";
 import {
   findValueVersion,
   getStoredHost,

@@ -1,13 +1,13 @@
 // Drives an ACME order to completion, in a way that a new leader can resume.
 
 import { type Abortable, assert, backoffMs, codeOf } from "../../lib/index.ts";
+import type { DesiredCertificate } from "../../model/state/certificates/desired-certificates.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import {
   checkOrderRateLimit,
   dayMs,
   recentOrders,
 } from "../../model/state/certificates/schedule.ts";
-import type { DesiredCertificate } from "../../model/state/certificates/wanted.ts";
 import type { HostRecord } from "../../model/state/index.ts";
 import { accountKey, certificateKey } from "../secrets/index.ts";
 import type { HostRecordWriter } from "./host-file.ts";

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { ApiError, type OpenPort } from "../../api/contract/index.ts";
 import { openPortSchema } from "../../api/contract/network/firewall.ts";
-import { readPortRange } from "../../model/spec/values.ts";
+import { readPortRange } from "../../model/spec/scalars.ts";
 
 export const interfaceNamePattern = /^[A-Za-z][\w.-]{0,14}$/;
 

@@ -1,7 +1,7 @@
 // Plans which layers of an incoming image can be taken from images already on this node.
 
 import type { LocalImageInfo } from "../../agent/runtime/image-store.ts";
-import type { ImageLayer } from "../../model/spec/parcel.ts";
+import type { ImageLayer } from "../../model/spec/image-manifest.ts";
 
 /** An engine exports only whole images, so for smaller savings the network is cheaper. */
 const minSavedBytes = 2 ** 20;

@@ -1,6 +1,6 @@
 // The names to which encrypted data in the replicated state is bound.
 
-import { storedValueKinds } from "../../model/spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../model/spec/storage/stored-value-spec.ts";
 import { type ClusterState, type Envelope, findStoredValue } from "../../model/state/index.ts";
 
 /** `certificate` is the private key of a host name; `https` covers the cluster-wide TLS keys. */

@@ -7,7 +7,7 @@ import {
   type TaskTemplate,
   type TemplateContext,
 } from "../../model/spec/index.ts";
-import { defaultValueMode, type ValueMount } from "../../model/spec/storage/value-spec.ts";
+import { defaultValueMode, type ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
 import { TemplateError } from "../../model/spec/templates/template-syntax.ts";
 import { storedValueKey } from "../../model/state/index.ts";
 import { SecretsError } from "./errors.ts";

@@ -9,7 +9,7 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { codeOf } from "../../lib/index.ts";
-import { toLegacySpec } from "../../model/spec/first-spec.ts";
+import { toLegacySpec } from "../../model/spec/legacy-spec.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";

@@ -10,7 +10,7 @@ import { maskSpecValues } from "../../api/server/rbac/without-values.ts";
 import { redactEach, redactService } from "../../api/views/redact.ts";
 import { serviceView, serviceViews } from "../../api/views/views-of-state.ts";
 import { serviceKey } from "../../lib/index.ts";
-import { toLegacySpec } from "../../model/spec/first-spec.ts";
+import { toLegacySpec } from "../../model/spec/legacy-spec.ts";
 import { sameValue } from "../../model/state/index.ts";
 import { type ApplyDeps, applyServices } from "./apply-services.ts";
 import { findService } from "./service-state.ts";

@@ -9,21 +9,20 @@ export { findPrivilegedSettings } from "./confinement.ts";
 export { parseCron } from "./cron.ts";
 export { lastDueMs, nextDueMs } from "./cron-time.ts";
 export {
+  countResources,
+  type NodeDevices,
+  requiredGenericResources,
+  sumResources,
+} from "./devices.ts";
+export {
   compareSpecs,
   formatSpecDiff,
   type SpecDiffOptions,
   sameTemplate,
   specRevisionFingerprint,
 } from "./diff/compare.ts";
-export { renderRouteKeys } from "./diff/route-keys.ts";
-export {
-  countResources,
-  type NodeDevices,
-  requiredGenericResources,
-  sumResources,
-} from "./equipment.ts";
-export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fence.ts";
-export { findNewerSetting, toLegacySpec, withoutStorageHints } from "./first-spec.ts";
+export { renderRouteKeys } from "./diff/render-ingress.ts";
+export { fenceMarginMs, fenceNoticeMs, leaseMs } from "./fencing-lease.ts";
 export {
   type BuildSpec,
   builtImageName,
@@ -41,11 +40,13 @@ export {
   withoutPin,
 } from "./images/image-reference.ts";
 export { neverPulls, refreshAfterMs } from "./images/pull-policy.ts";
+export { findNewerSetting, toLegacySpec, withoutStorageHints } from "./legacy-spec.ts";
 export { clampCpuLimit } from "./limits.ts";
 export {
   addressRangeSyntax,
   isAddressRange,
 } from "./network/address-ranges.ts";
+export { needsDiscovery, withoutDiscovery } from "./network/discovery-fallback.ts";
 export { defaultAttachment, networkName } from "./network/network-names.ts";
 export type { NetworkSpec } from "./network/network-spec.ts";
 export {
@@ -64,7 +65,6 @@ export {
   validatePort,
 } from "./network/port-claims.ts";
 export { replaceAddresses, soleSubnet } from "./network/replace-addresses.ts";
-export { needsDiscovery, withoutDiscovery } from "./network/without-names.ts";
 export { buildOneOffSpec, oneOffOrigin } from "./one-off.ts";
 export {
   containerImages,
@@ -76,6 +76,7 @@ export {
   type TaskContainer,
   volumeSourcesOf,
 } from "./pod.ts";
+export { splitShellWords } from "./scalars.ts";
 export {
   defaultRollback,
   findProxyBypass,
@@ -122,7 +123,7 @@ export {
   mapValueMounts,
   resolveValueTarget,
   valueMountsOf,
-} from "./storage/value-uses.ts";
+} from "./storage/stored-value-mounts.ts";
 export {
   bindSourceOf,
   formatVolumeDriver,
@@ -134,7 +135,6 @@ export {
   redactMountPasswords,
   storageKind,
 } from "./storage/volume-drivers.ts";
-export { expandTemplate, type TemplateContext } from "./templates/fill-template.ts";
+export { expandTemplate, type TemplateContext } from "./templates/expand-template.ts";
 export { expandOrKeep, expandTaskTemplate, hasSwarmTemplate } from "./templates/swarm-templates.ts";
-export { buildTemplateContext } from "./templates/template-facts.ts";
-export { splitShellWords } from "./values.ts";
+export { buildTemplateContext } from "./templates/template-context.ts";

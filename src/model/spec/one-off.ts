@@ -3,7 +3,7 @@
 import { containersOf, type TaskContainer } from "./pod.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "./service-spec.ts";
 import { expandOrKeep } from "./templates/swarm-templates.ts";
-import { buildTemplateContext } from "./templates/template-facts.ts";
+import { buildTemplateContext } from "./templates/template-context.ts";
 
 /** Names the service, in the same namespace, that a one-off job was derived from. */
 const originLabel = "skein.one-off-of";

@@ -5,7 +5,7 @@ import { maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
-import { maxOwnerId, type ValueMount } from "./storage/value-spec.ts";
+import { maxOwnerId, type ValueMount } from "./storage/stored-value-spec.ts";
 
 /**
  * The schema of a service spec, the canonical form of a service. Compose files, the API and the CLI

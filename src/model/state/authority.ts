@@ -1,8 +1,8 @@
 // Token roles and validity, and the identity of the actor behind a request.
 
 import type { NodeId } from "../../lib/index.ts";
+import type { Actor } from "./audit-record.ts";
 import type { ClusterState, Token } from "./cluster-state.ts";
-import type { Actor } from "./deed.ts";
 import { nodeName } from "./task-name.ts";
 
 /** The token that authorizes a command. Requests over the local socket have none. */

@@ -11,8 +11,8 @@ import {
 import type { Owners } from "./admission/resource.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
-import type { AddressTable } from "./network/address-book.ts";
-import type { StoredValues } from "./secrets/values.ts";
+import type { AddressTable } from "./network/address-table.ts";
+import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
 import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
 

@@ -1,6 +1,15 @@
 /** The replicated state, the commands that change it, and the observed state that nodes report. */
 
-export { areRevisionsEquivalent } from "./alike.ts";
+export {
+  type Actor,
+  type AuditCommand,
+  type AuditRecord,
+  actorSchema,
+  auditCommandSchema,
+  auditDetailsSchema,
+  maxAuditDetailLength,
+  maxAuditDetails,
+} from "./audit-record.ts";
 export {
   checkTokenValidity,
   formatAuthor,
@@ -33,15 +42,10 @@ export {
   templateOf,
 } from "./cluster-state.ts";
 export {
-  type Actor,
-  type AuditCommand,
-  type AuditRecord,
-  actorSchema,
-  auditCommandSchema,
-  auditDetailsSchema,
-  maxAuditDetailLength,
-  maxAuditDetails,
-} from "./deed.ts";
+  describeUnmetConstraint,
+  findUnmetConstraint,
+  getNodeAttribute,
+} from "./constraints.ts";
 export { apply } from "./fsm/apply.ts";
 export { servicesIn } from "./fsm/apply-namespaces.ts";
 export { checkJoinToken } from "./fsm/apply-nodes.ts";
@@ -53,15 +57,6 @@ export {
   type StoreObserver,
   unknownOutcome,
 } from "./fsm/cluster-store.ts";
-export type {
-  Command,
-  ExpectedVersions,
-  Outcome,
-  RejectionCode,
-  RolloutChange,
-  TrafficSwitch,
-} from "./fsm/command.ts";
-export { decodeCommand, encodeCommand } from "./fsm/command-codec.ts";
 export {
   checkVersionGates,
   clusterVersionOf,
@@ -73,9 +68,23 @@ export {
   rolesMinVersion,
   storageMinVersion,
   upgradeRemedy,
-} from "./fsm/rules.ts";
+} from "./fsm/cluster-version.ts";
+export type {
+  Command,
+  ExpectedVersions,
+  Outcome,
+  RejectionCode,
+  RolloutChange,
+  TrafficSwitch,
+} from "./fsm/command.ts";
+export { decodeCommand, encodeCommand } from "./fsm/command-codec.ts";
 export type { StateDigest } from "./fsm/state-digest.ts";
-export { findPortHolders, staticHostPorts, taskResources, templateResources } from "./held.ts";
+export {
+  findPortHolders,
+  staticHostPorts,
+  taskResources,
+  templateResources,
+} from "./held-resources.ts";
 export {
   getStoredHost,
   type HostCertificate,
@@ -84,7 +93,7 @@ export {
   type HttpsCommand,
   type StoredHost,
 } from "./https.ts";
-export { imagesOf, imagesToPrefetch, imagesToPrefetchOnNode } from "./images-ahead.ts";
+export { imagesOf, imagesToPrefetch, imagesToPrefetchOnNode } from "./image-prefetch.ts";
 export {
   countResults,
   type JobRun,
@@ -92,12 +101,6 @@ export {
   type RunChange,
   type TaskResult,
 } from "./job-run.ts";
-export {
-  addressSlotKey,
-  type ServiceAddresses,
-  serviceAddress,
-  taskAddress,
-} from "./network/address-book.ts";
 export {
   type AddressRange,
   defaultAddressRange,
@@ -108,28 +111,29 @@ export {
   reservedAddresses,
   validateAddressRange,
 } from "./network/address-range.ts";
-export { allocatePorts, checkPortsAllocated } from "./network/chosen-ports.ts";
+export {
+  addressSlotKey,
+  type ServiceAddresses,
+  serviceAddress,
+  taskAddress,
+} from "./network/address-table.ts";
+export { allocatePorts, checkPortsAllocated } from "./network/allocate-ports.ts";
 export type {
   CommandLog,
   LogStatus,
   LogStatusCell,
   StateMachine,
   SubmitOptions,
-} from "./network/ports.ts";
-export { substituteClusterAddresses } from "./network/real-addresses.ts";
+} from "./network/log-interfaces.ts";
+export { substituteClusterAddresses } from "./network/substitute-addresses.ts";
 export { getsTraffic, hadTraffic, hasSwitchedTraffic } from "./network/traffic.ts";
-export {
-  describeUnmetConstraint,
-  findUnmetConstraint,
-  getNodeAttribute,
-} from "./node-attributes.ts";
 export {
   availabilityOf,
   type NodeAvailability,
   nodeAvailabilities,
   routeToNode,
   splitAddress,
-} from "./node-ways.ts";
+} from "./node-routes.ts";
 export {
   type HostUsage,
   hasCurrentReport,
@@ -162,6 +166,7 @@ export {
 } from "./onsets.ts";
 export { computeNamespaceUsage, type NamespaceUsage } from "./quota.ts";
 export { decodeReport, encodeReport } from "./report-codec.ts";
+export { areRevisionsEquivalent } from "./revision-equivalence.ts";
 export { sameValue } from "./same-value.ts";
 export {
   autoscaleOf,
@@ -178,7 +183,7 @@ export {
   placeholderValueCommands,
   storedValueUsers,
   templateValueReferences,
-} from "./secrets/value-uses.ts";
+} from "./secrets/stored-value-references.ts";
 export {
   describeMissingValue,
   type Envelope,
@@ -191,7 +196,7 @@ export {
   type ValueBody,
   type ValueReference,
   type ValueVersion,
-} from "./secrets/values.ts";
+} from "./secrets/stored-values.ts";
 export {
   type BoundHostPort,
   type ContainerStatus,
@@ -207,9 +212,8 @@ export {
   type TaskPhase,
   type TaskStatus,
 } from "./task.ts";
-export { taskTemplateContext } from "./task-facts.ts";
 export { containerNames, fullTaskName, nodeName, taskName } from "./task-name.ts";
-export { isUnboundVolume, writesSyncedFiles } from "./volumes/delivered-volumes.ts";
+export { taskTemplateContext } from "./task-template-context.ts";
 export { engineVolumesOf, locationsOfVolume, recordNameOf } from "./volumes/engine-volumes.ts";
 export { type NeededVolume, neededVolumesOn, storageLeftOn } from "./volumes/needed-volumes.ts";
 export {
@@ -255,6 +259,7 @@ export type {
   StorageProbe,
   VolumeLock,
 } from "./volumes/storage-record.ts";
+export { isUnboundVolume, writesSyncedFiles } from "./volumes/synced-volumes.ts";
 export { volumeSourceTasks } from "./volumes/volume-sources.ts";
 export {
   holdsReplicaData,

@@ -2,9 +2,9 @@
 
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected } from "./applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "./apply-result.ts";
 import type { ClusterState, Quota, Service } from "./cluster-state.ts";
-import { clusterVersionOf } from "./fsm/rules.ts";
+import { clusterVersionOf } from "./fsm/cluster-version.ts";
 import { sameValue } from "./same-value.ts";
 import { maxReplicasOf } from "./scaling.ts";
 

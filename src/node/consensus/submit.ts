@@ -1,5 +1,5 @@
 import { admitToken } from "../../model/state/admission/admit.ts";
-import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/rules.ts";
+import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import {
   type CommandLog,
   checkVersionGates,

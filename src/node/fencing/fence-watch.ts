@@ -13,7 +13,7 @@ import {
   whenCell,
 } from "../../lib/index.ts";
 import { fenceMarginMs, leaseMs, stopTimeMs } from "../../model/spec/index.ts";
-import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/rules.ts";
+import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import type { ClusterState, Task } from "../../model/state/index.ts";
 import { templateOf } from "../../model/state/index.ts";
 import { settleTimeoutMs as settlingMs } from "../consensus/settled.ts";

@@ -1,5 +1,5 @@
+import { ingressRules } from "../../model/state/certificates/desired-certificates.ts";
 import { redirectsToHttps } from "../../model/state/certificates/views.ts";
-import { ingressRules } from "../../model/state/certificates/wanted.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import type { RoutePlan } from "../index.ts";
 

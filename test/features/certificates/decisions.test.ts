@@ -3,6 +3,7 @@ import { selectChallengeTypes } from "../../../src/features/certificates/index.t
 import type { ChallengeProbeResult } from "../../../src/features/certificates/ways.ts";
 import { keysNeededOn } from "../../../src/features/secrets/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
+import { desiredCertificates } from "../../../src/model/state/certificates/desired-certificates.ts";
 import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
 import {
   chooseIssuer,
@@ -20,7 +21,6 @@ import {
   certificateWarnings,
   redirectsToHttps,
 } from "../../../src/model/state/certificates/views.ts";
-import { desiredCertificates } from "../../../src/model/state/certificates/wanted.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import type {
   ClusterState,

@@ -1,6 +1,6 @@
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import type { CommandOf } from "../../../src/model/state/applied.ts";
+import type { CommandOf } from "../../../src/model/state/apply-result.ts";
 import {
   type ClusterState,
   type Command,

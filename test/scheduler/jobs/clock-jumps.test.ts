@@ -1,5 +1,5 @@
 import t from "tap";
-import { storageMinVersion } from "../../../src/model/state/fsm/rules.ts";
+import { storageMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
 import { ClockSkewCorrector } from "../../../src/scheduler/jobs/wall-times.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster, web } from "../world.ts";

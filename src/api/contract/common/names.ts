@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { validateNamespaceName, validateServiceName } from "../../../model/state/names.ts";
+import { validateNamespaceName, validateServiceName } from "../../../model/state/validate-names.ts";
 import { quotesInput } from "../validation-text.ts";
 
 /** Schemas for namespace and service names, shared by all routes. */

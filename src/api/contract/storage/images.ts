@@ -2,9 +2,9 @@
 
 import { z } from "zod";
 import { blobRefSchema } from "../../../lib/blob-ref.ts";
+import { imageManifestSchema } from "../../../model/spec/image-manifest.ts";
 import { isImageName } from "../../../model/spec/images/image-name.ts";
 import { parseImageFingerprint } from "../../../model/spec/images/image-reference.ts";
-import { imageManifestSchema } from "../../../model/spec/parcel.ts";
 import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 

@@ -2,7 +2,7 @@
 // `values` for all three.
 
 import { z } from "zod";
-import { storedValueKinds } from "../../../model/spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../../model/spec/storage/stored-value-spec.ts";
 import { appliedSchema, committedSchema } from "../common/changes.ts";
 import type { RouteContracts } from "../route-contract.ts";
 

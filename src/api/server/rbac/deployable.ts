@@ -1,6 +1,6 @@
 import { serviceKey, type TaskId } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../../model/spec/index.ts";
-import type { StoredValueName } from "../../../model/spec/storage/value-spec.ts";
+import type { StoredValueName } from "../../../model/spec/storage/stored-value-spec.ts";
 import { admit, checkOwner, checkValueChange } from "../../../model/state/admission/admit.ts";
 import { checkPrivileges, type Denial } from "../../../model/state/admission/policies.ts";
 import type { Ownable } from "../../../model/state/admission/tenant.ts";

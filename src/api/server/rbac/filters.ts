@@ -1,4 +1,4 @@
-import { storedValueKinds } from "../../../model/spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../../model/spec/storage/stored-value-spec.ts";
 import type { AuditRecordView } from "../../contract/observability/audit.ts";
 import type { Scope } from "./scope.ts";
 

@@ -2,7 +2,7 @@
 
 import type { NamespaceView, RemovalResult, VolumeView } from "../../../api/contract/index.ts";
 import { formatBytesCompact, formatCpusCompact, parseBytes } from "../../../lib/units.ts";
-import { readCpuMillis } from "../../../model/spec/values.ts";
+import { readCpuMillis } from "../../../model/spec/scalars.ts";
 import { describeKeptStorage } from "../../output/kept-storage-text.ts";
 import { formatTable } from "../../output/table.ts";
 import { warnOfUnreachableNodes } from "../../rollout/silent-nodes.ts";

@@ -6,7 +6,7 @@ import {
 } from "../../../features/services/io/deploy/prepare.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
-import { readCpuMillis } from "../../../model/spec/values.ts";
+import { readCpuMillis } from "../../../model/spec/scalars.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { warnOfOrphans } from "../../project/left-over.ts";
 import {

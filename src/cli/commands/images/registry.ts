@@ -10,7 +10,7 @@ import {
   type RegistryLogin,
   registryOf,
 } from "../../../model/spec/images/registry-login.ts";
-import { maxValueBytes } from "../../../model/spec/storage/value-spec.ts";
+import { maxValueBytes } from "../../../model/spec/storage/stored-value-spec.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";

@@ -6,7 +6,10 @@ import type { StoredValueView } from "../../../api/contract/index.ts";
 import { refuseBlankSecrets } from "../../../features/secrets/io/deploy/blank-values.ts";
 import { readSecretFile } from "../../../features/secrets/io/deploy/value-bytes.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { maxValueBytes, type StoredValueKind } from "../../../model/spec/storage/value-spec.ts";
+import {
+  maxValueBytes,
+  type StoredValueKind,
+} from "../../../model/spec/storage/stored-value-spec.ts";
 import type { StoredValueName } from "../../../model/state/index.ts";
 import { describeChanges } from "../../output/changes-text.ts";
 import { formatAge, formatTable } from "../../output/table.ts";

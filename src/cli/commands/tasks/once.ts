@@ -15,7 +15,7 @@ import {
   splitShellWords,
   type TaskTemplate,
 } from "../../../model/spec/index.ts";
-import { validateServiceName } from "../../../model/state/names.ts";
+import { validateServiceName } from "../../../model/state/validate-names.ts";
 import { declareNamedVolumes, generateManifestFile } from "../../deploy/one-off.ts";
 import { checkOutdated } from "../../deploy/outdated.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";

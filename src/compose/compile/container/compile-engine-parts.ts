@@ -2,8 +2,8 @@
 // `devices` and `blkio_config`.
 
 import { parseBytes } from "../../../lib/units.ts";
+import { readInteger } from "../../../model/spec/scalars.ts";
 import type { EngineOptions } from "../../../model/spec/service-spec.ts";
-import { readInteger } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";

@@ -1,5 +1,5 @@
+import { readPort } from "../../../model/spec/scalars.ts";
 import type { HealthCheckSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
-import { readPort } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";

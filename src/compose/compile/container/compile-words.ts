@@ -1,4 +1,4 @@
-import { splitShellWords } from "../../../model/spec/values.ts";
+import { splitShellWords } from "../../../model/spec/scalars.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
 

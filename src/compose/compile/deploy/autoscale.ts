@@ -2,7 +2,7 @@
 
 import { durationLiteral } from "../../../lib/units.ts";
 import type { AutoscaleSpec } from "../../../model/spec/autoscale-spec.ts";
-import { omitDefault, omitEmpty } from "../../../model/spec/diff/render-values.ts";
+import { omitDefault, omitEmpty } from "../../../model/spec/diff/omit-defaults.ts";
 import {
   maxCpuPercent,
   maxHoldMs,

@@ -1,8 +1,8 @@
 // Compiles the `deploy` key: mode, update config, restart policy and placement.
 
 import { didYouMean } from "../../../lib/did-you-mean.ts";
+import { readInteger } from "../../../model/spec/scalars.ts";
 import type { RolloutSpec, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
-import { readInteger } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { type PositionedText, Section } from "../../load/section.ts";
 import {

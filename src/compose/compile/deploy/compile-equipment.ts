@@ -1,10 +1,10 @@
-import { sumResources } from "../../../model/spec/equipment.ts";
+import { sumResources } from "../../../model/spec/devices.ts";
+import { readInteger } from "../../../model/spec/scalars.ts";
 import type {
   DeviceRequest,
   GenericResource,
   TaskTemplate,
 } from "../../../model/spec/service-spec.ts";
-import { readInteger } from "../../../model/spec/values.ts";
 import { type PositionedText, Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 

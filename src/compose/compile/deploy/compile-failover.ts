@@ -1,4 +1,4 @@
-import { minFenceAfterMs } from "../../../model/spec/fence.ts";
+import { minFenceAfterMs } from "../../../model/spec/fencing-lease.ts";
 import { stopTimeMs } from "../../../model/spec/pod.ts";
 import type { FailoverSpec, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";

@@ -1,4 +1,4 @@
-import { defaultsToStopFirst } from "../../../model/spec/exclusive.ts";
+import { defaultsToStopFirst } from "../../../model/spec/default-update-order.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";

@@ -1,4 +1,4 @@
-import { omitEmpty } from "../../../model/spec/diff/render-values.ts";
+import { omitEmpty } from "../../../model/spec/diff/omit-defaults.ts";
 import { balanceStrategies } from "../../../model/spec/limits.ts";
 import type { ServiceSpec } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";

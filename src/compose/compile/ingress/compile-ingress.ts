@@ -1,5 +1,5 @@
+import { plainPath } from "../../../model/spec/network/ingress-patterns.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
-import { plainPath } from "../../../model/spec/network/route-texts.ts";
 import type { IngressRule, Position } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { type PositionedText, Section } from "../../load/section.ts";

@@ -2,7 +2,6 @@
 // and basic auth.
 
 import { addressRangeSyntax, isAddressRange } from "../../../model/spec/network/address-ranges.ts";
-import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import {
   detectHashKind,
   framingHeaderPattern,
@@ -11,8 +10,9 @@ import {
   maxMaintenancePageLength,
   plainPath,
   redirectTarget,
-} from "../../../model/spec/network/route-texts.ts";
-import { readBoolean, readDuration } from "../../../model/spec/values.ts";
+} from "../../../model/spec/network/ingress-patterns.ts";
+import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
+import { readBoolean, readDuration } from "../../../model/spec/scalars.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 

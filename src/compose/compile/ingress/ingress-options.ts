@@ -1,6 +1,6 @@
 // Reads the route options of an `x-ingress` entry, with one reader per option.
 
-import { routeOptionFields, routeOptionTable } from "../../../model/spec/diff/route-keys.ts";
+import { routeOptionFields, routeOptionTable } from "../../../model/spec/diff/render-ingress.ts";
 import type { RouteOptions } from "../../../model/spec/network/ingress-spec.ts";
 import type { Section } from "../../load/section.ts";
 import { h2cProtocols } from "../../schema/ingress-keys.ts";

@@ -2,8 +2,8 @@
 
 import { anyAddress, parseBindAddress } from "../../../model/spec/network/port-address.ts";
 import { formatPortSpec } from "../../../model/spec/network/port-claims.ts";
+import { readPort, readPortRange } from "../../../model/spec/scalars.ts";
 import type { PortSpec, Position } from "../../../model/spec/service-spec.ts";
-import { readPort, readPortRange } from "../../../model/spec/values.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { type PositionedText, Section } from "../../load/section.ts";
 import { h2cProtocols } from "../../schema/ingress-keys.ts";

@@ -1,7 +1,7 @@
 // Compiles the top-level `configs` and `secrets`.
 
 import type { FileSpec } from "../../../model/spec/service-spec.ts";
-import type { ValueMount } from "../../../model/spec/storage/value-spec.ts";
+import type { ValueMount } from "../../../model/spec/storage/stored-value-spec.ts";
 import type { LoadedManifest } from "../../load/load-manifest.ts";
 import type { Section } from "../../load/section.ts";
 import { compileLabels } from "../container/compile-environment.ts";

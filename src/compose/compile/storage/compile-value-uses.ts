@@ -1,12 +1,12 @@
 import { findClosestMatch } from "../../../lib/did-you-mean.ts";
 import type { FileSpec, MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
+import { resolveValueTarget } from "../../../model/spec/storage/stored-value-mounts.ts";
 import {
   defaultValueMode,
   isStoredValueName,
   type ValueMount,
   valueNameRule,
-} from "../../../model/spec/storage/value-spec.ts";
-import { resolveValueTarget } from "../../../model/spec/storage/value-uses.ts";
+} from "../../../model/spec/storage/stored-value-spec.ts";
 import { isDefaultValue } from "../../load/check-key.ts";
 import { type PositionedText, Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";

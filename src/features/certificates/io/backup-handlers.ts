@@ -1,7 +1,7 @@
 import type { RouteInput } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
-import { isAcme } from "../../../model/state/certificates/wanted.ts";
+import { isAcme } from "../../../model/state/certificates/desired-certificates.ts";
 import {
   clusterVersionOf,
   type Envelope,

@@ -8,9 +8,9 @@ import { anyDeployer, anyRequest, unfiltered } from "../../../api/server/rbac/ch
 import { isOwnHost } from "../../../api/server/rbac/filters.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { Abortable } from "../../../lib/index.ts";
-import { formatCertificateHint } from "../../../model/state/certificates/own-secrets.ts";
+import { formatCertificateHint } from "../../../model/state/certificates/custom-certificate-hint.ts";
+import { desiredCertificates } from "../../../model/state/certificates/desired-certificates.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
-import { desiredCertificates } from "../../../model/state/certificates/wanted.ts";
 import {
   type ClusterState,
   getStoredHost,

@@ -10,7 +10,10 @@ import {
   startController,
   whenCell,
 } from "../../../lib/index.ts";
-import { desiredCertificates, httpsChanges } from "../../../model/state/certificates/wanted.ts";
+import {
+  desiredCertificates,
+  httpsChanges,
+} from "../../../model/state/certificates/desired-certificates.ts";
 import { type ClusterState, type Envelope, getStoredHost } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ServingKeys } from "../../../proxy/index.ts";

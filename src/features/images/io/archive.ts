@@ -12,7 +12,7 @@ import {
   type ImageManifest,
   listImageBlobs,
   maxImageMetadataBytes,
-} from "../../../model/spec/parcel.ts";
+} from "../../../model/spec/image-manifest.ts";
 
 type BlobAccess = {
   put(bytes: Bytes, options: Abortable): Promise<BlobRef>;

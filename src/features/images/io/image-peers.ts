@@ -4,8 +4,8 @@ import { z } from "zod";
 import { imageCopySchema, imageTransferSchema } from "../../../api/contract/storage/images.ts";
 import type { Abortable } from "../../../lib/async.ts";
 import { CodedError, messageOf, type NodeId } from "../../../lib/index.ts";
+import { imageManifestSchema } from "../../../model/spec/image-manifest.ts";
 import { parseImageFingerprint } from "../../../model/spec/index.ts";
-import { imageManifestSchema } from "../../../model/spec/parcel.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import {
   describeFailure,

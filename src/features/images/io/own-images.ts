@@ -5,12 +5,16 @@ import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import {
+  type ImageLayer,
+  type ImageManifest,
+  listImageBlobs,
+} from "../../../model/spec/image-manifest.ts";
+import {
   isPinned,
   parseImageFingerprint,
   toEngineTag,
   withoutPin,
 } from "../../../model/spec/index.ts";
-import { type ImageLayer, type ImageManifest, listImageBlobs } from "../../../model/spec/parcel.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
 import { type ImageRecord, planLayers } from "../index.ts";
 import { readImageArchive, readJsonBlob, writeImageArchive } from "./archive.ts";

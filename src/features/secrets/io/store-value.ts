@@ -10,7 +10,7 @@ import {
   maxValueBytes,
   valueCommands,
   valueNameRule,
-} from "../../../model/spec/storage/value-spec.ts";
+} from "../../../model/spec/storage/stored-value-spec.ts";
 import {
   apply,
   type ClusterState,

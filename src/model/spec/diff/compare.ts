@@ -7,9 +7,9 @@ import { formatPortSpec } from "../network/port-claims.ts";
 import { mountSourcesOf } from "../pod.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../service-spec.ts";
 import { redactDriverOption } from "../storage/volume-drivers.ts";
-import { compareField } from "./change-line.ts";
+import { compareField } from "./compare-field.ts";
+import { renderHttps, renderRouteOptions } from "./render-ingress.ts";
 import { renderStrategy } from "./render-rollout.ts";
-import { renderHttps, renderRouteOptions } from "./route-keys.ts";
 
 /**
  * Serializes a template canonically: equal templates give the same text, whatever their key order.

@@ -1,10 +1,10 @@
 // Renders a spec's rollout and failover settings as Compose keys, omitting defaults.
 
 import { durationLiteral } from "../../../lib/units.ts";
-import { defaultsToStopFirst } from "../exclusive.ts";
+import { defaultsToStopFirst } from "../default-update-order.ts";
 import { defaultRollback } from "../service-queries.ts";
 import type { Json, ServiceSpec } from "../service-spec.ts";
-import { omitDefault, omitEmpty } from "./render-values.ts";
+import { omitDefault, omitEmpty } from "./omit-defaults.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 

@@ -8,7 +8,7 @@ import {
   maxMaintenancePageLength,
   plainPath,
   redirectTarget,
-} from "./route-texts.ts";
+} from "./ingress-patterns.ts";
 
 const text = z.string();
 const optionalTrue = z.literal(true).optional();

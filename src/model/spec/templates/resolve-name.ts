@@ -1,6 +1,6 @@
 import type { ServiceSpec } from "../service-spec.ts";
 import { expandOrKeep, hasSwarmTemplate } from "./swarm-templates.ts";
-import { buildTemplateContext } from "./template-facts.ts";
+import { buildTemplateContext } from "./template-context.ts";
 import { parseTemplate, type TemplateNode, type TemplateTerm } from "./template-syntax.ts";
 
 const placeholder = /\{\{\.(?:Task|Node)\.[\w.]+\}\}/g;

@@ -1,5 +1,5 @@
 import type { TaskTemplate } from "../service-spec.ts";
-import { expandTemplate, type TemplateContext } from "./fill-template.ts";
+import { expandTemplate, type TemplateContext } from "./expand-template.ts";
 import { TemplateError } from "./template-syntax.ts";
 
 /**

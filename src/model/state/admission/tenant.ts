@@ -1,7 +1,7 @@
 // Decides which resources a namespace-scoped token owns or may use.
 
 import type { ServiceSpec } from "../../spec/index.ts";
-import type { StoredValueName } from "../../spec/storage/value-spec.ts";
+import type { StoredValueName } from "../../spec/storage/stored-value-spec.ts";
 import type { Grant } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { literalPrefix, overlaps } from "./overlap.ts";

@@ -2,8 +2,8 @@
 
 import { backoffMs } from "../../../lib/index.ts";
 import type { ClusterState, HostCertificate, HostRecord } from "../index.ts";
+import type { DesiredCertificate } from "./desired-certificates.ts";
 import { CertificateError } from "./errors.ts";
-import type { DesiredCertificate } from "./wanted.ts";
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

@@ -5,9 +5,13 @@ import type { NodeWarning } from "../../reasons/schemas.ts";
 import { nodeWarning } from "../../reasons/warning.ts";
 import type { IngressRule } from "../../spec/index.ts";
 import { type ClusterState, compareText, getStoredHost } from "../index.ts";
-import { formatCertificateHint } from "./own-secrets.ts";
+import { formatCertificateHint } from "./custom-certificate-hint.ts";
+import {
+  type DesiredCertificate,
+  desiredCertificates,
+  ingressRules,
+} from "./desired-certificates.ts";
 import { dayMs, renewalAtMs } from "./schedule.ts";
-import { type DesiredCertificate, desiredCertificates, ingressRules } from "./wanted.ts";
 
 type CertificateView = {
   readonly host: string;

@@ -1,13 +1,13 @@
 import { nodeId, type ServiceKey } from "../../../lib/index.ts";
 import { isJobMode, runsPerNode, type ServiceSpec } from "../../spec/index.ts";
-import { type ApplyResult, rejected } from "../applied.ts";
+import { type ApplyResult, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import type { AddressTable, ServiceAddresses } from "../network/address-book.ts";
 import { defaultAddressRange, parseCidr, reservedAddresses } from "../network/address-range.ts";
+import type { AddressTable, ServiceAddresses } from "../network/address-table.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
+import { clusterVersionOf, discoveryMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
-import { clusterVersionOf, discoveryMinVersion } from "./rules.ts";
 
 /**
  * Allocates virtual IP addresses after every command: new services and slots get the next free

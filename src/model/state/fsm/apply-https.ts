@@ -1,6 +1,6 @@
 // Applies the commands that change certificates and shared TLS state.
 
-import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { getStoredHost, type HttpsState } from "../https.ts";
 

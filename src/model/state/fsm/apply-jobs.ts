@@ -2,10 +2,16 @@
 
 import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.ts";
 import { isJobMode } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  rejected,
+  withEntry,
+} from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange } from "../job-run.ts";
-import { clusterVersionOf, storageMinVersion } from "./rules.ts";
+import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 
 /** Starts a run of a job now, regardless of its schedule. */
 export function triggerJob(

@@ -1,5 +1,5 @@
 import type { ServiceKey } from "../../../lib/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { withoutServices } from "./apply-services.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";

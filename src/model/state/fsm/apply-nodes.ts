@@ -1,7 +1,13 @@
 // Applies the commands for bootstrap, cluster version, node membership and tokens.
 
 import type { NodeId, TaskId } from "../../../lib/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  rejected,
+  withEntry,
+} from "../apply-result.ts";
 import {
   type ClusterNode,
   type ClusterState,
@@ -13,10 +19,10 @@ import {
   type Token,
 } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
-import { removeLegacyLocations } from "../volumes/legacy-homes.ts";
+import { removeLegacyLocations } from "../volumes/legacy-locations.ts";
 import { withoutStorageOn } from "../volumes/storage-changes.ts";
 import { recordPlainHosts } from "./apply-https.ts";
-import { clusterVersionOf, httpsMinVersion } from "./rules.ts";
+import { clusterVersionOf, httpsMinVersion } from "./cluster-version.ts";
 
 export function bootstrap(
   state: ClusterState,

@@ -4,11 +4,11 @@ import type { ServiceSpec } from "../../spec/index.ts";
 import { newClaims, ownersOf, specsOf, usersOf } from "../admission/owners.ts";
 import { isAddress, type Ownership, type Resource, resourceKey } from "../admission/resource.ts";
 import { resourceUses } from "../admission/resource-uses.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
+import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
-import { clusterVersionOf, storageMinVersion } from "./rules.ts";
 
 /** Beyond this, the oldest records of unused resources that hold no data are dropped. */
 export const maxOwners = 50_000;

@@ -1,7 +1,13 @@
 // Maintains a service's revision history and applies rollbacks.
 
 import { isJobMode, type TaskTemplate } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  rejected,
+  withEntry,
+} from "../apply-result.ts";
 import {
   type ClusterState,
   type RevisionRecord,
@@ -13,8 +19,12 @@ import { holdTraffic } from "../network/traffic.ts";
 import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
+import {
+  clusterVersionOf,
+  firstNeverRanMinVersion,
+  neverRanMinVersion,
+} from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
-import { clusterVersionOf, firstNeverRanMinVersion, neverRanMinVersion } from "./rules.ts";
 
 /** Number of newest templates to keep, and also the number of rollback targets to keep. */
 const keptRevisions = 5;

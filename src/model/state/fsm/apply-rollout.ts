@@ -1,7 +1,13 @@
 import type { ServiceKey } from "../../../lib/index.ts";
-import { areRevisionsEquivalent } from "../alike.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  rejected,
+  withEntry,
+} from "../apply-result.ts";
 import { activeRolloutSpec, type ClusterState, type Service, tasksOf } from "../cluster-state.ts";
+import { areRevisionsEquivalent } from "../revision-equivalence.ts";
 import { addRevision, setRevisionFailed, templatesBefore } from "./apply-rollback.ts";
 import type { RolloutChange } from "./command.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";

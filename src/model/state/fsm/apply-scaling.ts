@@ -1,5 +1,11 @@
 import type { AutoscaleSpec } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected, withEntry } from "../applied.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  rejected,
+  withEntry,
+} from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import {
   autoscaleOf,

@@ -9,10 +9,10 @@ import {
   markStopped,
   rejected,
   withEntry,
-} from "../applied.ts";
+} from "../apply-result.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { taskResources } from "../held.ts";
-import { allocatePorts, checkPortsAllocated } from "../network/chosen-ports.ts";
+import { taskResources } from "../held-resources.ts";
+import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
 import { findRouteConflict } from "../network/route-conflict.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { checkQuotas } from "../quota.ts";
@@ -23,8 +23,8 @@ import { writtenStorage } from "../volumes/storage-mounts.ts";
 import { dueAfterChange, needsNewRun } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { scaleManually } from "./apply-scaling.ts";
+import { clusterVersionOf } from "./cluster-version.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
-import { clusterVersionOf } from "./rules.ts";
 
 export function putServices(
   state: ClusterState,

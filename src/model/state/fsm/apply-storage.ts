@@ -3,7 +3,13 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { storageStopReason } from "../../reasons/legacy/state.ts";
 import { networkShareId } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, markStopped, rejected } from "../applied.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  markStopped,
+  rejected,
+} from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import {
@@ -29,8 +35,8 @@ import {
   storageOfTask,
 } from "../volumes/storage-mounts.ts";
 import type { StorageClaim, StorageLocation, StorageRecord } from "../volumes/storage-record.ts";
+import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
-import { clusterVersionOf, storageMinVersion } from "./rules.ts";
 
 export function applyStorage(state: ClusterState, command: StorageCommand): ApplyResult {
   if (state.storage === undefined) {

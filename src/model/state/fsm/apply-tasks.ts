@@ -1,15 +1,21 @@
 import type { ServiceKey, TaskId } from "../../../lib/index.ts";
 import { runsPerNode, type TaskTemplate } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, markStopped, rejected } from "../applied.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  markStopped,
+  rejected,
+} from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
-import { addLegacyTaskLocations } from "../volumes/legacy-homes.ts";
+import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
 import { volumesOfTask } from "../volumes/volume-uses.ts";
 import { applyRunChanges } from "./apply-jobs.ts";
 import { retainedRevisions } from "./apply-rollback.ts";
 import { applyRolloutChange } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
-import { clusterVersionOf, discoveryMinVersion, storageMinVersion } from "./rules.ts";
+import { clusterVersionOf, discoveryMinVersion, storageMinVersion } from "./cluster-version.ts";
 
 /** Applies a scheduler plan atomically, or rejects it as stale. */
 export function updateTasks(state: ClusterState, command: CommandOf<"update_tasks">): ApplyResult {

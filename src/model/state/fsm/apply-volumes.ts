@@ -2,11 +2,11 @@
 
 import type { NodeId } from "../../../lib/index.ts";
 import { pinsToNode } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterNode, ClusterState } from "../cluster-state.ts";
 import { sameValue } from "../same-value.ts";
 import { engineVolumesOf, recordNameOf } from "../volumes/engine-volumes.ts";
-import { moveLegacyLocations, removeLegacyLocations } from "../volumes/legacy-homes.ts";
+import { moveLegacyLocations, removeLegacyLocations } from "../volumes/legacy-locations.ts";
 import { nextGeneration, relocate, withRecords } from "../volumes/storage-changes.ts";
 import { perNodeSlot } from "../volumes/storage-mounts.ts";
 import type { StorageLocation, StorageRecord, VolumeLock } from "../volumes/storage-record.ts";

@@ -1,11 +1,11 @@
 import { assertNever } from "../../../lib/index.ts";
 import { legacyAdminRemedy } from "../../reasons/legacy/errors.ts";
 import { admitToken } from "../admission/admit.ts";
-import { type ApplyResult, accepted, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import { type Authority, checkTokenValidity } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { setQuota } from "../quota.ts";
-import { bindVolume } from "../volumes/delivered-volumes.ts";
+import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
 import { suspendSchedule, triggerJob } from "./apply-jobs.ts";
@@ -25,14 +25,14 @@ import { reconcileOwners, releaseOwner, setOwners } from "./apply-owners.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { controlRollout } from "./apply-rollout.ts";
 import { autoscaleService } from "./apply-scaling.ts";
+import { controlService } from "./apply-service-control.ts";
 import { putServices, removeServices, scaleService } from "./apply-services.ts";
-import { controlService } from "./apply-steering.ts";
 import { applyStorage, reconcileStorage } from "./apply-storage.ts";
+import { putValue, reconcileStoredValues, removeValue } from "./apply-stored-values.ts";
 import { updateTasks } from "./apply-tasks.ts";
-import { putValue, reconcileStoredValues, removeValue } from "./apply-values.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
+import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
-import { clusterVersionOf, storageMinVersion } from "./rules.ts";
 
 /**
  * The Raft state machine: applies one command at one log index. Every node must reach the same

@@ -2,8 +2,9 @@
 
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
-import type { CommandLog, StateMachine, SubmitOptions } from "../network/ports.ts";
+import type { CommandLog, StateMachine, SubmitOptions } from "../network/log-interfaces.ts";
 import { applyAuthorized, applyUnreadable } from "./apply.ts";
+import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { Command, Outcome } from "./command.ts";
 import {
   decodeEntry,
@@ -11,8 +12,7 @@ import {
   encodeCommand,
   validateProposal,
 } from "./command-codec.ts";
-import { inferOutcome } from "./later-outcome.ts";
-import { clusterVersionOf, maxClusterVersion } from "./rules.ts";
+import { inferOutcome } from "./infer-outcome.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
 import { DigestChain, type StateDigest } from "./state-digest.ts";
 

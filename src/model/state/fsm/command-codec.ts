@@ -4,17 +4,17 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
+import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts";
 import type { Authority } from "../authority.ts";
-import { type Actor, actorSchema, auditCommandSchema } from "../deed.ts";
 import { httpsCommandSchemas } from "../https.ts";
-import { validateNamespaceName, validateServiceName } from "../names.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { maxListeningPorts } from "../task.ts";
+import { validateNamespaceName, validateServiceName } from "../validate-names.ts";
 import { storageCommandSchemas } from "../volumes/storage-codec.ts";
 import { voterCounts } from "../voter-counts.ts";
 import type { Command } from "./command.ts";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "./id-schemas.ts";
-import { valueCommandSchemas } from "./value-codec.ts";
+import { valueCommandSchemas } from "./stored-value-codec.ts";
 
 /** Plain maps only: msgpackr's records would make the bytes depend on earlier encodings. */
 const packr = new Packr({ useRecords: false });

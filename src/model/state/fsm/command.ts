@@ -2,6 +2,7 @@ import type { NodeId, ServiceKey, TaskId } from "../../../lib/index.ts";
 import type { ErrorFields } from "../../reasons/codes.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import type { OwnerCommand } from "../admission/owner-commands.ts";
+import type { AuditCommand } from "../audit-record.ts";
 import type {
   ClusterNode,
   ListeningPorts,
@@ -10,10 +11,9 @@ import type {
   RolloutState,
   Token,
 } from "../cluster-state.ts";
-import type { AuditCommand } from "../deed.ts";
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
-import type { StoredValueName, ValueBody } from "../secrets/values.ts";
+import type { StoredValueName, ValueBody } from "../secrets/stored-values.ts";
 import type { Task } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
 import type { VolumeLock } from "../volumes/storage-record.ts";

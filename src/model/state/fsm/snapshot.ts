@@ -5,10 +5,10 @@ import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { type Ownership, resourceKey } from "../admission/resource.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { HttpsState } from "../https.ts";
-import type { AddressTable } from "../network/address-book.ts";
-import type { StoredValues } from "../secrets/values.ts";
+import type { AddressTable } from "../network/address-table.ts";
+import type { StoredValues } from "../secrets/stored-values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";
-import { clusterVersionOf, maxClusterVersion } from "./rules.ts";
+import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { StoredDigest } from "./state-digest.ts";
 
 const packr = new Packr({ useRecords: false });

@@ -1,7 +1,7 @@
 // Determines which revisions of a service get traffic during a blue-green update.
 
-import { areRevisionsEquivalent } from "../alike.ts";
 import type { Service } from "../cluster-state.ts";
+import { areRevisionsEquivalent } from "../revision-equivalence.ts";
 import { sameValue } from "../same-value.ts";
 
 /** Whether tasks of this revision get traffic. */

@@ -2,9 +2,9 @@
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { findUnmetConstraint } from "../node-attributes.ts";
+import { findUnmetConstraint } from "../constraints.ts";
 import type { Observations } from "../observations.ts";
-import { recordsFromLegacyLocations } from "./legacy-homes.ts";
+import { recordsFromLegacyLocations } from "./legacy-locations.ts";
 import { perNodeSlot, type StorageMount } from "./storage-mounts.ts";
 import type { StorageLocation, StorageRecord, StorageRecords } from "./storage-record.ts";
 

@@ -4,7 +4,7 @@ import { argon2Sync, hash as digest, timingSafeEqual } from "node:crypto";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import apacheMd5 from "apache-md5";
 import { compareSync } from "bcryptjs";
-import { detectHashKind } from "../../../model/spec/network/route-texts.ts";
+import { detectHashKind } from "../../../model/spec/network/ingress-patterns.ts";
 
 export type PasswordAttempt = { readonly password: Uint8Array; readonly hash: string };
 

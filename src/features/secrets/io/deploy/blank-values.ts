@@ -5,7 +5,7 @@ import {
   type StoredValueKind,
   storedValueKey,
   valueCommands,
-} from "../../../../model/spec/storage/value-spec.ts";
+} from "../../../../model/spec/storage/stored-value-spec.ts";
 
 type Draft = {
   readonly kind: StoredValueKind;

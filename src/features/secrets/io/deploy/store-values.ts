@@ -16,7 +16,7 @@ import {
   maxValueBytes,
   storedValueKey,
   type ValueMount,
-} from "../../../../model/spec/storage/value-spec.ts";
+} from "../../../../model/spec/storage/stored-value-spec.ts";
 import { refuseBlankSecrets } from "./blank-values.ts";
 import { readSecretFile } from "./value-bytes.ts";
 

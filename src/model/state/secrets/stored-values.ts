@@ -4,7 +4,7 @@ import {
   type StoredValueName,
   storedValueKey,
   valueCommands,
-} from "../../spec/storage/value-spec.ts";
+} from "../../spec/storage/stored-value-spec.ts";
 
 export { type StoredValueName, storedValueKey };
 

@@ -7,7 +7,7 @@ import {
 } from "../../spec/index.ts";
 import { type ClusterState, tasksOf } from "../cluster-state.ts";
 import { maxReplicasOf } from "../scaling.ts";
-import { serviceAddress, taskAddress } from "./address-book.ts";
+import { serviceAddress, taskAddress } from "./address-table.ts";
 
 /**
  * Replaces a manifest's static addresses in a container's settings with those that the cluster

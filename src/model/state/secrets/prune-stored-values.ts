@@ -1,8 +1,13 @@
 // Garbage-collects unused versions of secrets, configs and registry credentials.
 
 import type { ClusterState } from "../cluster-state.ts";
-import { serviceValueReferences } from "./value-uses.ts";
-import { lastVersion, type StoredValue, type StoredValues, storedValueKey } from "./values.ts";
+import { serviceValueReferences } from "./stored-value-references.ts";
+import {
+  lastVersion,
+  type StoredValue,
+  type StoredValues,
+  storedValueKey,
+} from "./stored-values.ts";
 
 /** Number of recent versions whose metadata is kept. */
 const maxVersionRecords = 20;

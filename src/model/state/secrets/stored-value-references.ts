@@ -13,7 +13,7 @@ import {
 } from "../../spec/index.ts";
 import { type ClusterState, compareText, templateOf } from "../cluster-state.ts";
 import type { Command } from "../fsm/command.ts";
-import { findValueVersion, storedValueKey, type ValueReference } from "./values.ts";
+import { findValueVersion, storedValueKey, type ValueReference } from "./stored-values.ts";
 
 /**
  * The names of the credentials for an image, in order of preference: the namespaces', then the

@@ -1,6 +1,6 @@
 import type { IngressRule, ServiceSpec, TaskTemplate } from "../service-spec.ts";
 import { joinPath } from "./posix-paths.ts";
-import type { StoredValueName, ValueMount } from "./value-spec.ts";
+import type { StoredValueName, ValueMount } from "./stored-value-spec.ts";
 
 /** The configs and secrets that the containers of a task mount. */
 export function valueMountsOf({ values = [], pod }: TaskTemplate): readonly ValueMount[] {

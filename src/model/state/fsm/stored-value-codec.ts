@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { storedValueKinds } from "../../spec/storage/value-spec.ts";
+import { storedValueKinds } from "../../spec/storage/stored-value-spec.ts";
 
 const value = z.object({ kind: z.enum(storedValueKinds), name: z.string().min(1).max(400) });
 const optionalTrue = z.literal(true).optional();

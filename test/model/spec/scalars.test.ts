@@ -8,7 +8,7 @@ import {
   readNumber,
   readPortRange,
   splitShellWords,
-} from "../../../src/model/spec/values.ts";
+} from "../../../src/model/spec/scalars.ts";
 
 function table<Value>(
   name: string,

@@ -1,10 +1,10 @@
 // Applies the commands that store and remove secrets, configs and registry credentials.
 
 import { mapValueMounts, valueMountsOf } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf, rejected } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
-import { pruneStoredValues, withStoredValues } from "../secrets/kept-values.ts";
-import { storedValueUsers } from "../secrets/value-uses.ts";
+import { pruneStoredValues, withStoredValues } from "../secrets/prune-stored-values.ts";
+import { storedValueUsers } from "../secrets/stored-value-references.ts";
 import {
   describeMissingValue,
   findStoredValue,
@@ -12,7 +12,7 @@ import {
   type StoredValue,
   type StoredValueName,
   storedValueKey,
-} from "../secrets/values.ts";
+} from "../secrets/stored-values.ts";
 import { applySpec } from "./apply-services.ts";
 import type { Command } from "./command.ts";
 

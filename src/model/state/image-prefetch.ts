@@ -1,10 +1,10 @@
 import type { NodeId } from "../../lib/index.ts";
 import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
-import { areRevisionsEquivalent } from "./alike.ts";
 import { activeRolloutSpec, type ClusterState, templateOf } from "./cluster-state.ts";
-import { staticHostPorts } from "./held.ts";
+import { staticHostPorts } from "./held-resources.ts";
+import { areRevisionsEquivalent } from "./revision-equivalence.ts";
 import type { Task, TaskStatus } from "./task.ts";
-import { writesSyncedFiles } from "./volumes/delivered-volumes.ts";
+import { writesSyncedFiles } from "./volumes/synced-volumes.ts";
 
 /**
  * Returns the images that a node must prefetch before a task is stopped for its replacement. In a

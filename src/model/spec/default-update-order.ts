@@ -1,6 +1,6 @@
 // Chooses between stop-first and start-first for a service that sets no update order.
 
-import { requiredGenericResources } from "./equipment.ts";
+import { requiredGenericResources } from "./devices.ts";
 import { mountsOf, volumeSourcesOf } from "./pod.ts";
 import type { FailoverSpec, TaskTemplate } from "./service-spec.ts";
 import { dataPaths } from "./storage/data-paths.ts";

@@ -5,7 +5,10 @@ import {
   type Command,
   encodeCommand,
 } from "../../../src/model/state/index.ts";
-import { validateNamespaceName, validateServiceName } from "../../../src/model/state/names.ts";
+import {
+  validateNamespaceName,
+  validateServiceName,
+} from "../../../src/model/state/validate-names.ts";
 import { clusterOf, serviceSpec } from "../../builders.ts";
 
 const { signal } = new AbortController();

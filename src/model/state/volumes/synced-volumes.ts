@@ -1,11 +1,11 @@
 // Pins a file sync volume to a node once a task writes to it.
 
 import { type MountSpec, mountsOf } from "../../spec/index.ts";
-import { type ApplyResult, accepted, type CommandOf } from "../applied.ts";
+import { type ApplyResult, accepted, type CommandOf } from "../apply-result.ts";
 import { type ClusterState, tasksOf, templateOf } from "../cluster-state.ts";
 import { applyClaim } from "../fsm/apply-storage.ts";
 import type { Task } from "../task.ts";
-import { addLegacyLocations } from "./legacy-homes.ts";
+import { addLegacyLocations } from "./legacy-locations.ts";
 import { findLocation } from "./storage.ts";
 import { withRecords } from "./storage-changes.ts";
 import { declaredStorage, isLocalVolume, type StorageMount } from "./storage-mounts.ts";

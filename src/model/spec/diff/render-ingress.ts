@@ -1,7 +1,7 @@
 import { bytesLiteral, durationLiteral } from "../../../lib/units.ts";
 import type { RouteOptions } from "../network/ingress-spec.ts";
 import type { FileSpec, IngressRule, Json, ServiceSpec } from "../service-spec.ts";
-import { omitEmpty } from "./render-values.ts";
+import { omitEmpty } from "./omit-defaults.ts";
 
 /** Renders all manifest keys that affect the requests of one ingress rule. */
 export function renderRouteKeys(

@@ -2,7 +2,7 @@
 
 import { runsPerNode } from "../service-queries.ts";
 import type { ServiceSpec } from "../service-spec.ts";
-import type { TemplateContext } from "./fill-template.ts";
+import type { TemplateContext } from "./expand-template.ts";
 
 /** Identifies a task. Fields that are not known yet stay placeholders, to be expanded later. */
 type TaskIdentity = {
