@@ -106,7 +106,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     name: "skips periodic anti-entropy",
     section: "anti-entropy",
     seeds: 10,
-    file: "gossip/record-exchange.ts",
+    file: "gossip/anti-entropy.ts",
     find: "if (peer !== undefined && !signal.aborted) this.begin(peer);",
     replace: "",
   },

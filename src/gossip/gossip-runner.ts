@@ -4,6 +4,7 @@
 import { Cell, messageOf, type NodeId, type ReadableCell } from "../lib/index.ts";
 import type { NodeWarning } from "../model/reasons/schemas.ts";
 import { nodeWarning } from "../model/reasons/warning.ts";
+import { AntiEntropy } from "./anti-entropy.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { Gossip, GossipOptions } from "./gossip.ts";
 import {
@@ -23,7 +24,6 @@ import {
 } from "./message.ts";
 import { OwnRecordId } from "./own-record-id.ts";
 import { Prober } from "./prober.ts";
-import { AntiEntropy } from "./record-exchange.ts";
 import {
   isNewerRecord,
   type RecordId,
