@@ -4,7 +4,7 @@ import { type NodeId, type Random, randomBelow } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { Raft, type RaftOptions } from "../../src/raft/raft.ts";
-import type { RaftSafetyRules } from "../../src/raft/rules.ts";
+import type { RaftSafetyRules } from "../../src/raft/safety-rules.ts";
 
 /** Treats messages from an older term as current. */
 export class TermIgnoringRaft extends Raft {

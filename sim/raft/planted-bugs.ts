@@ -2,7 +2,7 @@
 
 import type { Disk } from "../../src/raft/io/disk.ts";
 import type { Raft, RaftOptions } from "../../src/raft/raft.ts";
-import { paperRules, type RaftSafetyRules } from "../../src/raft/rules.ts";
+import { paperRules, type RaftSafetyRules } from "../../src/raft/safety-rules.ts";
 import {
   FullBacktrackRaft,
   SingleChangeRaft,

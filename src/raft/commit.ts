@@ -2,6 +2,7 @@
 // configuration changes.
 
 import { allMembers, encodeConfiguration, isJoint, isVoter, leaveJoint } from "./configuration.ts";
+import { mostAdvancedVoter } from "./leadership-transfer.ts";
 import type { Entry } from "./log-storage.ts";
 import { quorumValue } from "./quorum.ts";
 import { entrySize } from "./raft-log.ts";
@@ -9,7 +10,6 @@ import { becomeFollower, quorumSets, type RaftState, send } from "./raft-state.t
 import { advanceReads } from "./reads.ts";
 import type { Leader } from "./role.ts";
 import { announceCommit, broadcastAppend, trackMembers } from "./sending.ts";
-import { mostAdvancedVoter } from "./transfer.ts";
 
 /** Appends to the leader's log and starts replication. */
 export function appendAsLeader(

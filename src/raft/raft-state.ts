@@ -9,7 +9,7 @@ import type { QuorumSets } from "./quorum.ts";
 import type { RaftLog } from "./raft-log.ts";
 import type { ConfirmedRead } from "./ready.ts";
 import type { Role } from "./role.ts";
-import type { RaftSafetyRules } from "./rules.ts";
+import type { RaftSafetyRules } from "./safety-rules.ts";
 import type { RaftLimits, RaftTiming } from "./timing.ts";
 
 /**

@@ -36,6 +36,7 @@ import {
   leaderTimeoutTicks,
   readCommitted,
 } from "./followers/following.ts";
+import { mostAdvancedVoter, startTransfer, tickTransfer } from "./leadership-transfer.ts";
 import {
   type Configuration,
   type Entry,
@@ -70,10 +71,9 @@ import {
   handleSnapshot,
 } from "./replication.ts";
 import { type Leader, leaderOf } from "./role.ts";
-import { paperRules, type RaftSafetyRules } from "./rules.ts";
+import { paperRules, type RaftSafetyRules } from "./safety-rules.ts";
 import { announceCommit, broadcastHeartbeat } from "./sending.ts";
 import { defaultRaftLimits, type RaftLimits, type RaftTiming } from "./timing.ts";
-import { mostAdvancedVoter, startTransfer, tickTransfer } from "./transfer.ts";
 
 /** A forced recovery raises the term by a random number up to this. */
 const maxRecoveryJump = 2 ** 20;

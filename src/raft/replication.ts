@@ -3,6 +3,7 @@
 import type { NodeId } from "../lib/index.ts";
 import { assert } from "../lib/index.ts";
 import { advanceCommit } from "./commit.ts";
+import { finishTransfer } from "./leadership-transfer.ts";
 import type {
   AppendAccepted,
   AppendRejected,
@@ -15,7 +16,6 @@ import { type RaftState, send, sendAfterPersist } from "./raft-state.ts";
 import { advanceReads } from "./reads.ts";
 import type { Leader } from "./role.ts";
 import { sendAppend } from "./sending.ts";
-import { finishTransfer } from "./transfer.ts";
 
 /** Handles AppendEntries from the leader of the current term (paper §5.3). */
 export function handleAppend(state: RaftState, from: NodeId, request: AppendRequest): void {

@@ -15,7 +15,7 @@ import {
 } from "../../src/raft/configuration.ts";
 import type { Configuration, Entry } from "../../src/raft/index.ts";
 import { hasQuorum } from "../../src/raft/quorum.ts";
-import { paperRules } from "../../src/raft/rules.ts";
+import { paperRules } from "../../src/raft/safety-rules.ts";
 import { formatConfiguration } from "./scenarios/trace.ts";
 
 // The cases of etcd-io/raft's confchange tables, for changes that name the whole target.

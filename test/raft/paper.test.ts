@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
 import type { Message } from "../../src/raft/message.ts";
-import { paperRules } from "../../src/raft/rules.ts";
+import { paperRules } from "../../src/raft/safety-rules.ts";
 import { matchWhole } from "../match-whole.ts";
 import { CoreCluster, timing } from "./core-cluster.ts";
 

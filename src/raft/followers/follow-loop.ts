@@ -18,8 +18,8 @@ import { SnapshotReceiver } from "../runner/snapshot-transfer.ts";
 import type { RaftTiming } from "../timing.ts";
 import type { RaftTransport } from "../transport.ts";
 import { decodeFeed, encodeFollow, type FeedFrame } from "./feed-codec.ts";
-import { maxSourceBackoffMs, type SourceCandidates, SourceSelector } from "./feeder-choice.ts";
 import type { AcceptResult } from "./following.ts";
+import { maxSourceBackoffMs, type SourceCandidates, SourceSelector } from "./source-selector.ts";
 
 /** Election timeouts to wait for the first response to a subscription. */
 const openElectionTimeouts = 2;

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import { type Disk, writeFully } from "./disk.ts";
-import { deriveSegmentMask } from "./mask.ts";
 import type { SegmentFormat } from "./segment-frame.ts";
+import { deriveSegmentMask } from "./segment-mask.ts";
 
 /** Format 2 segments end in `.log`, those of the older format 1 in `.segment`. */
 const segmentPattern = /^(\d{10})-([0-9a-f]{8})(\.full)?\.(log|segment)$/;

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { assert, assertNever, nodeId } from "../../lib/index.ts";
 import type { Entry, EntryId, HardState } from "../log-storage.ts";
-import { wordBytes } from "./mask.ts";
+import { wordBytes } from "./segment-mask.ts";
 
 /*
  * On-disk format of the frames in a log segment. Numbers are little-endian.

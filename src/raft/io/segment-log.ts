@@ -1,7 +1,6 @@
 // An append-only write-ahead log of records, split over segment files.
 
 import { type Disk, writeFully } from "./disk.ts";
-import { applyMask } from "./mask.ts";
 import { type Segment, SegmentFiles, type SegmentFilesOptions } from "./segment-files.ts";
 import {
   encodeSegmentFrame,
@@ -9,6 +8,7 @@ import {
   type LogRecord,
   readRecord,
 } from "./segment-frame.ts";
+import { applyMask } from "./segment-mask.ts";
 import {
   nextFrameContext,
   type OnRecord,

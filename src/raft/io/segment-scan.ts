@@ -2,7 +2,6 @@
 
 import { assert } from "../../lib/index.ts";
 import { type Disk, readFully, writeFully } from "./disk.ts";
-import { applyMask } from "./mask.ts";
 import type { Segment } from "./segment-files.ts";
 import {
   findLaterFrame,
@@ -12,6 +11,7 @@ import {
   readRecord,
   readSegmentFrame,
 } from "./segment-frame.ts";
+import { applyMask } from "./segment-mask.ts";
 import { corruptLogError } from "./storage-error.ts";
 import { mayBeTorn } from "./torn-write.ts";
 

@@ -1,5 +1,5 @@
-import { wordBytes } from "./mask.ts";
 import { frameHeaderBytes } from "./segment-frame.ts";
+import { wordBytes } from "./segment-mask.ts";
 
 /**
  * Whether the invalid frame at `offset` may be a write torn by a crash. If not, it is an

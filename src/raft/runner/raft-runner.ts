@@ -21,8 +21,8 @@ import {
   type TargetConfiguration,
 } from "../configuration.ts";
 import { defaultFeedLimits, FeedServer } from "../followers/feed-server.ts";
-import type { SourceCandidates } from "../followers/feeder-choice.ts";
 import { FollowLoop } from "../followers/follow-loop.ts";
+import type { SourceCandidates } from "../followers/source-selector.ts";
 import type { Entry, EntryId, SnapshotMeta } from "../log-storage.ts";
 import type { Outgoing, PeerMessage, SnapshotOffer } from "../message.ts";
 import {
@@ -53,7 +53,7 @@ import {
 } from "./runner-contract.ts";
 import { SnapshotReceiver, SnapshotSource } from "./snapshot-transfer.ts";
 import { Ticker } from "./ticker.ts";
-import { WriteLatencyMonitor } from "./write-watch.ts";
+import { WriteLatencyMonitor } from "./write-latency.ts";
 
 const defaultSnapshotPolicy: SnapshotPolicy = {
   everyEntries: 10_000,

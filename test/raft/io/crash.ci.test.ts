@@ -4,8 +4,8 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
 import { codeOf, randomBelow, seededRandom } from "../../../src/lib/index.ts";
-import { applyMask, deriveSegmentMask } from "../../../src/raft/io/mask.ts";
 import { encodeSegmentFrame } from "../../../src/raft/io/segment-frame.ts";
+import { applyMask, deriveSegmentMask } from "../../../src/raft/io/segment-mask.ts";
 import type { LogStorage } from "../../../src/raft/log-storage.ts";
 import {
   entries,

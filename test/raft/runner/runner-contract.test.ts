@@ -16,8 +16,8 @@ import {
   storageWith,
   trackOutcome,
 } from "../builders.ts";
-import { startLeader, startScriptedRunner } from "../lone-runner.ts";
 import { toBytes } from "../runners.ts";
+import { startLeader, startScriptedRunner } from "../scripted-runner.ts";
 
 /** Tests the results and exact timing of one runner against scripted peers. */
 

@@ -11,8 +11,8 @@ import {
   storageWith,
   trackOutcome,
 } from "../builders.ts";
-import { startLeader, startScriptedRunner } from "../lone-runner.ts";
 import { toBytes } from "../runners.ts";
+import { startLeader, startScriptedRunner } from "../scripted-runner.ts";
 
 /** Tests the runner's writes, its snapshots, and its behaviour on a slow disk. */
 

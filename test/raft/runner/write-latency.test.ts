@@ -1,5 +1,5 @@
 import t from "tap";
-import { WriteLatencyMonitor } from "../../../src/raft/runner/write-watch.ts";
+import { WriteLatencyMonitor } from "../../../src/raft/runner/write-latency.ts";
 
 const electionMs = 900;
 const minuteMs = 60_000;

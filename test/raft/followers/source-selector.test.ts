@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
-import { SourceSelector } from "../../../src/raft/followers/feeder-choice.ts";
+import { SourceSelector } from "../../../src/raft/followers/source-selector.ts";
 import { a, b, c, d, nodes } from "../builders.ts";
 
 const onlyA = { voters: [a], leader: undefined, others: [] };
