@@ -9,8 +9,8 @@ import {
   serviceKeyOf,
   type Task,
 } from "../../src/model/state/index.ts";
-import { isUpToDate, priorityOf } from "../../src/scheduler/facts.ts";
-import { wasPreempted } from "../../src/scheduler/reasons.ts";
+import { isUpToDate, priorityOf } from "../../src/scheduler/scheduler-view.ts";
+import { wasPreempted } from "../../src/scheduler/stop-reasons.ts";
 import { requiredMonitorMs } from "./first-shown.ts";
 import { JobChecker } from "./job-checker.ts";
 import { convergedMs, type SimCluster } from "./ring.ts";

@@ -8,7 +8,7 @@ import {
   type Task,
   templateOf,
 } from "../../src/model/state/index.ts";
-import { isUpToDate, priorityOf } from "../../src/scheduler/facts.ts";
+import { isUpToDate, priorityOf } from "../../src/scheduler/scheduler-view.ts";
 import { taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";
 import { checkDiscoveryTables } from "./name-tables.ts";

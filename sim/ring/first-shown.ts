@@ -1,7 +1,7 @@
 // The checkers' independent model of how long a rollout must monitor a new task.
 
 import { type Service, serviceKeyOf, type Task } from "../../src/model/state/index.ts";
-import { isUpToDate } from "../../src/scheduler/facts.ts";
+import { isUpToDate } from "../../src/scheduler/scheduler-view.ts";
 import type { SimCluster } from "./ring.ts";
 import { pollMs, type ServingTracker } from "./sightings.ts";
 

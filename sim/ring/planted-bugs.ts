@@ -16,7 +16,7 @@ export type PlantedClusterBug = SourceEdit & {
 type Bug = Omit<PlantedClusterBug, "section">;
 
 const rollout = "scheduler/rollout/rollout.ts";
-const updateMonitor = "scheduler/rollout/update-watch.ts";
+const updateMonitor = "scheduler/rollout/update-monitor.ts";
 const job = "scheduler/jobs/job.ts";
 const planNode = "agent/plan-node.ts";
 
@@ -45,7 +45,7 @@ const scheduler: readonly Bug[] = [
   {
     name: "stops the old task before the new image is pulled",
     seeds: 60,
-    file: "scheduler/fill.ts",
+    file: "scheduler/fill-slots.ts",
     find: 'if (first.cause === "revision" && awaitsImage(draft, position)) return false;',
     replace: "",
   },
@@ -73,21 +73,21 @@ const scheduler: readonly Bug[] = [
   {
     name: "relies on tasks that do not serve yet",
     seeds: 120,
-    file: "scheduler/facts.ts",
+    file: "scheduler/scheduler-view.ts",
     find: 'return isServing(status) || status.phase === "completed";',
     replace: 'return isServing(status) || status.phase !== "failed";',
   },
   {
     name: "never treats a failed node as lost",
     seeds: 100,
-    file: "scheduler/facts.ts",
+    file: "scheduler/scheduler-view.ts",
     find: 'if (status !== "failed" && status !== "left") return undefined;',
     replace: 'if (status !== "left") return undefined;',
   },
   {
     name: "never treats a node with a dead engine as lost",
     seeds: 100,
-    file: "scheduler/facts.ts",
+    file: "scheduler/scheduler-view.ts",
     find: "report?.isEngineSilent === true) {",
     replace: "report?.skeinVersion === undefined) {",
   },
@@ -101,7 +101,7 @@ const scheduler: readonly Bug[] = [
   {
     name: "leaves tasks on a draining node",
     seeds: 80,
-    file: "scheduler/positions.ts",
+    file: "scheduler/slots.ts",
     find: 'if (node?.node.eligibility === "drain") return "drain";',
     replace: "",
   },
@@ -122,7 +122,7 @@ const scheduler: readonly Bug[] = [
   {
     name: "deletes stopped tasks before they have exited",
     seeds: 20,
-    file: "scheduler/facts.ts",
+    file: "scheduler/scheduler-view.ts",
     find: 'return status === undefined || status.phase === "completed" || status.phase === "failed";',
     replace: "return status === undefined || status.phase.length > 0;",
   },

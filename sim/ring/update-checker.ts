@@ -3,7 +3,7 @@
 import type { NodeId, ServiceKey } from "../../src/lib/index.ts";
 import { isJobMode } from "../../src/model/spec/index.ts";
 import type { ClusterState, Service, Task } from "../../src/model/state/index.ts";
-import { wasStoppedFirst } from "../../src/scheduler/reasons.ts";
+import { wasStoppedFirst } from "../../src/scheduler/stop-reasons.ts";
 import { requiredMonitorMs } from "./first-shown.ts";
 import { convergedMs, type SimCluster } from "./ring.ts";
 import { isFaultFree } from "./services.ts";

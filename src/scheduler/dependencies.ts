@@ -2,10 +2,10 @@ import { type ServiceKey, serviceKey } from "../lib/index.ts";
 import { conditionTexts } from "../model/reasons/codes.ts";
 import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/index.ts";
 import { isScaledToZero, type JobRun, type Service, type Task } from "../model/state/index.ts";
-import type { PlanDraft } from "./draft.ts";
-import type { UnmetDependency } from "./explain/explain.ts";
-import { isUpToDate } from "./facts.ts";
-import { servedBeforeIdle } from "./sleepers.ts";
+import type { UnmetDependency } from "./explain/pending.ts";
+import type { PlanDraft } from "./plan-draft.ts";
+import { servedBeforeIdle } from "./scale-to-zero.ts";
+import { isUpToDate } from "./scheduler-view.ts";
 
 /**
  * Returns the `depends_on` condition that blocks the first start of a service's newest revision, if

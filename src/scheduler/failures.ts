@@ -13,10 +13,10 @@ import {
   tasksOf,
   templateOf,
 } from "../model/state/index.ts";
-import type { PlanDraft } from "./draft.ts";
-import type { SchedulerView } from "./facts.ts";
-import type { SlotState } from "./positions.ts";
-import { failedReason, notStartedReason, wasNotStarted } from "./reasons.ts";
+import type { PlanDraft } from "./plan-draft.ts";
+import type { SchedulerView } from "./scheduler-view.ts";
+import type { SlotState } from "./slots.ts";
+import { failedReason, notStartedReason, wasNotStarted } from "./stop-reasons.ts";
 
 const initialBackoffMs = 1_000;
 const maxBackoffMs = 60_000;

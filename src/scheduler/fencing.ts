@@ -3,8 +3,8 @@
 
 import { leaseMs } from "../model/spec/index.ts";
 import type { Service, Task } from "../model/state/index.ts";
-import type { PlanDraft } from "./draft.ts";
-import type { LeavingCause, SlotState } from "./positions.ts";
+import type { PlanDraft } from "./plan-draft.ts";
+import type { LeavingCause, SlotState } from "./slots.ts";
 
 /** Whether a slot of the service must never run two tasks, even during a partition. */
 export function isFenced({ spec }: Service): boolean {

@@ -9,7 +9,7 @@ export {
   type PlacementRefusal,
   type RefusalCode,
   suggestPlacementRemedy,
-} from "./explain/explain.ts";
+} from "./explain/pending.ts";
 export {
   compareOutcome,
   type ServiceOutcome,
@@ -25,10 +25,10 @@ export {
   type NodeVerdict,
   type ServiceExplanation,
 } from "./explain/why.ts";
-export type { SchedulerSettings } from "./facts.ts";
 export type { Plan, PlanInput } from "./plan.ts";
 export {
   type SchedulerLoop,
   type SchedulerLoopOptions,
   startSchedulerLoop,
 } from "./scheduler-loop.ts";
+export type { SchedulerSettings } from "./scheduler-view.ts";

@@ -13,24 +13,24 @@ import {
   storageOfTask,
   tasksWithVolumes,
 } from "../model/state/index.ts";
-import { PlanDraft, type UpdateTasks } from "./draft.ts";
-import type { Explanations } from "./explain/explain.ts";
+import type { Explanations } from "./explain/pending.ts";
+import { stopFailedTasks } from "./failures.ts";
+import { planJob } from "./jobs/job.ts";
+import { probeOf } from "./placement/storage-search.ts";
+import { PlanDraft, type UpdateTasks } from "./plan-draft.ts";
+import { pruneStoppedTasks } from "./prune-tasks.ts";
+import { stopExcessReplicas, stopMisplacedGlobals, vacantSlots } from "./replicas.ts";
+import { planBlueGreen } from "./rollout/blue-green.ts";
+import { evaluateCanary } from "./rollout/canary.ts";
+import { evaluateRollout, reconcileSlots } from "./rollout/rollout.ts";
 import {
   defaultSchedulerSettings,
   priorityOf,
   type SchedulerSettings,
   SchedulerView,
-} from "./facts.ts";
-import { stopFailedTasks } from "./failures.ts";
-import { pruneStoppedTasks } from "./forget.ts";
-import { planJob } from "./jobs/job.ts";
-import { probeOf } from "./placement/storage-search.ts";
-import { globalSlots, occupiedSlots, type SlotState } from "./positions.ts";
-import { lockedReason } from "./reasons.ts";
-import { stopExcessReplicas, stopMisplacedGlobals, vacantSlots } from "./replicas.ts";
-import { planBlueGreen } from "./rollout/blue-green.ts";
-import { evaluateCanary } from "./rollout/canary.ts";
-import { evaluateRollout, reconcileSlots } from "./rollout/rollout.ts";
+} from "./scheduler-view.ts";
+import { globalSlots, occupiedSlots, type SlotState } from "./slots.ts";
+import { lockedReason } from "./stop-reasons.ts";
 
 export type PlanInput = {
   readonly state: ClusterState;

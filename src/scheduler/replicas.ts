@@ -9,12 +9,12 @@ import {
   slotsWithData,
   type Task,
 } from "../model/state/index.ts";
-import { countByNode, type PlanDraft } from "./draft.ts";
 import { mayRunUnobserved } from "./fencing.ts";
 import { pinningVolumes } from "./placement/shared-volumes.ts";
-import { occupiedSlots, type SlotState } from "./positions.ts";
-import { wasStoppedFirst, wasStoppedForLock } from "./reasons.ts";
+import { countByNode, type PlanDraft } from "./plan-draft.ts";
 import { isStable } from "./rollout/rollout.ts";
+import { occupiedSlots, type SlotState } from "./slots.ts";
+import { wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
 
 /**
  * Stops excess replicas. It prefers, in order: those not serving, those not yet stable, those whose

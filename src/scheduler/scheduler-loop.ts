@@ -13,14 +13,14 @@ import {
   taskId,
 } from "../lib/index.ts";
 import type { ClusterState, Command, Observations, Outcome } from "../model/state/index.ts";
-import type { Explanations } from "./explain/explain.ts";
-import { defaultSchedulerSettings, type SchedulerSettings } from "./facts.ts";
-import { ClockSkewCorrector } from "./jobs/wall-times.ts";
+import type { Explanations } from "./explain/pending.ts";
+import { FencedStopTracker } from "./fenced-stop-tracker.ts";
+import { ClockSkewCorrector } from "./jobs/clock-skew.ts";
+import { OutageTracker } from "./outage-tracker.ts";
 import { plan } from "./plan.ts";
-import { areReportsEquivalent } from "./planned-report.ts";
-import { PassThrottle } from "./rollout/pace.ts";
-import { OutageTracker } from "./silence-watch.ts";
-import { FencedStopTracker } from "./stop-watch.ts";
+import { PassThrottle } from "./rollout/pass-throttle.ts";
+import { defaultSchedulerSettings, type SchedulerSettings } from "./scheduler-view.ts";
+import { areReportsEquivalent } from "./scheduling-report.ts";
 
 /**
  * The first change of a burst triggers a pass at once. Further ones within this window are

@@ -1,6 +1,6 @@
 import t from "tap";
 import { nodeId, randomBelow, seededRandom } from "../../src/lib/index.ts";
-import { FakeCluster } from "./world.ts";
+import { FakeCluster } from "./fake-cluster.ts";
 
 const names = ["n1", "n2", "n3", "n4"];
 const desired = 6;

@@ -22,7 +22,7 @@ import {
   type TaskSketch,
   type Tasks,
   upFor,
-} from "./scene.ts";
+} from "./plan-fixture.ts";
 
 /**
  * Returns which of two tasks is stopped. It tries both orders, so that neither id nor slot decides.

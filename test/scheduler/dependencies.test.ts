@@ -4,8 +4,8 @@ import type { DependencySpec, ServiceSpec } from "../../src/model/spec/index.ts"
 import { explainService } from "../../src/scheduler/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
-import { updateStrategies } from "./update-ways.ts";
-import { FakeCluster, type FakeClusterOptions, web } from "./world.ts";
+import { FakeCluster, type FakeClusterOptions, web } from "./fake-cluster.ts";
+import { updateStrategies } from "./update-strategies.ts";
 
 const db = serviceKey("shop", "db");
 const two: ServiceSpec["mode"] = { kind: "replicated", replicas: 2 };

@@ -5,7 +5,7 @@ import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { perTier } from "../tier.ts";
-import { FakeCluster, web } from "./world.ts";
+import { FakeCluster, web } from "./fake-cluster.ts";
 
 /** Tests failover: what happens to a node's tasks when it fails and when it returns. */
 

@@ -17,9 +17,10 @@ import {
   wasPreempted,
   wasStoppedFirst,
   withVolumesLeft,
-} from "../../src/scheduler/reasons.ts";
+} from "../../src/scheduler/stop-reasons.ts";
 import { task } from "../builders.ts";
 import { uncoded } from "../model/reasons/uncoded.ts";
+import { web } from "./fake-cluster.ts";
 import {
   draining,
   failedAgo,
@@ -38,8 +39,7 @@ import {
   type TaskSketch,
   type Tasks,
   unhealthy,
-} from "./scene.ts";
-import { web } from "./world.ts";
+} from "./plan-fixture.ts";
 
 const never = { restart: { condition: "none", delayMs: 0, windowMs: 0 } } as const;
 const refused = { status: { phase: "preparing", startFailures: 2, message: "no space" } } as const;

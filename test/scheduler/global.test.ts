@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { explainService } from "../../src/scheduler/explain/why.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
-import { all, FakeCluster, web } from "./world.ts";
+import { all, FakeCluster, web } from "./fake-cluster.ts";
 
 t.test("[D5] a global service runs once on every node", async (t) => {
   const cluster = new FakeCluster(["n1", "n2", "n3"]);

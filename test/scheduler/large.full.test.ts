@@ -1,5 +1,5 @@
 import t from "tap";
-import { FakeCluster } from "./world.ts";
+import { FakeCluster } from "./fake-cluster.ts";
 
 t.test("[A9] 2,000 tasks are placed on 100 nodes within 30 s", async (t) => {
   const names = Array.from({ length: 100 }, (_, number) => `n${number + 1}`);

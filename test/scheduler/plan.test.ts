@@ -4,7 +4,7 @@ import type { PortSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { plan } from "../../src/scheduler/plan.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
-import { FakeCluster, web } from "./world.ts";
+import { FakeCluster, web } from "./fake-cluster.ts";
 
 const GiB = 2 ** 30;
 

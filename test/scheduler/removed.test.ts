@@ -3,7 +3,7 @@ import { serviceKey } from "../../src/lib/index.ts";
 import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import type { Command } from "../../src/model/state/index.ts";
 import { template } from "../builders.ts";
-import { FakeCluster } from "./world.ts";
+import { FakeCluster } from "./fake-cluster.ts";
 
 /** A stopped task holds its resources until its container is gone. */
 

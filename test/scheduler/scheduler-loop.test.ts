@@ -11,7 +11,7 @@ import {
 import { startSchedulerLoop } from "../../src/scheduler/scheduler-loop.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf, serviceSpec } from "../builders.ts";
-import { web } from "./world.ts";
+import { web } from "./fake-cluster.ts";
 
 class Harness implements AsyncDisposable {
   readonly clock = new VirtualClock();

@@ -1,13 +1,13 @@
 import t from "tap";
 import { Cell, nodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import type { NodeReport, Outcome } from "../../src/model/state/index.ts";
-import { defaultSchedulerSettings } from "../../src/scheduler/facts.ts";
 import {
   type SchedulerLoopOptions,
   startSchedulerLoop,
 } from "../../src/scheduler/scheduler-loop.ts";
+import { defaultSchedulerSettings } from "../../src/scheduler/scheduler-view.ts";
 import { WatchedClock } from "../agent/watched-clock.ts";
-import { failedAgo, fenced, lost, now, PlanFixture, stopping } from "./scene.ts";
+import { failedAgo, fenced, lost, now, PlanFixture, stopping } from "./plan-fixture.ts";
 
 /**
  * Starts a loop that becomes leader after one second. Its commands are accepted but change nothing.

@@ -1,8 +1,16 @@
 import t from "tap";
 import { taskId } from "../../src/lib/index.ts";
-import { withVolumesLeft } from "../../src/scheduler/reasons.ts";
-import { requiresStopFirst } from "../../src/scheduler/rollout/stops-first.ts";
-import { failedAgo, gone, lost, PlanFixture, planSteps, stopFirst, unhealthy } from "./scene.ts";
+import { requiresStopFirst } from "../../src/scheduler/rollout/update-order.ts";
+import { withVolumesLeft } from "../../src/scheduler/stop-reasons.ts";
+import {
+  failedAgo,
+  gone,
+  lost,
+  PlanFixture,
+  planSteps,
+  stopFirst,
+  unhealthy,
+} from "./plan-fixture.ts";
 
 t.test("failed slots are refilled only up to the replica count", async (t) => {
   const failed = { a: failedAgo(30_000), b: { ...failedAgo(30_000), slot: 2 } };

@@ -13,9 +13,9 @@ import {
   type Task,
   type TaskStatus,
 } from "../../model/state/index.ts";
-import { isUpToDate, type SchedulerSettings } from "../facts.ts";
 import { plan } from "../plan.ts";
-import type { Explanations } from "./explain.ts";
+import { isUpToDate, type SchedulerSettings } from "../scheduler-view.ts";
+import type { Explanations } from "./pending.ts";
 
 /** The hypothetical changes to simulate. */
 export type WhatIfScenario = {

@@ -4,19 +4,19 @@
 import { type NodeId, type ServiceKey, taskId } from "../../lib/index.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
 import type { ClusterState, Observations } from "../../model/state/index.ts";
-import { countByNode, PlanDraft } from "../draft.ts";
-import { defaultSchedulerSettings, priorityOf, SchedulerView } from "../facts.ts";
-import { NodeUsages } from "../placement/node-usage.ts";
-import { describeLoad } from "../placement/placement.ts";
-import type { PlacementRequest } from "../placement/placement-request.ts";
 import {
   checkFeasibility,
   fitsWhenEmpty,
   type TaskRequirements,
   taskRequirements,
-} from "../placement/refusal.ts";
+} from "../placement/feasibility.ts";
+import { NodeUsages } from "../placement/node-usage.ts";
+import { describeLoad } from "../placement/placement.ts";
+import type { PlacementRequest } from "../placement/placement-request.ts";
 import { type Plan, type PlanInput, plan } from "../plan.ts";
-import type { PendingReplica } from "./explain.ts";
+import { countByNode, PlanDraft } from "../plan-draft.ts";
+import { defaultSchedulerSettings, priorityOf, SchedulerView } from "../scheduler-view.ts";
+import type { PendingReplica } from "./pending.ts";
 
 /** Whether one node could take another task of a service, and why. */
 export type NodeVerdict = {

@@ -3,8 +3,8 @@ import { lastDueMs, nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { handledUntilMs } from "../../model/state/fsm/apply-jobs.ts";
 import { countResults, type JobRun, type Service } from "../../model/state/index.ts";
 import { findUnmetDependency, isCurrentRun } from "../dependencies.ts";
-import type { PlanDraft } from "../draft.ts";
-import { explainDependency } from "../explain/explain.ts";
+import { explainDependency } from "../explain/pending.ts";
+import type { PlanDraft } from "../plan-draft.ts";
 
 /**
  * Starts the job runs that are due: one per due time, or one per revision of an unscheduled job.

@@ -11,12 +11,12 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
-import { countByNode, type PlanDraft } from "../draft.ts";
-import { explainBackoff, explainUnplaceable } from "../explain/explain.ts";
+import { explainBackoff, explainUnplaceable } from "../explain/pending.ts";
 import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
 import { preempt } from "../placement/preemption.ts";
-import { replacesLostReason, wasNotStarted } from "../reasons.ts";
+import { countByNode, type PlanDraft } from "../plan-draft.ts";
+import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
 import { startDueRuns } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;

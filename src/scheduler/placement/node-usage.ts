@@ -14,7 +14,7 @@ import {
   taskResources,
   writtenStorage,
 } from "../../model/state/index.ts";
-import type { SchedulerView } from "../facts.ts";
+import type { SchedulerView } from "../scheduler-view.ts";
 
 /** The resources reserved on one node by tasks that are running, planned or still stopping. */
 export type NodeUsage = {

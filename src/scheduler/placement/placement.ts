@@ -4,11 +4,11 @@ import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { clampCpuLimit, containersOf } from "../../model/spec/index.ts";
 import { getNodeAttribute } from "../../model/state/index.ts";
-import type { PlacementRefusal } from "../explain/explain.ts";
-import type { NodeInfo, SchedulerView } from "../facts.ts";
+import type { PlacementRefusal } from "../explain/pending.ts";
+import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
+import { checkFeasibility, taskRequirements } from "./feasibility.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import { checkFeasibility, taskRequirements } from "./refusal.ts";
 import { pathAffinity } from "./shared-paths.ts";
 import { distanceFromProject, sharerConflicts, unreportedPaths } from "./storage-affinity.ts";
 

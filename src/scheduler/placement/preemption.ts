@@ -8,10 +8,10 @@ import {
   taskResources,
   templateResources,
 } from "../../model/state/index.ts";
-import type { PlanDraft } from "../draft.ts";
-import { explainPreempting, type PlacementRefusal } from "../explain/explain.ts";
-import { type NodeInfo, priorityOf } from "../facts.ts";
-import { preemptedReason } from "../reasons.ts";
+import { explainPreempting, type PlacementRefusal } from "../explain/pending.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import { type NodeInfo, priorityOf } from "../scheduler-view.ts";
+import { preemptedReason } from "../stop-reasons.ts";
 import { holdsResources } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { chooseVictims, type PreemptionCandidate } from "./victims.ts";

@@ -11,7 +11,7 @@ import {
   storageOf,
   type Task,
 } from "../../model/state/index.ts";
-import type { SchedulerView } from "../facts.ts";
+import type { SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import type { StorageConstraint } from "./storage-search.ts";

@@ -12,7 +12,7 @@ import {
   findUnmetConstraint,
   serviceKeyOf,
 } from "../../model/state/index.ts";
-import type { NodeInfo, SchedulerView } from "../facts.ts";
+import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { pinningVolumes } from "./shared-volumes.ts";

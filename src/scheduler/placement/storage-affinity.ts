@@ -2,11 +2,11 @@
 
 import type { NodeId } from "../../lib/index.ts";
 import { findUnmetConstraint, hostPathsOf, slotCount } from "../../model/state/index.ts";
-import type { NodeInfo, SchedulerView } from "../facts.ts";
+import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { findVolumeSharers, pinningVolumes } from "./shared-volumes.ts";
-import { sharerConstraints } from "./storage-needs.ts";
+import { sharerConstraints } from "./storage-constraints.ts";
 import { probeOf } from "./storage-search.ts";
 
 type Penalty = (node: NodeInfo) => number;

@@ -13,8 +13,8 @@ import {
   storageOf,
   usesOfVolume,
 } from "../../model/state/index.ts";
-import type { PlacementRefusal } from "../explain/explain.ts";
-import type { NodeInfo, SchedulerView } from "../facts.ts";
+import type { PlacementRefusal } from "../explain/pending.ts";
+import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 
 /** Restricts a task to the nodes that its storage allows. */
 export type StorageConstraint = Pick<PlacementRefusal, "volume" | "wait" | "decision"> & {

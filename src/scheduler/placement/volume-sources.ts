@@ -1,6 +1,6 @@
 import { volumeSourcesOf } from "../../model/spec/index.ts";
 import { type Service, type Task, volumeSourceTasks } from "../../model/state/index.ts";
-import type { SchedulerView } from "../facts.ts";
+import type { SchedulerView } from "../scheduler-view.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import type { StorageConstraint } from "./storage-search.ts";
 

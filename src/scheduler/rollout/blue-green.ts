@@ -10,10 +10,10 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
-import type { PlanDraft } from "../draft.ts";
-import { isUpToDate } from "../facts.ts";
-import { globalSlots, occupiedSlots } from "../positions.ts";
-import { isEstablished } from "./update-watch.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import { isUpToDate } from "../scheduler-view.ts";
+import { globalSlots, occupiedSlots } from "../slots.ts";
+import { isEstablished } from "./update-monitor.ts";
 
 /** Reconciles the tasks that pass the draft's filter with a service. */
 type Reconcile = (service: Service) => void;

@@ -3,9 +3,9 @@
 import type { ServiceKey } from "../../lib/index.ts";
 import type { StrategySpec, TaskTemplate } from "../../model/spec/index.ts";
 import { activeRolloutSpec, type Service } from "../../model/state/index.ts";
-import type { PlanDraft } from "../draft.ts";
-import { isUpToDate } from "../facts.ts";
-import { desiredTaskCount } from "../places.ts";
+import { desiredTaskCount } from "../eligible-nodes.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import { isUpToDate } from "../scheduler-view.ts";
 
 type Canary = Extract<StrategySpec, { readonly kind: "canary" }>;
 

@@ -9,25 +9,25 @@ import {
   type Task,
   templateOf,
 } from "../../model/state/index.ts";
-import type { PlanDraft } from "../draft.ts";
-import { isUpToDate } from "../facts.ts";
+import { desiredTaskCount } from "../eligible-nodes.ts";
 import { countRestarts, isFailing, isSkippedByRollout, recentFailures } from "../failures.ts";
 import { mayReturn } from "../fencing.ts";
-import { fillSlot, replaceSlotTask } from "../fill.ts";
-import { hasFailedPrefetch, isPrefetching } from "../images.ts";
-import { desiredTaskCount } from "../places.ts";
-import type { SlotState } from "../positions.ts";
-import { wasStoppedFirst } from "../reasons.ts";
-import { wasWokenByUpdate } from "../sleepers.ts";
+import { fillSlot, replaceSlotTask } from "../fill-slots.ts";
+import { hasFailedPrefetch, isPrefetching } from "../image-prefetch.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import { wasWokenByUpdate } from "../scale-to-zero.ts";
+import { isUpToDate } from "../scheduler-view.ts";
+import type { SlotState } from "../slots.ts";
+import { wasStoppedFirst } from "../stop-reasons.ts";
 import { canaryQuota } from "./canary.ts";
-import { requiresStopFirst } from "./stops-first.ts";
 import {
   canTakeOver,
   createUpdateMonitor,
   hasRestarted,
   isMonitoringDone,
   type UpdateMonitor,
-} from "./update-watch.ts";
+} from "./update-monitor.ts";
+import { requiresStopFirst } from "./update-order.ts";
 
 /** Maximum number of blocked slots that one plan skips. */
 const maxSkippedSlots = 20;

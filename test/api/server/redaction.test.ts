@@ -18,7 +18,7 @@ import { decodeReport, type Grant } from "../../../src/model/state/index.ts";
 import type { NodeContext } from "../../../src/node/context.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { leaderStatus } from "../../features/alerts/looking.ts";
-import { FakeCluster, web } from "../../scheduler/world.ts";
+import { FakeCluster, web } from "../../scheduler/fake-cluster.ts";
 import { declaredHandlers } from "../handlers.ts";
 
 const secret = "hunter2";

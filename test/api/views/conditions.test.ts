@@ -5,7 +5,7 @@ import { serviceViews } from "../../../src/api/views/views-of-state.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { serviceView, taskView } from "../../cli/views.ts";
 import { AlertHarness } from "../../features/alerts/looking.ts";
-import { FakeCluster, type FakeClusterOptions } from "../../scheduler/world.ts";
+import { FakeCluster, type FakeClusterOptions } from "../../scheduler/fake-cluster.ts";
 
 t.test("rolloutVerdict weighs a service's view against the evidence", async (t) => {
   const ready = { running: 2, updated: 2 };

@@ -7,7 +7,7 @@ import { isInterruption } from "../../../src/api/views/rollout/replica-failures.
 import { describeFailure } from "../../../src/features/alerts/failure.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import type { Audience } from "../../../src/model/reasons/redact.ts";
-import { notStartedReason } from "../../../src/scheduler/reasons.ts";
+import { notStartedReason } from "../../../src/scheduler/stop-reasons.ts";
 import { template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 

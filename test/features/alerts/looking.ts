@@ -7,7 +7,7 @@ import { type NodeId, nodeId } from "../../../src/lib/index.ts";
 import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { LogStatus, NodeReport, Observations } from "../../../src/model/state/index.ts";
 import { computeOnsets } from "../../../src/model/state/index.ts";
-import type { FakeCluster } from "../../scheduler/world.ts";
+import type { FakeCluster } from "../../scheduler/fake-cluster.ts";
 
 export const leaderStatus: LogStatus = {
   leader: nodeId("n1"),

@@ -9,7 +9,7 @@ import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 import { linkWarnings } from "../../../src/node/report/link-warning.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { FakeCluster, type FakeClusterOptions, web } from "../../scheduler/world.ts";
+import { FakeCluster, type FakeClusterOptions, web } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness, leaderStatus } from "./looking.ts";
 
 const GiB = 2 ** 30;

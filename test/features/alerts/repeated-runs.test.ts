@@ -1,7 +1,7 @@
 import t from "tap";
 import { AgentHarness } from "../../agent/rig.ts";
 import { template } from "../../builders.ts";
-import { FakeCluster } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "./looking.ts";
 
 /** The remedies that are shown `laterMs` after a real agent has seen these exits. */

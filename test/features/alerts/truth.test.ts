@@ -6,7 +6,7 @@ import { DuplicateNodeTracker } from "../../../src/node/identity/twin-watch.ts";
 import { explainService, suggestPlacementRemedy } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { FakeCluster, type FakeClusterOptions, web } from "../../scheduler/world.ts";
+import { FakeCluster, type FakeClusterOptions, web } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "./looking.ts";
 
 /** Alerts must be accurate, free of duplicates, and suggest only actions that can work. */

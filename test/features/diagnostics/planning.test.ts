@@ -4,8 +4,8 @@ import { whatIfView, whyView } from "../../../src/features/diagnostics/planning.
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { PlanFixture, now as sceneNow, upFor } from "../../scheduler/scene.ts";
-import { FakeCluster } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
+import { PlanFixture, now as sceneNow, upFor } from "../../scheduler/plan-fixture.ts";
 
 const web = serviceKey("shop", "web");
 

@@ -23,7 +23,7 @@ import { type Command, serviceKeyOf } from "../../../src/model/state/index.ts";
 import { serviceView } from "../../cli/views.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { FakeCluster } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { writeFiles } from "../file-sync/files.ts";
 
 const volumes = {

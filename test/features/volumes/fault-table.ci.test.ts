@@ -3,7 +3,7 @@ import { RuntimeError } from "../../../src/agent/runtime/errors.ts";
 import { planPrune } from "../../../src/features/volumes/deletion.ts";
 import { codeOf, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { template } from "../../builders.ts";
-import { web } from "../../scheduler/world.ts";
+import { web } from "../../scheduler/fake-cluster.ts";
 import { mount, one, operationsOn, type VolumeFixture } from "./operations.ts";
 import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
 

@@ -5,7 +5,7 @@ import { planPrune } from "../../../src/features/volumes/deletion.ts";
 import { neededVolumesOn, storageLeftOn } from "../../../src/model/state/index.ts";
 import { task, template } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
-import { web } from "../../scheduler/world.ts";
+import { web } from "../../scheduler/fake-cluster.ts";
 import { mount, one, operationsOn, type VolumeFixture } from "./operations.ts";
 import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
 

@@ -5,7 +5,7 @@ import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
 import { task, template } from "../../builders.ts";
-import { FakeCluster } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
 
 const self = nodeId("a");

@@ -9,7 +9,7 @@ import type { MountSpec, ServiceSpec } from "../../../src/model/spec/index.ts";
 import { apply } from "../../../src/model/state/index.ts";
 import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
 import { template } from "../../builders.ts";
-import { FakeCluster } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { threeMembers } from "../../transport/blobs/members.ts";
 
 export function archiveOf(text: string): Promise<Buffer> {

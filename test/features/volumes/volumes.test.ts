@@ -12,7 +12,7 @@ import type { MountSpec } from "../../../src/model/spec/index.ts";
 import { task, template } from "../../builders.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { web } from "../../scheduler/world.ts";
+import { web } from "../../scheduler/fake-cluster.ts";
 import { notFull } from "../../tier.ts";
 import { writeFiles } from "../file-sync/files.ts";
 import { mount } from "./operations.ts";

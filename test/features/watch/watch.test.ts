@@ -14,7 +14,7 @@ import { listServiceChanges } from "../../../src/ui/model/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
-import { FakeCluster } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { leaderStatus } from "../alerts/looking.ts";
 import { Mirror } from "./mirror.ts";
 

@@ -42,7 +42,7 @@ import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 import { linkWarnings } from "../../../src/node/report/link-warning.ts";
 import { template } from "../../builders.ts";
 import { AlertHarness } from "../../features/alerts/looking.ts";
-import { FakeCluster, web } from "../../scheduler/world.ts";
+import { FakeCluster, web } from "../../scheduler/fake-cluster.ts";
 import { reportEntry } from "../state/reports.ts";
 import { uncodedProblem } from "./uncoded.ts";
 

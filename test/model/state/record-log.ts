@@ -12,7 +12,7 @@ import {
   maxClusterVersion,
 } from "../../../src/model/state/index.ts";
 import { clusterNode, serviceSpec, template } from "../../builders.ts";
-import { FakeCluster } from "../../scheduler/world.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { everyCommand } from "./every-command.ts";
 
 /**

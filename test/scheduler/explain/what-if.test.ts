@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import {
   type PlacementRefusal,
   suggestPlacementRemedy,
-} from "../../../src/scheduler/explain/explain.ts";
+} from "../../../src/scheduler/explain/pending.ts";
 import {
   compareOutcome,
   type WhatIfScenario,
@@ -13,7 +13,7 @@ import {
 import { explainService } from "../../../src/scheduler/explain/why.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { FakeCluster, web } from "../world.ts";
+import { FakeCluster, web } from "../fake-cluster.ts";
 
 const nothing: WhatIfScenario = { commands: [], kill: [], addNodes: [] };
 const GiB = 2 ** 30;

@@ -1,8 +1,8 @@
 import t from "tap";
 import { storageMinVersion } from "../../../src/model/state/fsm/cluster-version.ts";
-import { ClockSkewCorrector } from "../../../src/scheduler/jobs/wall-times.ts";
+import { ClockSkewCorrector } from "../../../src/scheduler/jobs/clock-skew.ts";
 import { template } from "../../builders.ts";
-import { FakeCluster, web } from "../world.ts";
+import { FakeCluster, web } from "../fake-cluster.ts";
 
 const minuteMs = 60_000;
 const yearMs = 365 * 86_400_000;

@@ -5,7 +5,7 @@ import type { ClusterState, JobRun } from "../../../src/model/state/index.ts";
 import { apply } from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { FakeCluster, type FakeClusterOptions, web } from "../world.ts";
+import { FakeCluster, type FakeClusterOptions, web } from "../fake-cluster.ts";
 
 const minuteMs = 60_000;
 const restart = { condition: "none" as const, delayMs: 0, windowMs: 0 };

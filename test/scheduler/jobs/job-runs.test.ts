@@ -2,7 +2,8 @@ import t from "tap";
 import type { DependencySpec, ScheduleSpec } from "../../../src/model/spec/index.ts";
 import type { JobRun } from "../../../src/model/state/index.ts";
 import { findUnmetDependency } from "../../../src/scheduler/dependencies.ts";
-import { notStartedReason } from "../../../src/scheduler/reasons.ts";
+import { notStartedReason } from "../../../src/scheduler/stop-reasons.ts";
+import { web } from "../fake-cluster.ts";
 import {
   draining,
   globalMode,
@@ -20,8 +21,7 @@ import {
   type TaskSketch,
   unhealthy,
   upFor,
-} from "../scene.ts";
-import { web } from "../world.ts";
+} from "../plan-fixture.ts";
 
 function run(
   number: number,

@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import type { JobRun, Task } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { all, FakeCluster, type FakeClusterOptions, web } from "../world.ts";
+import { all, FakeCluster, type FakeClusterOptions, web } from "../fake-cluster.ts";
 
 const restart = { condition: "none" as const, delayMs: 0, windowMs: 0 };
 const once = template({ restart });

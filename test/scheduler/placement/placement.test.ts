@@ -3,7 +3,7 @@ import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { nodeId, randomBelow, seededRandom, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { template } from "../../builders.ts";
-import { FakeCluster, web } from "../world.ts";
+import { FakeCluster, web } from "../fake-cluster.ts";
 
 const GiB = 2 ** 30;
 

@@ -12,7 +12,7 @@ import { explainService, whatIf } from "../../../src/scheduler/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { perTier } from "../../tier.ts";
-import { FakeCluster } from "../world.ts";
+import { FakeCluster } from "../fake-cluster.ts";
 
 const GiB = 2 ** 30;
 const capacity = { cpuMillis: 1_000, memoryBytes: GiB };

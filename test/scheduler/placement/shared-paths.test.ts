@@ -1,7 +1,7 @@
 import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { parseValid } from "../../compose/parse.ts";
-import { FakeCluster } from "../world.ts";
+import { FakeCluster } from "../fake-cluster.ts";
 
 /** Deploys services from their manifest keys, and returns the nodes of each. */
 function up(services: readonly string[], cluster = new FakeCluster(["n1", "n2", "n3"])): string {

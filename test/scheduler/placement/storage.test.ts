@@ -4,7 +4,7 @@ import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.
 import { apply, storageOf, volumeLocationNodes } from "../../../src/model/state/index.ts";
 import { plan } from "../../../src/scheduler/plan.ts";
 import { parseValid } from "../../compose/parse.ts";
-import { FakeCluster } from "../world.ts";
+import { FakeCluster } from "../fake-cluster.ts";
 
 const key = (name: string) => serviceKey("shop", name);
 const three = () => new FakeCluster(["n1", "n2", "n3"]);

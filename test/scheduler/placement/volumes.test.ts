@@ -4,8 +4,8 @@ import type { MountSpec } from "../../../src/model/spec/index.ts";
 import { apply } from "../../../src/model/state/fsm/apply.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { template } from "../../builders.ts";
-import { lost, type Nodes, notOn, planSteps } from "../scene.ts";
-import { FakeCluster } from "../world.ts";
+import { FakeCluster } from "../fake-cluster.ts";
+import { lost, type Nodes, notOn, planSteps } from "../plan-fixture.ts";
 
 const data: MountSpec = { kind: "volume", source: "data", target: "/data", readOnly: false };
 

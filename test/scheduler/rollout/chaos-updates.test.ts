@@ -3,8 +3,8 @@ import { nodeId, type Random, randomBelow, seededRandom } from "../../../src/lib
 import { activeRolloutSpec, getsTraffic } from "../../../src/model/state/index.ts";
 import { template } from "../../builders.ts";
 import { perTier } from "../../tier.ts";
-import { updateStrategies } from "../update-ways.ts";
-import { FakeCluster, web } from "../world.ts";
+import { FakeCluster, web } from "../fake-cluster.ts";
+import { updateStrategies } from "../update-strategies.ts";
 
 /** Random updates, rollbacks and faults, with every rollout and failover strategy. */
 

@@ -1,6 +1,7 @@
 import t from "tap";
 import type { Service } from "../../../src/model/state/index.ts";
-import { dependencyReason } from "../../../src/scheduler/reasons.ts";
+import { dependencyReason } from "../../../src/scheduler/stop-reasons.ts";
+import { web } from "../fake-cluster.ts";
 import {
   draining,
   emptied,
@@ -24,8 +25,7 @@ import {
   type Tasks,
   unhealthy,
   upFor,
-} from "../scene.ts";
-import { web } from "../world.ts";
+} from "../plan-fixture.ts";
 
 /**
  * Builds the tasks `t1`, `t2` … in their slots: first the updated ones of revision 2, then those of

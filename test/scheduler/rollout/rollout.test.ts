@@ -3,7 +3,7 @@ import { nodeId, randomBelow, seededRandom, taskId } from "../../../src/lib/inde
 import type { RolloutSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
-import { all, FakeCluster, web } from "../world.ts";
+import { all, FakeCluster, web } from "../fake-cluster.ts";
 
 function update(overrides: Partial<RolloutSpec> = {}): RolloutSpec {
   return { ...serviceSpec().update, ...overrides };

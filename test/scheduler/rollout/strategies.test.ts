@@ -3,7 +3,7 @@ import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import type { RolloutSpec, StrategySpec } from "../../../src/model/spec/index.ts";
 import { getsTraffic, type Task } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { FakeCluster, type FakeClusterOptions, web } from "../world.ts";
+import { FakeCluster, type FakeClusterOptions, web } from "../fake-cluster.ts";
 
 /** Blue-green and canary updates: which tasks run and which get traffic at every step. */
 

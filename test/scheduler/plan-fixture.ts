@@ -14,14 +14,14 @@ import {
   type Task,
   type TaskStatus,
 } from "../../src/model/state/index.ts";
-import { PlanDraft } from "../../src/scheduler/draft.ts";
+import { plan } from "../../src/scheduler/plan.ts";
+import { PlanDraft } from "../../src/scheduler/plan-draft.ts";
 import {
   defaultSchedulerSettings,
   SchedulerView,
   type SchedulerViewInput,
-} from "../../src/scheduler/facts.ts";
-import { plan } from "../../src/scheduler/plan.ts";
-import { failedReason, updateReason } from "../../src/scheduler/reasons.ts";
+} from "../../src/scheduler/scheduler-view.ts";
+import { failedReason, updateReason } from "../../src/scheduler/stop-reasons.ts";
 import { clusterNode, clusterOf, serviceSpec, task, template } from "../builders.ts";
 import { uncoded } from "../model/reasons/uncoded.ts";
 import { reportEntry } from "../model/state/reports.ts";

@@ -2,7 +2,7 @@ import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import type { MountSpec } from "../../../src/model/spec/index.ts";
 import { serviceSpec } from "../../builders.ts";
-import { FakeCluster } from "../world.ts";
+import { FakeCluster } from "../fake-cluster.ts";
 
 function mounting(
   sources: readonly string[],

@@ -6,10 +6,10 @@ import {
   maxImagePrefetches,
   type Task,
 } from "../model/state/index.ts";
-import type { PlanDraft } from "./draft.ts";
-import { explainAwaitedImage, explainMissingImage } from "./explain/explain.ts";
-import type { SchedulerView } from "./facts.ts";
-import type { SlotState } from "./positions.ts";
+import { explainAwaitedImage, explainMissingImage } from "./explain/pending.ts";
+import type { PlanDraft } from "./plan-draft.ts";
+import type { SchedulerView } from "./scheduler-view.ts";
+import type { SlotState } from "./slots.ts";
 
 /** After this many failed pulls, the revision counts as faulty. */
 const maxPullFailures = 3;

@@ -9,12 +9,12 @@ import {
   type NodeReport,
   staticHostPorts,
 } from "../../model/state/index.ts";
-import type { PlacementRefusal, RefusalCode } from "../explain/explain.ts";
-import type { NodeInfo, SchedulerView } from "../facts.ts";
-import { checkDevices, type DeviceRequirements, deviceRequirements } from "./equipment.ts";
+import type { PlacementRefusal, RefusalCode } from "../explain/pending.ts";
+import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
+import { checkDevices, type DeviceRequirements, deviceRequirements } from "./devices.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
-import { locateMounts, storageConstraints } from "./storage-needs.ts";
+import { locateMounts, storageConstraints } from "./storage-constraints.ts";
 import type { StorageConstraint } from "./storage-search.ts";
 
 type Shortage = Pick<PlacementRefusal, "code" | "message" | "missing" | "tooSmall">;

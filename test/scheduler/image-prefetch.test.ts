@@ -1,7 +1,7 @@
 import t from "tap";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { serviceSpec, template } from "../builders.ts";
-import { all, FakeCluster, web } from "./world.ts";
+import { all, FakeCluster, web } from "./fake-cluster.ts";
 
 /** Before an update stops the old task first, its node prefetches the new image. */
 

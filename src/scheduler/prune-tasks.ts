@@ -9,12 +9,12 @@ import {
   type Service,
   type Task,
 } from "../model/state/index.ts";
-import type { PlanDraft } from "./draft.ts";
-import { isUpToDate } from "./facts.ts";
 import { maxRetainedFailures, recentFailures } from "./failures.ts";
-import { wasPreempted, wasStoppedFirst, wasStoppedForLock } from "./reasons.ts";
+import type { PlanDraft } from "./plan-draft.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
-import { findLastVolumeHolder } from "./rollout/stops-first.ts";
+import { findLastVolumeHolder } from "./rollout/update-order.ts";
+import { isUpToDate } from "./scheduler-view.ts";
+import { wasPreempted, wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
 
 /** Maximum retention of a failed task, for backoff and for display. */
 const failureRetentionMs = 600_000;

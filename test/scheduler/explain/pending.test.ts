@@ -14,8 +14,9 @@ import {
   type PlacementRefusal,
   type RefusalCode,
   suggestPlacementRemedy,
-} from "../../../src/scheduler/explain/explain.ts";
+} from "../../../src/scheduler/explain/pending.ts";
 import { explainService } from "../../../src/scheduler/explain/why.ts";
+import { web } from "../fake-cluster.ts";
 import {
   draining,
   GiB,
@@ -30,8 +31,7 @@ import {
   type ServiceSketch,
   sized,
   suspect,
-} from "../scene.ts";
-import { web } from "../world.ts";
+} from "../plan-fixture.ts";
 
 const replica = { service: web, slot: 2 };
 const needing = (cpuMillis: number, memoryBytes: number): ServiceSketch => ({

@@ -5,8 +5,8 @@ import {
   type Task,
   writesSyncedFiles,
 } from "../../model/state/index.ts";
-import type { PlanDraft } from "../draft.ts";
-import type { SlotState } from "../positions.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import type { SlotState } from "../slots.ts";
 
 /** Whether a slot's old tasks must exit before the new one starts. */
 export function requiresStopFirst(

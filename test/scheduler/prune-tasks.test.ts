@@ -1,6 +1,7 @@
 import t from "tap";
-import { pruneStoppedTasks } from "../../src/scheduler/forget.ts";
-import { preemptedReason } from "../../src/scheduler/reasons.ts";
+import { pruneStoppedTasks } from "../../src/scheduler/prune-tasks.ts";
+import { preemptedReason } from "../../src/scheduler/stop-reasons.ts";
+import { web } from "./fake-cluster.ts";
 import {
   draining,
   emptied,
@@ -19,8 +20,7 @@ import {
   suspect,
   type TaskSketch,
   upFor,
-} from "./scene.ts";
-import { web } from "./world.ts";
+} from "./plan-fixture.ts";
 
 function prunedIds(...sketches: Parameters<typeof planOnce>): readonly string[] {
   const fixture = new PlanFixture(...sketches);

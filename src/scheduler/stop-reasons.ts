@@ -6,7 +6,7 @@ import {
 } from "../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { Task } from "../model/state/index.ts";
-import type { SchedulerView } from "./facts.ts";
+import type { SchedulerView } from "./scheduler-view.ts";
 
 /**
  * The stop reasons that later plans read back, on any leader, since the scheduler is stateless. A

@@ -1,11 +1,11 @@
 import t from "tap";
 import { nodeId, taskId } from "../../src/lib/index.ts";
-import type { SchedulerViewInput } from "../../src/scheduler/facts.ts";
+import { FencedStopTracker } from "../../src/scheduler/fenced-stop-tracker.ts";
 import { mayRunUnobserved } from "../../src/scheduler/fencing.ts";
-import { ClockSkewCorrector } from "../../src/scheduler/jobs/wall-times.ts";
+import { ClockSkewCorrector } from "../../src/scheduler/jobs/clock-skew.ts";
+import { OutageTracker } from "../../src/scheduler/outage-tracker.ts";
 import { holdsResources } from "../../src/scheduler/placement/node-usage.ts";
-import { OutageTracker } from "../../src/scheduler/silence-watch.ts";
-import { FencedStopTracker } from "../../src/scheduler/stop-watch.ts";
+import type { SchedulerViewInput } from "../../src/scheduler/scheduler-view.ts";
 import {
   fenced,
   gone,
@@ -19,7 +19,7 @@ import {
   type TaskSketch,
   unhealthy,
   upFor,
-} from "./scene.ts";
+} from "./plan-fixture.ts";
 
 const n1 = nodeId("n1");
 

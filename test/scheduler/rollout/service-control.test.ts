@@ -1,6 +1,6 @@
 import t from "tap";
 import { serviceSpec } from "../../builders.ts";
-import { all, FakeCluster, web } from "../world.ts";
+import { all, FakeCluster, web } from "../fake-cluster.ts";
 
 function control(cluster: FakeCluster, action: "restart" | "stop" | "start"): void {
   cluster.submit({ kind: "steer_service", service: web, action, nowMs: cluster.now });

@@ -31,10 +31,10 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../../src/model/state/index.ts";
-import { ClockSkewCorrector } from "../../src/scheduler/jobs/wall-times.ts";
+import { FencedStopTracker } from "../../src/scheduler/fenced-stop-tracker.ts";
+import { ClockSkewCorrector } from "../../src/scheduler/jobs/clock-skew.ts";
+import { OutageTracker } from "../../src/scheduler/outage-tracker.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
-import { OutageTracker } from "../../src/scheduler/silence-watch.ts";
-import { FencedStopTracker } from "../../src/scheduler/stop-watch.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
 
 export const web = serviceKey("shop", "web");

@@ -1,7 +1,7 @@
 import t from "tap";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { Observations } from "../../../src/model/state/index.ts";
-import { ClockSkewCorrector } from "../../../src/scheduler/jobs/wall-times.ts";
+import { ClockSkewCorrector } from "../../../src/scheduler/jobs/clock-skew.ts";
 import { clusterOf, task } from "../../builders.ts";
 
 const dayMs = 86_400_000;

@@ -17,7 +17,7 @@ import {
   type Task,
   type TaskStatus,
 } from "../model/state/index.ts";
-import type { SchedulingReport } from "./planned-report.ts";
+import type { SchedulingReport } from "./scheduling-report.ts";
 
 export type SchedulerSettings = {
   /** How long a node must be marked failed before its tasks are replaced. */

@@ -25,7 +25,7 @@ import {
   type TaskSketch,
   unhealthy,
   upFor,
-} from "./scene.ts";
+} from "./plan-fixture.ts";
 
 const updating = { ...stopFirst, revision: 2 };
 const keepOriginal = { failover: { reconnect: "keep-original" } } as const;

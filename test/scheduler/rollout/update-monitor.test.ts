@@ -2,7 +2,7 @@ import t from "tap";
 import type { RolloutSpec } from "../../../src/model/spec/index.ts";
 import type { Task } from "../../../src/model/state/index.ts";
 import { serviceSpec, template } from "../../builders.ts";
-import { FakeCluster, type FakeClusterOptions, web } from "../world.ts";
+import { FakeCluster, type FakeClusterOptions, web } from "../fake-cluster.ts";
 
 const monitorMs = 5_000;
 const replicas = 10;

@@ -13,7 +13,7 @@ import {
   serviceKeyOf,
   storageMounts,
 } from "../../model/state/index.ts";
-import type { SchedulerView } from "../facts.ts";
+import type { SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { awaitPreviousWriters } from "./previous-writers.ts";

@@ -4,7 +4,7 @@ import {
   parseEngineDevices,
 } from "../../../src/agent/runtime/io/docker/containers/docker-equipment.ts";
 import { findProblems, web, webFile } from "../../compose/parse.ts";
-import { planOnce } from "../scene.ts";
+import { planOnce } from "../plan-fixture.ts";
 
 /** Plans a manifest, given the engine info of n2. n1 has no devices. */
 function planFor(lines: string, info: object, replicas = 1) {

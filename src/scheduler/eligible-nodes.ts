@@ -1,5 +1,5 @@
 import { desiredReplicas, findUnmetConstraint, type Service } from "../model/state/index.ts";
-import type { SchedulerView } from "./facts.ts";
+import type { SchedulerView } from "./scheduler-view.ts";
 
 /** The nodes that a service may run on, whether or not they are currently alive. */
 export function eligibleNodes(

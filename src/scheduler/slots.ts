@@ -3,11 +3,11 @@
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { findUnmetConstraint, type Service, type Task } from "../model/state/index.ts";
 import { dependencyRestartIndex, findUnmetDependency } from "./dependencies.ts";
-import type { PlanDraft } from "./draft.ts";
-import { isUpToDate, type SchedulerView } from "./facts.ts";
+import { eligibleNodes } from "./eligible-nodes.ts";
 import { isApartFromSource } from "./placement/volume-sources.ts";
-import { eligibleNodes } from "./places.ts";
+import type { PlanDraft } from "./plan-draft.ts";
 import { isCanaryFull } from "./rollout/canary.ts";
+import { isUpToDate, type SchedulerView } from "./scheduler-view.ts";
 
 /** Why a task must be replaced. A `lost` task is not known to be running. */
 export type LeavingCause = "lost" | "drain" | "constraint" | "revision" | "dependency";

@@ -5,6 +5,7 @@ import {
   type WhatIfScenario,
   whatIf,
 } from "../../../src/scheduler/explain/what-if.ts";
+import { web } from "../fake-cluster.ts";
 import {
   draining,
   failedAgo,
@@ -17,8 +18,7 @@ import {
   PlanFixture,
   stopFirst,
   suspect,
-} from "../scene.ts";
-import { web } from "../world.ts";
+} from "../plan-fixture.ts";
 
 function simulate(fixture: PlanFixture, scenario: Partial<WhatIfScenario> = {}) {
   const result = whatIf(fixture, { commands: [], kill: [], addNodes: [], ...scenario });

@@ -1,10 +1,10 @@
 // Decides when a new task has served long enough for a rollout to rely on it.
 
 import { activeRolloutSpec, type Service, type Task } from "../../model/state/index.ts";
-import type { PlanDraft } from "../draft.ts";
-import { isUpToDate } from "../facts.ts";
 import { isFailing, isSkippedByRollout } from "../failures.ts";
-import type { SlotState } from "../positions.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import { isUpToDate } from "../scheduler-view.ts";
+import type { SlotState } from "../slots.ts";
 
 /** How long to wait at most for all proxies to confirm a new task. */
 const maxProxyWaitMs = 10_000;

@@ -16,10 +16,10 @@ import type {
   TrafficSwitch,
 } from "../model/state/index.ts";
 import { compareText, templateResources } from "../model/state/index.ts";
-import type { Explanations, PendingReplica } from "./explain/explain.ts";
-import type { SchedulerView } from "./facts.ts";
+import type { Explanations, PendingReplica } from "./explain/pending.ts";
 import { NodeUsages } from "./placement/node-usage.ts";
-import { withVolumesLeft } from "./reasons.ts";
+import type { SchedulerView } from "./scheduler-view.ts";
+import { withVolumesLeft } from "./stop-reasons.ts";
 
 export type UpdateTasks = Extract<Command, { readonly kind: "update_tasks" }>;
 

@@ -1,6 +1,7 @@
 import t from "tap";
 import { nodeId, taskId } from "../../src/lib/index.ts";
 import { task, template } from "../builders.ts";
+import { web } from "./fake-cluster.ts";
 import {
   gone,
   manyTasks,
@@ -10,8 +11,7 @@ import {
   planSteps,
   type ServiceSketch,
   type Tasks,
-} from "./scene.ts";
-import { web } from "./world.ts";
+} from "./plan-fixture.ts";
 
 const ids = (tasks: readonly { readonly id: string }[]) => tasks.map(({ id }) => id).join(" ");
 const n1 = nodeId("n1");

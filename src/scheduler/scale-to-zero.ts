@@ -1,7 +1,7 @@
 // Rollout checks for services that were scaled to zero, and so have no old tasks.
 
 import { activeRolloutSpec, type Service } from "../model/state/index.ts";
-import { isUpToDate } from "./facts.ts";
+import { isUpToDate } from "./scheduler-view.ts";
 
 /** Time allowed for an image pull and a first failed health check. */
 const firstStartMs = 300_000;

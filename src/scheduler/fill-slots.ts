@@ -11,23 +11,25 @@ import {
   templateOf,
 } from "../model/state/index.ts";
 import { findUnmetDependency } from "./dependencies.ts";
-import type { PlanDraft } from "./draft.ts";
 import {
   explainBackoff,
   explainDependency,
   explainUnplaceable,
   explainWaitingForStop,
   type PlacementRefusal,
-} from "./explain/explain.ts";
+} from "./explain/pending.ts";
 import { countPlacementFailures, isFailing, recentFailures, retryAtMs } from "./failures.ts";
 import { findLostOriginal, isFenced, mayRunUnobserved } from "./fencing.ts";
-import { awaitsImage } from "./images.ts";
+import { awaitsImage } from "./image-prefetch.ts";
+import { fitsWhenEmpty, storageRefusals } from "./placement/feasibility.ts";
 import { type Placement, placeTask } from "./placement/placement.ts";
 import type { PlacementRequest } from "./placement/placement-request.ts";
 import { preempt } from "./placement/preemption.ts";
 import { exclusiveStorage } from "./placement/previous-writers.ts";
-import { fitsWhenEmpty, storageRefusals } from "./placement/refusal.ts";
-import type { LeavingCause, SlotState } from "./positions.ts";
+import type { PlanDraft } from "./plan-draft.ts";
+import { chooseRevisionForEmptySlot, isCanaryFull } from "./rollout/canary.ts";
+import { findLastVolumeHolder, requiresStopFirst } from "./rollout/update-order.ts";
+import type { LeavingCause, SlotState } from "./slots.ts";
 import {
   dependencyReason,
   replacesLostReason,
@@ -35,9 +37,7 @@ import {
   wasPreempted,
   wasStoppedFirst,
   wasStoppedForLock,
-} from "./reasons.ts";
-import { chooseRevisionForEmptySlot, isCanaryFull } from "./rollout/canary.ts";
-import { findLastVolumeHolder, requiresStopFirst } from "./rollout/stops-first.ts";
+} from "./stop-reasons.ts";
 
 const unmetReason = "Its node does not meet the constraints any more.";
 

@@ -1,7 +1,7 @@
 import t from "tap";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { template } from "../../builders.ts";
-import { FakeCluster } from "../world.ts";
+import { FakeCluster } from "../fake-cluster.ts";
 
 const update: ServiceSpec["update"] = {
   parallelism: 1,
