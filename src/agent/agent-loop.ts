@@ -13,9 +13,9 @@ import {
 import { sameValue, type TaskStatus } from "../model/state/index.ts";
 import { type ActionOutcome, ActionRunner } from "./action-runner.ts";
 import type { Agent, AgentOptions } from "./agent.ts";
-import { ContainerMonitor } from "./container-watch.ts";
-import { withHostResources } from "./limits/machine-share.ts";
-import { LocalTasks } from "./own-tasks.ts";
+import { ContainerMonitor } from "./container-monitor.ts";
+import { withHostResources } from "./limits/host-resources.ts";
+import { LocalTasks } from "./local-tasks.ts";
 import { type NodePlan, planNode } from "./plan-node.ts";
 import { reportTasks } from "./report.ts";
 import type { Container } from "./runtime/index.ts";

@@ -5,8 +5,8 @@ import type { ClusterState, Observations, Task, TaskStatus } from "../model/stat
 import type { Probes } from "./health/health.ts";
 import type { SocketScanner } from "./health/sockets.ts";
 import type { TaskIncident } from "./incident.ts";
-import type { LimitMonitorOptions } from "./limits/limit-watch.ts";
-import type { RunCounters } from "./notes.ts";
+import type { LimitMonitorOptions } from "./limits/limit-monitor.ts";
+import type { RunCounters } from "./run-counters.ts";
 import type { Container, ContainerRuntime } from "./runtime/index.ts";
 
 export type AgentOptions = {

@@ -6,7 +6,7 @@ import type { FailureDetails } from "../model/reasons/schemas.ts";
 import type { HookSpec } from "../model/spec/index.ts";
 import { type ContainerHealth, startingHealth } from "./health/health.ts";
 import { describeHook, type HookDependencies, runHook, toHookFailure } from "./hooks.ts";
-import { containerRunKey, pruneRunCounters, type RunCounters } from "./notes.ts";
+import { containerRunKey, pruneRunCounters, type RunCounters } from "./run-counters.ts";
 import type { Container } from "./runtime/index.ts";
 
 const timeoutMs = 600_000;

@@ -1,9 +1,9 @@
 // Opens the node's container runtime and starts the agent on it.
 
 import { type Agent, type AgentOptions, startAgent } from "../agent/index.ts";
-import { openRunCounterFile } from "../agent/io/note-file.ts";
 import { networkProbes } from "../agent/io/probes.ts";
-import { ProcSocketScanner } from "../agent/io/socket-look.ts";
+import { ProcSocketScanner } from "../agent/io/proc-socket-scanner.ts";
+import { openRunCounterFile } from "../agent/io/run-counter-file.ts";
 import { readInboundConnections } from "../agent/io/socket-tables.ts";
 import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";

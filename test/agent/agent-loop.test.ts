@@ -9,7 +9,7 @@ import { nodeId, type TaskId, taskId } from "../../src/lib/index.ts";
 import type { HealthCheckSpec } from "../../src/model/spec/index.ts";
 import { task, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
-import { AgentHarness, only } from "./rig.ts";
+import { AgentHarness, only } from "./harness.ts";
 
 const healthCheck: HealthCheckSpec = {
   test: { kind: "http", port: 80, path: "/healthz" },

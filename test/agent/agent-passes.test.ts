@@ -5,7 +5,7 @@ import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import type { TaskStatus } from "../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, template } from "../builders.ts";
 import { healthCheck } from "./containers.ts";
-import { AgentHarness } from "./rig.ts";
+import { AgentHarness } from "./harness.ts";
 import { WatchedClock } from "./watched-clock.ts";
 
 const self = nodeId("n1");

@@ -6,7 +6,7 @@ import { isServing } from "../../src/model/state/index.ts";
 import { task } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
 import { noRestart } from "./containers.ts";
-import { AgentHarness, only } from "./rig.ts";
+import { AgentHarness, only } from "./harness.ts";
 
 const hooks = ["first", "second"].map((name) => ({ command: [name, "hunter2"], environment: {} }));
 

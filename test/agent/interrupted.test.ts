@@ -2,7 +2,7 @@ import t from "tap";
 import { RuntimeError } from "../../src/agent/runtime/errors.ts";
 import type { TaskTemplate } from "../../src/model/spec/index.ts";
 import { task } from "../builders.ts";
-import { AgentHarness, only } from "./rig.ts";
+import { AgentHarness, only } from "./harness.ts";
 
 const never = { condition: "none", delayMs: 0, windowMs: 0 } as const;
 const onFailure = { condition: "on-failure", maxAttempts: 1, delayMs: 5_000, windowMs: 0 } as const;

@@ -8,7 +8,7 @@ import {
 import type { HealthCheckSpec, PodContainer, TaskTemplate } from "../../src/model/spec/index.ts";
 import { task, template } from "../builders.ts";
 import { matchWhole } from "../match-whole.ts";
-import { AgentHarness, only } from "./rig.ts";
+import { AgentHarness, only } from "./harness.ts";
 
 const { pod: _, ...container } = template({ exposedPorts: [], image: "tool:1" });
 

@@ -2,7 +2,7 @@ import t from "tap";
 import type { HealthCheckSpec } from "../../src/model/spec/index.ts";
 import { startDeadlineMs } from "../../src/model/spec/start-deadline.ts";
 import { serviceSpec } from "../builders.ts";
-import { AgentHarness } from "./rig.ts";
+import { AgentHarness } from "./harness.ts";
 
 const healthCheck: HealthCheckSpec = {
   test: { kind: "tcp", port: 80 },

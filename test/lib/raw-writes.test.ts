@@ -7,9 +7,9 @@ const durabilityLayers = ["src/lib/io/atomic-file.ts", "src/raft/io/disk.ts"];
 
 /** Files that write without the syncs of `atomic-file.ts`: the number of calls, and why they may. */
 const exceptions: Readonly<Record<string, readonly [calls: number, reason: string]>> = {
-  "src/agent/io/note-file.ts": [1, "describes running containers, which a reboot ends"],
+  "src/agent/io/run-counter-file.ts": [1, "describes running containers, which a reboot ends"],
   "src/agent/runtime/io/process/process-log.ts": [4, "container output is best effort"],
-  "src/agent/runtime/io/process/process-names.ts": [2, "rewritten at each container start"],
+  "src/agent/runtime/io/process/process-dns.ts": [2, "rewritten at each container start"],
   "src/agent/runtime/io/process/process-prepare.ts": [1, "synced with the container's record"],
   "src/agent/runtime/io/process/process-record.ts": [2, "a missing exit file is derived again"],
   "src/cli/exec/cp/unpack.ts": [5, "ends with syncEntries over all that it wrote"],

@@ -15,7 +15,11 @@ import {
   startingHealth,
   withStartGrace,
 } from "./health.ts";
-import { PortReadinessMonitor, type PortReadinessOptions, type PortTarget } from "./port-watch.ts";
+import {
+  PortReadinessMonitor,
+  type PortReadinessOptions,
+  type PortTarget,
+} from "./port-readiness.ts";
 
 const maxMessageLength = 500;
 

@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../lib/index.ts";
 import { sameValue, type TaskNetwork } from "../../model/state/index.ts";
-import type { PortExpectation } from "../expectation.ts";
+import type { PortExpectation } from "../expected-ports.ts";
 import { type ContainerHealth, startingHealth } from "../health/health.ts";
 import type { SocketOwner, SocketScanner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";

@@ -1,11 +1,5 @@
 /** The container runtime interface, its errors and labels, and an in-memory implementation. */
-export type {
-  ContainerSession,
-  ExecRequest,
-  SessionOutcome,
-  SessionOutput,
-  TerminalSize,
-} from "./container-console.ts";
+
 export type { ContainerFiles } from "./container-files.ts";
 export { containerLabels, formatEngineName, makeContainerLabels } from "./container-labels.ts";
 export type {
@@ -19,14 +13,21 @@ export type {
   RemoveOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";
+export type {
+  ContainerSession,
+  ExecRequest,
+  SessionOutcome,
+  SessionOutput,
+  TerminalSize,
+} from "./container-session.ts";
 export type { RuntimeErrorCode } from "./errors.ts";
-export type { MemoryCommand } from "./memory-console.ts";
 export {
   MemoryHost,
   type MemoryHostOptions,
   type MemoryProcess,
-} from "./memory-machine.ts";
+} from "./memory-host.ts";
 export { MemoryRuntime, type MemoryRuntimeOptions } from "./memory-runtime.ts";
+export type { MemoryCommand } from "./memory-session.ts";
 export {
   isAnonymousVolume,
   type ProbeOptions,

@@ -1,7 +1,6 @@
 // An in-memory `ContainerRuntime` for tests and the simulator.
 
 import { type Abortable, type NodeId, Wakeup } from "../../lib/index.ts";
-import type { ContainerSession, ExecRequest } from "./container-console.ts";
 import { containerLabels, mergeContainerLabels } from "./container-labels.ts";
 import type {
   Container,
@@ -13,8 +12,9 @@ import type {
   RunOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";
+import type { ContainerSession, ExecRequest } from "./container-session.ts";
 import { RuntimeError, stillRunningError } from "./errors.ts";
-import { type MemoryContainer, type MemoryHost, missingImageError } from "./memory-machine.ts";
+import { type MemoryContainer, type MemoryHost, missingImageError } from "./memory-host.ts";
 
 /** The fallback polling interval. Every change also wakes the waiter. */
 const resyncMs = 60_000;

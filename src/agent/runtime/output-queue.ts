@@ -1,6 +1,6 @@
 // Buffers a session's output for its reader, with backpressure.
 
-import type { SessionOutput } from "./container-console.ts";
+import type { SessionOutput } from "./container-session.ts";
 
 /** The buffer size above which the writer has to wait. */
 const maxBufferedBytes = 256 * 1024;

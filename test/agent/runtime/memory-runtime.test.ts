@@ -1,7 +1,6 @@
 import t from "tap";
 import { type MemoryCommand, MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
-import { execSessionContract, runContractCommand } from "./console.contract.ts";
 import {
   containerRequest,
   containerRuntimeContract,
@@ -9,6 +8,7 @@ import {
   runContractProgram,
   taskTemplate,
 } from "./container-runtime.contract.ts";
+import { execSessionContract, runContractCommand } from "./exec-session.contract.ts";
 
 t.test("the memory runtime satisfies the contract", async (t) => {
   await containerRuntimeContract(t, async () => {

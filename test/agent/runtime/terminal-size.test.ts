@@ -3,7 +3,7 @@ import t from "tap";
 import {
   type DockerProcess,
   DockerSession,
-} from "../../../src/agent/runtime/io/docker/streams/docker-console.ts";
+} from "../../../src/agent/runtime/io/docker/streams/docker-session.ts";
 
 t.test("input waits for an earlier resize to finish", async (t) => {
   const stream = new PassThrough();

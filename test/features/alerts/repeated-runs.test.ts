@@ -1,5 +1,5 @@
 import t from "tap";
-import { AgentHarness } from "../../agent/rig.ts";
+import { AgentHarness } from "../../agent/harness.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "./looking.ts";

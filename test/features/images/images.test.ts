@@ -6,7 +6,7 @@ import { pack } from "tar-stream";
 import {
   parseImageIdentity,
   parseImageInspection,
-} from "../../../src/agent/runtime/io/inspection.ts";
+} from "../../../src/agent/runtime/io/image-fingerprint.ts";
 import {
   type ImageRecord,
   planLayers,

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { LimitMonitor } from "../../../src/agent/limits/limit-watch.ts";
+import { LimitMonitor } from "../../../src/agent/limits/limit-monitor.ts";
 import { parseContainerInspection } from "../../../src/agent/runtime/io/docker/containers/docker-container.ts";
 import { parseDockerEvent } from "../../../src/agent/runtime/io/docker/docker-events.ts";
 import { assert } from "../../../src/lib/index.ts";

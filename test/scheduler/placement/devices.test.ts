@@ -2,7 +2,7 @@ import t from "tap";
 import {
   buildDeviceRequests,
   parseEngineDevices,
-} from "../../../src/agent/runtime/io/docker/containers/docker-equipment.ts";
+} from "../../../src/agent/runtime/io/docker/containers/docker-devices.ts";
 import { findProblems, web, webFile } from "../../compose/parse.ts";
 import { planOnce } from "../plan-fixture.ts";
 

@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { finished } from "node:stream/promises";
 import { findNetworkHolder, findSocketOwner } from "../../../agent/index.ts";
-import { ProcSocketScanner } from "../../../agent/io/socket-look.ts";
+import { ProcSocketScanner } from "../../../agent/io/proc-socket-scanner.ts";
 import type { Container, ContainerSession } from "../../../agent/runtime/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";

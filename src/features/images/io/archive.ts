@@ -5,7 +5,7 @@ import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { extract, pack } from "tar-stream";
 import { z } from "zod";
-import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
+import { parseImageIdentity } from "../../../agent/runtime/io/image-fingerprint.ts";
 import type { BlobRef, Bytes } from "../../../lib/blob-ref.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import {

@@ -1,7 +1,7 @@
 // Finds, tags, exports and loads the images of this node's container engine.
 
 import type { ImageStore, LocalImageInfo } from "../../../agent/runtime/image-store.ts";
-import { parseImageIdentity } from "../../../agent/runtime/io/inspection.ts";
+import { parseImageIdentity } from "../../../agent/runtime/io/image-fingerprint.ts";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { type Abortable, CodedError } from "../../../lib/index.ts";
 import {

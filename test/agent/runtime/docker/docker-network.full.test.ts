@@ -1,5 +1,5 @@
 import t from "tap";
-import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
+import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/container-dns.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
 import { withVerifiedPid } from "../../../../src/agent/runtime/io/docker/streams/docker-process.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
@@ -7,7 +7,7 @@ import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import type { EngineOptions } from "../../../../src/model/spec/index.ts";
 import { containerRequest, contractOwner, taskTemplate } from "../container-runtime.contract.ts";
 import { testImage, whyNoDocker } from "../docker-fixture.ts";
-import { createNetworkHarness, discovery } from "../network-rig.ts";
+import { createNetworkHarness, discovery } from "../network-harness.ts";
 
 const skip = (await whyNoDocker()) ?? false;
 const settings = "grep '^[a-z]' /etc/resolv.conf | grep -vx 'search .' | sort";

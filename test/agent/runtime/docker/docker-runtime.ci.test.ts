@@ -14,7 +14,6 @@ import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { matchWhole } from "../../../match-whole.ts";
-import { collectOutput, execRequest, execSessionContract } from "../console.contract.ts";
 import {
   collect,
   containerRequest,
@@ -31,6 +30,7 @@ import {
   whyNoDocker,
   whyNoRegistry,
 } from "../docker-fixture.ts";
+import { collectOutput, execRequest, execSessionContract } from "../exec-session.contract.ts";
 
 const skip = (await whyNoDocker()) ?? false;
 const open = (socketPath?: string) =>

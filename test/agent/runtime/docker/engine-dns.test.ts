@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/docker-names.ts";
+import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/container-dns.ts";
 import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dns.ts";
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
 import { maxClusterVersion, noObservations } from "../../../../src/model/state/index.ts";

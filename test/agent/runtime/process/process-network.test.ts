@@ -10,7 +10,7 @@ import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/pro
 import { silentLogger as logger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { contractOwner } from "../container-runtime.contract.ts";
-import { createNetworkHarness, discovery } from "../network-rig.ts";
+import { createNetworkHarness, discovery } from "../network-harness.ts";
 
 const skip = process.platform === "linux" ? false : "the process runtime needs Linux";
 const mayMount =

@@ -22,7 +22,6 @@ import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/pro
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
-import { execRequest, execSessionContract } from "../console.contract.ts";
 import {
   collect,
   containerRequest,
@@ -31,6 +30,7 @@ import {
   taskTemplate,
   waitForContainer,
 } from "../container-runtime.contract.ts";
+import { execRequest, execSessionContract } from "../exec-session.contract.ts";
 
 const skip = process.platform === "linux" ? false : "the process runtime needs Linux";
 const open = (dataDir: string) =>

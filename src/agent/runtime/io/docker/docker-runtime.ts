@@ -10,8 +10,7 @@ import {
   type TaskId,
 } from "../../../../lib/index.ts";
 import type { RegistryLogin } from "../../../../model/spec/images/registry-login.ts";
-import { AttachRegistry } from "../../attach-desk.ts";
-import type { ContainerSession, ExecRequest } from "../../container-console.ts";
+import { AttachRegistry } from "../../attach-registry.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
   Container,
@@ -27,30 +26,31 @@ import type {
   RunOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
+import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
-import { claimDataDirectory, openLivenessSocket } from "../data-home.ts";
-import { parseEngineDevices } from "./containers/docker-equipment.ts";
+import { claimDataDirectory, openLivenessSocket } from "../data-location.ts";
+import { parseEngineDevices } from "./containers/docker-devices.ts";
 import { DockerForeignContainers } from "./containers/docker-foreign.ts";
-import { InspectionCache } from "./containers/docker-inspections.ts";
-import { containerDisplayName, DockerOrphans } from "./containers/docker-leftovers.ts";
 import { OwnedDockerContainers } from "./containers/docker-lifecycle.ts";
-import { DockerLister } from "./containers/docker-listings.ts";
+import { DockerLister } from "./containers/docker-lister.ts";
+import { containerDisplayName, DockerOrphans } from "./containers/docker-orphans.ts";
 import { DockerStarter } from "./containers/docker-start.ts";
+import { InspectionCache } from "./containers/inspection-cache.ts";
 import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
 import { followEvents } from "./docker-events.ts";
 import { readEngineDns } from "./engine-dns.ts";
-import { EngineRestartDetector } from "./engine-life.ts";
+import { EngineRestartDetector } from "./engine-restart-detector.ts";
 import { DockerImageStore } from "./images/docker-image-store.ts";
 import { DockerImages } from "./images/docker-images.ts";
 import { checkDockerLogin } from "./images/docker-login.ts";
 import { pinDockerImage, usesCurrentDockerImage } from "./images/docker-pins.ts";
 import { attachToDocker } from "./streams/docker-attach.ts";
-import { openDockerExec } from "./streams/docker-console.ts";
 import { execInDocker } from "./streams/docker-exec.ts";
 import { openLogStream, readFrames, readLogLines } from "./streams/docker-logs.ts";
+import { openDockerExec } from "./streams/docker-session.ts";
+import { RetainedVolumes } from "./volumes/anonymous-volumes.ts";
 import { DockerFiles } from "./volumes/docker-files.ts";
 import { DockerVolumeStore } from "./volumes/docker-volume-store.ts";
-import { RetainedVolumes } from "./volumes/docker-volumes.ts";
 
 export type DockerRuntimeOptions = {
   readonly nodeId: NodeId;

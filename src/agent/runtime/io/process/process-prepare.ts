@@ -4,15 +4,15 @@ import { type Logger, messageOf, type NodeId } from "../../../../lib/index.ts";
 import { syncDirectory } from "../../../../lib/io/atomic-file.ts";
 import { containerLabels, mergeContainerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
+import { discoveryEnvironment } from "../../discovery-settings.ts";
 import { RuntimeError } from "../../errors.ts";
-import { discoveryEnvironment } from "../../name-settings.ts";
 import {
   assertSupportedByProcess,
   buildProcessEnvironment,
   isFolder,
   resolveArgv,
 } from "./process-command.ts";
-import { prepareResolverNamespace } from "./process-names.ts";
+import { prepareResolverNamespace } from "./process-dns.ts";
 import type { AssignedPorts, ProcessPortAllocator } from "./process-ports.ts";
 import { type ProcessRecord, writeRecord } from "./process-record.ts";
 

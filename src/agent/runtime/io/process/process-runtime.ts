@@ -14,7 +14,6 @@ import {
 } from "../../../../lib/index.ts";
 import { createDirectorySync } from "../../../../lib/io/atomic-file.ts";
 import { formatSeconds } from "../../../../lib/units.ts";
-import type { ContainerSession, ExecRequest } from "../../container-console.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
   Container,
@@ -26,8 +25,9 @@ import type {
   RunOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
+import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError, stillRunningError } from "../../errors.ts";
-import { openLivenessSocket } from "../data-home.ts";
+import { openLivenessSocket } from "../data-location.ts";
 import {
   attachUnsupportedMessage,
   buildLaunchCommand,
@@ -35,12 +35,11 @@ import {
   readImageChangedAtMs,
   resolveImage,
 } from "./process-command.ts";
-import { openProcessExec } from "./process-console.ts";
 import { ProcessContainers } from "./process-containers.ts";
+import { wrapInResolverNamespace } from "./process-dns.ts";
 import { execOnHost } from "./process-exec.ts";
-import { ProcessOrphans } from "./process-leftovers.ts";
 import type { ProcessMonitor } from "./process-monitor.ts";
-import { wrapInResolverNamespace } from "./process-names.ts";
+import { ProcessOrphans } from "./process-orphans.ts";
 import { type AssignedPorts, ProcessPortAllocator } from "./process-ports.ts";
 import { prepareContainer } from "./process-prepare.ts";
 import {
@@ -51,6 +50,7 @@ import {
   recordFile,
   toProcessContainer,
 } from "./process-record.ts";
+import { openProcessExec } from "./process-session.ts";
 import { spawnSupervisor } from "./process-supervisor.ts";
 
 const startTimeoutMs = 10_000;

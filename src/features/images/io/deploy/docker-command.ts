@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
-import { parseImageInspection } from "../../../../agent/runtime/io/inspection.ts";
+import { parseImageInspection } from "../../../../agent/runtime/io/image-fingerprint.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 

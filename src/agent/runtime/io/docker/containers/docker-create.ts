@@ -6,13 +6,13 @@ import type { TaskTemplate } from "../../../../../model/spec/index.ts";
 import { formatRequestedPorts } from "../../../../../model/spec/index.ts";
 import { containerLabels, mergeContainerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, ContainerRuntime } from "../../../container-runtime.ts";
-import { discoveryEnvironment } from "../../../name-settings.ts";
-import { buildDnsSettings } from "../docker-names.ts";
+import { discoveryEnvironment } from "../../../discovery-settings.ts";
+import { buildDnsSettings } from "../container-dns.ts";
 import { type LogLimits, withLogLimits } from "../streams/docker-log-limits.ts";
+import type { AnonymousVolume } from "../volumes/anonymous-volumes.ts";
 import { buildMountSettings, buildTmpfsSettings } from "../volumes/docker-mounts.ts";
-import type { AnonymousVolume } from "../volumes/docker-volumes.ts";
+import { buildDeviceRequests } from "./docker-devices.ts";
 import { buildContainerConfig, buildHostConfig } from "./docker-engine-options.ts";
-import { buildDeviceRequests } from "./docker-equipment.ts";
 
 export type DockerNodeSettings = {
   readonly nodeId: NodeId;

@@ -6,9 +6,9 @@ import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ForeignContainer, ForeignContainers } from "../../../foreign-containers.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-import { helperContainerLabel } from "../volumes/docker-hatches.ts";
-import { normalizeMountPath } from "../volumes/docker-volumes.ts";
-import { containerDisplayName } from "./docker-leftovers.ts";
+import { normalizeMountPath } from "../volumes/anonymous-volumes.ts";
+import { helperContainerLabel } from "../volumes/helper-containers.ts";
+import { containerDisplayName } from "./docker-orphans.ts";
 
 export class DockerForeignContainers implements ForeignContainers {
   readonly #engine: DockerEngine;

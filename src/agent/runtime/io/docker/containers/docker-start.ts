@@ -2,7 +2,7 @@
 
 import type { Container as DockerContainer } from "dockerode";
 import { type Abortable, type Logger, messageOf } from "../../../../../lib/index.ts";
-import type { AttachRegistry } from "../../../attach-desk.ts";
+import type { AttachRegistry } from "../../../attach-registry.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, RunOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
@@ -11,17 +11,17 @@ import { isImageMissing, translateRunError } from "../docker-failures.ts";
 import type { DockerImages } from "../images/docker-images.ts";
 import { startWithClient } from "../streams/docker-attach.ts";
 import { type LogLimits, requiredLogLimits } from "../streams/docker-log-limits.ts";
-import { assertMountsSupported } from "../volumes/docker-mounts.ts";
 import {
   type AnonymousVolume,
   deriveAnonymousVolume,
   listAnonymousTargets,
   normalizeMountPath,
   type RetainedVolumes,
-} from "../volumes/docker-volumes.ts";
+} from "../volumes/anonymous-volumes.ts";
+import { assertMountsSupported } from "../volumes/docker-mounts.ts";
 import { buildCreateOptions, type DockerNodeSettings } from "./docker-create.ts";
-import type { DockerOrphans } from "./docker-leftovers.ts";
 import type { OwnedDockerContainers } from "./docker-lifecycle.ts";
+import type { DockerOrphans } from "./docker-orphans.ts";
 
 /** Error codes for which recreating the container would not help. */
 const nonRetryableCodes = new Set(["port_in_use", "engine_unreachable", "image_not_found"]);

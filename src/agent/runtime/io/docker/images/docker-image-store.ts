@@ -6,7 +6,7 @@ import type { Abortable } from "../../../../../lib/index.ts";
 import { isImageName, repositoryOf } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { ImageStore, LocalImageInfo } from "../../../image-store.ts";
-import { parseImageInspection } from "../../inspection.ts";
+import { parseImageInspection } from "../../image-fingerprint.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
 

@@ -3,12 +3,12 @@
 import type { Abortable } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
-import type { AttachRegistry, WaitingClient } from "../../../attach-desk.ts";
-import type { ContainerSession, SessionOutcome, TerminalSize } from "../../../container-console.ts";
+import type { AttachRegistry, WaitingClient } from "../../../attach-registry.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
+import type { ContainerSession, SessionOutcome, TerminalSize } from "../../../container-session.ts";
 import { RuntimeError } from "../../../errors.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
-import { type DockerProcess, DockerSession } from "./docker-console.ts";
+import { type DockerProcess, DockerSession } from "./docker-session.ts";
 
 /** How long a `startsAttached` container waits for its client. */
 const clientWaitMs = 30_000;

@@ -5,7 +5,7 @@ import type { Abortable } from "../../../../../lib/index.ts";
 import { formatTmpfsOptions, type MountSpec } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
-import type { AnonymousVolume } from "./docker-volumes.ts";
+import type { AnonymousVolume } from "./anonymous-volumes.ts";
 
 /** Mount features that need a recent engine, newest first. `api` is the minor API version. */
 const versionedFeatures: readonly {

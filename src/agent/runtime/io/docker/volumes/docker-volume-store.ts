@@ -20,8 +20,8 @@ import type {
 } from "../../../volume-store.ts";
 import { probePath } from "../../path-probe.ts";
 import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
-import { HelperContainers, helperContainerLabel } from "./docker-hatches.ts";
 import { buildMountSettings } from "./docker-mounts.ts";
+import { HelperContainers, helperContainerLabel } from "./helper-containers.ts";
 import { HostPaths } from "./host-paths.ts";
 import { isPodman, openPodmanExport, restoreRootOwner, toDockerLayout } from "./podman-archives.ts";
 import { prefixTarEntries, type TarEntry } from "./tar-entries.ts";

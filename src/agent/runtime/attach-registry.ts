@@ -1,5 +1,5 @@
 import { type Abortable, raceAbort, type TaskId } from "../../lib/index.ts";
-import type { ContainerSession } from "./container-console.ts";
+import type { ContainerSession } from "./container-session.ts";
 
 /** A client that waits to be attached to a container before it starts. */
 export type WaitingClient = {

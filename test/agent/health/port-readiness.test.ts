@@ -1,8 +1,8 @@
 import t from "tap";
 import type { ProbeResult } from "../../../src/agent/health/health.ts";
-import { PortReadinessMonitor } from "../../../src/agent/health/port-watch.ts";
+import { PortReadinessMonitor } from "../../../src/agent/health/port-readiness.ts";
 import { task } from "../../builders.ts";
-import { AgentHarness, only } from "../rig.ts";
+import { AgentHarness, only } from "../harness.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 
 const refused: ProbeResult = { kind: "failed", message: "connect ECONNREFUSED" };

@@ -6,7 +6,7 @@ import type {
   SessionOutcome,
   SessionOutput,
   TerminalSize,
-} from "./container-console.ts";
+} from "./container-session.ts";
 import { OutputQueue } from "./output-queue.ts";
 
 /** The API available to a simulated command on a {@link MemoryHost}. */

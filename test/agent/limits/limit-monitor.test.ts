@@ -1,5 +1,5 @@
 import t from "tap";
-import { LimitMonitor } from "../../../src/agent/limits/limit-watch.ts";
+import { LimitMonitor } from "../../../src/agent/limits/limit-monitor.ts";
 import type { Container } from "../../../src/agent/runtime/index.ts";
 import { template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";

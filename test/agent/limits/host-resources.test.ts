@@ -1,7 +1,7 @@
 import t from "tap";
 import { taskId } from "../../../src/lib/index.ts";
 import { task } from "../../builders.ts";
-import { AgentHarness } from "../rig.ts";
+import { AgentHarness } from "../harness.ts";
 
 t.test("a CPU limit is clamped to the range that the host supports", async (t) => {
   for (const [cpuMillis, given] of [

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { RuntimeError } from "../../../../src/agent/runtime/errors.ts";
 import type { Container } from "../../../../src/agent/runtime/index.ts";
-import { EngineRestartDetector } from "../../../../src/agent/runtime/io/docker/engine-life.ts";
+import { EngineRestartDetector } from "../../../../src/agent/runtime/io/docker/engine-restart-detector.ts";
 import { silentLogger, taskId } from "../../../../src/lib/index.ts";
 
 const { signal } = new AbortController();

@@ -1,6 +1,6 @@
 import type { Test } from "tap";
-import { ProcSocketScanner } from "../../../src/agent/io/socket-look.ts";
-import { NetworkMonitor } from "../../../src/agent/network/network-watch.ts";
+import { ProcSocketScanner } from "../../../src/agent/io/proc-socket-scanner.ts";
+import { NetworkMonitor } from "../../../src/agent/network/network-monitor.ts";
 import type { ContainerRequest, ContainerRuntime } from "../../../src/agent/runtime/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../src/model/spec/index.ts";

@@ -11,7 +11,7 @@ import type {
   SessionOutcome,
   SessionOutput,
   TerminalSize,
-} from "../../../container-console.ts";
+} from "../../../container-session.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import { signalExec } from "./docker-exec.ts";

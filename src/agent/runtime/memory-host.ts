@@ -1,10 +1,10 @@
 // A simulated container host with fault injection, for tests and the simulator.
 
 import type { Clock, Wakeup } from "../../lib/index.ts";
-import type { ExecRequest } from "./container-console.ts";
 import type { Container, ContainerRequest, LogLine, RuntimeInfo } from "./container-runtime.ts";
+import type { ExecRequest } from "./container-session.ts";
 import { RuntimeError } from "./errors.ts";
-import { type MemoryCommand, MemorySession } from "./memory-console.ts";
+import { type MemoryCommand, MemorySession } from "./memory-session.ts";
 
 /** Log lines kept per container. */
 const maxLogLines = 10_000;

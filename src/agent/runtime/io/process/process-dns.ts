@@ -4,7 +4,7 @@ import { chmod, mkdir, realpath, writeFile } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { timeoutSignal } from "../../../../lib/io/system.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
-import { clientDomainNdots } from "../../name-settings.ts";
+import { clientDomainNdots } from "../../discovery-settings.ts";
 import { defaultPath, findOnPath, isFolder } from "./process-command.ts";
 import { execOnHost } from "./process-exec.ts";
 import type { ProcessRecord } from "./process-record.ts";

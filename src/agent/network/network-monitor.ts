@@ -2,11 +2,11 @@
 
 import { type Clock, type TaskId, Wakeup } from "../../lib/index.ts";
 import type { TaskNetwork } from "../../model/state/index.ts";
-import type { PortExpectation } from "../expectation.ts";
+import type { PortExpectation } from "../expected-ports.ts";
 import type { ContainerHealth } from "../health/health.ts";
 import type { SocketScanner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";
-import { ScanSchedule } from "./network-turns.ts";
+import { ScanSchedule } from "./scan-schedule.ts";
 import { findNetworkHolder } from "./task-network.ts";
 import { type NumberedScan, WatchedNetwork } from "./watched-network.ts";
 

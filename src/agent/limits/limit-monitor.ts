@@ -10,10 +10,10 @@ import {
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import type { ContainerHealth } from "../health/health.ts";
 import type { TaskIncident } from "../incident.ts";
-import { containerRunKey, pruneRunCounters, type RunCounters } from "../notes.ts";
+import { containerRunKey, pruneRunCounters, type RunCounters } from "../run-counters.ts";
 import type { Container, ContainerRequest, OomEvent } from "../runtime/index.ts";
 import { containerNameOf } from "../task-record.ts";
-import { formatOomKill, formatThrottling } from "./limit-texts.ts";
+import { formatOomKill, formatThrottling } from "./limit-messages.ts";
 
 const measureIntervalMs = 5_000;
 /**

@@ -10,7 +10,7 @@ import {
 } from "../../../../../lib/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest } from "../../../container-runtime.ts";
-import { hasAbandonedLocation } from "../../data-home.ts";
+import { hasAbandonedLocation } from "../../data-location.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 
 /** How long a search that found no containers of other nodes stays valid. */

@@ -4,11 +4,11 @@ import type { ContainerInfo } from "dockerode";
 import type { Abortable, Clock } from "../../../../../lib/index.ts";
 import type { Container } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
-import type { EngineRestartDetector } from "../engine-life.ts";
+import type { EngineRestartDetector } from "../engine-restart-detector.ts";
 import { withVerifiedPid } from "../streams/docker-process.ts";
 import { parseCreatedContainer } from "./docker-container.ts";
-import type { InspectionCache } from "./docker-inspections.ts";
 import type { OwnedDockerContainers } from "./docker-lifecycle.ts";
+import type { InspectionCache } from "./inspection-cache.ts";
 
 const maxParallelInspections = 8;
 /** Maximum age of a cached listing. Shorter than the agent's resync interval. */

@@ -2,7 +2,7 @@ import t from "tap";
 import { taskId } from "../../src/lib/index.ts";
 import type { HealthCheckSpec } from "../../src/model/spec/index.ts";
 import { task } from "../builders.ts";
-import { AgentHarness, only } from "./rig.ts";
+import { AgentHarness, only } from "./harness.ts";
 
 t.test("a task whose container started during a listing is not reported as gone", async (t) => {
   await using harness = new AgentHarness({ host: { startDelayMs: 50 } });

@@ -7,7 +7,7 @@ import {
   hasAbandonedLocation,
   openLivenessSocket,
   resolveDataLocation,
-} from "../../../../src/agent/runtime/io/data-home.ts";
+} from "../../../../src/agent/runtime/io/data-location.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
 import { type NodeId, nodeId, silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";

@@ -2,7 +2,7 @@
 
 import type { HostConfig } from "dockerode";
 import type { ContainerRequest, EngineDns } from "../../container-runtime.ts";
-import { clientDomainNdots } from "../../name-settings.ts";
+import { clientDomainNdots } from "../../discovery-settings.ts";
 
 /**
  * The default of every resolver. Setting any option stops the engine from copying the host's

@@ -10,7 +10,7 @@ import type {
   ExecRequest,
   SessionOutcome,
   SessionOutput,
-} from "../../container-console.ts";
+} from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
 import { OutputQueue } from "../../output-queue.ts";
 import { assertSupportedByProcess } from "./process-command.ts";

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, type Logger, messageOf } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
-import type { RunCounters } from "../notes.ts";
+import type { RunCounters } from "../run-counters.ts";
 
 const fileSchema = z.object({ version: z.literal(1), notes: z.record(z.string(), z.number()) });
 

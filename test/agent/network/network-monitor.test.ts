@@ -6,7 +6,7 @@ import { task } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 import { healthCheck, podTemplate } from "../containers.ts";
-import { AgentHarness, only } from "../rig.ts";
+import { AgentHarness, only } from "../harness.ts";
 
 const tcp = (port: number, address = "0.0.0.0"): ListeningSocket => ({
   protocol: "tcp",

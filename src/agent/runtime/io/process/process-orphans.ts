@@ -5,7 +5,7 @@ import { basename, dirname, join } from "node:path";
 import type { Abortable, Clock, Logger } from "../../../../lib/index.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
-import { isNodeRunningLocally } from "../data-home.ts";
+import { isNodeRunningLocally } from "../data-location.ts";
 import { containerIdPattern, readRecord } from "./process-record.ts";
 import {
   isAlive,

@@ -1,5 +1,5 @@
 import t from "tap";
-import { ScanSchedule } from "../../../src/agent/network/network-turns.ts";
+import { ScanSchedule } from "../../../src/agent/network/scan-schedule.ts";
 import {
   maxScanIntervalMs,
   type WatchedNetwork,

@@ -2,13 +2,13 @@
 // output.
 
 import type { AgentOptions } from "./agent.ts";
-import { findExpectedPorts } from "./expectation.ts";
+import { findExpectedPorts } from "./expected-ports.ts";
 import type { ContainerHealth } from "./health/health.ts";
 import { HealthMonitor } from "./health/health-monitor.ts";
 import { LastOutputCache } from "./last-output.ts";
-import { LimitMonitor } from "./limits/limit-watch.ts";
-import { NetworkMonitor } from "./network/network-watch.ts";
-import type { LocalTasks } from "./own-tasks.ts";
+import { LimitMonitor } from "./limits/limit-monitor.ts";
+import type { LocalTasks } from "./local-tasks.ts";
+import { NetworkMonitor } from "./network/network-monitor.ts";
 import type { Container } from "./runtime/index.ts";
 import { StartHookRunner } from "./start-hooks.ts";
 

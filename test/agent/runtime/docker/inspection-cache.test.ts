@@ -2,7 +2,7 @@ import type { ContainerInfo } from "dockerode";
 import t from "tap";
 import { type Container, containerLabels } from "../../../../src/agent/runtime/index.ts";
 import { parseCreatedContainer } from "../../../../src/agent/runtime/io/docker/containers/docker-container.ts";
-import { InspectionCache } from "../../../../src/agent/runtime/io/docker/containers/docker-inspections.ts";
+import { InspectionCache } from "../../../../src/agent/runtime/io/docker/containers/inspection-cache.ts";
 import { taskId } from "../../../../src/lib/index.ts";
 
 const summaryOf = (id: string, state = "running"): ContainerInfo =>
