@@ -1,5 +1,5 @@
 const allocator = "model/state/fsm/apply-addresses.ts";
-const discovery = "proxy/discovery/plan-names.ts";
+const discovery = "proxy/discovery/plan-discovery.ts";
 
 /** Planted bugs in the allocation and routing of service addresses. */
 export const addressBugs = [

@@ -15,7 +15,7 @@ import { startRuntime } from "../node/start-agent.ts";
 import { startContent } from "../node/start-content.ts";
 import { startNetwork } from "../node/start-network.ts";
 import { startProxy } from "../node/start-proxy.ts";
-import { watchRoutingReadiness } from "../proxy/controller/facts-known.ts";
+import { watchRoutingReadiness } from "../proxy/controller/routing-readiness.ts";
 import type { LogStorage } from "../raft/index.ts";
 
 /** Starts the components that make up the {@link NodeContext}, each with those started before it. */

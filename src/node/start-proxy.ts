@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { gossipTimings } from "../gossip/index.ts";
-import { startPeerRelay } from "../proxy/controller/io/detour.ts";
+import { startPeerRelay } from "../proxy/controller/io/peer-relay.ts";
 import type { ProxyConfiguration } from "../proxy/index.ts";
 import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";

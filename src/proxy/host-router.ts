@@ -1,7 +1,7 @@
 // Matches requests to ingress routes by host name and path prefix.
 
 import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
-import { normalizeHostName, toWildcardName } from "./http/server-name.ts";
+import { normalizeHostName, toWildcardName } from "./http/client-hello.ts";
 import {
   canonicalizeEscapes,
   isPathPrefix,
@@ -12,7 +12,7 @@ import {
   stripQuery,
   stripTrailingSlash,
 } from "./http/url-path.ts";
-import { changesPath, isGuarded } from "./rules/kinds.ts";
+import { changesPath, isGuarded } from "./middleware/classify-options.ts";
 
 type Route<T> = {
   readonly host: string;

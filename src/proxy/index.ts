@@ -1,4 +1,6 @@
 /** Plans the route table that the proxy process serves from desired and observed state. */
+
+export { type CertificateIdentity, isCertificateForNode, nodeUri } from "./certificate-identity.ts";
 export type {
   PortProblem,
   ProxyConfiguration,
@@ -9,9 +11,9 @@ export type {
 export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
 export { HostRouter } from "./host-router.ts";
 export { readProxyHeader } from "./http/proxy-header.ts";
-export { type CertificateIdentity, isCertificateForNode, nodeUri } from "./node-name.ts";
-export { formatStopProxyCommand } from "./older-proxy.ts";
+export { RouteMiddleware } from "./middleware/route-middleware.ts";
 export { planRoutes, type RoutingInputs } from "./plan-routes.ts";
+export { formatStopProxyCommand } from "./proxy-compat.ts";
 export { listHttpRouteNames } from "./route-names.ts";
 export type {
   Backend,
@@ -21,5 +23,4 @@ export type {
   RoutePlan,
   RouteTable,
 } from "./route-table.ts";
-export { RouteMiddleware } from "./rules/route-rules.ts";
 export type { ServingKeys } from "./serving-keys.ts";

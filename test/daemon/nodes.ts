@@ -19,7 +19,7 @@ import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../builders.ts";
 import { shortDirectory } from "../e2e/directory.ts";
 import { reportEntry } from "../model/state/reports.ts";
-import { freePort } from "../proxy/fixtures/rig.ts";
+import { freePort } from "../proxy/fixtures/harness.ts";
 
 /**
  * Contexts for the real start functions of features, on a virtual clock. Data directories, keys and

@@ -23,7 +23,7 @@ import { valueKeyProtocol } from "../../src/features/secrets/io/key-desk.ts";
 import { upgradeProtocol } from "../../src/features/upgrade/io/start-upgrades.ts";
 import { volumeProtocols } from "../../src/features/volumes/io/volume-peers.ts";
 import { dialBackProtocol } from "../../src/node/report/reachability.ts";
-import { peerRelayProtocol } from "../../src/proxy/controller/io/detour.ts";
+import { peerRelayProtocol } from "../../src/proxy/controller/io/peer-relay.ts";
 import { blobPullProtocol } from "../../src/transport/blobs/content-service.ts";
 import { blobTransferProtocol } from "../../src/transport/blobs/transfer.ts";
 import { blobVerifyProtocol } from "../../src/transport/blobs/verify-protocol.ts";

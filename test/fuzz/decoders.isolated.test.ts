@@ -26,7 +26,7 @@ import { decodeCommand } from "../../src/model/state/fsm/command-codec.ts";
 import { decodeReport, encodeCommand, encodeReport } from "../../src/model/state/index.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-frames.ts";
 import { parseRequestHead, parseResponseHead } from "../../src/proxy/http/http-head.ts";
-import { decodePreamble, encodePreamble } from "../../src/proxy/preamble.ts";
+import { decodePreamble, encodePreamble } from "../../src/proxy/tunnel-preamble.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../src/raft/configuration.ts";
 import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
 import {

@@ -30,7 +30,7 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/features/volumes/io/archive-file.ts": [1, "builds inside createAtomic"],
   "src/main.mjs": [1, "the compile cache"],
   "src/node/report/doctor-checks.ts": [1, "a scratch file that measures the disk"],
-  "src/proxy/io/control/proxy-trouble.ts": [1, "describes a running process"],
+  "src/proxy/io/control/proxy-health.ts": [1, "describes a running process"],
   "src/lib/io/spawn-detached.ts": [1, "log output"],
   "src/transport/blobs/io/file-store.ts": [1, "a resumable download, ended by commitAtomic"],
 };

@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import t from "tap";
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { HostRouter } from "../../src/proxy/host-router.ts";
-import { normalizeHostName } from "../../src/proxy/http/server-name.ts";
+import { normalizeHostName } from "../../src/proxy/http/client-hello.ts";
 
 const router = new HostRouter(
   ["a.example/", "a.example/api", "a.example/api/v2/", "*.b.example/", "x.b.example/only"].map(

@@ -7,10 +7,10 @@ import { unrouteRange } from "../../proxy/discovery/io/local-range.ts";
 import {
   listResolversWithRules,
   removeOtherBackendRules,
-} from "../../proxy/discovery/io/netfilter/choose-way.ts";
+} from "../../proxy/discovery/io/netfilter/choose-backend.ts";
 import { permitInput } from "../../proxy/discovery/io/netfilter/input-permit.ts";
 import { nft } from "../../proxy/discovery/io/netfilter/nftables.ts";
-import { readStoredResolver } from "../../proxy/discovery/io/seat.ts";
+import { readStoredResolver } from "../../proxy/discovery/io/resolver-lock.ts";
 import { run, succeeds } from "./system.ts";
 
 /** Removes the firewall rules and the route that outlive this daemon and its proxy. */

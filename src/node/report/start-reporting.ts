@@ -5,7 +5,7 @@ import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts
 import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import { maxClusterVersion, type StorageProbe } from "../../model/state/index.ts";
-import { watchPortAddresses } from "../../proxy/controller/io/machine-ports.ts";
+import { watchPortAddresses } from "../../proxy/controller/io/host-ports.ts";
 import type { RouteLoop } from "../../proxy/controller/route-loop.ts";
 import { raftTimings } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";

@@ -3,9 +3,9 @@
 import { defaultBalance } from "../../model/spec/network/balance-spec.ts";
 import type { Backend, Balancing } from "../route-table.ts";
 import { affinityHash, affinityToken, pickByRendezvous, StickyCookie } from "./affinity.ts";
-import { GoldenRatioSequence } from "./even-draws.ts";
+import type { ConnectionPins } from "./connection-pins.ts";
+import { GoldenRatioSequence } from "./golden-ratio-sequence.ts";
 import { type Replica, ReplicaPool } from "./pool.ts";
-import type { ConnectionPins } from "./stays.ts";
 
 /** The retry budget accrues for at most this many requests, and starts full. */
 const retryCreditMax = 100;

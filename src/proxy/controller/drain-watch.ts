@@ -11,7 +11,7 @@ import {
   type TaskId,
 } from "../../lib/index.ts";
 import type { ClusterState, Observations, Task } from "../../model/state/index.ts";
-import { isStillUsed, type ReadInboundConnections } from "./open-calls.ts";
+import { isStillUsed, type ReadInboundConnections } from "./open-connections.ts";
 
 type DrainWatchOptions = {
   readonly self: NodeId;

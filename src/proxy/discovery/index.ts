@@ -1,20 +1,14 @@
 /** Service discovery: DNS names, virtual IPs and the network policy between services. */
-export type {
-  ConnectionFailure,
-  ConnectionRoute,
-  ConnectionSource,
-  Destination,
-  ServiceConnection,
-} from "./call.ts";
+
+export { describeServices } from "./describe-services.ts";
 export {
-  type DirectoryEntry,
-  listEligibleTasks,
-  ServiceDirectory,
-  selectTargetTasks,
-} from "./directory.ts";
-export { planStartupIsolation } from "./expectation.ts";
-export { resolveName } from "./look-up.ts";
-export { findBridges } from "./machine-routes.ts";
+  type DiscoveryBackend,
+  type DiscoveryStatus,
+  discoveryBackends,
+  discoveryStatusSchema,
+  type PolicyRefusal,
+  refusalsSchema,
+} from "./discovery-status.ts";
 export {
   type DiscoveryService,
   type DiscoveryTable,
@@ -23,16 +17,9 @@ export {
   type NodeRoute,
   type Protocol,
   ranks,
-} from "./name-table.ts";
-export { describeServices } from "./named-services.ts";
-export {
-  type DiscoveryBackend,
-  type DiscoveryStatus,
-  discoveryBackends,
-  discoveryStatusSchema,
-  type PolicyRefusal,
-  refusalsSchema,
-} from "./names-status.ts";
+} from "./discovery-table.ts";
+export { findBridges } from "./host-routes.ts";
+export { commonNetworks, findPolicyDenial } from "./network-policy.ts";
 export {
   diffNftTables,
   formatTableRemoval,
@@ -40,8 +27,22 @@ export {
   type NftSet,
   type NftTable,
 } from "./nft-script.ts";
-export { isAddressUnavailable } from "./openings.ts";
-export { planDiscovery } from "./plan-names.ts";
-export { withoutTasks } from "./plan-wiring.ts";
-export { commonNetworks, findPolicyDenial } from "./reach.ts";
+export { planDiscovery } from "./plan-discovery.ts";
+export { withoutTasks } from "./plan-nat.ts";
+export { isAddressUnavailable } from "./published-ranges.ts";
 export { serviceZone, taskSearchDomain } from "./resolution.ts";
+export { resolveName } from "./resolve-name.ts";
+export type {
+  ConnectionFailure,
+  ConnectionRoute,
+  ConnectionSource,
+  Destination,
+  ServiceConnection,
+} from "./service-connection.ts";
+export {
+  type DirectoryEntry,
+  listEligibleTasks,
+  ServiceDirectory,
+  selectTargetTasks,
+} from "./service-directory.ts";
+export { planStartupIsolation } from "./startup-isolation.ts";

@@ -1,6 +1,6 @@
 // Compiles a NAT plan into iptables chains.
 
-import { listQuarantinedSubnets, type NatPlan } from "./wiring.ts";
+import { listQuarantinedSubnets, type NatPlan } from "./nat-plan.ts";
 
 /**
  * In write order: a new container gets its NAT rules before the filter rules that would reject it.

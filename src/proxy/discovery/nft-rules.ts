@@ -2,8 +2,13 @@
 // the proxy's listeners, `calls` are service connections, and `fixed` addresses are virtual IPs.
 
 import { defaultAddressRange, numberToIpv4, parseCidr } from "../../model/state/index.ts";
+import {
+  type FastPath,
+  listQuarantinedSubnets,
+  type NatPlan,
+  type PolicyGroup,
+} from "./nat-plan.ts";
 import type { NftChain, NftSet, NftTable } from "./nft-script.ts";
-import { type FastPath, listQuarantinedSubnets, type NatPlan, type PolicyGroup } from "./wiring.ts";
 
 const defaultResolver = numberToIpv4(parseCidr(defaultAddressRange).first + 1);
 

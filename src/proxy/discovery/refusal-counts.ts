@@ -1,6 +1,6 @@
 // Counts network policy denials until the daemon collects them.
 
-import type { PolicyRefusal } from "./names-status.ts";
+import type { PolicyRefusal } from "./discovery-status.ts";
 
 /** Bounds memory while the daemon is down. */
 const pairsMax = 256;

@@ -1,7 +1,7 @@
 // An incremental parser for HTTP/1.1 chunked transfer coding.
 
+import { isFieldText, isToken } from "./byte-classes.ts";
 import { isAllowedTrailer } from "./known-fields.ts";
-import { isFieldText, isToken } from "./octets.ts";
 
 /** Size limits of a chunk extension and of the trailer section. */
 const extensionMaxBytes = 256;

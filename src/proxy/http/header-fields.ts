@@ -1,12 +1,6 @@
 // A strict parser for HTTP/1 header fields that also marks the fields to strip before forwarding.
 
 import {
-  type FieldAction,
-  findKnownField,
-  forwardedFieldPrefix,
-  protectedFields,
-} from "./known-fields.ts";
-import {
   asciiBytes,
   endOfRun,
   equalsFolded,
@@ -14,7 +8,13 @@ import {
   isFieldText,
   isHostText,
   isToken,
-} from "./octets.ts";
+} from "./byte-classes.ts";
+import {
+  type FieldAction,
+  findKnownField,
+  forwardedFieldPrefix,
+  protectedFields,
+} from "./known-fields.ts";
 
 export const requestFieldsMax = 100;
 export const responseFieldsMax = 200;

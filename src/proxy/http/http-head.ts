@@ -1,5 +1,6 @@
 // Strict parsers for HTTP/1 request and response heads.
 
+import { asciiBytes, equalsAt, isFieldText, isTargetText, isToken } from "./byte-classes.ts";
 import {
   HeaderFields,
   type Incomplete,
@@ -7,7 +8,6 @@ import {
   type Malformed,
   malformed,
 } from "./header-fields.ts";
-import { asciiBytes, equalsAt, isFieldText, isTargetText, isToken } from "./octets.ts";
 
 /** Includes the request line. */
 export const requestHeadMaxBytes = 16_384;

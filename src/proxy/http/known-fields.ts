@@ -1,6 +1,6 @@
 // The header fields that the proxy interprets or strips, with a fast lookup by name.
 
-import { asciiBytes, equalsFolded } from "./octets.ts";
+import { asciiBytes, equalsFolded } from "./byte-classes.ts";
 
 /**
  * Fields with which a client could spoof its origin. Some applications trust them by default, so

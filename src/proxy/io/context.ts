@@ -2,8 +2,8 @@
 
 import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./listeners/key-ring.ts";
+import type { MiddlewareState } from "./middleware/middleware-state.ts";
 import type { Quota } from "./quota.ts";
-import type { MiddlewareState } from "./rules/gate.ts";
 import type { Dialer } from "./upstream/dialer.ts";
 import type { LocalUsage } from "./upstream/local-usage.ts";
 

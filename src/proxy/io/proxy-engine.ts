@@ -17,31 +17,31 @@ import type {
   ProxyStats,
   TrafficCounts,
 } from "../control-protocol.ts";
-import { normalizeHostName } from "../http/server-name.ts";
+import { normalizeHostName } from "../http/client-hello.ts";
 import { emptyRouteTable, type RouteTable, withoutNodes } from "../route-table.ts";
 import type { ServingKeys } from "../serving-keys.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { FailureLog } from "./failure-log.ts";
 import { retiredMaxMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
 import { toBinding } from "./listeners/bindings.ts";
+import { ClusterPort } from "./listeners/cluster-port.ts";
 import { ConnectionLimit } from "./listeners/connection-limit.ts";
-import { ClusterPort } from "./listeners/edge.ts";
-import { Frontends } from "./listeners/entrances.ts";
+import { Frontends } from "./listeners/frontends.ts";
 import { HttpsPort } from "./listeners/https-port.ts";
 import type { InheritedPort } from "./listeners/inherited-ports.ts";
 import { KeyRing } from "./listeners/key-ring.ts";
 import { type DesiredListener, ListenerSet } from "./listeners/listener-set.ts";
 import { createTlsIdentity } from "./mesh/data-path.ts";
-import { RemovalNotifier } from "./mesh/removal-teller.ts";
-import { ServiceMesh } from "./mesh/service-calls.ts";
+import { RemovalNotifier } from "./mesh/removal-notifier.ts";
+import { ServiceMesh } from "./mesh/service-mesh.ts";
+import { MiddlewareState } from "./middleware/middleware-state.ts";
 import { Quota } from "./quota.ts";
-import { MiddlewareState } from "./rules/gate.ts";
-import { ioBatcher } from "./sockets/turn.ts";
-import { DemandTracker } from "./upstream/demands.ts";
+import { ioBatcher } from "./sockets/io-batcher.ts";
+import { DemandTracker } from "./upstream/demand-tracker.ts";
 import { Dialer } from "./upstream/dialer.ts";
 import { LiveBackends } from "./upstream/live-backends.ts";
 import { LocalUsage } from "./upstream/local-usage.ts";
-import type { WorkerRole } from "./workers/team.ts";
+import type { WorkerRole } from "./workers/worker-role.ts";
 
 /** Whether another proxy will be started (`isReplaced`) or is already serving (`hasHandedOver`). */
 export type ProxyCloseOptions = { readonly isReplaced: boolean; readonly hasHandedOver?: boolean };

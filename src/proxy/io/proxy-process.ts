@@ -16,9 +16,9 @@ import {
 } from "../control-protocol.ts";
 import type { RouteTable } from "../route-table.ts";
 import { ControlSocket } from "./control/control-socket.ts";
-import { isSuccessor, startSuccessor, takeOverFromPredecessor } from "./control/succession.ts";
+import { isSuccessor, startSuccessor, takeOverFromPredecessor } from "./control/hot-restart.ts";
 import { type InheritedPort, inheritPorts } from "./listeners/inherited-ports.ts";
-import { WorkerPool } from "./workers/crew.ts";
+import { WorkerPool } from "./workers/worker-pool.ts";
 
 /** How often a detached proxy checks that a daemon could still find its socket. */
 const orphanCheckIntervalMs = 5_000;

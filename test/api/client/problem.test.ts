@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import { formatClosingResponse } from "../../../src/proxy/io/http1/answers.ts";
+import { formatClosingResponse } from "../../../src/proxy/io/http1/local-response.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
 async function callWithResponse(t: Test, response: string) {

@@ -1,7 +1,7 @@
 import { createServer } from "node:net";
 import t from "tap";
 import { request } from "../../../scripts/demo/cluster.ts";
-import { listen } from "../../proxy/fixtures/rig.ts";
+import { listen } from "../../proxy/fixtures/harness.ts";
 import { shell, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
 

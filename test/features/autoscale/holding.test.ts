@@ -17,7 +17,7 @@ import {
   startTcpServer,
   until,
   web,
-} from "../../proxy/fixtures/rig.ts";
+} from "../../proxy/fixtures/harness.ts";
 
 async function startSleepingService(t: Test, appProtocol: "auto" | "tcp" = "auto") {
   const fixture = await startProxyHarness(t);

@@ -3,7 +3,7 @@ import { nodeId } from "../../../src/lib/index.ts";
 import { probeDataPath } from "../../../src/node/report/doctor-checks.ts";
 import { createTlsIdentity } from "../../../src/proxy/io/mesh/data-path.ts";
 import { makeAuthority } from "../../proxy/fixtures/certificates.ts";
-import { authority, freePort, startProxyHarness } from "../../proxy/fixtures/rig.ts";
+import { authority, freePort, startProxyHarness } from "../../proxy/fixtures/harness.ts";
 
 const self = nodeId("n1");
 

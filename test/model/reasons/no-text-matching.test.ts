@@ -18,7 +18,7 @@ const foreignText: Readonly<Record<string, readonly [patterns: number, source: s
   "src/features/firewall/io/machine-firewall.ts": [1, "nft"],
   "src/features/upgrade/io/last-words.ts": [1, "Node and the dynamic linker"],
   "src/model/spec/diff/compare.ts": [2, "the keys of a flattened spec"],
-  "src/proxy/discovery/io/netfilter/choose-way.ts": [1, "ip, nft and iptables"],
+  "src/proxy/discovery/io/netfilter/choose-backend.ts": [1, "ip, nft and iptables"],
   "src/proxy/http/proxy-header.ts": [1, "the PROXY protocol"],
   "src/raft/io/directory-lock.ts": [1, "SQLite"],
 };

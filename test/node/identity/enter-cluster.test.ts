@@ -12,7 +12,7 @@ import { startProxy } from "../../../src/proxy/io/control/proxy-client.ts";
 import { encodeToken } from "../../../src/transport/index.ts";
 import { caFingerprint, loadCredentials } from "../../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
-import { configuration, shortDirectory } from "../../proxy/fixtures/rig.ts";
+import { configuration, shortDirectory } from "../../proxy/fixtures/harness.ts";
 
 async function enter(dataDir: string, port: number, flags: Readonly<Record<string, string>> = {}) {
   const listen = formatAddress({ host: "127.0.0.1", port });

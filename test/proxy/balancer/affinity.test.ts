@@ -2,7 +2,6 @@ import { Agent } from "node:http";
 import t, { type Test } from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import type { Balancing, Endpoint, HostRoute } from "../../../src/proxy/route-table.ts";
-import { http2Request, openSession } from "../fixtures/http2.ts";
 import {
   backend,
   freePort,
@@ -12,8 +11,9 @@ import {
   sendRequest,
   startBackend,
   startProxyHarness,
-} from "../fixtures/rig.ts";
-import { hostRoute, startTlsHarness } from "../fixtures/secure-rig.ts";
+} from "../fixtures/harness.ts";
+import { http2Request, openSession } from "../fixtures/http2.ts";
+import { hostRoute, startTlsHarness } from "../fixtures/tls-harness.ts";
 
 const names = ["a", "b", "c"];
 const replicas = (t: Test) =>

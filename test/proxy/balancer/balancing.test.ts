@@ -2,8 +2,8 @@ import t from "tap";
 import { serviceKey } from "../../../src/lib/index.ts";
 import { affinityToken, StickyCookie } from "../../../src/proxy/balancer/affinity.ts";
 import { Balancer } from "../../../src/proxy/balancer/balancer.ts";
+import { ConnectionPins } from "../../../src/proxy/balancer/connection-pins.ts";
 import { EndpointHealth } from "../../../src/proxy/balancer/endpoint-health.ts";
-import { ConnectionPins } from "../../../src/proxy/balancer/stays.ts";
 import type { Balancing } from "../../../src/proxy/route-table.ts";
 
 const now = 1_000_000;

@@ -5,7 +5,7 @@ import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { StartGate } from "../../../src/proxy/controller/start-gate.ts";
 import type { DiscoveryStatus } from "../../../src/proxy/discovery/index.ts";
 import { template } from "../../builders.ts";
-import { DiscoveryFixture } from "../discovery/town.ts";
+import { DiscoveryFixture } from "../discovery/discovery-fixture.ts";
 
 const request = { taskId: taskId("web1"), name: "web", template: template(), labels: {} };
 

@@ -2,7 +2,7 @@ import t from "tap";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import { substituteClusterAddresses } from "../../../src/model/state/index.ts";
 import { findProblems, parseValid } from "../../compose/parse.ts";
-import { DiscoveryFixture, defined } from "./town.ts";
+import { DiscoveryFixture, defined } from "./discovery-fixture.ts";
 
 const file = `name: shop
 services:

@@ -2,6 +2,12 @@ import t from "tap";
 import { seededRandom, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { parseCidr } from "../../../src/model/state/index.ts";
 import {
+  findBridges,
+  findRangeConflict,
+  listContainerSubnets,
+  parseKernelRoutes,
+} from "../../../src/proxy/discovery/host-routes.ts";
+import {
   discoveryTableSchema,
   planStartupIsolation,
   ServiceDirectory,
@@ -9,19 +15,13 @@ import {
   withoutTasks,
 } from "../../../src/proxy/discovery/index.ts";
 import {
-  findBridges,
-  findRangeConflict,
-  listContainerSubnets,
-  parseKernelRoutes,
-} from "../../../src/proxy/discovery/machine-routes.ts";
-import {
   canUseFastPath,
   enforcesIsolation,
   planNat,
   planServicePorts,
-} from "../../../src/proxy/discovery/plan-wiring.ts";
-import { TaskRoundRobin } from "../../../src/proxy/discovery/turns.ts";
-import { DiscoveryFixture, defined, on } from "./town.ts";
+} from "../../../src/proxy/discovery/plan-nat.ts";
+import { TaskRoundRobin } from "../../../src/proxy/discovery/round-robin.ts";
+import { DiscoveryFixture, defined, on } from "./discovery-fixture.ts";
 
 const resolver = "198.18.0.1";
 const ids = (tasks: Iterable<{ readonly id: string }>) => [...tasks].map(({ id }) => id).join(" ");

@@ -12,7 +12,6 @@ import {
 } from "../../../src/lib/stats/index.ts";
 import { listHttpRouteNames } from "../../../src/proxy/index.ts";
 import { web } from "../../compose/parse.ts";
-import { h2cRoute, http2Request, openSession, startH2cServer } from "../fixtures/http2.ts";
 import {
   freePort,
   local,
@@ -24,9 +23,10 @@ import {
   startProxyHarness,
   tunnelTarget,
   until,
-} from "../fixtures/rig.ts";
-import { startMiddlewareHarness } from "../fixtures/ruled-rig.ts";
-import { hostRoute, startTlsHarness } from "../fixtures/secure-rig.ts";
+} from "../fixtures/harness.ts";
+import { h2cRoute, http2Request, openSession, startH2cServer } from "../fixtures/http2.ts";
+import { startMiddlewareHarness } from "../fixtures/middleware-harness.ts";
+import { hostRoute, startTlsHarness } from "../fixtures/tls-harness.ts";
 
 /**
  * Takes the non-zero counts by service and route: status classes, truncated and timed responses.

@@ -5,7 +5,7 @@ import t, { type Test } from "tap";
 import { seededRandom, silentLogger, taskId } from "../../../src/lib/index.ts";
 import { summarizeTraffic, sumTraffic } from "../../../src/lib/stats/index.ts";
 import type { RoutePlan } from "../../../src/proxy/index.ts";
-import { WorkerPool } from "../../../src/proxy/io/workers/crew.ts";
+import { WorkerPool } from "../../../src/proxy/io/workers/worker-pool.ts";
 import {
   assertPortTaken,
   configuration,
@@ -17,8 +17,8 @@ import {
   startBackend,
   until,
   web,
-} from "../fixtures/rig.ts";
-import { hostRoute, keys, tlsHandshake } from "../fixtures/secure-rig.ts";
+} from "../fixtures/harness.ts";
+import { hostRoute, keys, tlsHandshake } from "../fixtures/tls-harness.ts";
 
 /** The chance that this many connections all reach the same of two workers is 2^-39. */
 const burst = 40;

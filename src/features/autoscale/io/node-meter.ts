@@ -11,7 +11,7 @@ import {
   tasksOf,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { ReadInboundConnections } from "../../../proxy/controller/open-calls.ts";
+import type { ReadInboundConnections } from "../../../proxy/controller/open-connections.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 import type { CpuMeter } from "../cpu-meter.ts";
 import type { NodeLoadReport, ServiceLoadReport } from "../index.ts";

@@ -3,7 +3,7 @@ import { expandTaskTemplate } from "../../../model/spec/index.ts";
 import { substituteClusterAddresses, taskTemplateContext } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
-import { withoutHttpPort } from "../../../proxy/controller/io/machine-ports.ts";
+import { withoutHttpPort } from "../../../proxy/controller/io/host-ports.ts";
 
 /**
  * A prestart hook that expands Swarm-style templates and substitutes real addresses in a

@@ -2,7 +2,7 @@ import { bindHandlers } from "../../../api/server/handler.ts";
 import { coalesceChanges } from "../../../lib/coalesce.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Scheduling } from "../../../node/start-scheduler.ts";
-import { isPortTaken } from "../../../proxy/controller/io/machine-ports.ts";
+import { isPortTaken } from "../../../proxy/controller/io/host-ports.ts";
 import type { ApplyDeps } from "../apply-services.ts";
 import { backupHandlers } from "../backup-handlers.ts";
 import { ingressHandlers } from "../ingress-handlers.ts";

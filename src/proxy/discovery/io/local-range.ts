@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { numberToIpv4, parseCidr } from "../../../model/state/index.ts";
-import { type KernelRoute, parseKernelRoutes } from "../machine-routes.ts";
-import { dnsPort } from "../plan-wiring.ts";
+import { type KernelRoute, parseKernelRoutes } from "../host-routes.ts";
+import { dnsPort } from "../plan-nat.ts";
 
 const probeTimeoutMs = 1_000;
 

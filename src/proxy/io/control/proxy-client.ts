@@ -32,9 +32,10 @@ import {
   findUnsupportedPorts,
   formatStopProxyCommand,
   httpsRevision,
-} from "../../older-proxy.ts";
+} from "../../proxy-compat.ts";
 import { listBindings } from "../listeners/bindings.ts";
 import { HeldPorts } from "./held-ports.ts";
+import { ProxyHealth } from "./proxy-health.ts";
 import {
   ignoreUnreachable,
   type ProxyClientOptions,
@@ -43,8 +44,7 @@ import {
   stopProxy,
   stopProxyAt,
 } from "./proxy-sessions.ts";
-import { ProxyHealth } from "./proxy-trouble.ts";
-import { RouteTableSender } from "./table-feed.ts";
+import { RouteTableSender } from "./table-sender.ts";
 
 export { stopProxyAt };
 

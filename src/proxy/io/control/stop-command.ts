@@ -1,7 +1,7 @@
 // Implements `skein proxy --stop`, which is needed because a proxy outlives its daemon.
 
 import { codeOf } from "../../../lib/index.ts";
-import { formatStopProxyCommand } from "../../older-proxy.ts";
+import { formatStopProxyCommand } from "../../proxy-compat.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { ignoreUnreachable, stopProxy } from "./proxy-sessions.ts";
 

@@ -2,13 +2,13 @@ import type { Socket } from "node:net";
 import { isKeptAlive, parseRequestHead, type RequestHead } from "../../http/http-head.ts";
 import { clientIdleTimeoutMs, slowReaderTimeoutMs } from "../limits.ts";
 import type { ServedConnection } from "../listeners/tcp-listener.ts";
-import { ClientSocket } from "../sockets/client-wire.ts";
+import { noBytes } from "../sockets/batched-socket.ts";
+import { ClientSocket } from "../sockets/client-socket.ts";
 import { closeWhenIdle } from "../sockets/end-when-silent.ts";
-import { noBytes } from "../sockets/wire.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
-import { formatClosingResponse } from "./answers.ts";
-import { type ClientPhase, selectPhaseTimeout } from "./client-patience.ts";
+import { type ClientPhase, selectPhaseTimeout } from "./client-timeouts.ts";
 import { type Downstream, dispatch } from "./dispatch.ts";
+import { formatClosingResponse } from "./local-response.ts";
 import { RequestBody, sendBorrowed } from "./request-body.ts";
 
 /** Serves a client's HTTP/1 connection: parses one request at a time and dispatches it. */

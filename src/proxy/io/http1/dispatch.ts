@@ -1,19 +1,23 @@
 // Routes a parsed request through middleware to a replica, or answers it locally.
 
 import type { RequestHead } from "../../http/http-head.ts";
-import { needsMiddlewareExchange } from "../../rules/kinds.ts";
+import { needsMiddlewareExchange } from "../../middleware/classify-options.ts";
 import type { ProxyContext } from "../context.ts";
-import { maintenanceResponse } from "../rules/own-answers.ts";
-import { canSkipMiddleware, RequestPipeline, type RoutePolicy } from "../rules/ruled-request.ts";
-import { MiddlewareExchange } from "../rules/watched-exchange.ts";
+import { MiddlewareExchange } from "../middleware/middleware-exchange.ts";
+import {
+  canSkipMiddleware,
+  RequestPipeline,
+  type RoutePolicy,
+} from "../middleware/request-pipeline.ts";
+import { maintenanceResponse } from "../middleware/responses.ts";
 import type { ClientExchange, ExchangeClient } from "../upstream/exchange.ts";
 import type { LiveBackend } from "../upstream/find-endpoint.ts";
 import type { RouteSplit } from "../upstream/route-split.ts";
-import type { LocalResponse } from "./answers.ts";
 import { forwardRequest } from "./forward-request.ts";
 import { type ForwardedRequest, HttpExchange } from "./http-exchange.ts";
+import { LocalExchange } from "./local-exchange.ts";
+import type { LocalResponse } from "./local-response.ts";
 import type { RequestOrigin } from "./origin.ts";
-import { LocalExchange } from "./own-exchange.ts";
 
 /** A route of the current table. */
 export type LiveRoute = RoutePolicy & {

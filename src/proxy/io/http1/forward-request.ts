@@ -1,5 +1,5 @@
 import { isKeptAlive, type RequestHead, sliceForwardedFields } from "../../http/http-head.ts";
-import { formatForwardingHeaders } from "../../rules/forwarded.ts";
+import { formatForwardingHeaders } from "../../middleware/forwarded.ts";
 import { singleWriteMaxBytes } from "../limits.ts";
 import type { ForwardedRequest } from "./http-exchange.ts";
 import type { RequestOrigin } from "./origin.ts";

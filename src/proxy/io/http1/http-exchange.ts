@@ -22,9 +22,9 @@ import {
 import type { UpstreamConnection } from "../upstream/upstream-connection.ts";
 import type { UpstreamEndpoint } from "../upstream/upstream-endpoint.ts";
 import { UpstreamSearch } from "../upstream/upstream-search.ts";
-import { respondWithBorrowed } from "./answer-body.ts";
 import type { RequestOrigin } from "./origin.ts";
 import { sendBorrowed } from "./request-body.ts";
+import { respondWithBorrowed } from "./response-body.ts";
 
 /** A request as it is sent upstream. */
 export type ForwardedRequest = {

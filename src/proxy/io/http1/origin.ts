@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { ConnectionPins } from "../../balancer/stays.ts";
+import { ConnectionPins } from "../../balancer/connection-pins.ts";
 import type { ConnectionAddresses } from "../../http/proxy-header.ts";
 
 /** Describes the client of a connection. All its requests share one instance. */

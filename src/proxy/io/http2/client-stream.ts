@@ -3,8 +3,8 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { parseRequestHead, type RequestHead } from "../../http/http-head.ts";
-import type { Http2FloodDetector } from "../../http/http2-conduct.ts";
 import { type FieldList, isGrpcType } from "../../http/http2-fields.ts";
+import type { Http2FloodDetector } from "../../http/http2-flood-detector.ts";
 import { formatRequestHead } from "../../http/http2-request.ts";
 import { type Downstream, dispatch } from "../http1/dispatch.ts";
 import {
@@ -16,7 +16,7 @@ import {
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
 import { encodeChunk, encodeLastChunk } from "./bodies.ts";
 import { abortStream, closeStream } from "./resets.ts";
-import { type StreamKind, StreamResponse } from "./stream-answer.ts";
+import { type StreamKind, StreamResponse } from "./stream-response.ts";
 
 const makeSocketKey = () => randomBytes(16).toString("base64");
 

@@ -4,7 +4,7 @@ import { codeOf } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
 import { chunkedLine, type FieldList, formatFieldLines } from "../../http/http2-fields.ts";
 import { formatFramingHeader } from "../../http/http2-request.ts";
-import { formatEndOfHead } from "../http1/answers.ts";
+import { formatEndOfHead } from "../http1/local-response.ts";
 import { interimResponsesMax, resendsMax } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import type { Dialer } from "../upstream/dialer.ts";

@@ -3,13 +3,13 @@
 import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { requestHeadMaxBytes } from "../../http/http-head.ts";
+import type { FieldList } from "../../http/http2-fields.ts";
 import {
   Http2FloodDetector,
   wastedStreamBurst,
   wastedStreamsPerSecond,
-} from "../../http/http2-conduct.ts";
-import type { FieldList } from "../../http/http2-fields.ts";
-import { Slab } from "../../roster.ts";
+} from "../../http/http2-flood-detector.ts";
+import { Slab } from "../../slab.ts";
 import {
   clientIdleTimeoutMs,
   guaranteedStreams,

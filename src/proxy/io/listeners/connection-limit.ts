@@ -1,7 +1,7 @@
 // Limits client connections across all listeners and workers, evicting idle ones at the limit.
 
 import { readFileSync } from "node:fs";
-import { Slab } from "../../roster.ts";
+import { Slab } from "../../slab.ts";
 import { clientConnectionsMax, clientsShareOfFiles, evictionSampleSize } from "../limits.ts";
 
 const guaranteedShare = 0.01;

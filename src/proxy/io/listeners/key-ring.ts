@@ -3,7 +3,7 @@
 import { constants, hash } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { type Logger, messageOf } from "../../../lib/index.ts";
-import { toWildcardName } from "../../http/server-name.ts";
+import { toWildcardName } from "../../http/client-hello.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 
 const challengePath = "/.well-known/acme-challenge/";

@@ -6,7 +6,7 @@ import {
   isHttp2Preface,
   sniffFirstLine,
   sniffProtocol,
-} from "../../http/first-words.ts";
+} from "../../http/sniff-protocol.ts";
 import type { ProxyContext } from "../context.ts";
 import { ClientConnection } from "../http1/client-connection.ts";
 import type { RouteRequest } from "../http1/dispatch.ts";

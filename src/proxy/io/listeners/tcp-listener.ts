@@ -2,12 +2,12 @@
 
 import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { Slab } from "../../roster.ts";
+import { Slab } from "../../slab.ts";
 import { drainTimeoutMs, retiredIdleMs, sweepBatchSize } from "../limits.ts";
 import { adoptListener, bind, boundAddress, type Sharing } from "../sockets/bind.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import { allowDeferredEnd, clearSocketReferences } from "../sockets/direct-io.ts";
-import { ioBatcher } from "../sockets/turn.ts";
+import { ioBatcher } from "../sockets/io-batcher.ts";
 import type { ConnectionLimit, CountedConnection } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
 

@@ -2,9 +2,9 @@
 
 import type { Socket } from "node:net";
 import { type SecureContext, TLSSocket } from "node:tls";
-import type { ClientHello } from "../../http/server-name.ts";
+import type { ClientHello } from "../../http/client-hello.ts";
 import type { ProxyContext } from "../context.ts";
-import { formatClosingResponse } from "../http1/answers.ts";
+import { formatClosingResponse } from "../http1/local-response.ts";
 import { clientHandshakesMax, clientHandshakeTimeoutMs } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import { allowDeferredEnd } from "../sockets/direct-io.ts";

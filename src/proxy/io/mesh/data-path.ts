@@ -9,8 +9,8 @@ import {
 } from "node:tls";
 import { CodedError, type NodeId } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
-import { isCertificateForNode } from "../../node-name.ts";
-import { encodePreamble, type Preamble, tunnelStatus } from "../../preamble.ts";
+import { isCertificateForNode } from "../../certificate-identity.ts";
+import { encodePreamble, type Preamble, tunnelStatus } from "../../tunnel-preamble.ts";
 import { tunnelTimeoutMs } from "../limits.ts";
 import { closeOnError } from "../sockets/connect-tcp.ts";
 

@@ -8,7 +8,7 @@ import {
   frameKinds,
   MeshFrameReader,
   streamIdMax,
-} from "../../call-frames.ts";
+} from "../../mesh-frames.ts";
 import {
   connectTimeoutMs,
   linkPingMs,
@@ -16,7 +16,7 @@ import {
   lostLinkTimeoutMs,
   streamsPerLinkMax,
 } from "../limits.ts";
-import { LinkSocket } from "./line.ts";
+import { LinkSocket } from "./link-socket.ts";
 import { Outbox } from "./outbox.ts";
 
 /** The local end of a stream on a link. */

@@ -6,11 +6,11 @@ import {
   headerBytes,
   payloadMaxBytes,
   writeFrame,
-} from "../../call-frames.ts";
+} from "../../mesh-frames.ts";
 import { linkBacklogBytes, linkBacklogFramesMax } from "../limits.ts";
-import { ScratchBuffer } from "../sockets/room.ts";
-import { ioBatcher } from "../sockets/turn.ts";
-import type { LinkSocket } from "./line.ts";
+import { ioBatcher } from "../sockets/io-batcher.ts";
+import { ScratchBuffer } from "../sockets/scratch-buffer.ts";
+import type { LinkSocket } from "./link-socket.ts";
 
 type Sink = Pick<LinkSocket, "isWritable" | "write" | "destroy">;
 

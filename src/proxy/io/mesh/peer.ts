@@ -10,7 +10,7 @@ import {
   tunnelTimeoutMs,
 } from "../limits.ts";
 import { MeshLink, type MeshStream } from "./link.ts";
-import { type OpenStreamOptions, openMeshStream } from "./place-call.ts";
+import { type OpenStreamOptions, openMeshStream } from "./open-stream.ts";
 
 /**
  * Manages the outbound mesh links to one node, with a circuit breaker. After a timeout, new streams

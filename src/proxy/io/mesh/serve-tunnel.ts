@@ -2,7 +2,12 @@
 
 import type { Socket } from "node:net";
 import type { TaskId } from "../../../lib/index.ts";
-import { decodePreamble, type Preamble, preambleMaxBytes, tunnelStatus } from "../../preamble.ts";
+import {
+  decodePreamble,
+  type Preamble,
+  preambleMaxBytes,
+  tunnelStatus,
+} from "../../tunnel-preamble.ts";
 import { classifyTimeoutMs, connectTimeoutMs } from "../limits.ts";
 import { connectTcp } from "../sockets/connect-tcp.ts";
 import { linger } from "../sockets/linger.ts";

@@ -1,17 +1,17 @@
 // Pipes a client's or task's TCP socket to a mesh stream, with flow control.
 
 import type { Socket } from "node:net";
-import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../call-frames.ts";
 import {
   frameCost,
   initialWindowBytes,
   ReceiveWindow,
   type WindowBudget,
-} from "../../call-window.ts";
+} from "../../flow-control.ts";
+import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../mesh-frames.ts";
 import { slowReaderTimeoutMs } from "../limits.ts";
 import { BorrowedWriter, readBorrowed, setIdleTimeout } from "../sockets/direct-io.ts";
 import type { MeshLink, MeshStream } from "./link.ts";
-import { resetAppSocket, watchSocketClose } from "./program-socket.ts";
+import { resetAppSocket, watchSocketClose } from "./splice.ts";
 
 type SocketStreamOptions = {
   readonly socket: Socket;

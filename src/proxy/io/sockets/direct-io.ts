@@ -1,8 +1,8 @@
 import { writeSync, writevSync } from "node:fs";
 import { Socket } from "node:net";
-import { headerBytes, payloadMaxBytes } from "../../call-frames.ts";
-import { DisconnectPacer } from "./departures.ts";
-import { ScratchBuffer } from "./room.ts";
+import { headerBytes, payloadMaxBytes } from "../../mesh-frames.ts";
+import { DisconnectPacer } from "./disconnect-pacer.ts";
+import { ScratchBuffer } from "./scratch-buffer.ts";
 
 /**
  * Socket reads and writes without allocating a buffer each time, which would cost more than

@@ -4,23 +4,23 @@ import { type Random, randomBelow } from "../../../lib/index.ts";
 import { RequestHistogram } from "../../../lib/stats/index.ts";
 import { Balancer } from "../../balancer/balancer.ts";
 import type { TrafficCounts } from "../../control-protocol.ts";
-import type { Preamble } from "../../preamble.ts";
 import {
   type Backend,
   type Endpoint,
   findFallbackEndpoints,
   type RouteTable,
 } from "../../route-table.ts";
+import type { Preamble } from "../../tunnel-preamble.ts";
 import type { ProxyContext } from "../context.ts";
-import type { Frontends } from "../listeners/entrances.ts";
-import type { DemandTracker } from "./demands.ts";
+import type { Frontends } from "../listeners/frontends.ts";
+import type { DemandTracker } from "./demand-tracker.ts";
 import {
   type FoundEndpoint,
   findEndpoint,
   type LiveBackend,
   type RetainBackend,
 } from "./find-endpoint.ts";
-import { NodeLivenessMonitor, probeNode } from "./node-vigil.ts";
+import { NodeLivenessMonitor, probeNode } from "./node-liveness-monitor.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 
 /** The range of the initial cursor, which is used modulo the number of endpoints. */

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { HostRouter } from "../../host-router.ts";
+import { hasMiddleware } from "../../middleware/classify-options.ts";
+import { RouteMiddleware } from "../../middleware/route-middleware.ts";
 import { hostRouteName } from "../../route-names.ts";
 import type { HostRoute, RouteTable } from "../../route-table.ts";
-import { hasMiddleware } from "../../rules/kinds.ts";
-import { RouteMiddleware } from "../../rules/route-rules.ts";
 import type { LiveRoute } from "../http1/dispatch.ts";
 import type { RetainBackend } from "./find-endpoint.ts";
 import { withSplits } from "./route-split.ts";

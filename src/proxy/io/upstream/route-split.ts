@@ -1,5 +1,5 @@
 import type { Random } from "../../../lib/index.ts";
-import { GoldenRatioSequence } from "../../balancer/even-draws.ts";
+import { GoldenRatioSequence } from "../../balancer/golden-ratio-sequence.ts";
 import type { HostRoute } from "../../route-table.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
 

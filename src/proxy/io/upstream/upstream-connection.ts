@@ -7,11 +7,11 @@ import {
   type ResponseHead,
   sliceForwardedFields,
 } from "../../http/http-head.ts";
-import { repairResponse } from "../../http/mend-answer.ts";
-import { ResponseBody } from "../http1/answer-body.ts";
-import { formatEndOfHead } from "../http1/answers.ts";
+import { repairResponse } from "../../http/repair-response.ts";
+import { formatEndOfHead } from "../http1/local-response.ts";
+import { ResponseBody } from "../http1/response-body.ts";
 import { interimResponsesMax } from "../limits.ts";
-import { BatchedSocket, sliceRead } from "../sockets/wire.ts";
+import { BatchedSocket, sliceRead } from "../sockets/batched-socket.ts";
 import type { EndpointUse, Exchange } from "./exchange.ts";
 
 /** The endpoint that pools a connection. */

@@ -2,13 +2,13 @@
 
 import { EndpointHealth } from "../../balancer/endpoint-health.ts";
 import type { Endpoint } from "../../index.ts";
-import { Slab } from "../../roster.ts";
+import { Slab } from "../../slab.ts";
 import { H2cSessionPool } from "../http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "../limits.ts";
 import { DialQueue } from "./dial-queue.ts";
 import type { EndpointUse } from "./exchange.ts";
 import type { LocalUsage } from "./local-usage.ts";
-import type { NodeLivenessMonitor } from "./node-vigil.ts";
+import type { NodeLivenessMonitor } from "./node-liveness-monitor.ts";
 import type { ServiceDemand } from "./service-demand.ts";
 import type { ConnectionOwner, UpstreamConnection } from "./upstream-connection.ts";
 

@@ -10,7 +10,7 @@ import { formatPortKey } from "../listeners/bindings.ts";
 import type { SharedPorts } from "../listeners/listener-set.ts";
 import { type ProxyCloseOptions, ProxyEngine } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
-import type { WorkerRole } from "./team.ts";
+import type { WorkerRole } from "./worker-role.ts";
 
 const role = "proxy worker";
 

@@ -7,8 +7,8 @@ import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/contai
 import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dns.ts";
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
 import { maxClusterVersion, noObservations } from "../../../../src/model/state/index.ts";
-import { ServiceDirectory } from "../../../../src/proxy/discovery/directory.ts";
-import { resolveName } from "../../../../src/proxy/discovery/look-up.ts";
+import { resolveName } from "../../../../src/proxy/discovery/resolve-name.ts";
+import { ServiceDirectory } from "../../../../src/proxy/discovery/service-directory.ts";
 import { planRoutes } from "../../../../src/proxy/plan-routes.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../../builders.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import type { DiscoveryFirewall } from "../../../../src/proxy/discovery/io/netfilter/firewall.ts";
 import { openIptables } from "../../../../src/proxy/discovery/io/netfilter/iptables.ts";
-import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
+import type { NatPlan } from "../../../../src/proxy/discovery/nat-plan.ts";
 
 /** Runs a test's commands over IPC, inside its own network namespace. */
 

@@ -2,7 +2,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { on } from "node:events";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
+import type { NatPlan } from "../../../../src/proxy/discovery/nat-plan.ts";
 import type { GuestCommands } from "./iptables-guest.ts";
 
 const bridgeSetting = "/proc/sys/net/bridge/bridge-nf-call-iptables";

@@ -6,8 +6,8 @@ import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { proxyCommand } from "../../../../src/node/start-proxy.ts";
 import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
-import { configuration, plan, shortDirectory, until } from "../../fixtures/rig.ts";
-import { DiscoveryFixture } from "../town.ts";
+import { configuration, plan, shortDirectory, until } from "../../fixtures/harness.ts";
+import { DiscoveryFixture } from "../discovery-fixture.ts";
 
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";

@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
+import type { NatPlan } from "../../../../src/proxy/discovery/nat-plan.ts";
 import {
   buildBridgeTable,
   buildIpTable,
@@ -9,9 +10,8 @@ import {
   parseTableName,
 } from "../../../../src/proxy/discovery/nft-rules.ts";
 import { diffNftTables, type NftTable } from "../../../../src/proxy/discovery/nft-script.ts";
-import { planNat, planServicePorts } from "../../../../src/proxy/discovery/plan-wiring.ts";
-import type { NatPlan } from "../../../../src/proxy/discovery/wiring.ts";
-import { DiscoveryFixture, on } from "../town.ts";
+import { planNat, planServicePorts } from "../../../../src/proxy/discovery/plan-nat.ts";
+import { DiscoveryFixture, on } from "../discovery-fixture.ts";
 
 const resolver = "198.18.0.1";
 const skip =

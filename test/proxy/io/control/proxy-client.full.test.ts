@@ -9,7 +9,7 @@ import { systemClock } from "../../../../src/lib/io/system.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../../../src/proxy/control-frames.ts";
 import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { startProxyServer } from "../../../../src/proxy/io/proxy-process.ts";
-import type { FakeDaemonOptions } from "../../fixtures/feeder-main.ts";
+import type { FakeDaemonOptions } from "../../fixtures/fake-daemon-main.ts";
 import {
   assertPortTaken,
   configuration,
@@ -26,7 +26,7 @@ import {
   startTcpServer,
   tunnelTarget,
   until,
-} from "../../fixtures/rig.ts";
+} from "../../fixtures/harness.ts";
 
 const signal = AbortSignal.timeout(300_000);
 const fixture = (name: string) => fileURLToPath(new URL(`../../fixtures/${name}`, import.meta.url));
@@ -70,7 +70,7 @@ t.test(
     };
     const daemon = spawn(
       process.execPath,
-      [fixture("feeder-main.ts"), JSON.stringify(daemonOptions)],
+      [fixture("fake-daemon-main.ts"), JSON.stringify(daemonOptions)],
       {
         stdio: ["ignore", "pipe", "inherit"],
       },

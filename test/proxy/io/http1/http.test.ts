@@ -14,7 +14,7 @@ import {
   startProxyHarness,
   startTcpServer,
   until,
-} from "../../fixtures/rig.ts";
+} from "../../fixtures/harness.ts";
 
 t.test("300 requests spread over three replicas, with keep-alive on both sides", async (t) => {
   const harness = await startProxyHarness(t);

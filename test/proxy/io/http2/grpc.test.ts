@@ -3,8 +3,14 @@ import { EventEmitter, once } from "node:events";
 import { promisify } from "node:util";
 import grpc from "@grpc/grpc-js";
 import t from "tap";
-import { authority, local, remote, startProxyHarness, tunnelTarget } from "../../fixtures/rig.ts";
-import { hostRoute, startTlsHarness } from "../../fixtures/secure-rig.ts";
+import {
+  authority,
+  local,
+  remote,
+  startProxyHarness,
+  tunnelTarget,
+} from "../../fixtures/harness.ts";
+import { hostRoute, startTlsHarness } from "../../fixtures/tls-harness.ts";
 
 type Call = grpc.ServerDuplexStream<Buffer, Buffer>;
 

@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { PassThrough } from "node:stream";
 import { connect as connectTls } from "node:tls";
 import t from "tap";
-import { Http2FloodDetector } from "../../../../src/proxy/http/http2-conduct.ts";
+import { Http2FloodDetector } from "../../../../src/proxy/http/http2-flood-detector.ts";
 import { coalesceSmallFrames } from "../../../../src/proxy/io/http2/small-frames.ts";
 import {
   flags,
@@ -14,9 +14,9 @@ import {
   setting,
   uint32,
 } from "../../fixtures/frames.ts";
+import { local, startBackend, until } from "../../fixtures/harness.ts";
 import { collectStream, http2Request, openSession, speedUpClock } from "../../fixtures/http2.ts";
-import { local, startBackend, until } from "../../fixtures/rig.ts";
-import { hostRoute, startTlsHarness, tlsClientOptions } from "../../fixtures/secure-rig.ts";
+import { hostRoute, startTlsHarness, tlsClientOptions } from "../../fixtures/tls-harness.ts";
 
 const replica = await startBackend(t, "a", (request, response) => {
   request.resume().on("end", () => response.end(`ok${request.headers["evil"] ?? ""}`));

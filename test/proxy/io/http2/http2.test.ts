@@ -9,13 +9,6 @@ import t, { type Test } from "tap";
 import { taskId } from "../../../../src/lib/index.ts";
 import { fieldsFrame, flags, frame } from "../../fixtures/frames.ts";
 import {
-  collectStream,
-  h2cRoute,
-  http2Request,
-  openSession,
-  startH2cServer,
-} from "../../fixtures/http2.ts";
-import {
   exchangeRaw,
   freePort,
   listen,
@@ -28,8 +21,15 @@ import {
   startTcpServer,
   tunnelTarget,
   until,
-} from "../../fixtures/rig.ts";
-import { hostRoute, startTlsHarness } from "../../fixtures/secure-rig.ts";
+} from "../../fixtures/harness.ts";
+import {
+  collectStream,
+  h2cRoute,
+  http2Request,
+  openSession,
+  startH2cServer,
+} from "../../fixtures/http2.ts";
+import { hostRoute, startTlsHarness } from "../../fixtures/tls-harness.ts";
 
 const large = randomBytes(1_200_000).toString("latin1");
 const post = { ":authority": "a.test", ":method": "POST" };

@@ -20,7 +20,7 @@ import {
   tunnelTarget,
   until,
   web,
-} from "../../fixtures/rig.ts";
+} from "../../fixtures/harness.ts";
 
 type Client = { readonly socket: Socket; received: string; isEnded: boolean };
 

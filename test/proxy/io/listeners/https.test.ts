@@ -21,14 +21,14 @@ import {
   startBackend,
   startTcpServer,
   web,
-} from "../../fixtures/rig.ts";
+} from "../../fixtures/harness.ts";
 import {
   hostRoute,
   keys,
   startTlsHarness,
   tlsClientOptions,
   tlsHandshake,
-} from "../../fixtures/secure-rig.ts";
+} from "../../fixtures/tls-harness.ts";
 
 const replica = await startBackend(t, "a", ({ headers }, response) =>
   response.end(`${headers["x-forwarded-proto"]} ${headers["x-forwarded-for"]}`),

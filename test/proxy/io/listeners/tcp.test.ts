@@ -14,7 +14,7 @@ import {
   startProxyHarness,
   startTcpServer,
   until,
-} from "../../fixtures/rig.ts";
+} from "../../fixtures/harness.ts";
 
 t.test("an auto port serves HTTP, client-first TCP and server-first TCP", async (t) => {
   const harness = await startProxyHarness(t);

@@ -1,17 +1,17 @@
 import { PassThrough } from "node:stream";
 import { setImmediate as endOfTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
+import { linkBacklogFramesMax } from "../../../../src/proxy/io/limits.ts";
+import { Outbox } from "../../../../src/proxy/io/mesh/outbox.ts";
+import { DeferredRead } from "../../../../src/proxy/io/sockets/deferred-read.ts";
+import { ioBatcher } from "../../../../src/proxy/io/sockets/io-batcher.ts";
 import {
   frameKinds,
   headerBytes,
   MeshFrameReader,
   payloadMaxBytes,
-} from "../../../../src/proxy/call-frames.ts";
-import { linkBacklogFramesMax } from "../../../../src/proxy/io/limits.ts";
-import { Outbox } from "../../../../src/proxy/io/mesh/outbox.ts";
-import { ioBatcher } from "../../../../src/proxy/io/sockets/turn.ts";
-import { DeferredRead } from "../../../../src/proxy/io/sockets/waiting-read.ts";
-import { until } from "../../fixtures/rig.ts";
+} from "../../../../src/proxy/mesh-frames.ts";
+import { until } from "../../fixtures/harness.ts";
 
 const { data, end, opened, pong } = frameKinds;
 const empty = new Uint8Array();

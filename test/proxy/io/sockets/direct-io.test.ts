@@ -11,8 +11,8 @@ import {
   setIdleTimeout,
   testedNodeVersion,
 } from "../../../../src/proxy/io/sockets/direct-io.ts";
-import { startEcho } from "../../fixtures/carriers.ts";
-import { listen, until } from "../../fixtures/rig.ts";
+import { listen, until } from "../../fixtures/harness.ts";
+import { startEcho } from "../../fixtures/mesh-pair.ts";
 
 t.test("readBorrowed reads into one shared buffer on this Node.js version", async (t) => {
   const socket = connect(await startEcho(t), "127.0.0.1");

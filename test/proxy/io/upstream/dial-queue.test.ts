@@ -11,7 +11,6 @@ import {
   slowOpenMs,
 } from "../../../../src/proxy/io/limits.ts";
 import { DialQueue } from "../../../../src/proxy/io/upstream/dial-queue.ts";
-import { h2cRoute, http2Request, openSession, startH2cServer } from "../../fixtures/http2.ts";
 import {
   freePort,
   local,
@@ -23,7 +22,8 @@ import {
   startTcpServer,
   tunnelTarget,
   until,
-} from "../../fixtures/rig.ts";
+} from "../../fixtures/harness.ts";
+import { h2cRoute, http2Request, openSession, startH2cServer } from "../../fixtures/http2.ts";
 
 const burst = 40;
 

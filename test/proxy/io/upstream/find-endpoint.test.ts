@@ -6,7 +6,7 @@ import { findEndpoint } from "../../../../src/proxy/io/upstream/find-endpoint.ts
 import { LocalUsage } from "../../../../src/proxy/io/upstream/local-usage.ts";
 import { UpstreamEndpoint } from "../../../../src/proxy/io/upstream/upstream-endpoint.ts";
 import { createProxyContext } from "../../fixtures/context.ts";
-import { remote } from "../../fixtures/rig.ts";
+import { remote } from "../../fixtures/harness.ts";
 
 /** Every dial takes its full timeout. Only `good` accepts, and `old` has left the table. */
 async function search(...names: string[]) {

@@ -3,9 +3,9 @@
 import { readFile } from "node:fs/promises";
 import { messageOf } from "../../../../lib/index.ts";
 import { runTool } from "../../../../lib/io/run-tool.ts";
-import type { ServiceDirectory, ServiceTask } from "../../directory.ts";
-import type { DiscoveryBackend } from "../../names-status.ts";
-import { hasProcessExited } from "./known-names.ts";
+import type { DiscoveryBackend } from "../../discovery-status.ts";
+import type { ServiceDirectory, ServiceTask } from "../../service-directory.ts";
+import { hasProcessExited } from "./identify-source.ts";
 
 /** Docker's DNS server on Compose networks. nginx and HAProxy configurations often hard-code it. */
 const embeddedAddress = "127.0.0.11";

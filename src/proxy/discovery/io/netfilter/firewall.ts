@@ -1,6 +1,6 @@
 // The interface that the nftables and iptables backends of service discovery implement.
 
-import type { NatPlan } from "../../wiring.ts";
+import type { NatPlan } from "../../nat-plan.ts";
 
 /** A count of denied connection attempts from a container to a virtual IP. */
 export type RefusedPackets = { readonly from: string; readonly to: string; readonly count: number };

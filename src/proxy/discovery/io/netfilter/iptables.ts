@@ -11,7 +11,7 @@ import {
   listResolvers,
   parseIptablesSave,
 } from "../../iptables-script.ts";
-import type { NatPlan } from "../../wiring.ts";
+import type { NatPlan } from "../../nat-plan.ts";
 import type { DiscoveryFirewall, RefusedPackets } from "./firewall.ts";
 
 const retryDelaysMs = [20, 80, 200];

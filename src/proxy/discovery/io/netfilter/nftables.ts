@@ -1,4 +1,5 @@
 import { runTool } from "../../../../lib/io/run-tool.ts";
+import type { NatPlan } from "../../nat-plan.ts";
 import {
   buildBridgeTable,
   buildIpTable,
@@ -7,7 +8,6 @@ import {
   refusedSet,
 } from "../../nft-rules.ts";
 import { diffNftTables, formatTableRemoval, type NftTable } from "../../nft-script.ts";
-import type { NatPlan } from "../../wiring.ts";
 import type { DiscoveryFirewall, RefusedPackets } from "./firewall.ts";
 
 type Capabilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasShortcuts", boolean>>;

@@ -1,0 +1,296 @@
+// Routes local service connections to tasks, and authorizes those from other nodes.
+
+import type { Socket } from "node:net";
+import type { NodeId, Random, ReadableCell, ServiceKey, TaskId } from "../../../lib/index.ts";
+import {
+  authorizeConnection,
+  type ConnectionVerdict,
+  findDestination,
+} from "../authorize-connection.ts";
+import { type DiscoveryTask, ranks } from "../discovery-table.ts";
+import type { ServiceAddressPort } from "../nat-plan.ts";
+import { findPolicyDenial } from "../network-policy.ts";
+import { canUseFastPath } from "../plan-nat.ts";
+import type { RefusalCounts } from "../refusal-counts.ts";
+import { TaskRoundRobin } from "../round-robin.ts";
+import { isStillWaking } from "../scale-from-zero.ts";
+import type {
+  ConnectionFailure,
+  ConnectionRoute,
+  ConnectionSource,
+} from "../service-connection.ts";
+import {
+  type DirectoryEntry,
+  listListeningTasks,
+  type ServiceDirectory,
+  type ServiceTask,
+} from "../service-directory.ts";
+import { hasProcessExited, waitForDirectory } from "./dns/identify-source.ts";
+import type { AdmitConnection, Flow, FlowListener, MeshTransport } from "./mesh-transport.ts";
+import type { OpenFlow } from "./netfilter/udp-flow-table.ts";
+
+/** How long to wait for an unknown source task to appear. Less than the peer's connect timeout. */
+const unknownSourceWaitMs = 700;
+const attemptsMax = 8;
+
+export type ConnectionOrigin = ServiceTask | "machine" | "outside";
+
+/** Counts the connections of an autoscaled service, and holds them while it wakes. */
+interface Demand {
+  count(change: number): void;
+  runWhenReady(
+    isReady: () => boolean,
+    attempt: () => Promise<true | undefined>,
+  ): Promise<true | undefined>;
+}
+
+export type ConnectionRouterOptions = {
+  readonly transport: MeshTransport;
+  readonly random: Random;
+  /** Counts connections per task, for draining. */
+  readonly usage: { begin(task: TaskId): void; end(task: TaskId): void };
+  readonly demands?: { of(service: ServiceKey): Demand | undefined };
+  readonly isDaemonAttached: () => boolean;
+};
+
+type RouterContext = {
+  readonly directory: ReadableCell<ServiceDirectory | undefined>;
+  readonly refusals: RefusalCounts;
+  /** Returns undefined until the range is routed on this host. */
+  readonly hostNetwork: () =>
+    | { readonly resolver: string; readonly hasFastPath: boolean }
+    | undefined;
+};
+
+type Attempt = (
+  route: ConnectionRoute,
+  task: DiscoveryTask,
+) => Promise<ConnectionFailure | undefined>;
+
+export class ConnectionRouter {
+  readonly #options: ConnectionRouterOptions & RouterContext;
+  readonly #roundRobin: TaskRoundRobin;
+
+  constructor(options: ConnectionRouterOptions & RouterContext) {
+    this.#options = options;
+    this.#roundRobin = new TaskRoundRobin(options.random);
+  }
+
+  /**
+   * Resolves with whether a task accepted the connection. If so, `onEnd` is called when it closes.
+   */
+  connect(
+    socket: Socket,
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    onEnd: () => void,
+  ): Promise<boolean> {
+    return this.#route(origin, servicePort, async (route, task) => {
+      const endTaskUse = this.#beginUse(task);
+      const demand = this.#findDemand(origin, servicePort);
+      demand?.count(1);
+      const endUse = () => {
+        endTaskUse();
+        demand?.count(-1);
+      };
+      const failure = await this.#options.transport.connect(socket, route, () => {
+        endUse();
+        onEnd();
+      });
+      if (failure !== undefined) endUse();
+      return failure;
+    });
+  }
+
+  async openFlow(
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    listener: FlowListener,
+  ): Promise<OpenFlow | undefined> {
+    let opened: OpenFlow | undefined;
+    await this.#route(origin, servicePort, async (route, task) => {
+      const flow = await this.#options.transport.openFlow(route, listener);
+      if (typeof flow === "string") return flow;
+      const metered: Flow = {
+        send: (datagram) => {
+          this.#findDemand(origin, servicePort)?.count(0);
+          flow.send(datagram);
+        },
+        close: () => flow.close(),
+      };
+      opened = { flow: metered, isCurrent: () => this.#isCurrent(origin, servicePort, task) };
+      return undefined;
+    });
+    return opened;
+  }
+
+  readonly admit: AdmitConnection = async (connection, nodes) => {
+    const { directory, refusals, isDaemonAttached } = this.#options;
+    const authorize = (current: ServiceDirectory | undefined): ConnectionVerdict =>
+      current === undefined
+        ? { kind: "absent" }
+        : authorizeConnection(current, connection, { nodes, isUnattended: !isDaemonAttached() });
+    let verdict = authorize(directory.get());
+    if (verdict.kind === "unknownSource" || directory.get() === undefined) {
+      await waitForDirectory(
+        directory,
+        (next) => authorize(next).kind !== "unknownSource",
+        unknownSourceWaitMs,
+      );
+      verdict = authorize(directory.get());
+    }
+    if (verdict.kind === "absent") return "absent";
+    if (verdict.kind !== "admitted") {
+      refusals.add(verdict);
+      return "refused";
+    }
+    const { task, destination } = verdict;
+    if (hasProcessExited(task)) return "absent";
+    const onEnd = this.#beginUse(connection.protocol === "tcp" ? task : undefined);
+    return {
+      ...destination,
+      from: this.#chooseSourceAddress(connection.caller, destination.address),
+      onEnd,
+    };
+  };
+
+  /** Connections within a service, including its own health checks, do not count as demand. */
+  #findDemand(origin: ConnectionOrigin, { address }: ServiceAddressPort): Demand | undefined {
+    const service = this.#options.directory.get()?.entries.get(address)?.service;
+    if (!service?.isMetered) return undefined;
+    const isOwn = typeof origin !== "string" && origin.service.key === service.key;
+    return isOwn ? undefined : this.#options.demands?.of(service.key);
+  }
+
+  /** Routes a connection, first waking the service if needed. A denied client wakes nothing. */
+  async #route(
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    attempt: Attempt,
+  ): Promise<boolean> {
+    const demand = this.#findDemand(origin, servicePort);
+    if (demand === undefined) return await this.#tryTasks(origin, servicePort, attempt);
+    const directory = this.#options.directory.get();
+    const entry = directory?.entries.get(servicePort.address);
+    if (!directory || !entry || !this.#isAllowed(directory, origin, entry)) return false;
+    const isReady = () => {
+      const now = this.#options.directory.get()?.entries.get(servicePort.address);
+      return now !== undefined && !isStillWaking(now, servicePort);
+    };
+    const tryTasks = async () => (await this.#tryTasks(origin, servicePort, attempt)) || undefined;
+    return (await demand.runWhenReady(isReady, tryTasks)) ?? false;
+  }
+
+  /** Tries tasks in order. Retrying is safe, since no data is sent until an attempt succeeds. */
+  async #tryTasks(
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    attempt: Attempt,
+  ): Promise<boolean> {
+    const directory = this.#options.directory.get();
+    const entry = directory?.entries.get(servicePort.address);
+    if (
+      directory === undefined ||
+      entry === undefined ||
+      !this.#isAllowed(directory, origin, entry)
+    )
+      return false;
+    const isPastFastPath = !entry.service.isMetered && this.#isPastFastPath(origin, servicePort);
+    const failedNodes = new Set<NodeId>();
+    let attempts = 0;
+    for (const task of this.#roundRobin.order(entry, { ...servicePort, isPastFastPath })) {
+      const route = failedNodes.has(task.nodeId)
+        ? undefined
+        : this.#findRoute(directory, task, toConnectionSource(origin), servicePort);
+      if (route === undefined) continue;
+      const failure = await attempt(route, task);
+      attempts += 1;
+      if (failure === undefined || attempts >= attemptsMax) return failure === undefined;
+      if (failure !== "absent") failedNodes.add(task.nodeId);
+    }
+    return false;
+  }
+
+  #isPastFastPath(origin: ConnectionOrigin, { protocol, address }: ServiceAddressPort): boolean {
+    if (typeof origin === "string" || protocol !== "tcp") return false;
+    return this.#options.hostNetwork()?.hasFastPath === true && canUseFastPath(origin, address);
+  }
+
+  #isAllowed(
+    directory: ServiceDirectory,
+    origin: ConnectionOrigin,
+    { service: to }: DirectoryEntry,
+  ): boolean {
+    if (origin === "outside") return true;
+    const [from, why] =
+      origin === "machine"
+        ? [origin, directory.findHostDenial(directory.table.self, to)]
+        : [origin.service.key, findPolicyDenial(origin.service, to)];
+    if (why !== undefined) this.#options.refusals.add({ from, to: to.key, why });
+    return why === undefined;
+  }
+
+  #findRoute(
+    directory: ServiceDirectory,
+    task: DiscoveryTask,
+    caller: ConnectionSource,
+    { protocol, address, port }: ServiceAddressPort,
+  ): ConnectionRoute | undefined {
+    const node = directory.nodes.get(task.nodeId);
+    if (node !== undefined)
+      return {
+        kind: "node",
+        node,
+        connection: { protocol, to: address, port, task: task.id, caller },
+      };
+    const destination = hasProcessExited(task) ? undefined : findDestination(task, protocol, port);
+    return (
+      destination && {
+        kind: "local",
+        ...destination,
+        from: this.#chooseSourceAddress(caller, destination.address),
+      }
+    );
+  }
+
+  /** The range is local on every host, so the task can be shown the client's virtual IP. */
+  #chooseSourceAddress(caller: ConnectionSource, destination: string): string | undefined {
+    const hostNetwork = this.#options.hostNetwork();
+    if (hostNetwork === undefined || caller.kind === "outside" || destination.includes(":"))
+      return undefined;
+    return caller.kind === "task" ? caller.address : hostNetwork.resolver;
+  }
+
+  /** Whether both ends of a flow are unchanged and still allowed to communicate. */
+  #isCurrent(
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    before: DiscoveryTask,
+  ): boolean {
+    const directory = this.#options.directory.get();
+    const entry = directory?.entries.get(servicePort.address);
+    if (directory === undefined || entry === undefined) return false;
+    const task = listListeningTasks(entry, "udp", servicePort.port).find(
+      ({ id }) => id === before.id,
+    );
+    if (task === undefined || task.here?.pid !== before.here?.pid) return false;
+    const isWorse = (task.rank ?? 0) > ((before.rank ?? 0) | ranks.unattended);
+    const caller = typeof origin === "string" ? origin : directory.tasks.get(origin.task.id);
+    return !isWorse && caller !== undefined && this.#isAllowed(directory, caller, entry);
+  }
+
+  /**
+   * Counts only host network tasks. Other tasks' connections are read from their network namespace.
+   */
+  #beginUse(task: DiscoveryTask | undefined): () => void {
+    const { usage } = this.#options;
+    if (task?.here === undefined || !task.isOnMachine) return () => undefined;
+    usage.begin(task.id);
+    return () => usage.end(task.id);
+  }
+}
+
+function toConnectionSource(origin: ConnectionOrigin): ConnectionSource {
+  if (typeof origin === "string") return { kind: origin };
+  return { kind: "task", task: origin.task.id, address: origin.task.address };
+}

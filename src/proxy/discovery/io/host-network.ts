@@ -1,0 +1,245 @@
+// Sets up the local route, firewall rules and listeners that bring service connections to the
+// proxy.
+
+import { messageOf } from "../../../lib/index.ts";
+import { isInRange, parseCidr } from "../../../model/state/index.ts";
+import type { DiscoveryBackend, DiscoveryStatus } from "../discovery-status.ts";
+import {
+  findBridges,
+  findRangeConflict,
+  type KernelRoute,
+  listContainerSubnets,
+} from "../host-routes.ts";
+import type { ServiceAddressPort } from "../nat-plan.ts";
+import { enforcesIsolation, planNat, planServicePorts } from "../plan-nat.ts";
+import type { ServiceDirectory } from "../service-directory.ts";
+import { EmbeddedResolver } from "./dns/embedded-resolver.ts";
+import { probeResolver, readKernelRoutes, routeRange, unrouteRange } from "./local-range.ts";
+import {
+  type BackendChoice,
+  chooseDiscoveryBackend,
+  removeOtherBackendRules,
+} from "./netfilter/choose-backend.ts";
+import type { RefusedPackets } from "./netfilter/firewall.ts";
+import { permitInput } from "./netfilter/input-permit.ts";
+import { acquireResolverLock, isResolverLocked, type ResolverLock } from "./resolver-lock.ts";
+import {
+  type ListenerHandler,
+  type OpenedListeners,
+  ServiceListeners,
+} from "./service-listeners.ts";
+
+const problemsMax = 5;
+
+type HostNetworkOptions = {
+  readonly range: string;
+  /** The most capable backend to try. */
+  readonly backend: DiscoveryBackend;
+  readonly lock: Parameters<typeof acquireResolverLock>[1];
+  readonly handler: ListenerHandler;
+};
+
+export type HostEnvironment = {
+  /**
+   * TCP ports that the proxy already binds on all addresses. They hand over service connections.
+   */
+  readonly ownPorts: ReadonlySet<number>;
+  /** Containers are not on the engine's default bridge. */
+  readonly hasChosenNetwork?: boolean | undefined;
+};
+
+/** The host's network setup for one address range. Callers must serialize its operations. */
+export class HostNetwork {
+  readonly #options: HostNetworkOptions;
+  readonly #lock: ResolverLock;
+  readonly #choice: BackendChoice;
+  readonly #listeners: ServiceListeners;
+  readonly #embedded: EmbeddedResolver;
+  #bridges: readonly KernelRoute[] = [];
+  #problems: readonly string[] = [];
+  #refusesAny = false;
+
+  /** Rejects if no backend works. The error message is a sentence fragment. */
+  static async open(options: HostNetworkOptions): Promise<HostNetwork> {
+    const { range, backend } = options;
+    const conflict = findRangeConflict(readKernelRoutes(), parseCidr(range));
+    if (conflict !== undefined) {
+      throw new Error(
+        `the cluster's range ${range} overlaps ${conflict}; choose another with --address-range when creating a cluster`,
+      );
+    }
+    await routeRange(range);
+    const lock = await acquireResolverLock(range, options.lock);
+    const network = new HostNetwork(
+      options,
+      lock,
+      await chooseDiscoveryBackend(backend, lock.resolver),
+    );
+    await Promise.all([
+      removeOtherBackendRules(network.#choice.way, lock.resolver),
+      network.#removeStaleRules(),
+    ]);
+    await network.permit();
+    return network;
+  }
+
+  private constructor(options: HostNetworkOptions, lock: ResolverLock, choice: BackendChoice) {
+    this.#options = options;
+    this.#lock = lock;
+    this.#choice = choice;
+    this.#embedded = new EmbeddedResolver(choice.way, lock.resolver);
+    this.#listeners = new ServiceListeners(options.handler, {
+      isRedirected: choice.firewall !== undefined,
+    });
+  }
+
+  get resolver(): string {
+    return this.#lock.resolver;
+  }
+
+  get hasFastPath(): boolean {
+    return this.#choice.firewall?.hasFastPath === true;
+  }
+
+  get hasFirewall(): boolean {
+    return this.#choice.firewall !== undefined;
+  }
+
+  get status(): DiscoveryStatus {
+    const { firewall, ...way } = this.#choice;
+    const problems = [...(firewall?.problems ?? []), ...this.#problems, ...this.#embedded.problems];
+    return { ...way, resolver: this.resolver, problems: problems.slice(0, problemsMax) };
+  }
+
+  /** Always includes `docker0`, which a starting engine may not have created yet. */
+  get #devices(): readonly string[] {
+    return [...new Set(["docker0", ...this.#bridges.map(({ device }) => device)])];
+  }
+
+  /** Call periodically, since the host's own firewall may be enabled or reloaded at any time. */
+  async permit(bridges = this.#devices): Promise<void> {
+    if (this.hasFirewall) await permitInput(this.#options.range, bridges).catch(() => undefined);
+  }
+
+  /** Whether the address could be a container's. */
+  isOnBridge(address: string): boolean {
+    return this.#bridges.some((bridge) => isInRange(bridge, address));
+  }
+
+  isFor({ range, backend }: Pick<HostNetworkOptions, "range" | "backend">): boolean {
+    return range === this.#options.range && backend === this.#options.backend;
+  }
+
+  /** Whether a better backend has become available. */
+  async hasBetterBackend(): Promise<boolean> {
+    const { way } = this.#choice;
+    if (way === this.#options.backend) return false;
+    const now = await chooseDiscoveryBackend(this.#options.backend, this.resolver);
+    return now.way !== way && now.firewall !== undefined;
+  }
+
+  /** Rejects if the resolver cannot listen. */
+  async apply(
+    directory: ServiceDirectory,
+    { ownPorts, hasChosenNetwork }: HostEnvironment,
+  ): Promise<void> {
+    const { firewall } = this.#choice;
+    const { resolver } = this;
+    const isNeeded = ({ protocol, port }: ServiceAddressPort) =>
+      firewall !== undefined || protocol === "udp" || !ownPorts.has(port);
+    const opened = await this.#listeners.open(
+      planServicePorts(directory, resolver).filter(isNeeded),
+    );
+    const fatal = opened.failures.find(({ servicePort }) => servicePort.address === resolver);
+    if (fatal !== undefined)
+      throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
+    const before = this.#devices.join();
+    const containers = [...directory.containers.keys()];
+    this.#bridges = findBridges(readKernelRoutes(), containers);
+    const subnets = listContainerSubnets(this.#bridges, containers, { hasChosenNetwork });
+    const bridges = this.#devices;
+    if (bridges.join() !== before) await this.permit();
+    const natPlan = planNat(directory, {
+      resolver,
+      bridges,
+      subnets,
+      servicePorts: opened.servicePorts,
+    });
+    this.#refusesAny = natPlan.groups.some(
+      ({ addresses }) => addresses.length < directory.entries.size,
+    );
+    this.#problems = describeFailures(opened, directory);
+    try {
+      await firewall?.apply(natPlan);
+      opened.closeUnused();
+    } catch (error) {
+      this.#problems = [
+        `Failed to update the firewall rules for service connections: ${messageOf(error)}.`,
+      ];
+    }
+    // Done last, since the host's rules and requests held for a new container are more urgent.
+    this.#embedded.update(directory);
+  }
+
+  /** Whether the host still matches the last table. If not, the next `apply` rebuilds the rules. */
+  async isInSync(): Promise<boolean> {
+    const { range } = this.#options;
+    const { firewall } = this.#choice;
+    void this.#embedded.reconcile();
+    if ((await probeResolver(range, this.resolver)) && (await firewall?.isIntact()) !== false) {
+      return this.#problems.length === 0;
+    }
+    firewall?.invalidate();
+    await routeRange(range);
+    return false;
+  }
+
+  async takeRefused(): Promise<readonly RefusedPackets[]> {
+    return (this.#refusesAny && (await this.#choice.firewall?.takeRefused())) || [];
+  }
+
+  /** Releases the ports. The rules stay for the next proxy, so local connections keep working. */
+  close(): void {
+    this.#embedded[Symbol.dispose]();
+    this.#listeners[Symbol.dispose]();
+    this.#lock[Symbol.dispose]();
+  }
+
+  /** Removes the rules and route, unless running containers rely on them for isolation. */
+  async tearDown(directory: ServiceDirectory): Promise<void> {
+    const { firewall } = this.#choice;
+    // Without a firewall, the route may have been added by an administrator.
+    if (firewall === undefined || enforcesIsolation(directory)) return;
+    await firewall.remove(this.resolver);
+    const { range } = this.#options;
+    const others = await this.#removeStaleRules();
+    if (others.some((other) => isInRange(parseCidr(range), other))) return;
+    await Promise.all([this.permit([]), unrouteRange(range)]);
+  }
+
+  /**
+   * Removes the rules of dead proxies, which would mistake new containers for old ones. Resolves
+   * with the resolver addresses of the live proxies.
+   */
+  async #removeStaleRules(): Promise<readonly string[]> {
+    const { firewall } = this.#choice;
+    const running: string[] = [];
+    for (const other of (await firewall?.resolvers().catch(() => [])) ?? []) {
+      if (other === this.resolver) continue;
+      if (await isResolverLocked(other)) running.push(other);
+      else await firewall?.remove(other).catch(() => undefined);
+    }
+    return running;
+  }
+}
+
+function describeFailures(
+  { failures }: OpenedListeners,
+  { entries }: ServiceDirectory,
+): readonly string[] {
+  const messages = failures.map(
+    ({ servicePort: { address, port, protocol }, reason }) =>
+      `Port ${port}/${protocol} of ${entries.get(address)?.service.key} is unreachable from this node: ${reason}.`,
+  );
+  return [...new Set(messages)];
+}

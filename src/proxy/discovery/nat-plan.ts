@@ -1,0 +1,60 @@
+// The NAT and isolation rules that a host needs, independent of the firewall backend.
+
+import type { DiscoveryTable, Protocol } from "./discovery-table.ts";
+
+/** A port of a virtual IP that has a listener behind it. */
+export type ServiceAddressPort = {
+  readonly protocol: Protocol;
+  readonly address: string;
+  readonly port: number;
+};
+
+/** Local containers that share a network policy. */
+export type PolicyGroup = {
+  /** Their addresses on the engine's bridge. */
+  readonly members: readonly string[];
+  /** The virtual IPs that they may connect to. */
+  readonly addresses: readonly string[];
+  /** The bridge addresses of the local containers that they may connect to. */
+  readonly neighbours: readonly string[];
+};
+
+/**
+ * TCP that the kernel forwards between local containers: `targets.length` of `total` connections.
+ */
+export type FastPath = {
+  readonly address: string;
+  readonly port: number;
+  readonly targets: readonly string[];
+  readonly total: number;
+};
+
+export type NatPlan = {
+  readonly range: string;
+  /** The resolver's address, open to all local clients. */
+  readonly resolver: string;
+  /** The container bridges. Only they and `lo` may use the range. */
+  readonly bridges: readonly string[];
+  /** The subnets in which a starting container may appear. */
+  readonly subnets: readonly string[];
+  /** Each service port with the proxy port that serves it. Equal TCP ports share a listener. */
+  readonly servicePorts: readonly (ServiceAddressPort & { readonly listener: number })[];
+  /** Local containers: the bridge address, and the virtual IPs of the slot and the service. */
+  readonly containers: readonly {
+    readonly address: string;
+    readonly virtualIp: string;
+    readonly service: string;
+    readonly isInternal: boolean;
+  }[];
+  /** Each container is in exactly one group. */
+  readonly groups: readonly PolicyGroup[];
+  readonly fastPaths: readonly FastPath[];
+  /** Virtual IPs whose only container is local. It receives TCP on every port. */
+  readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];
+  readonly expects: DiscoveryTable["expects"];
+};
+
+/** Returns the subnets whose unknown containers may reach nothing. */
+export function listQuarantinedSubnets({ expects, subnets }: NatPlan): readonly string[] {
+  return expects === "internal" ? subnets : [];
+}

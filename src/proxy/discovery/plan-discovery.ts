@@ -1,0 +1,177 @@
+// Computes a node's service discovery table from desired and observed state.
+
+import { type NodeId, nodeId, type TaskId } from "../../lib/index.ts";
+import { expandOrKeep, hasSwarmTemplate } from "../../model/spec/index.ts";
+import {
+  addressSlotKey,
+  availabilityOf,
+  type ClusterState,
+  compareText,
+  desiredReplicas,
+  getsTraffic,
+  ipv4ToNumber,
+  isScaledToZero,
+  nodeName,
+  numberToIpv4,
+  type Observations,
+  parseCidr,
+  routeToNode,
+  type Service,
+  type ServiceAddresses,
+  type Task,
+  type TaskStatus,
+  taskTemplateContext,
+} from "../../model/state/index.ts";
+import { describeServices, normalizeDnsName } from "./describe-services.ts";
+import { type DiscoveryTable, type DiscoveryTask, ranks } from "./discovery-table.ts";
+import { planScaleFromZero } from "./scale-from-zero.ts";
+
+export type DiscoveryInputs = {
+  readonly state: ClusterState;
+  readonly observations: Observations;
+  readonly self: NodeId;
+  /** The proxy's table when this daemon started. Used for nodes that have not reported since. */
+  readonly previous?: DiscoveryTable | undefined;
+  /** The `dns` setting of this node's engine. */
+  readonly dnsServers?: readonly string[] | undefined;
+};
+
+/**
+ * Plans names and virtual IPs from the desired state, and their tasks from the observed state.
+ * Deterministic. Returns undefined until all nodes are upgraded.
+ */
+export function planDiscovery(inputs: DiscoveryInputs): DiscoveryTable | undefined {
+  const { state, self } = inputs;
+  const allocations = state.addresses;
+  if (allocations === undefined) return undefined;
+  const { first } = parseCidr(allocations.range);
+  const unfinished = state.tasks.values().filter(({ result }) => result === undefined);
+  const tasksByService = Map.groupBy(unfinished, ({ service }) => service);
+  const describeTask = createTaskDescriber(inputs);
+  const services = describeServices(state).flatMap((description) => {
+    const entry = allocations.services.get(description.key);
+    if (entry === undefined) return [];
+    const tasks = tasksByService.get(description.key) ?? [];
+    const service = state.services.get(description.key);
+    const slots = listSlotsInUse(entry, tasks, service);
+    const addresses = new Map(slots.map(([slot, offset]) => [slot, numberToIpv4(first + offset)]));
+    return {
+      ...description,
+      ...(service && planScaleFromZero(service)),
+      address: numberToIpv4(first + entry.own),
+      places: [...addresses].map(([slot, address]) => ({
+        name: nodeName(state, nodeId(slot)),
+        address,
+      })),
+      tasks: tasks.flatMap((task) => {
+        const address = addresses.get(addressSlotKey(entry, task));
+        return address === undefined
+          ? []
+          : { ...describeTask(task, address), ...expandHostname(task, inputs) };
+      }),
+    };
+  });
+  const others = new Set(services.flatMap(({ tasks }) => tasks.map((task) => task.nodeId)));
+  others.delete(self);
+  // A loopback address means the container itself, not the host.
+  const dnsServers = inputs.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
+  return {
+    range: allocations.range,
+    self,
+    ...(dnsServers.length > 0 && { dnsServers }),
+    services: services.sort((a, b) => compareText(a.key, b.key)),
+    nodes: [...others].sort(compareText).flatMap((node) => routeToNode(inputs, node) ?? []),
+  };
+}
+
+/** Expands a host name template for one task. */
+function expandHostname(task: Task, { state, observations }: DiscoveryInputs) {
+  const template = state.services.get(task.service)?.templates.get(task.revision)?.hostname;
+  if (template === undefined || !hasSwarmTemplate(template)) return undefined;
+  const inputs = taskTemplateContext(
+    state,
+    task.id,
+    observations.reports.get(task.nodeId)?.platform,
+  );
+  return inputs && { hostname: normalizeDnsName(expandOrKeep(template, () => inputs)) };
+}
+
+/** Lists the slots in use. After a scale-down, a slot keeps its address but does not resolve. */
+function listSlotsInUse(
+  entry: ServiceAddresses,
+  tasks: readonly Task[],
+  service: Service | undefined,
+) {
+  // Connecting to the first slot also wakes the service.
+  const replicas =
+    service === undefined ? 0 : isScaledToZero(service) ? 1 : desiredReplicas(service);
+  const taken = new Set(tasks.map((task) => addressSlotKey(entry, task)));
+  return Object.entries(entry.places).filter(
+    ([slot]) => Number(slot) <= replicas || taken.has(slot),
+  );
+}
+
+function createTaskDescriber(
+  inputs: DiscoveryInputs,
+): (task: Task, address: string) => DiscoveryTask {
+  const { observations, self, previous } = inputs;
+  const before = new Map(
+    previous?.services.flatMap(({ tasks }) => tasks.map((each) => [each.id, each])),
+  );
+  const statuses = new Map<NodeId, ReadonlyMap<TaskId, TaskStatus>>();
+  for (const [node, { tasks }] of observations.reports) {
+    statuses.set(node, new Map(tasks.map((status) => [status.taskId, status])));
+  }
+  return (task, address) => {
+    const bare = { id: task.id, nodeId: task.nodeId, address, tcp: [], udp: [] };
+    const reported = statuses.get(task.nodeId);
+    if (reported === undefined) return reusePrevious(task, before.get(task.id) ?? bare);
+    const status = reported.get(task.id);
+    if (status?.network === undefined) return bare;
+    const { tcp, udp, address: real, pid, sockets, hostname } = status.network;
+    const hasOwnAddress = real !== undefined && !Number.isNaN(ipv4ToNumber(real));
+    const here = {
+      ...(hasOwnAddress && { address: real }),
+      ...(pid && { pid }),
+      ...(sockets && { sockets }),
+    };
+    const rank = computeRank(task, status, inputs);
+    return {
+      ...bare,
+      tcp,
+      udp,
+      ...(rank !== undefined && { rank }),
+      ...(hostname !== undefined && { hostname }),
+      ...(real === undefined && { isOnMachine: true }),
+      ...(task.nodeId === self && { here }),
+    };
+  };
+}
+
+function reusePrevious({ desired }: Task, { rank, ...previous }: DiscoveryTask): DiscoveryTask {
+  if (rank === undefined || desired !== "running") return previous;
+  return { ...previous, rank: rank | ranks.unattended };
+}
+
+const reachabilityRanks = { alive: 0, ended: ranks.unattended, suspect: ranks.suspect };
+const healthRanks = { none: 0, healthy: 0, starting: ranks.starting, unhealthy: ranks.unhealthy };
+
+function computeRank(
+  task: Task,
+  { phase, health, isInStartGrace }: TaskStatus,
+  { state, observations, self }: DiscoveryInputs,
+): number | undefined {
+  const service = state.services.get(task.service);
+  // A partitioned node still serves its own replicas.
+  const reachability =
+    task.nodeId === self ? "alive" : availabilityOf(observations.members.get(task.nodeId));
+  if (service === undefined || reachability === undefined || task.desired !== "running")
+    return undefined;
+  // A pod's main container already runs while the task is starting.
+  if (phase !== "running" && phase !== "starting") return undefined;
+  return (
+    reachabilityRanks[reachability] +
+    healthRanks[phase === "running" && !isInStartGrace ? health : "starting"] +
+    (getsTraffic(service, task.revision) ? 0 : ranks.standby)
+  );
+}

@@ -1,0 +1,43 @@
+import { codeOf } from "../../lib/index.ts";
+import type { PortSpec } from "../../model/spec/index.ts";
+import type { DiscoveryService, Protocol, PublishedRange } from "./discovery-table.ts";
+
+type Published = Pick<DiscoveryService, "published" | "openings">;
+
+/** Plans the published ports that are forwarded like service connections: UDP and large ranges. */
+export function planPublishedRanges(ports: readonly PortSpec[]): Published {
+  const all = ports.flatMap(({ mode, protocol, address, published: port, target, count }) =>
+    mode === "ingress" && port !== undefined && (protocol === "udp" || count !== undefined)
+      ? { protocol, ...(address && { address }), port, target, count: count ?? 1 }
+      : [],
+  );
+  const { plain, openings } = Object.groupBy(all, ({ protocol, address, count }) =>
+    protocol === "udp" && address === undefined && count === 1 ? "plain" : "openings",
+  );
+  return {
+    ...(plain && { published: plain.map(({ port, target }) => ({ port, target })) }),
+    ...(openings && { openings }),
+  };
+}
+
+export function listPublishedRanges({
+  published = [],
+  openings = [],
+}: Published): readonly PublishedRange[] {
+  return [
+    ...published.map((each) => ({ ...each, protocol: "udp", count: 1 }) as const),
+    ...openings,
+  ];
+}
+
+/** Whether a published port maps to this container port. */
+export function isPublished(service: Published, protocol: Protocol, port: number): boolean {
+  return listPublishedRanges(service).some(
+    (each) => each.protocol === protocol && each.target <= port && port < each.target + each.count,
+  );
+}
+
+/** Whether a bind failed because the host lacks the address, or lacks IPv6. */
+export function isAddressUnavailable(error: unknown): boolean {
+  return ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(codeOf(error) ?? "");
+}

@@ -1,0 +1,17 @@
+import type { TaskId } from "../../lib/index.ts";
+import type { DiscoveryTable } from "./discovery-table.ts";
+import { findPolicyDenial } from "./network-policy.ts";
+
+/** Decides how to isolate containers with unknown addresses while the given tasks are starting. */
+export function planStartupIsolation(
+  { services, self }: DiscoveryTable,
+  starting: ReadonlySet<TaskId>,
+): DiscoveryTable["expects"] {
+  const startingServices = services.filter(({ tasks }) => tasks.some(({ id }) => starting.has(id)));
+  if (startingServices.some(({ isInternal }) => isInternal)) return "internal";
+  const localServices = services.filter(({ tasks }) => tasks.some(({ nodeId }) => nodeId === self));
+  const needsIsolation = startingServices.some((one) =>
+    localServices.some((other) => findPolicyDenial(one, other) ?? findPolicyDenial(other, one)),
+  );
+  return needsIsolation ? "apart" : undefined;
+}

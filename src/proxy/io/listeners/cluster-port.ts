@@ -1,0 +1,270 @@
+// Demultiplexes the cluster port into libp2p, the API, tunnels and mesh links.
+
+import type { Socket } from "node:net";
+import {
+  createServer as createTlsServer,
+  type TLSSocket,
+  type Server as TlsServer,
+} from "node:tls";
+import type { NodeId } from "../../../lib/index.ts";
+import { listCertificateNodes } from "../../certificate-identity.ts";
+import type { ProxyConfiguration } from "../../control-protocol.ts";
+import { HandshakeLimiter } from "../../handshake-limiter.ts";
+import { writeProxyHeader } from "../../http/proxy-header.ts";
+import { formatClosingResponse } from "../http1/local-response.ts";
+import {
+  apiConnectionsMax,
+  apiConnectionsPerSourceMax,
+  classifyTimeoutMs,
+  connectTimeoutMs,
+  handshakeTimeoutMs,
+  pendingPeerMs,
+  pendingPeersMax,
+  pendingPeersPerSourceMax,
+  unclassifiedMax,
+  unclassifiedPerSourceMax,
+} from "../limits.ts";
+import {
+  dataProtocols,
+  isDataProtocol,
+  isMeshProtocol,
+  meshProtocols,
+  tlsSettings,
+} from "../mesh/data-path.ts";
+import {
+  confirmRemovals,
+  readRemovalNotice,
+  removalNoticeProtocol,
+} from "../mesh/removal-notice.ts";
+import { serveTunnel, type TunnelTargets } from "../mesh/serve-tunnel.ts";
+import { closeOnError, connectTcp, connectUnix } from "../sockets/connect-tcp.ts";
+import { closeWhenIdle } from "../sockets/end-when-silent.ts";
+import { linger } from "../sockets/linger.ts";
+import { relay } from "../sockets/relay.ts";
+import type { ServedConnection } from "./tcp-listener.ts";
+
+/** First bytes: the length prefix of `/multistream/1.0.0`, and a TLS handshake record. */
+const libp2pFirst = 0x13;
+const tlsFirst = 0x16;
+
+type ClusterPortOptions = {
+  readonly targets: TunnelTargets;
+  /** Whether a daemon is attached and can accept connections. */
+  readonly isDaemonAttached: () => boolean;
+  /** Handles a peer's removal notice. Rejects if the sender is not trusted. */
+  readonly onRemovals: (
+    removedNodes: readonly NodeId[],
+    senders: readonly NodeId[],
+  ) => Promise<void>;
+  /** Takes over a peer's mesh link. `nodes` are those that its certificate identifies. */
+  readonly serveMesh?: (socket: TLSSocket, nodes: readonly NodeId[]) => void;
+};
+
+/**
+ * The first byte distinguishes libp2p from TLS, and ALPN then distinguishes the data path from the
+ * API. Unauthenticated peers get short timeouts and low limits.
+ */
+export class ClusterPort {
+  readonly #options: ClusterPortOptions;
+  readonly #tls: TlsServer;
+  #configuration: ProxyConfiguration;
+  /** Limits connections whose protocol is not identified yet. */
+  readonly #unclassified = new HandshakeLimiter({
+    max: unclassifiedMax,
+    maxPerSource: unclassifiedPerSourceMax,
+  });
+  /** The release function of each such connection, by remote address and port. */
+  readonly #permits = new Map<string, () => void>();
+  /** Limits libp2p connections that the daemon may not have authenticated yet. */
+  readonly #pendingPeers = new HandshakeLimiter({
+    max: pendingPeersMax,
+    maxPerSource: pendingPeersPerSourceMax,
+  });
+  readonly #apiConnections = new HandshakeLimiter({
+    max: apiConnectionsMax,
+    maxPerSource: apiConnectionsPerSourceMax,
+  });
+  /** Open tunnels and links from other nodes. */
+  readonly #tunnels = new Map<TLSSocket, readonly NodeId[]>();
+  #removedNodes: ReadonlySet<NodeId> = new Set();
+
+  constructor(configuration: ProxyConfiguration, options: ClusterPortOptions) {
+    this.#configuration = configuration;
+    this.#options = options;
+    const mesh = options.serveMesh === undefined ? [] : meshProtocols;
+    this.#tls = createTlsServer({
+      ...configuration.tls,
+      ...tlsSettings,
+      requestCert: true,
+      // API clients have no certificate. The data path checks it separately.
+      rejectUnauthorized: false,
+      ALPNProtocols: [...dataProtocols, ...mesh, removalNoticeProtocol, "http/1.1"],
+      handshakeTimeout: handshakeTimeoutMs,
+    });
+    this.#tls.on("secureConnection", (socket) => this.#onSecure(socket));
+    this.#tls.on("tlsClientError", (_error, socket) => socket.destroy());
+  }
+
+  reconfigure(configuration: ProxyConfiguration): void {
+    this.#configuration = configuration;
+    this.#tls.setSecureContext({ ...configuration.tls, ...tlsSettings });
+  }
+
+  /** Rejects the certificates of removed nodes from now on, and closes their connections. */
+  refuse(removedNodes: readonly NodeId[]): void {
+    this.#removedNodes = new Set(removedNodes);
+    for (const [socket, nodes] of this.#tunnels) if (this.#isRefused(nodes)) socket.destroy();
+  }
+
+  /** Serves a newly accepted connection. */
+  readonly serve = (socket: Socket): ServedConnection => {
+    const release = this.#unclassified.acquire(socket.remoteAddress);
+    if (release === undefined) socket.destroy();
+    else this.#classify(socket, release);
+    return {
+      drain: () => undefined,
+      drainForShutdown: () => closeWhenIdle(socket),
+      destroy: () => socket.destroy(),
+      checkDeadline: () => undefined,
+    };
+  };
+
+  #isRefused(nodes: readonly NodeId[]): boolean {
+    return nodes.some((node) => this.#removedNodes.has(node));
+  }
+
+  #markClassified(socket: Socket): void {
+    this.#permits.get(peerKey(socket))?.();
+  }
+
+  #classify(socket: Socket, release: () => void): void {
+    const key = peerKey(socket);
+    this.#permits.set(key, release);
+    const giveUp = () => socket.destroy();
+    const timer = setTimeout(giveUp, classifyTimeoutMs);
+    socket.once("end", giveUp);
+    socket.once("close", () => {
+      clearTimeout(timer);
+      release();
+      if (this.#permits.get(key) === release) this.#permits.delete(key);
+    });
+    socket.once("data", (first: Buffer) => {
+      clearTimeout(timer);
+      socket.off("end", giveUp);
+      socket.pause();
+      socket.unshift(first);
+      this.#dispatch(socket, first[0]);
+    });
+  }
+
+  #dispatch(socket: Socket, first: number | undefined): void {
+    switch (first) {
+      case tlsFirst:
+        this.#tls.emit("connection", socket);
+        break;
+      case libp2pFirst:
+        this.#markClassified(socket);
+        this.#passToLibp2p(socket);
+        break;
+      default:
+        socket.end(formatClosingResponse(400, "This port accepts only TLS and libp2p."));
+        linger(socket);
+    }
+  }
+
+  #passToLibp2p(socket: Socket): void {
+    const release = this.#pendingPeers.acquire(socket.remoteAddress);
+    if (release === undefined) {
+      socket.destroy();
+      return;
+    }
+    const timer = setTimeout(release, pendingPeerMs);
+    socket.once("close", () => {
+      clearTimeout(timer);
+      release();
+    });
+    void this.#passToDaemon(socket, () => {
+      const { host, port } = this.#configuration.libp2p;
+      return connectTcp({ host, port, timeoutMs: connectTimeoutMs });
+    });
+  }
+
+  #onSecure(socket: TLSSocket): void {
+    closeOnError(socket);
+    this.#markClassified(socket);
+    const protocol = socket.alpnProtocol;
+    if (protocol === removalNoticeProtocol) void this.#receiveRemovalNotice(socket);
+    else if (!isDataProtocol(protocol) && !isMeshProtocol(protocol)) this.#passToApi(socket);
+    else if (socket.authorized) this.#serveNode(socket);
+    else socket.destroy();
+  }
+
+  async #receiveRemovalNotice(socket: TLSSocket): Promise<void> {
+    try {
+      if (!socket.authorized) throw new Error("Only cluster members may send removal notices.");
+      const senders = listCertificateNodes(socket.getPeerCertificate());
+      await this.#options.onRemovals(await readRemovalNotice(socket), senders);
+      confirmRemovals(socket);
+      linger(socket);
+    } catch {
+      socket.destroy();
+    }
+  }
+
+  #serveNode(socket: TLSSocket): void {
+    const nodes = listCertificateNodes(socket.getPeerCertificate());
+    if (this.#isRefused(nodes)) {
+      socket.destroy();
+      return;
+    }
+    this.#tunnels.set(socket, nodes);
+    socket.once("close", () => this.#tunnels.delete(socket));
+    if (isMeshProtocol(socket.alpnProtocol)) this.#options.serveMesh?.(socket, nodes);
+    else void serveTunnel(socket, this.#options.targets);
+  }
+
+  #passToApi(socket: TLSSocket): void {
+    const release = this.#apiConnections.acquire(socket.remoteAddress);
+    if (release === undefined) {
+      socket.end(formatClosingResponse(503, "Too many API connections are open. Try again later."));
+      linger(socket);
+      return;
+    }
+    socket.once("close", release);
+    if (this.#options.isDaemonAttached()) {
+      void this.#passToDaemon(socket, () => this.#connectToApi(socket));
+      return;
+    }
+    socket.end(formatClosingResponse(503, "This node's daemon is not running."));
+    linger(socket);
+  }
+
+  /** Connects to the daemon's API, and passes the client's address for the audit log. */
+  async #connectToApi(client: Socket): Promise<Socket> {
+    const { apiSocketPath, clientsSocketPath } = this.#configuration;
+    const { remoteAddress, remotePort = 0, localAddress, localPort = 0 } = client;
+    if (clientsSocketPath === undefined || remoteAddress === undefined || !localAddress) {
+      return await connectUnix(apiSocketPath);
+    }
+    const daemon = await connectUnix(clientsSocketPath);
+    // Strip the zone of a link-local address.
+    const stripZone = (address: string) => address.replace(/%.*/, "");
+    const source = { address: stripZone(remoteAddress), port: remotePort };
+    const destination = { address: stripZone(localAddress), port: localPort };
+    daemon.write(writeProxyHeader("v1", { source, destination }));
+    return daemon;
+  }
+
+  async #passToDaemon(socket: Socket, open: () => Promise<Socket>): Promise<void> {
+    const daemon = this.#options.isDaemonAttached()
+      ? await open().catch(() => undefined)
+      : undefined;
+    if (daemon === undefined) socket.destroy();
+    else await relay(socket, daemon);
+  }
+}
+
+/** Returns a key that is equal for a TCP socket and the TLS socket on top of it. */
+function peerKey(socket: Socket): string {
+  return `${socket.remoteAddress} ${socket.remotePort}`;
+}

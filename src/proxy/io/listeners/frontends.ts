@@ -1,0 +1,199 @@
+import type { Socket } from "node:net";
+import { parseBindAddress } from "../../../model/spec/network/port-address.ts";
+import type { ProxyConfiguration } from "../../control-protocol.ts";
+import { type ClientHello, normalizeHostName, toWildcardName } from "../../http/client-hello.ts";
+import { portRouteName } from "../../route-names.ts";
+import { listRoutedPorts, type RouteTable, type ScopedPort } from "../../route-table.ts";
+import type { ProxyContext } from "../context.ts";
+import type { RouteRequest } from "../http1/dispatch.ts";
+import { createRequestOrigin } from "../http1/origin.ts";
+import { Http2Connection } from "../http2/http2-connection.ts";
+import { RelayedConnection } from "../tcp-relay.ts";
+import type { LiveBackend, RetainBackend } from "../upstream/find-endpoint.ts";
+import { LiveHosts } from "../upstream/live-hosts.ts";
+import { formatPortKey, sharesIngressPort, toBinding } from "./bindings.ts";
+import { HttpVersionSniffer } from "./http-version-sniffer.ts";
+import type { DesiredListener } from "./listener-set.ts";
+import { withProxyProtocol } from "./proxy-protocol.ts";
+import { ProtocolSniffer, routeTo, serveHttp } from "./published-port.ts";
+import { SniSniffer } from "./sni-sniffer.ts";
+import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
+import { TlsTerminator } from "./tls-terminator.ts";
+
+type LivePort = ScopedPort & { readonly live: LiveBackend };
+
+/**
+ * Chooses the handler of each external connection: ingress hosts first, then the service that
+ * publishes the port.
+ */
+export class Frontends {
+  readonly #context: ProxyContext;
+  readonly #tls: TlsTerminator;
+  #ports = new Map<string, LivePort>();
+  readonly #hosts = new LiveHosts();
+  /** The routed host names, and whether the proxy terminates their TLS. */
+  readonly #tlsByHost = new Map<string, boolean>();
+  /** Ports with address-specific routes. Reading the local address costs a system call. */
+  #scopedPorts: ReadonlySet<number> = new Set();
+
+  constructor(context: ProxyContext) {
+    this.#context = context;
+    this.#tls = new TlsTerminator(context);
+  }
+
+  applyTable(table: RouteTable, retain: RetainBackend): void {
+    this.#ports = new Map();
+    for (const port of listRoutedPorts(table)) {
+      const key = formatPortKey(port);
+      const { proxyProtocol } = port;
+      const live = retain({ key, route: portRouteName(port.address, port.port) }, port.backend);
+      this.#ports.set(key, { ...port, live: proxyProtocol ? { ...live, proxyProtocol } : live });
+    }
+    this.#scopedPorts = new Set(
+      table.narrowPorts?.flatMap(({ address, port }) => (address ? port : [])),
+    );
+    this.#tlsByHost.clear();
+    for (const { host, hasNoTls } of table.hostRoutes)
+      this.#tlsByHost.set(host, this.#tlsByHost.get(host) || !hasNoTls);
+    this.#hosts.applyTable(table, retain);
+  }
+
+  /** Lists the listeners to open. `httpsPort` is undefined while HTTPS is not served. */
+  listeners(
+    configuration: ProxyConfiguration,
+    httpsPort: number | undefined,
+  ): readonly DesiredListener[] {
+    const { httpPort } = configuration;
+    const ingress: DesiredListener = {
+      ...toBinding(configuration, { port: httpPort }),
+      use: "the HTTP routes",
+      serve: (socket) => this.#serveIngress(socket, httpPort),
+    };
+    const secure = (port: number, use: string): DesiredListener => ({
+      ...toBinding(configuration, { port }),
+      use,
+      isShared: true,
+      serve: (socket) => this.#serveSecure(socket, port),
+    });
+    const dedicated = [...this.#ports.values()].filter(
+      (port) => !sharesIngressPort(configuration, httpsPort, port),
+    );
+    const all = [
+      ingress,
+      ...(httpsPort === undefined ? [] : [secure(httpsPort, "the HTTPS routes")]),
+      ...dedicated.map((port): DesiredListener => {
+        const protocol = port.readsHttp2 ? "h2c" : port.appProtocol;
+        const { service } = port.backend;
+        const use = `service ${service}${protocol === "auto" ? "" : ` (${protocol})`}`;
+        if (port.port === configuration.httpsPort && !port.address)
+          return { ...secure(port.port, use), service };
+        return {
+          ...toBinding(configuration, port),
+          use,
+          service,
+          serve: this.#createHandler(port),
+        };
+      }),
+    ];
+    return all.map((each) => ({
+      ...each,
+      serve: withProxyProtocol(each.port, each.serve, this.#context),
+    }));
+  }
+
+  #createHandler(port: ScopedPort): ServeSocket {
+    const context = this.#context;
+    const key = formatPortKey(port);
+    const current = () => this.#ports.get(key)?.live;
+    const route = routeTo(current);
+    if (port.readsHttp2)
+      return (socket) =>
+        new ProtocolSniffer(socket, current, context, { route, http2Route: route });
+    const handlers: Record<ScopedPort["appProtocol"], ServeSocket> = {
+      http: (socket) => serveHttp(socket, route, context),
+      tcp: (socket) => new RelayedConnection(socket, current, { context }),
+      auto: (socket) => new ProtocolSniffer(socket, current, context),
+    };
+    return handlers[port.appProtocol];
+  }
+
+  #serveSecure(socket: Socket, port: number): ServedConnection {
+    const { keys, nowMs } = this.#context;
+    const published = this.#findPublished(socket, port);
+    const fallback = published && this.#createHandler(published);
+    if (fallback !== undefined && !keys.hasCertificates) return fallback(socket);
+    const isShared = fallback !== undefined;
+    const serve = (hello: ClientHello | undefined) =>
+      (hello && this.#terminateTls(socket, hello, isShared)) ??
+      fallback?.(socket) ??
+      this.#tls.refuse(socket, hello);
+    return new SniSniffer(socket, { serve, isShared, sinceMs: nowMs() });
+  }
+
+  #terminateTls(
+    socket: Socket,
+    hello: ClientHello,
+    isShared: boolean,
+  ): ServedConnection | undefined {
+    const challenge = this.#tls.serveChallenge(socket, hello);
+    // A client that connects to an IP address sends no SNI (RFC 6066 §3).
+    const serverName = hello.serverName ?? parseBindAddress(socket.localAddress ?? "") ?? "";
+    // A certificate may cover names that have no route.
+    if (challenge !== undefined || !this.terminatesTls(serverName)) return challenge;
+    const origin = createRequestOrigin(socket, { isTls: true });
+    const route: RouteRequest = (host, target) => this.#hosts.find(host, target);
+    const context = this.#context;
+    const isMisdirected = (host: string) =>
+      isShared && !this.terminatesTls(normalizeHostName(host));
+    return this.#tls.accept(socket, { ...hello, serverName }, (secure) =>
+      secure.alpnProtocol === "h2"
+        ? new Http2Connection(secure, { origin, route, context, isMisdirected })
+        : serveHttp(secure, route, context, { origin }),
+    );
+  }
+
+  terminatesTls(name: string): boolean {
+    return this.#tlsByHost.get(name) ?? this.#tlsByHost.get(toWildcardName(name)) ?? false;
+  }
+
+  #serveIngress(socket: Socket, port: number): ServedConnection {
+    const context = this.#context;
+    const published = () => this.#findPublished(socket, port);
+    const fallback = () => published()?.live;
+    const toFallback = routeTo(fallback);
+    const route: RouteRequest = (host, target) =>
+      this.#hosts.find(host, target) ?? toFallback(host, target);
+    const { appProtocol = "http", readsHttp2 } = published() ?? {};
+    const isHttpOnly = appProtocol === "http";
+    if (this.#tlsByHost.size === 0 && !readsHttp2) {
+      if (isHttpOnly) return serveHttp(socket, route, context);
+      if (appProtocol === "tcp") return new RelayedConnection(socket, fallback, { context });
+      return new ProtocolSniffer(socket, fallback, context, { route });
+    }
+    if (isHttpOnly)
+      return new HttpVersionSniffer(socket, {
+        origin: createRequestOrigin(socket),
+        route,
+        context,
+      });
+    // Without ingress hosts, the service would receive this HTTP/2 connection unchanged.
+    const http2Route: RouteRequest = (host, target) => {
+      const found = route(host, target);
+      if (found === undefined || found.backend !== fallback()) return found;
+      return { ...found, backend: { ...found.backend, isH2c: true } };
+    };
+    const hasHostRoutes = this.#tlsByHost.size > 0;
+    return new ProtocolSniffer(socket, fallback, context, { route, http2Route, hasHostRoutes });
+  }
+
+  /** Finds the published port for a connection to a wildcard listener, by its local address. */
+  #findPublished(socket: Socket, port: number): LivePort | undefined {
+    const own = this.#scopedPorts.has(port)
+      ? parseBindAddress(socket.localAddress ?? "")
+      : undefined;
+    return (
+      this.#ports.get(formatPortKey({ port, address: own })) ??
+      this.#ports.get(formatPortKey({ port }))
+    );
+  }
+}

@@ -1,0 +1,47 @@
+// State that the middleware of all routes shares: passwords, compressors, rate limits and trusted
+// proxies.
+
+import type { ProxyConfiguration } from "../../control-protocol.ts";
+import { AddressRanges } from "../../ip-address.ts";
+import type { Buckets } from "../../middleware/rate-limiter.ts";
+import { Quota } from "../quota.ts";
+import { PasswordVerifier } from "./password-verifier.ts";
+
+/** Each uses up to 1 MB. Further responses are sent uncompressed. */
+const compressorsMax = 128;
+
+export class MiddlewareState implements Disposable {
+  readonly passwords = new PasswordVerifier();
+  readonly compressors = new Quota(compressorsMax);
+  readonly #workerRole: Pick<MiddlewareState, "buckets"> | undefined;
+  #trusted: AddressRanges | undefined;
+  #headerPorts: readonly number[] = [];
+
+  constructor(workerRole?: Pick<MiddlewareState, "buckets">) {
+    this.#workerRole = workerRole;
+  }
+
+  /** The rate limit buckets that workers share, if there are several. */
+  get buckets(): Buckets | undefined {
+    return this.#workerRole?.buckets;
+  }
+
+  configure({ trustedProxies = [], proxyProtocolPorts = [] }: ProxyConfiguration): void {
+    this.#trusted = trustedProxies.length === 0 ? undefined : new AddressRanges(trustedProxies);
+    this.#headerPorts = proxyProtocolPorts;
+  }
+
+  /** Whether the address is a trusted proxy for all routes. */
+  trusts(address: string): boolean {
+    return this.#trusted?.has(address) === true;
+  }
+
+  /** Whether trusted proxies send a PROXY header on this port. */
+  expectsHeaderAt(port: number): boolean {
+    return this.#headerPorts.includes(port);
+  }
+
+  [Symbol.dispose](): void {
+    this.passwords[Symbol.dispose]();
+  }
+}

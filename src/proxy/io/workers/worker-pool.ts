@@ -1,0 +1,224 @@
+import { isDeepStrictEqual } from "node:util";
+import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../lib/index.ts";
+import {
+  type ControlRequest,
+  type DemandMetrics,
+  type ProxyConfiguration,
+  type ProxyStats,
+  proxyWorkersMax,
+  type TrafficCounts,
+} from "../../control-protocol.ts";
+import type { RouteTable } from "../../route-table.ts";
+import type { ServingKeys } from "../../serving-keys.ts";
+import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
+import type { DesiredListener, SharedPorts } from "../listeners/listener-set.ts";
+import { type ProxyCloseOptions, ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
+import { SharedBuckets } from "./shared-buckets.ts";
+import { WorkerClient } from "./worker-client.ts";
+import type { WorkerRole } from "./worker-role.ts";
+import type { WorkerCommands } from "./worker-thread.ts";
+
+/**
+ * Runs the proxy's workers and presents them to the daemon as one proxy. The first is this thread's
+ * engine. The others are threads on the same ports, among which the kernel distributes connections.
+ */
+export class WorkerPool implements WorkerRole, AsyncDisposable {
+  readonly engine: ProxyEngine;
+  readonly census = {
+    counts: new Int32Array(new SharedArrayBuffer(proxyWorkersMax * Int32Array.BYTES_PER_ELEMENT)),
+    place: 0,
+  };
+  buckets: SharedBuckets | undefined;
+  readonly #logger: Logger;
+  readonly #workers = new Map<number, WorkerClient>();
+  /** The state to send to a new worker. */
+  #configuration: ProxyConfiguration | undefined;
+  #keys: ServingKeys | undefined;
+  #table: RouteTable | undefined;
+  #ports: SharedPorts = new Map();
+  #portsApplied: Promise<unknown> | undefined;
+  #size: ProxyConfiguration["workers"];
+  #loop = performance.eventLoopUtilization();
+  #sweptTable: RouteTable | undefined;
+  #nextStartMs = 0;
+  #trafficTakenAtMs = performance.now();
+  #isClosed = false;
+
+  constructor(options: ProxyEngineOptions & { readonly logger: Logger }) {
+    this.#logger = options.logger;
+    this.engine = new ProxyEngine({ ...options, workerRole: this });
+  }
+
+  async configure(configuration: ProxyConfiguration): Promise<void> {
+    // Port sharing is fixed at bind time.
+    if (this.#configuration === undefined) this.#size = configuration.workers;
+    else if (!isDeepStrictEqual(this.#size, configuration.workers)) {
+      this.#logger.warn({}, "--proxy-workers changed, which takes effect when the proxy restarts");
+    }
+    if (this.#size !== undefined) this.buckets ??= new SharedBuckets();
+    await this.engine.configure(configuration);
+    this.#configuration = configuration;
+    await this.#broadcast("configure", configuration);
+  }
+
+  async setKeys(keys: ServingKeys): Promise<void> {
+    this.engine.setKeys(keys);
+    this.#keys = keys;
+    await this.#broadcast("keys", keys);
+  }
+
+  /** The control requests that bring a successor to the same state. */
+  get replayRequests(): readonly ControlRequest[] {
+    const [keys, configuration, table] = [this.#keys, this.#configuration, this.engine.table];
+    const requests: (ControlRequest | undefined)[] = [
+      keys && { kind: "keys", keys },
+      // The successor inherits the sockets, so their sharing is already fixed.
+      configuration && {
+        kind: "configure",
+        configuration: { ...configuration, workers: this.#size },
+      },
+      table && { kind: "table", table },
+    ];
+    return requests.filter((request) => request !== undefined);
+  }
+
+  selectListeners(
+    cluster: DesiredListener,
+    frontends: readonly DesiredListener[],
+  ): readonly DesiredListener[] {
+    const count = this.#size === undefined ? 0 : sharedPortsMax;
+    const shared = frontends
+      .slice(0, count)
+      .map((each) => ({ ...each, sharing: "first" as const }));
+    return [cluster, ...shared, ...frontends.slice(count)];
+  }
+
+  async applyTable(table: RouteTable): Promise<void> {
+    this.#table = { ...table, local: [], names: undefined, unattendedNodes: undefined };
+    await this.#broadcast("table", this.#table);
+  }
+
+  async share(open: SharedPorts): Promise<void> {
+    // Only the main thread can carry service connections that arrive on these ports.
+    const ports = this.engine.mesh.network.sharesProxyPorts ? new Map() : open;
+    if (!isDeepStrictEqual(ports, this.#ports)) {
+      this.#ports = ports;
+      this.#portsApplied = this.#broadcast("ports", ports);
+    }
+    await this.#portsApplied;
+  }
+
+  sweep(nowMs: number): void {
+    if (this.#size === undefined || this.#workers.size + 1 === this.#size.count) return;
+    const before = this.#loop;
+    this.#loop = performance.eventLoopUtilization();
+    const { utilization } = performance.eventLoopUtilization(this.#loop, before);
+    const { connections } = this.engine.stats();
+    // Ignore load from large tables, which more workers would only multiply.
+    const isBusy = utilization >= busyShare && connections > 0 && this.#table === this.#sweptTable;
+    this.#sweptTable = this.#table;
+    if (nowMs < this.#nextStartMs || this.#ports.size === 0) return;
+    if (this.#size.isOnDemand && !isBusy) return;
+    this.#nextStartMs = nowMs + workerRetryMs;
+    this.#start(this.#size.count).catch((error: unknown) =>
+      this.#logger.error({ error: messageOf(error) }, "failed to start workers"),
+    );
+  }
+
+  async inUse(tasks: readonly TaskId[]): Promise<Record<string, number>> {
+    const others = await this.#broadcast("inUse", tasks);
+    return Object.fromEntries(
+      tasks.map((task, at) => [
+        task,
+        others.reduce((sum, counts) => sum + (counts[at] ?? 0), this.engine.inUse(task)),
+      ]),
+    );
+  }
+
+  async stats(): Promise<ProxyStats> {
+    const sums = this.engine.stats();
+    for (const worker of await this.#broadcast("stats")) {
+      for (const key of ["connections", "requests", "retries", "refusals"] as const)
+        sums[key] += worker[key];
+    }
+    return sums;
+  }
+
+  async demand(): Promise<DemandMetrics> {
+    const sums = this.engine.demands.take();
+    for (const worker of await this.#broadcast("demand")) {
+      for (const [service, sum] of Object.entries(sums)) {
+        sum.concurrency += worker[service]?.concurrency ?? 0;
+        sum.isUsed ||= worker[service]?.isUsed === true;
+      }
+    }
+    return sums;
+  }
+
+  async traffic(): Promise<TrafficCounts> {
+    const sinceMs = this.#trafficTakenAtMs;
+    this.#trafficTakenAtMs = performance.now();
+    const spanMs = this.#trafficTakenAtMs - sinceMs;
+    const own = this.engine.takeTraffic();
+    return { spanMs, routes: own.concat(...(await this.#broadcast("traffic"))) };
+  }
+
+  /** Returns the first worker's result. The next poll ends the others' waits. */
+  async pollHeldServices(services: readonly ServiceKey[]): Promise<readonly ServiceKey[]> {
+    const others = this.#workers
+      .values()
+      .map((worker) => worker.invoke("pollHeldServices", services));
+    return (await Promise.race([this.engine.demands.pollHeldServices(services), ...others])) ?? [];
+  }
+
+  async close(options: ProxyCloseOptions): ReturnType<ProxyEngine["close"]> {
+    this.#isClosed = true;
+    const [, closed] = await Promise.all([
+      this.#broadcast("close", options),
+      this.engine.close(options),
+    ]);
+    return closed;
+  }
+
+  /** After `close`, waits for the other workers' in-flight traffic. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all(this.#workers.values().map((worker) => worker.end()));
+    await this.engine[Symbol.asyncDispose]();
+  }
+
+  async #start(count: number): Promise<void> {
+    const { startWorker } = await import("./worker-thread.ts");
+    if (this.#isClosed || !this.buckets || !this.#configuration || !this.#table) return;
+    const { counts } = this.census;
+    for (let workerIndex = 1; workerIndex < count; workerIndex += 1) {
+      if (this.#workers.has(workerIndex)) continue;
+      const thread = startWorker({
+        census: { counts, place: workerIndex },
+        buckets: this.buckets.memory,
+      });
+      const worker = new WorkerClient(thread, this.#logger, () => {
+        this.#workers.delete(workerIndex);
+        counts[workerIndex] = 0;
+      });
+      this.#workers.set(workerIndex, worker);
+      void worker.invoke("configure", this.#configuration);
+      if (this.#keys !== undefined) void worker.invoke("keys", this.#keys);
+      void worker.invoke("table", this.#table);
+    }
+    // End the current long poll, so that the daemon's next one includes the new workers.
+    void this.engine.demands.pollHeldServices([]);
+    await this.#broadcast("ports", this.#ports);
+    this.#logger.info({ workers: this.#workers.size + 1 }, "workers started");
+  }
+
+  async #broadcast<Name extends keyof WorkerCommands>(
+    name: Name,
+    ...args: Parameters<WorkerCommands[Name]>
+  ) {
+    const results = await Promise.all(
+      this.#workers.values().map((worker) => worker.invoke(name, ...args)),
+    );
+    return results.filter((result): result is NonNullable<typeof result> => result !== undefined);
+  }
+}

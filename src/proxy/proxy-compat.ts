@@ -1,0 +1,89 @@
+// Adapts route plans to a proxy process of an older release that has outlived an upgrade.
+
+import { nodeWarning } from "../model/reasons/warning.ts";
+import { formatBindAddress, formatPortRange } from "../model/spec/index.ts";
+import type { PortProblem } from "./control-protocol.ts";
+import { changesPath, isGuarded } from "./middleware/classify-options.ts";
+import type { HostRoute, RoutePlan, ScopedPort } from "./route-table.ts";
+
+/** The first revision with address-specific ports, large port ranges and a shared HTTP port. */
+const scopedPortsRevision = 4;
+
+/** The first revision that serves HTTPS. */
+export const httpsRevision = 4;
+
+/** The first revision with middleware and the PROXY protocol. */
+const middlewareRevision = 4;
+
+type ProxyInfo = { readonly revision: number; readonly socketPath: string };
+
+/** Formats the command that stops a proxy. It needs sudo, as only the daemon's user has access. */
+export function formatStopProxyCommand(socketPath: string): string {
+  return `sudo skein proxy --stop --socket ${socketPath}`;
+}
+
+/**
+ * Reports the ports that an older proxy silently leaves closed because it does not support them.
+ */
+export function findUnsupportedPorts(
+  { revision, socketPath }: ProxyInfo,
+  plan: RoutePlan | undefined,
+): readonly PortProblem[] {
+  if (revision >= scopedPortsRevision || plan === undefined) return [];
+  const tcp: readonly ScopedPort[] = [
+    ...(plan.narrowPorts ?? []),
+    ...plan.publishedPorts.filter((each) => each.proxyProtocol),
+  ];
+  const ports = [
+    ...tcp.map((each) => ({ ...each, protocol: "tcp", count: 1 })),
+    ...(plan.names?.services ?? []).flatMap(({ openings = [] }) => openings),
+  ];
+  return ports.map(({ port, count, address, protocol }) => ({
+    port,
+    ...(protocol === "udp" && { protocol }),
+    ...(address && { address }),
+    ...nodeWarning(
+      "port_closed",
+      `Port ${formatBindAddress(address, formatPortRange(port, count))}/${protocol} is closed: the proxy process predates the upgrade`,
+      { remedy: `Restart the proxy: ${formatStopProxyCommand(socketPath)}` },
+    ),
+  }));
+}
+
+/**
+ * Finds the hosts with middleware that an older proxy would ignore. It does not normalize paths, so
+ * every path of such a host is affected.
+ */
+export function findUnsupportedHosts(
+  revision: number,
+  plan: RoutePlan | undefined,
+): ReadonlySet<string> {
+  const routes = revision >= middlewareRevision ? [] : (plan?.hostRoutes ?? []);
+  const withMiddleware = routes.filter(
+    ({ options = {} }) => isGuarded(options) || changesPath(options),
+  );
+  return new Set(withMiddleware.map(({ host }) => host));
+}
+
+/**
+ * Reduces a plan to what an older proxy can serve safely. Routes that it cannot protect get no
+ * endpoints.
+ */
+export function downgradePlan(revision: number, plan: RoutePlan): RoutePlan {
+  if (revision >= middlewareRevision) return plan;
+  const closed = findUnsupportedHosts(revision, plan);
+  const hostRoutes = keepHighestWeight(plan.hostRoutes).map((route) =>
+    closed.has(route.host)
+      ? { host: route.host, path: "/", backend: { ...route.backend, endpoints: [] } }
+      : route,
+  );
+  // Without PROXY protocol support, a client could forge the header that the replica trusts.
+  const publishedPorts = plan.publishedPorts.filter((port) => port.proxyProtocol === undefined);
+  return { ...plan, hostRoutes, publishedPorts };
+}
+
+/** An older proxy supports one service per route, and might otherwise pick the standby. */
+function keepHighestWeight(routes: readonly HostRoute[]): readonly HostRoute[] {
+  const byWeight = routes.toSorted((a, b) => (a.options?.weight ?? 0) - (b.options?.weight ?? 0));
+  return [...new Map(byWeight.map((route) => [route.host + route.path, route])).values()];
+}

@@ -1,0 +1,347 @@
+import t, { type Test } from "tap";
+import { serviceKey, taskId } from "../../../src/lib/index.ts";
+import { resolveName, taskSearchDomain } from "../../../src/proxy/discovery/index.ts";
+import { resolveNameForTask } from "../../../src/proxy/discovery/resolve-name.ts";
+import { template } from "../../builders.ts";
+import { DiscoveryFixture, defined, on } from "./discovery-fixture.ts";
+
+function resolve(cluster: DiscoveryFixture, from: string | undefined, name: string) {
+  return resolveName(
+    cluster.directory(),
+    from === undefined ? from : cluster.entry(from).service,
+    name,
+  );
+}
+
+/** Asserts what each name resolves to: the owners of its addresses, or the kind of result. */
+function assertResolves(
+  t: Test,
+  cluster: DiscoveryFixture,
+  from: string | undefined,
+  expected: Record<string, string>,
+): void {
+  const found = Object.keys(expected).map((name) => {
+    const result = resolve(cluster, from, name);
+    if (result.kind === "addresses")
+      return [name, result.addresses.map((each) => cluster.nameOf(each)).join(" ")];
+    return [
+      name,
+      `(${[result.kind, "name" in result ? result.name : [], result.hidden?.key ?? []].flat().join(" ")})`,
+    ];
+  });
+  t.strictSame(Object.fromEntries(found), expected);
+}
+
+t.test("services and slots resolve by short and full names, case-insensitively [F8]", async (t) => {
+  const cluster = new DiscoveryFixture().add("web", ["n1", "n2"]).add("API").add("idle", []);
+  assertResolves(t, cluster, "API", {
+    web: "web",
+    "WEB.": "web",
+    api: "API",
+    idle: "idle",
+    "web.shop": "web",
+    "web.shop.svc": "web",
+    "web.Shop.svc.cluster.local": "web",
+    "web.2": "web.2",
+    "web-2": "web.2",
+    "web.2.shop": "web.2",
+    "web-1.shop.svc.cluster.local": "web.1",
+    "tasks.web": "web.1 web.2",
+    "tasks.web.shop": "web.1 web.2",
+    "tasks.idle": "",
+    "shop-web-2": "web.2",
+    shop_web_1: "web.1",
+    shop_web: "web",
+    "web.3": "(none)",
+    "nothing.shop.svc.cluster.local": "(none)",
+    "web.svc.cluster.local": "(none)",
+    "shop-web": "(outside)",
+    "web.de": "(outside)",
+    "tasks.org": "(outside)",
+    "other.web": "(outside)",
+    constructor: "(outside)",
+    "": "(outside)",
+  });
+  t.match(resolve(cluster, "API", "web"), { ttlSeconds: 5 });
+  t.match(resolve(cluster, "API", "tasks.web"), { ttlSeconds: 1 });
+});
+
+t.test("an exact name wins over a slot, and a slot over a namespace", async (t) => {
+  const shared = { network: { attachments: [{ key: "x", name: "shop_default" }] } };
+  const cluster = new DiscoveryFixture()
+    .add("web", ["n1", "n2"])
+    .add("web-2")
+    .add("tasks.web")
+    .add("1/web", ["n1"], shared)
+    .add("7/web", ["n1"], shared);
+  assertResolves(t, cluster, "web", {
+    "web-2": "web-2",
+    "web.2": "web.2",
+    "web-2-1": "web-2.1",
+    "tasks.web": "tasks.web",
+    "web.1": "web.1",
+    "web.7": "7/web",
+    "web.1.svc": "1/web",
+  });
+});
+
+t.test("the slots of a global service resolve by node name", async (t) => {
+  const cluster = new DiscoveryFixture()
+    .add("agent", ["n1", "n3"], { mode: { kind: "global" } })
+    .add("far", ["n1"], on("x"));
+  assertResolves(t, cluster, "agent", { "agent.n3": "agent.n3", "agent.n2": "(outside)" });
+  assertResolves(t, cluster, "far", { "agent.n3": "(none shop/agent)" });
+});
+
+t.test("tasks.NAME lists only serving tasks on responsive nodes [F8]", async (t) => {
+  const cluster = new DiscoveryFixture().add("web", ["n1", "n1", "n1", "n1", "n2", "n3"]);
+  cluster
+    .setStatus("web1", { health: "starting" })
+    .setStatus("web2", { health: "unhealthy" })
+    .stop("web3")
+    .setMember("n2", "suspect");
+  assertResolves(t, cluster, "web", { "tasks.web": "web.4 web.6", "web.2": "web.2" });
+  assertResolves(t, cluster.stop("web4").setMember("n3", "left"), "web", { "tasks.web": "web.6" });
+  assertResolves(t, cluster.setMember("n3", "failed"), "web", { "tasks.web": "" });
+});
+
+t.test("a name does not resolve without a shared network, or across namespaces [L3]", async (t) => {
+  const cluster = new DiscoveryFixture()
+    .add("web", ["n1"], on("front"))
+    .add("db", ["n1"], on("back"))
+    .add("api", ["n1"], on("front", "back"))
+    .add("dev/db", ["n1"], on("back"))
+    .add("dev/wiki");
+  const hidden = "(none shop/db)";
+  assertResolves(t, cluster, "web", {
+    api: "api",
+    db: hidden,
+    "db.1": hidden,
+    "db.9": hidden,
+    "tasks.db": hidden,
+    "db.shop": hidden,
+    "db.com": "(outside)",
+  });
+  assertResolves(t, cluster, "api", {
+    db: "db",
+    wiki: "(outside)",
+    "db.dev.svc.cluster.local": "(none dev/db)",
+    "db.dev": "(outside)",
+  });
+  assertResolves(t, cluster, "dev/db", { db: "dev/db" });
+  assertResolves(t, cluster, undefined, { "db.dev": "dev/db", "db.shop": "db", db: "(outside)" });
+});
+
+t.test(
+  "names resolve across projects on a shared network, preferring the client's own",
+  async (t) => {
+    const edge = { network: { attachments: [{ key: "edge", name: "edge" }] } };
+    const cluster = new DiscoveryFixture()
+      .add("gate/proxy", ["n1"], edge)
+      .add("web", ["n1"], edge)
+      .add("blog/web", ["n1"], edge);
+    assertResolves(t, cluster, "gate/proxy", {
+      web: "blog/web web",
+      "web.blog": "blog/web",
+      "blog-web-1": "blog/web.1",
+    });
+    assertResolves(t, cluster, "web", { web: "web", proxy: "gate/proxy" });
+  },
+);
+
+t.test("aliases are scoped to their network, and links to their service", async (t) => {
+  const others = (["companion", "init"] as const).map((role) => ({
+    ...template(),
+    name: role,
+    role,
+  }));
+  const cluster = new DiscoveryFixture()
+    .add("db", ["n1"], {
+      network: {
+        attachments: [
+          { key: "default", aliases: ["PG", "web"] },
+          { key: "back", aliases: ["primary"] },
+        ],
+        aliases: ["my_db"],
+      },
+      template: template({
+        hostname: "store",
+        engine: { domainName: "example.org" },
+        pod: { main: "first", others },
+      }),
+    })
+    .add("web", ["n1"], { network: { links: { DataBase: "DB", lost: "gone" } } })
+    .add("backup", ["n1"], on("back"))
+    .setNetwork("web1", { hostname: "0123456789ab" });
+  assertResolves(t, cluster, "web", {
+    pg: "db",
+    "pg.1": "db.1",
+    web: "web",
+    my_db: "db",
+    store: "db",
+    "store.example.org": "db",
+    companion: "db",
+    first: "db",
+    init: "(outside)",
+    primary: "(outside)",
+    database: "db",
+    lost: "(none)",
+    constructor: "(outside)",
+    "0123456789ab": "web.1",
+  });
+  assertResolves(t, cluster, "backup", {
+    primary: "db",
+    my_db: "db",
+    database: "(outside)",
+    "0123456789ab": "(outside)",
+  });
+});
+
+t.test("x-external names resolve only within their namespace [F11]", async (t) => {
+  const network = { externals: { db: "DB.example.com.", old: "10.0.0.5", job: "10.0.0.6" } };
+  const cluster = new DiscoveryFixture().add("web", ["n1"], { network }).add("job").add("blog/web");
+  assertResolves(t, cluster, "web", {
+    db: "(alias db.example.com)",
+    "old.shop": "10.0.0.5",
+    job: "job",
+  });
+  assertResolves(t, cluster, "job", { old: "10.0.0.5" });
+  assertResolves(t, cluster, "blog/web", { old: "(outside)", "old.shop": "(outside)" });
+  assertResolves(t, cluster, undefined, { "old.shop": "10.0.0.5", old: "(outside)" });
+});
+
+t.test("reverse lookups succeed only for visible services", async (t) => {
+  const cluster = new DiscoveryFixture().add("Web").add("blog/web");
+  assertResolves(t, cluster, "Web", {
+    "0.1.18.198.in-addr.arpa": "(pointer web.shop.svc.cluster.local)",
+    "1.1.18.198.in-addr.arpa": "(pointer web.1.shop.svc.cluster.local)",
+    "2.1.18.198.in-addr.arpa": "(none)",
+    "9.9.19.198.in-addr.arpa": "(none)",
+    "1.2.0.192.in-addr.arpa": "(outside)",
+  });
+});
+
+t.test(
+  "external names go to the service's upstreams, and are blocked on an internal network",
+  async (t) => {
+    const inner = { key: "inner", name: "inner" };
+    const cluster = new DiscoveryFixture()
+      .add("web", ["n1"], {
+        template: template({ engine: { dnsServers: ["127.0.0.11", "10.0.0.53"] } }),
+        network: { attachments: [{ key: "default" }, { ...inner, isInternal: true }] },
+      })
+      .add("db", ["n1"], { network: { attachments: [{ ...inner, isInternal: true }] } })
+      .add("blog/guest", ["n1"], { network: { attachments: [{ ...inner, isExternal: true }] } })
+      .add("blog/free", ["n1"], {
+        network: { attachments: [{ key: "x", name: "shop_default", isExternal: true }] },
+      })
+      .add("alone", ["n1"], { template: template({ networkMode: "none" }) });
+    t.strictSame(resolve(cluster, "web", "example.com"), {
+      kind: "outside",
+      servers: ["10.0.0.53"],
+    });
+    t.strictSame(resolve(cluster, "blog/free", "example.com"), {
+      kind: "outside",
+      servers: undefined,
+    });
+    for (const from of ["db", "blog/guest"])
+      assertResolves(t, cluster, from, { "example.com": "(none)", web: "web" });
+    assertResolves(t, cluster, "web", { alone: "(none shop/alone)" });
+  },
+);
+
+t.test(
+  "a host network task can identify itself by search domain, but a container cannot",
+  async (t) => {
+    const cluster = new DiscoveryFixture().add("web").add("db").add("blog/db");
+    const [web, unknownTask] = [taskSearchDomain("web1"), taskSearchDomain("nobody")];
+    assertResolves(t, cluster, undefined, {
+      [`db.${web}`]: "db",
+      [`example.com.${web}`]: "(none)",
+      [`db.${unknownTask}`]: "(failure)",
+    });
+    assertResolves(t, cluster, "blog/db", { [`db.${web}`]: "blog/db" });
+  },
+);
+
+t.test(
+  "a removed service does not resolve, but its remaining tasks can resolve others",
+  async (t) => {
+    const cluster = new DiscoveryFixture()
+      .add("web", ["n1"], on("back"))
+      .add("db", ["n1"], on("back"));
+    cluster.apply({ kind: "remove_services", services: [serviceKey("shop", "web")] });
+    assertResolves(t, cluster, "web", { db: "db" });
+    assertResolves(t, cluster, "db", { web: "(outside)", "0.1.18.198.in-addr.arpa": "(none)" });
+  },
+);
+
+t.test("a name can be qualified with a shared network", async (t) => {
+  const cluster = new DiscoveryFixture()
+    .add("web", ["n1"], on("a", "b"))
+    .add("db", ["n1"], on("b", "c"));
+  assertResolves(t, cluster, "web", {
+    "db.shop_b": "db",
+    "db.shop_a": "(outside)",
+    "db.shop_c": "(outside)",
+  });
+});
+
+t.test(
+  "a service's short names resolve to the container address for its only replica",
+  async (t) => {
+    const cluster = new DiscoveryFixture()
+      .add("kafka", ["n1"], { network: { aliases: ["broker"] } })
+      .add("web", ["n1", "n2"]);
+    const seenBy = (id: string) => (name: string) => {
+      const directory = cluster.directory();
+      const found = resolveNameForTask(directory, defined(directory.tasks.get(taskId(id))), name);
+      return found.kind === "addresses" && cluster.nameOf(found.addresses.join());
+    };
+    t.strictSame(["Kafka", "broker", "kafka.shop", "kafka.1", "web"].map(seenBy("kafka1")), [
+      "172.17.0.2",
+      "172.17.0.2",
+      "kafka",
+      "kafka.1",
+      "web",
+    ]);
+    t.strictSame(["web", "kafka"].map(seenBy("web1")), ["web", "kafka"]);
+  },
+);
+
+t.test("Swarm template names and numbered container names resolve", async (t) => {
+  const more = {
+    template: template({ hostname: "Disk{{.Task.Slot}}" }),
+    network: { aliases: ["box"] },
+  };
+  const cluster = new DiscoveryFixture()
+    .add("web", ["n1", "n2"], more)
+    .add("blog/web", ["n1"], more)
+    .add("api");
+  assertResolves(t, cluster, "api", {
+    disk1: "web.1",
+    disk2: "web.2",
+    disk3: "(outside)",
+    "box-2": "web.2",
+    "tasks.shop_web": "web.1 web.2",
+    "shop_web.2.web2": "web.2",
+    "blog_web.1.blogweb1": "(outside)",
+  });
+});
+
+t.test("an alias in another namespace does not shadow a qualified or a slot name", async (t) => {
+  const attachments = [{ key: "edge", name: "edge" }];
+  const names = {
+    "db.shop": "db",
+    "db.shop.svc.cluster.local": "db",
+    shop_db: "db",
+    "shop-db-1": "db.1",
+    "db-1": "db.1",
+    "tasks.db": "db.1",
+  };
+  const cluster = new DiscoveryFixture()
+    .add("web", ["n1"], { network: { attachments } })
+    .add("db", ["n1"], { network: { attachments } })
+    .add("blog/other", ["n1"], { network: { attachments, aliases: Object.keys(names) } });
+  assertResolves(t, cluster, "web", names);
+});
