@@ -1,6 +1,6 @@
 import type { CompiledService } from "./compile/compile-service.ts";
 import { reportEngineSocket } from "./compile/container/engine-socket.ts";
-import { reportHostPrivileges } from "./compile/container/machine-powers.ts";
+import { reportHostPrivileges } from "./compile/container/host-privileges.ts";
 import type { PodGroup, RelatedService } from "./compile/pods/pod-groups.ts";
 import { resolveVolumesFrom } from "./compile/storage/volumes-from.ts";
 import type { Section } from "./load/section.ts";

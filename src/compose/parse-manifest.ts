@@ -2,10 +2,10 @@
 
 import { contextNamePattern, contextNameRule } from "../model/spec/service-name.ts";
 import type { Manifest, ParsedManifest, Position } from "../model/spec/service-spec.ts";
+import { assembleServices, findAwaitedServices } from "./compile/assemble-services.ts";
 import { checkUnique } from "./compile/check-unique.ts";
 import { compileRelations } from "./compile/compile-relations.ts";
 import { type CompiledService, compileService } from "./compile/compile-service.ts";
-import { assembleServices, findAwaitedServices } from "./compile/compose-services.ts";
 import { compileBuilds } from "./compile/container/compile-build.ts";
 import { checkNetworkKeys } from "./compile/network/check-network-keys.ts";
 import { compileMemberships, compileNetworks } from "./compile/network/compile-networks.ts";
@@ -17,7 +17,7 @@ import { compileMembers } from "./compile-members.ts";
 import { Diagnostics } from "./load/diagnostics.ts";
 import { interpolate } from "./load/interpolate.ts";
 import { loadManifest } from "./load/load-manifest.ts";
-import type { ListFiles, ReadFile } from "./load/named-file.ts";
+import type { ListFiles, ReadFile } from "./load/referenced-file.ts";
 import { openSection, type Section } from "./load/section.ts";
 import type { ManifestFile } from "./load/tree-builder.ts";
 import { maxFileLength } from "./load/yaml-tree.ts";

@@ -3,7 +3,7 @@
 import { closeSync, constants, openSync, readSync, type Stats, statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { formatProblem } from "../../compose/load/diagnostics.ts";
-import type { UnreadableFile } from "../../compose/load/named-file.ts";
+import type { UnreadableFile } from "../../compose/load/referenced-file.ts";
 import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import { maxFileLength } from "../../compose/load/yaml-tree.ts";
 import { messageOf } from "../../lib/index.ts";

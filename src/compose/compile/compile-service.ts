@@ -9,6 +9,7 @@ import type { Diagnostics } from "../load/diagnostics.ts";
 import type { Section } from "../load/section.ts";
 import { excerpt } from "../schema/tree.ts";
 import { checkTemplates } from "./check-templates.ts";
+import { compileArgv } from "./container/compile-argv.ts";
 import { compileEngine } from "./container/compile-engine.ts";
 import {
   compileEnvironment,
@@ -19,7 +20,6 @@ import {
 import { compileHealthCheck } from "./container/compile-health.ts";
 import { compileHooks } from "./container/compile-hooks.ts";
 import { compilePullPolicy } from "./container/compile-pull-policy.ts";
-import { compileArgv } from "./container/compile-words.ts";
 import { compileAutoscale } from "./deploy/autoscale.ts";
 import {
   compileMode,
@@ -29,16 +29,16 @@ import {
   readReplicas,
 } from "./deploy/compile-deploy.ts";
 import { compileJobRestart, compileSchedule } from "./deploy/compile-job.ts";
-import { compileNodeNames, compilePlatform } from "./deploy/compile-nodes.ts";
+import { compileNodeNames, compilePlatform } from "./deploy/compile-node-constraints.ts";
+import { compileReplacement } from "./deploy/compile-replacement.ts";
 import { compileResources } from "./deploy/compile-resources.ts";
-import { compileReplacement } from "./deploy/compile-rolling.ts";
 import { compileAccess } from "./ingress/compile-access.ts";
 import type { PositionedRule } from "./ingress/compile-ingress.ts";
 import { withSecretNames } from "./ingress/ingress-https.ts";
 import type { PositionedPort } from "./network/compile-ports.ts";
+import { compileFileReferences } from "./storage/compile-file-references.ts";
 import type { DeclaredFiles } from "./storage/compile-files.ts";
 import { compileMounts } from "./storage/compile-mounts.ts";
-import { compileFileReferences } from "./storage/compile-value-uses.ts";
 import { compileStorage, type Volumes } from "./storage/compile-volumes.ts";
 
 const serviceName = new RegExp(servicePattern);

@@ -1,7 +1,7 @@
 // Checks manifest keys against the key schema, and suggests corrections.
 
 import { didYouMean, editDistance } from "../../lib/did-you-mean.ts";
-import type { KeySchema, SectionName, ValueType } from "../schema/key-rule.ts";
+import type { KeySchema, SectionName, ValueType } from "../schema/key-schema.ts";
 import { keyTable } from "../schema/key-table.ts";
 import { excerpt, type MapEntry, type Tree } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";

@@ -1,5 +1,5 @@
 import type { Json } from "../../model/spec/service-spec.ts";
-import type { SectionName } from "../schema/key-rule.ts";
+import type { SectionName } from "../schema/key-schema.ts";
 import { type MapTree, treeToJson } from "../schema/tree.ts";
 import { findKeySchema, keepsExtensions } from "./check-key.ts";
 

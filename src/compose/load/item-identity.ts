@@ -1,4 +1,4 @@
-import type { ValueType } from "../schema/key-rule.ts";
+import type { ValueType } from "../schema/key-schema.ts";
 import type { Tree } from "../schema/tree.ts";
 
 /**

@@ -7,8 +7,8 @@ import { readDotEnv } from "./env-file.ts";
 import { ExtendsResolver } from "./extends.ts";
 import { toComparable } from "./item-identity.ts";
 import { MergeBudget, mergeTrees, withoutResets } from "./merge-trees.ts";
-import { type FileContext, readReferencedFile } from "./named-file.ts";
 import { rebasePaths } from "./paths.ts";
+import { type FileContext, readReferencedFile } from "./referenced-file.ts";
 import { Section } from "./section.ts";
 import {
   type ManifestFile,

@@ -1,6 +1,6 @@
 // Merges the YAML trees of Compose files.
 
-import type { SectionName, ValueType } from "../schema/key-rule.ts";
+import type { SectionName, ValueType } from "../schema/key-schema.ts";
 import { keyTable } from "../schema/key-table.ts";
 import {
   hostsAsList,

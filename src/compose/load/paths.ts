@@ -1,5 +1,5 @@
 import { joinPath, normalizeLocalPath } from "../../model/spec/storage/posix-paths.ts";
-import type { SectionName, ValueType } from "../schema/key-rule.ts";
+import type { SectionName, ValueType } from "../schema/key-schema.ts";
 import { keyTable } from "../schema/key-table.ts";
 import type { MapEntry, Tree } from "../schema/tree.ts";
 import { rebaseBuild } from "./build-tree.ts";

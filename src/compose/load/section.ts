@@ -16,7 +16,7 @@ import {
   type KeySchema,
   type SectionName,
   type ValueType,
-} from "../schema/key-rule.ts";
+} from "../schema/key-schema.ts";
 import { extensionName } from "../schema/key-table.ts";
 import {
   describeKind,

@@ -2,8 +2,8 @@ import { type Document, type LineCounter, visit, type YAMLError } from "yaml";
 import type { ManifestProblem } from "../../model/spec/service-spec.ts";
 import { keyTable } from "../schema/key-table.ts";
 import { redactLineValue } from "../schema/tree.ts";
-import { findUnicodeSpace } from "./odd-space.ts";
 import { type ManifestFile, positionAt } from "./tree-builder.ts";
+import { findUnicodeSpace } from "./unicode-space.ts";
 
 type SyntaxProblem = { readonly offset: number; readonly message: string; readonly hint?: string };
 

@@ -25,7 +25,7 @@ import {
 } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { describeMissingVariable, interpolate } from "./interpolate.ts";
-import { findUnicodeSpace } from "./odd-space.ts";
+import { findUnicodeSpace } from "./unicode-space.ts";
 
 export const maxDepth = 50;
 /** Maximum number of values in a manifest, with aliases expanded. */

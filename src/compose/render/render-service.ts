@@ -24,8 +24,8 @@ import type {
 import { renderAutoscale } from "../compile/deploy/autoscale.ts";
 import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 import { withExtensions } from "../load/extensions.ts";
+import { renderDeviceRequests } from "./render-device-requests.ts";
 import { renderEngine } from "./render-engine.ts";
-import { renderDeviceRequests } from "./render-equipment.ts";
 import { renderFileReferences } from "./render-files.ts";
 import { renderHooks } from "./render-hooks.ts";
 import { renderJob, renderMode, renderRetries } from "./render-job.ts";

@@ -1,7 +1,7 @@
 // Key schema of `x-autoscale`.
 
 import { maxAutoscaleReplicas } from "../../model/spec/limits.ts";
-import { duration, integer, type SectionSchema, supported, text } from "./key-rule.ts";
+import { duration, integer, type SectionSchema, supported, text } from "./key-schema.ts";
 
 const time = duration(1);
 

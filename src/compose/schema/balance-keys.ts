@@ -1,7 +1,7 @@
 // Key schema of `x-balance`, the load balancing options.
 
 import { balanceStrategies } from "../../model/spec/limits.ts";
-import { boolean, choice, duration, integer, type SectionSchema, supported } from "./key-rule.ts";
+import { boolean, choice, duration, integer, type SectionSchema, supported } from "./key-schema.ts";
 
 export const xBalanceKeys: SectionSchema = {
   strategy: supported(

@@ -11,7 +11,7 @@ import {
   supported,
   text,
   texts,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 /** The service keys that determine where its image comes from. */
 export const imageSourceKeys: SectionSchema = {

@@ -9,7 +9,7 @@ import {
   supported,
   text,
   texts,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 /** Key schema of the service keys that are passed through to the container engine. */
 

@@ -1,6 +1,6 @@
 // Key schema of `deploy`, `x-schedule`, `x-job` and `x-placement`.
 
-import { reservedDeviceKeys } from "./equipment-keys.ts";
+import { reservedDeviceKeys } from "./device-request-keys.ts";
 import {
   boolean,
   bytes,
@@ -14,7 +14,7 @@ import {
   supported,
   text,
   texts,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 export const maxReplicas = 10_000;
 /** Container engines reject a lower memory limit. */

@@ -1,6 +1,6 @@
 // Key schema of `x-failover`.
 
-import { boolean, choice, duration, type SectionSchema, supported } from "./key-rule.ts";
+import { boolean, choice, duration, type SectionSchema, supported } from "./key-schema.ts";
 
 export const reconnectPolicies = ["keep-newest", "keep-original"] as const;
 

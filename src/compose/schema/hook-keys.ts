@@ -8,7 +8,7 @@ import {
   supported,
   text,
   type ValueType,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 const hooks: ValueType = { kind: "items", section: "hook", shape: "{command: …}" };
 

@@ -11,7 +11,7 @@ import {
   supported,
   text,
   texts,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 export const h2cProtocols = ["h2c", "grpc"] as const;
 

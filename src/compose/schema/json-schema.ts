@@ -2,7 +2,7 @@ import { durationPattern } from "../../lib/units.ts";
 import { decimalPattern } from "../../model/spec/scalars.ts";
 import { servicePattern } from "../../model/spec/service-name.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
-import type { KeySchema, SectionName, ValueType } from "./key-rule.ts";
+import type { KeySchema, SectionName, ValueType } from "./key-schema.ts";
 import { keyTable } from "./key-table.ts";
 import { unsetValues } from "./unset-values.ts";
 

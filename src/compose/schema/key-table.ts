@@ -3,6 +3,7 @@
 import { xAutoscaleKeys } from "./autoscale-keys.ts";
 import { xBalanceKeys } from "./balance-keys.ts";
 import { buildKeys, buildSecretKeys } from "./build-keys.ts";
+import { configKeys, fileReferenceKeys, secretKeys } from "./config-secret-keys.ts";
 import {
   blkioKeys,
   blkioRateKeys,
@@ -24,10 +25,13 @@ import {
   xPlacementKeys,
   xScheduleKeys,
 } from "./deploy-keys.ts";
-import { deviceRequestKeys, discreteResourceKeys, genericResourceKeys } from "./equipment-keys.ts";
+import {
+  deviceRequestKeys,
+  discreteResourceKeys,
+  genericResourceKeys,
+} from "./device-request-keys.ts";
 import { xFailoverKeys } from "./failover-keys.ts";
 import { hookKeys } from "./hook-keys.ts";
-import { modelsNote } from "./idle-keys.ts";
 import { hstsKeys, ingressKeys, rateLimitKeys, redirectKeys } from "./ingress-keys.ts";
 import {
   choice,
@@ -39,7 +43,7 @@ import {
   type SectionSchema,
   supported,
   text,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 import { attachmentKeys, networkKeys, xNetworkKeys } from "./network-keys.ts";
 import { rollbackKeys, xUpdateKeys } from "./rollout-keys.ts";
 import {
@@ -55,7 +59,7 @@ import {
   portKeys,
   serviceKeys,
 } from "./service-keys.ts";
-import { configKeys, fileReferenceKeys, secretKeys } from "./value-keys.ts";
+import { modelsNote } from "./unsupported-keys.ts";
 import { mountImageKeys, volumeKeys, xExportKeys } from "./volume-keys.ts";
 
 const topKeys: SectionSchema = {

@@ -10,7 +10,7 @@ import {
   supported,
   text,
   texts,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 /** The network keys of a service. */
 export const serviceNetworkKeys: SectionSchema = {

@@ -8,7 +8,7 @@ import {
   type SectionSchema,
   supported,
   text,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 /** A failed rollback cannot itself be rolled back. */
 export const rollbackFailureActions = ["pause", "continue"] as const;

@@ -2,11 +2,11 @@
 
 import { maxPriority } from "../../model/spec/limits.ts";
 import { imageSourceKeys } from "./build-keys.ts";
+import { serviceFileKeys } from "./config-secret-keys.ts";
 import { containerKeys } from "./container-keys.ts";
 import { maxReplicas, minMemoryLimitBytes } from "./deploy-keys.ts";
-import { serviceGpuKeys } from "./equipment-keys.ts";
+import { serviceGpuKeys } from "./device-request-keys.ts";
 import { serviceHookKeys } from "./hook-keys.ts";
-import { unsupportedServiceKeys } from "./idle-keys.ts";
 import {
   boolean,
   bytes,
@@ -25,9 +25,9 @@ import {
   supported,
   text,
   texts,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 import { serviceNetworkKeys } from "./network-keys.ts";
-import { serviceFileKeys } from "./value-keys.ts";
+import { unsupportedServiceKeys } from "./unsupported-keys.ts";
 
 export const protocols = ["tcp", "udp"] as const;
 export const portModes = ["ingress", "host"] as const;

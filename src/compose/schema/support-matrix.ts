@@ -1,6 +1,6 @@
 // Generates the manifest reference page from the key table.
 
-import { describeType, type KeySchema, type SectionName } from "./key-rule.ts";
+import { describeType, type KeySchema, type SectionName } from "./key-schema.ts";
 import { keyTable } from "./key-table.ts";
 
 /** Section headings, in display order. */

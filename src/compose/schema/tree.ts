@@ -1,5 +1,5 @@
 import type { Json, Position } from "../../model/spec/service-spec.ts";
-import type { SectionName } from "./key-rule.ts";
+import type { SectionName } from "./key-schema.ts";
 
 /**
  * A parsed YAML value with its source position. Aliases and merge keys are resolved, and variables

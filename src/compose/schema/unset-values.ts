@@ -1,4 +1,4 @@
-import type { SectionName } from "./key-rule.ts";
+import type { SectionName } from "./key-schema.ts";
 import type { Tree } from "./tree.ts";
 
 /**

@@ -1,6 +1,6 @@
 // Key schema of the top-level `volumes` and their scheduled exports.
 
-import { boolean, integer, pairs, type SectionSchema, supported, text } from "./key-rule.ts";
+import { boolean, integer, pairs, type SectionSchema, supported, text } from "./key-schema.ts";
 
 export const defaultKeptExports = 7;
 

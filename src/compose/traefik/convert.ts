@@ -9,8 +9,8 @@ import {
   type IngressEntry,
   toIngressEntries,
 } from "./convert-entries.ts";
-import { selectRouters } from "./judge-routers.ts";
 import type { ProjectFiles } from "./mounted-files.ts";
+import { selectRouters } from "./select-routers.ts";
 import { readTraefikLabels, type TraefikRouter } from "./traefik-routers.ts";
 
 export type Conversion = {

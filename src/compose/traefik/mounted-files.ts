@@ -2,7 +2,7 @@
 
 import type { Manifest, TaskTemplate } from "../../model/spec/service-spec.ts";
 import { joinPath } from "../../model/spec/storage/posix-paths.ts";
-import type { ListFiles, ReadFile } from "../load/named-file.ts";
+import type { ListFiles, ReadFile } from "../load/referenced-file.ts";
 
 /** Access to the files of a project, from where the command runs. */
 export type ProjectFiles = Partial<Pick<Manifest, "configs" | "secrets">> & {

@@ -6,8 +6,8 @@ import type { PodGroup } from "../compile/pods/pod-groups.ts";
 import type { Section } from "../load/section.ts";
 import { jsonToTree } from "../schema/tree.ts";
 import { toIngressEntries } from "./convert-entries.ts";
-import { selectRouters } from "./judge-routers.ts";
 import type { ProjectFiles } from "./mounted-files.ts";
+import { selectRouters } from "./select-routers.ts";
 import { readTraefikLabels } from "./traefik-routers.ts";
 
 /** Traefik falls back on the image's `EXPOSE`, which is unknown until a node has the image. */

@@ -8,7 +8,7 @@ import {
 } from "../../model/spec/network/ingress-patterns.ts";
 import { readBoolean } from "../../model/spec/scalars.ts";
 import type { Json } from "../../model/spec/service-spec.ts";
-import { splitUsers } from "../compile/ingress/compile-route-rules.ts";
+import { splitUsers } from "../compile/ingress/compile-middleware.ts";
 import { labelsUnder, listAt, localName, namesIn, type TraefikLabels } from "./traefik-labels.ts";
 
 /** The options of an `x-ingress` entry. */

@@ -2,7 +2,7 @@ import t from "tap";
 import { parse } from "yaml";
 import { formatProblem } from "../../../src/compose/load/diagnostics.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
-import type { SectionName } from "../../../src/compose/schema/key-rule.ts";
+import type { SectionName } from "../../../src/compose/schema/key-schema.ts";
 import { keyTable } from "../../../src/compose/schema/key-table.ts";
 import type { ParsedManifest } from "../../../src/model/spec/index.ts";
 

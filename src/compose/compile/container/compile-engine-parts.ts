@@ -7,7 +7,7 @@ import type { EngineOptions } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
-import { readCdiName } from "../deploy/compile-equipment.ts";
+import { readCdiName } from "../deploy/compile-device-requests.ts";
 
 /** `HOST:ADDRESS` or `HOST=ADDRESS`; a host may have several addresses. */
 export function compileExtraHosts(

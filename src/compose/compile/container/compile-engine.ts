@@ -1,6 +1,6 @@
 import type { EngineOptions } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import type { FileContext } from "../../load/named-file.ts";
+import type { FileContext } from "../../load/referenced-file.ts";
 import type { Section } from "../../load/section.ts";
 import { cgroupModes, ipcModes } from "../../schema/container-keys.ts";
 import { excerpt } from "../../schema/tree.ts";

@@ -2,7 +2,7 @@
 
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import { readEnvFile } from "../../load/env-file.ts";
-import { type FileContext, readReferencedFile } from "../../load/named-file.ts";
+import { type FileContext, readReferencedFile } from "../../load/referenced-file.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt, redactLineValue } from "../../schema/tree.ts";
 

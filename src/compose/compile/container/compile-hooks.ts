@@ -1,7 +1,7 @@
 import type { HookSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { Section } from "../../load/section.ts";
+import { compileArgv } from "./compile-argv.ts";
 import { compileVariables, type EnvironmentContext } from "./compile-environment.ts";
-import { compileArgv } from "./compile-words.ts";
 
 /** Compiles the `post_start` and `pre_stop` lifecycle hooks. */
 export function compileHooks(

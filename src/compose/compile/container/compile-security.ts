@@ -1,4 +1,4 @@
-import { type FileContext, readReferencedFile } from "../../load/named-file.ts";
+import { type FileContext, readReferencedFile } from "../../load/referenced-file.ts";
 import type { PositionedText, Section } from "../../load/section.ts";
 
 /** Compiles `security_opt`, sorted so that its order does not change the spec. */

@@ -15,7 +15,7 @@ import {
 } from "../../schema/deploy-keys.ts";
 import { excerpt } from "../../schema/tree.ts";
 import { compileJobMode } from "./compile-job.ts";
-import { normalisePlatformValue } from "./compile-nodes.ts";
+import { normalisePlatformValue } from "./compile-node-constraints.ts";
 
 type Restart = TaskTemplate["restart"];
 type Placement = ServiceSpec["placement"];

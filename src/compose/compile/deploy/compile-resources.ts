@@ -1,7 +1,7 @@
 import type { ResourceAmounts, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
-import { compileDeviceRequests } from "./compile-equipment.ts";
+import { compileDeviceRequests } from "./compile-device-requests.ts";
 
 type Resources = Pick<
   TaskTemplate,

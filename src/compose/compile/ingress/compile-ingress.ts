@@ -5,7 +5,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import { type PositionedText, Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 import { splitPort } from "../network/compile-ports.ts";
-import { encodeNonAscii } from "./compile-route-rules.ts";
+import { encodeNonAscii } from "./compile-middleware.ts";
 import { readHttps } from "./ingress-https.ts";
 import { readRouteOptions } from "./ingress-options.ts";
 import { checkRoutePitfalls } from "./route-pitfalls.ts";

@@ -1,7 +1,7 @@
 import type { IngressRule, Position } from "../../../model/spec/service-spec.ts";
 import type { Section } from "../../load/section.ts";
+import { resolveDeclaredName } from "../storage/compile-file-references.ts";
 import type { DeclaredFiles } from "../storage/compile-files.ts";
-import { resolveDeclaredName } from "../storage/compile-value-uses.ts";
 
 type Https = IngressRule["https"];
 

@@ -13,7 +13,7 @@ import {
   readRedirect,
   readRewrite,
   readUsers,
-} from "./compile-route-rules.ts";
+} from "./compile-middleware.ts";
 
 const readFlag = (entry: Section, key: string) => entry.boolean(key) || undefined;
 const readDuration = (entry: Section, key: string) => entry.durationMs(key);

@@ -6,8 +6,8 @@ import { findKeySchema, isDefaultValue } from "../../load/check-key.ts";
 import type { Section } from "../../load/section.ts";
 import { excerpt, type Tree } from "../../schema/tree.ts";
 import type { CompiledService } from "../compile-service.ts";
-import { withStaticAddresses } from "./chosen-addresses.ts";
 import type { NetworkMembership, Networks } from "./compile-networks.ts";
+import { withStaticAddresses } from "./static-addresses.ts";
 
 type Memberships = ReadonlyMap<string, NetworkMembership>;
 

@@ -9,7 +9,7 @@ import { type PositionedText, Section } from "../../load/section.ts";
 import { h2cProtocols } from "../../schema/ingress-keys.ts";
 import { appProtocols, portModes, protocols, proxyProtocols } from "../../schema/service-keys.ts";
 import { excerpt } from "../../schema/tree.ts";
-import { reportMaskedClients } from "./hidden-clients.ts";
+import { reportMaskedClients } from "./masked-client-addresses.ts";
 
 /** Limits individual ports, each of which appears in the template, task reports and routes. */
 const maxPorts = 1_000;

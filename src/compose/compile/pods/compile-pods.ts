@@ -5,7 +5,7 @@ import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Dependency } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
 import { compileAutoscale } from "../deploy/autoscale.ts";
-import { compileReplacement } from "../deploy/compile-rolling.ts";
+import { compileReplacement } from "../deploy/compile-replacement.ts";
 import { sortByDependencies } from "../start-order.ts";
 import { mergeStorage } from "../storage/compile-volumes.ts";
 import type { PodGroup, RelatedService } from "./pod-groups.ts";

@@ -2,7 +2,7 @@ import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { MountSpec, VolumeSource } from "../../../model/spec/service-spec.ts";
 import type { Dependency, MountSource } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
-import { compileReplacement } from "../deploy/compile-rolling.ts";
+import { compileReplacement } from "../deploy/compile-replacement.ts";
 import type { PodGroup, RelatedService } from "../pods/pod-groups.ts";
 import { sortByDependencies } from "../start-order.ts";
 import { mergeStorage } from "./compile-volumes.ts";

@@ -10,7 +10,7 @@ import {
   type SectionSchema,
   supported,
   text,
-} from "./key-rule.ts";
+} from "./key-schema.ts";
 
 const references = { kind: "items", section: "value_use", shape: "KEY", identity: "file" } as const;
 

@@ -1,6 +1,12 @@
 // Key schema of the Compose service keys that Skein does not implement.
 
-import { type KeySchema, neverIgnored, noEffect, notYet, type SectionSchema } from "./key-rule.ts";
+import {
+  type KeySchema,
+  neverIgnored,
+  noEffect,
+  notYet,
+  type SectionSchema,
+} from "./key-schema.ts";
 
 export const modelsNote =
   "AI models. They need Docker's Model Runner, which is not a container that Skein can schedule: run a model server as a service.";

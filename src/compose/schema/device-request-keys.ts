@@ -1,6 +1,14 @@
 // Key schema of GPU, device and generic resource requests.
 
-import { integer, pairs, type SectionSchema, section, supported, text, texts } from "./key-rule.ts";
+import {
+  integer,
+  pairs,
+  type SectionSchema,
+  section,
+  supported,
+  text,
+  texts,
+} from "./key-schema.ts";
 
 export const serviceGpuKeys: SectionSchema = {
   gpus: supported(
