@@ -1,6 +1,6 @@
 // Builds the snapshot of desired, observed and Raft state from which API views are computed.
 
-import type { ClusterFacts } from "../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../api/views/service-views.ts";
 import { readCredentialValidity } from "../transport/io/pki/credentials.ts";
 import type { NodeContext } from "./context.ts";
 import type { Scheduling } from "./start-scheduler.ts";

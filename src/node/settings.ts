@@ -4,7 +4,7 @@ import { isIP } from "node:net";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { z } from "zod";
-import { formatValidationError, quotesInput } from "../api/contract/validation-text.ts";
+import { formatValidationError, quotesInput } from "../api/contract/validation-errors.ts";
 import { CodedError, logLevels } from "../lib/index.ts";
 import { invalidDuration, parseDuration } from "../lib/units.ts";
 import { addressRangeSyntax, isAddressRange } from "../model/spec/index.ts";

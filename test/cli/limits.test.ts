@@ -3,7 +3,10 @@ import { join } from "node:path";
 import t from "tap";
 import { z } from "zod";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
-import { formatValidationError, parseOptionsFor } from "../../src/api/contract/validation-text.ts";
+import {
+  formatValidationError,
+  parseOptionsFor,
+} from "../../src/api/contract/validation-errors.ts";
 import { readBackup } from "../../src/cli/backup/backup-file.ts";
 import { readToken } from "../../src/cli/session/connection.ts";
 import { readTextFile } from "../../src/cli/session/text-file.ts";

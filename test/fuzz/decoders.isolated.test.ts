@@ -5,7 +5,7 @@ import {
   decodeExecFrame,
   type ExecFrame,
   encodeExecFrame,
-} from "../../src/api/contract/console/index.ts";
+} from "../../src/api/contract/exec/index.ts";
 import {
   decodeGossipMessage,
   decodeIndirect,

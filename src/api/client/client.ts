@@ -2,7 +2,7 @@
 
 import type { BlobRef, Bytes } from "../../lib/blob-ref.ts";
 import type { Abortable } from "../../lib/index.ts";
-import type { ExecStream } from "../contract/console/link.ts";
+import type { ExecStream } from "../contract/exec/link.ts";
 import { blobsPath, maxRequestBytes } from "../contract/http.ts";
 import { ApiError, isProblem, parseProblem, problemStatus } from "../contract/problem.ts";
 import type { Endpoint } from "../contract/route-contract.ts";

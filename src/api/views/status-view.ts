@@ -26,7 +26,7 @@ import {
   isServingNow,
   serviceViews,
   taskView,
-} from "./views-of-state.ts";
+} from "./service-views.ts";
 
 /** With an `audience`, messages are built from redacted failures and warnings. */
 export function statusView(facts: ClusterFacts, audience?: Audience): StatusView {

@@ -3,7 +3,7 @@ import {
   ExecLink,
   type ExecSessionRequest,
   splitExecChunks,
-} from "../../api/contract/console/index.ts";
+} from "../../api/contract/exec/index.ts";
 import { ApiError } from "../../api/contract/index.ts";
 import type { Abortable } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";

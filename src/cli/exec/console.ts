@@ -11,7 +11,7 @@ import {
   type ExecSessionRequest,
   type ExecTerminalSize,
   splitExecChunks,
-} from "../../api/contract/console/index.ts";
+} from "../../api/contract/exec/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
 import { systemClock } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";

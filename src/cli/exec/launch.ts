@@ -1,7 +1,7 @@
 // Starts the one-off task of `skein run` or `skein once`, and attaches to it.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ExecEndFrame } from "../../api/contract/console/index.ts";
+import type { ExecEndFrame } from "../../api/contract/exec/index.ts";
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { escapeControls } from "../../lib/escape-controls.ts";
 import { codeOf, messageOf, taskId } from "../../lib/index.ts";

@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { checkTargetCluster, describeCluster } from "../../api/client/right-cluster.ts";
+import { checkTargetCluster, describeCluster } from "../../api/client/check-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import type { Manifest } from "../../model/spec/index.ts";

@@ -1,4 +1,4 @@
-import { describeCluster } from "../../api/client/right-cluster.ts";
+import { describeCluster } from "../../api/client/check-cluster.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import { pluralize } from "../../lib/index.ts";
 import { confirm, type YesFlag } from "./confirm.ts";

@@ -1,5 +1,5 @@
 import type { ApiClient } from "../../api/client/client.ts";
-import { describeMissingLeader } from "../../api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../api/client/format-quorum.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "./cli-error.ts";
 import { serviceNamesOf } from "./companions.ts";

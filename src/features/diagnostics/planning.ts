@@ -5,8 +5,8 @@ import {
   type WhyView,
 } from "../../api/contract/index.ts";
 import { rejectionError } from "../../api/contract/problem.ts";
+import { type ClusterFacts, taskViews } from "../../api/views/service-views.ts";
 import { describeHaltedRollout } from "../../api/views/status-view.ts";
-import { type ClusterFacts, taskViews } from "../../api/views/views-of-state.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";

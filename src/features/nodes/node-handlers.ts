@@ -7,9 +7,9 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
-import { nodeDetail, nodeViews } from "../../api/views/node-views-of-state.ts";
+import { nodeDetail, nodeViews } from "../../api/views/node-views.ts";
 import { redactMessage, redactPendingList } from "../../api/views/redact.ts";
-import { type ClusterFacts, pendingFields } from "../../api/views/views-of-state.ts";
+import { type ClusterFacts, pendingFields } from "../../api/views/service-views.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import {
   type ClusterNode,

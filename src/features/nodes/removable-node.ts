@@ -1,5 +1,5 @@
 import { ApiError } from "../../api/contract/problem.ts";
-import type { ClusterFacts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { pluralize } from "../../lib/index.ts";
 import {
   type ClusterNode,

@@ -1,4 +1,4 @@
-import { versionPrecondition } from "../../api/contract/common/expecting.ts";
+import { versionPrecondition } from "../../api/contract/common/expected-versions.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
 import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";

@@ -1,6 +1,6 @@
 // API handlers that list namespaces, set quotas, and remove namespaces and services.
 
-import { versionPrecondition } from "../../api/contract/common/expecting.ts";
+import { versionPrecondition } from "../../api/contract/common/expected-versions.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import type { KeptVolume, NamespaceView } from "../../api/contract/workloads/namespaces.ts";
 import {
@@ -10,10 +10,10 @@ import {
   type SubmitOrQueue,
 } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
+import { checkAdmission } from "../../api/server/rbac/admission.ts";
 import { anyRequest, namespaceDeployer, unfiltered } from "../../api/server/rbac/checks.ts";
-import { checkAdmission } from "../../api/server/rbac/deployable.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
-import type { ClusterFacts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { mountsOf } from "../../model/spec/index.ts";
 import {

@@ -1,7 +1,7 @@
 // Validates the published ports of submitted services and assigns the dynamic ones.
 
 import { ApiError } from "../../api/contract/problem.ts";
-import type { ClusterFacts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/service-views.ts";
 import {
   coversPort,
   formatPortSpec,

@@ -3,8 +3,8 @@
 import { ApiError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
+import { checkOwnership } from "../../api/server/rbac/admission.ts";
 import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
-import { checkOwnership } from "../../api/server/rbac/deployable.ts";
 import { filterServiceKeys } from "../../api/server/rbac/filters.ts";
 import { parsePort } from "../../model/state/admission/overlap.ts";
 import { ownersOf, usersOf } from "../../model/state/admission/owners.ts";

@@ -2,8 +2,8 @@
 
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
+import { checkSpec } from "../../api/server/rbac/admission.ts";
 import { checkValueAccess, namespaceDeployer } from "../../api/server/rbac/checks.ts";
-import { checkSpec } from "../../api/server/rbac/deployable.ts";
 import { filterByService } from "../../api/server/rbac/filters.ts";
 import { ForbiddenError, type Scope } from "../../api/server/rbac/scope.ts";
 import { diffReplicas, diffService, findOrphanedServices } from "../../api/views/changes.ts";

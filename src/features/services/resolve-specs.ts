@@ -1,4 +1,4 @@
-import { withSecretsRestored } from "../../api/views/hidden-values.ts";
+import { withSecretsRestored } from "../../api/views/hide-secrets.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { pinValueVersions } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";

@@ -1,16 +1,16 @@
 // API handlers that scale, start, stop, roll back and promote services, and control their rollouts.
 
-import { versionPrecondition } from "../../api/contract/common/expecting.ts";
+import { versionPrecondition } from "../../api/contract/common/expected-versions.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { commit, commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
+import { checkPromotion, checkRollback } from "../../api/server/rbac/admission.ts";
 import {
   checkPathNamespace,
   checkValueAccess,
   namespaceDeployer,
   unfiltered,
 } from "../../api/server/rbac/checks.ts";
-import { checkPromotion, checkRollback } from "../../api/server/rbac/deployable.ts";
 import { diffReplicas, diffRollback, diffService } from "../../api/views/changes.ts";
 import { historyView } from "../../api/views/history-view.ts";
 import { buildPromotedSpec } from "../../api/views/promotion.ts";

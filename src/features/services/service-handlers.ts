@@ -2,13 +2,13 @@
 
 import type { ServiceView } from "../../api/contract/workloads/services.ts";
 import type { Handlers } from "../../api/server/handler.ts";
+import { checkSpec } from "../../api/server/rbac/admission.ts";
 import { checkQueryNamespace, namespaceViewer, unfiltered } from "../../api/server/rbac/checks.ts";
-import { checkSpec } from "../../api/server/rbac/deployable.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
+import { maskSpecValues } from "../../api/server/rbac/mask-spec.ts";
 import type { Scope } from "../../api/server/rbac/scope.ts";
-import { maskSpecValues } from "../../api/server/rbac/without-values.ts";
 import { redactEach, redactService } from "../../api/views/redact.ts";
-import { serviceView, serviceViews } from "../../api/views/views-of-state.ts";
+import { serviceView, serviceViews } from "../../api/views/service-views.ts";
 import { serviceKey } from "../../lib/index.ts";
 import { toLegacySpec } from "../../model/spec/legacy-spec.ts";
 import { sameValue } from "../../model/state/index.ts";

@@ -4,7 +4,7 @@ import type { Change } from "../../api/contract/common/changes.ts";
 import { ApiError } from "../../api/contract/problem.ts";
 import { acceptedIndex } from "../../api/server/commit.ts";
 import { withRevision } from "../../api/views/changes.ts";
-import type { ClusterFacts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import {
   apply,

@@ -1,6 +1,6 @@
 // Collects the warnings about abandoned and split storage that a deploy prints.
 
-import type { ClusterFacts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import {

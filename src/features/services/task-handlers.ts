@@ -4,7 +4,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import { redactEach, redactMessage } from "../../api/views/redact.ts";
-import { taskViews } from "../../api/views/views-of-state.ts";
+import { taskViews } from "../../api/views/service-views.ts";
 import type { FactsSource } from "../../node/facts.ts";
 
 export const taskHandlers: Handlers<"tasks", FactsSource> = {

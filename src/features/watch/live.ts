@@ -2,7 +2,7 @@
 
 import type { QueuedChangeView } from "../../api/contract/cluster/offline-queue.ts";
 import type { Alert, WatchDocument } from "../../api/contract/index.ts";
-import type { ClusterFacts } from "../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../api/views/service-views.ts";
 import {
   type Clock,
   type Logger,

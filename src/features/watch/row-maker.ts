@@ -6,9 +6,9 @@ import type {
   NodeView,
   TaskView,
 } from "../../api/contract/index.ts";
-import { nodeViews } from "../../api/views/node-views-of-state.ts";
+import { nodeViews } from "../../api/views/node-views.ts";
+import { type ClusterFacts, serviceView, taskView } from "../../api/views/service-views.ts";
 import { quorumView } from "../../api/views/status-view.ts";
-import { type ClusterFacts, serviceView, taskView } from "../../api/views/views-of-state.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import { nodeName, rollbackTargets, type Service } from "../../model/state/index.ts";

@@ -6,7 +6,7 @@ import t from "tap";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
 import { verifyTokenProof } from "../../../src/api/client/io/token-proof.ts";
 import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
-import { createCredentials, self, startTlsListener } from "../edge.ts";
+import { createCredentials, self, startTlsListener } from "../tls-listener.ts";
 
 const { signal } = new AbortController();
 

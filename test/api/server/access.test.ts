@@ -4,15 +4,15 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { tlsTransport } from "../../../src/api/client/io/http-transport.ts";
-import { ExecLink } from "../../../src/api/contract/console/index.ts";
+import { ExecLink } from "../../../src/api/contract/exec/index.ts";
 import { ApiError } from "../../../src/api/contract/index.ts";
 import type { ApiAccess } from "../../../src/api/server/access.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import type { TokenRefusal } from "../../../src/model/state/index.ts";
-import { createCredentials, startTlsListener } from "../edge.ts";
 import { fakeHandlers } from "../handlers.ts";
+import { createCredentials, startTlsListener } from "../tls-listener.ts";
 
 const { signal } = new AbortController();
 

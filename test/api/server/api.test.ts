@@ -9,7 +9,7 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { EventsView } from "../../../src/api/contract/index.ts";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
-import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { removeNodes } from "../../../src/cli/commands/deploy/change.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import type { Session } from "../../../src/cli/session/session.ts";

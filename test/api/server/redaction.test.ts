@@ -6,7 +6,7 @@ import { type AnyHandler, bindHandlers } from "../../../src/api/server/handler.t
 import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import { redactError, redactResponse } from "../../../src/api/server/rbac/redaction.ts";
 import { Scope } from "../../../src/api/server/rbac/scope.ts";
-import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { parseEvent } from "../../../src/features/events/index.ts";
 import { createEventsBackend } from "../../../src/features/events/io/events-backend.ts";
 import { startWatch } from "../../../src/features/watch/io/start-live.ts";

@@ -7,7 +7,7 @@ import {
   type CallerContext,
 } from "../../../src/api/server/handler.ts";
 import { Guard } from "../../../src/api/server/rbac/guard.ts";
-import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { codeOf, messageOf, nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";

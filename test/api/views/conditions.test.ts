@@ -1,7 +1,7 @@
 import t from "tap";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { type Evidence, rolloutVerdict } from "../../../src/api/views/rollout/verdict.ts";
-import { serviceViews } from "../../../src/api/views/views-of-state.ts";
+import { serviceViews } from "../../../src/api/views/service-views.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { serviceView, taskView } from "../../cli/views.ts";
 import { AlertHarness } from "../../features/alerts/looking.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { type ClusterFacts, serviceViews } from "../../../src/api/views/views-of-state.ts";
+import { type ClusterFacts, serviceViews } from "../../../src/api/views/service-views.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { type Member, type NodeReport, noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec } from "../../builders.ts";

@@ -1,10 +1,10 @@
 import t from "tap";
-import { statusView } from "../../../src/api/views/status-view.ts";
 import {
   type ClusterFacts,
   serviceViews,
   taskViews,
-} from "../../../src/api/views/views-of-state.ts";
+} from "../../../src/api/views/service-views.ts";
+import { statusView } from "../../../src/api/views/status-view.ts";
 import { listTasks } from "../../../src/cli/commands/observe/see.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";

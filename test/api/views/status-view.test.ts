@@ -1,6 +1,6 @@
 import t from "tap";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { statusView } from "../../../src/api/views/status-view.ts";
-import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import type { MemberStatus, NodeReport } from "../../../src/model/state/index.ts";
 import { clusterOf } from "../../builders.ts";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import t from "tap";
-import { pendingFields } from "../../../src/api/views/views-of-state.ts";
+import { pendingFields } from "../../../src/api/views/service-views.ts";
 import { suggestDrainRemedy } from "../../../src/cli/commands/cluster/drain-way-out.ts";
 import { removeNamespace, showRemoved } from "../../../src/cli/commands/cluster/namespace.ts";
 import { remove, removeNodes } from "../../../src/cli/commands/deploy/change.ts";

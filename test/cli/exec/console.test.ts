@@ -2,7 +2,7 @@ import { createReadStream } from "node:fs";
 import { PassThrough } from "node:stream";
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
-import type { ExecSessionRequest } from "../../../src/api/contract/console/index.ts";
+import type { ExecSessionRequest } from "../../../src/api/contract/exec/index.ts";
 import { runExecSession } from "../../../src/cli/exec/console.ts";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import { memoryStreamPair } from "../../../src/transport/memory-stream.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { pendingFields } from "../../../src/api/views/views-of-state.ts";
+import { pendingFields } from "../../../src/api/views/service-views.ts";
 import { drainNode, StuckDrainError } from "../../../src/cli/commands/cluster/node.ts";
 import { controlServices, remove, scale } from "../../../src/cli/commands/deploy/change.ts";
 import { promote } from "../../../src/cli/commands/deploy/promote.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import { describeMissingLeader } from "../../../src/api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../../src/api/client/format-quorum.ts";
 import { formatAge, formatTable } from "../../../src/cli/output/table.ts";
 import { parseDurationFlag } from "../../../src/cli/session/duration.ts";
 import { exitCodeOf } from "../../../src/cli/session/exit-code.ts";

@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
-import { checkTargetCluster } from "../../../src/api/client/right-cluster.ts";
+import { checkTargetCluster } from "../../../src/api/client/check-cluster.ts";
 import {
   addContext,
   listContexts,

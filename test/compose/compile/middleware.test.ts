@@ -1,5 +1,5 @@
 import t from "tap";
-import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hidden-values.ts";
+import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hide-secrets.ts";
 import { formatSpecDiff, sameTemplate } from "../../../src/model/spec/index.ts";
 import { routeOptionsSpec } from "../../../src/model/spec/network/ingress-spec.ts";
 import { matchWhole } from "../../match-whole.ts";

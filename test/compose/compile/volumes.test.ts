@@ -1,5 +1,5 @@
 import t from "tap";
-import { withSecretsHidden } from "../../../src/api/views/hidden-values.ts";
+import { withSecretsHidden } from "../../../src/api/views/hide-secrets.ts";
 import { renderManifestText } from "../../../src/compose/render/render-manifest.ts";
 import {
   findNewerSetting,

@@ -5,7 +5,7 @@ import t from "tap";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport, tlsTransport } from "../../../src/api/client/io/http-transport.ts";
-import { ExecLink, type ExecSessionRequest } from "../../../src/api/contract/console/index.ts";
+import { ExecLink, type ExecSessionRequest } from "../../../src/api/contract/exec/index.ts";
 import { metricsPaths } from "../../../src/api/contract/http.ts";
 import type { CreatedToken, ServiceView } from "../../../src/api/contract/index.ts";
 import { endpoints, loadContract, routeNames } from "../../../src/api/contract/io/route-index.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { whatIfView, whyView } from "../../../src/features/diagnostics/planning.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";

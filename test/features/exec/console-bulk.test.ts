@@ -1,6 +1,6 @@
 import t from "tap";
 import { MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
-import { ExecLink, splitExecChunks } from "../../../src/api/contract/console/index.ts";
+import { ExecLink, splitExecChunks } from "../../../src/api/contract/exec/index.ts";
 import { ExecRouter } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";

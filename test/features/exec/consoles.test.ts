@@ -11,7 +11,7 @@ import {
   ExecLink,
   type ExecSessionRequest,
   type ExecStream,
-} from "../../../src/api/contract/console/index.ts";
+} from "../../../src/api/contract/exec/index.ts";
 import { ExecRouter } from "../../../src/features/exec/io/consoles.ts";
 import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";

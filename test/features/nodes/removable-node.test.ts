@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { findRemovableNode } from "../../../src/features/nodes/removable-node.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ClusterFacts } from "../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { explainUrl } from "../../../src/features/services/ingress-handlers.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import { type NodeReport, noObservations } from "../../../src/model/state/index.ts";

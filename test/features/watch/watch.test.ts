@@ -4,7 +4,7 @@ import {
   liveTaskSchema,
   watchDocumentSchema,
 } from "../../../src/api/contract/observability/watch.ts";
-import { type ClusterFacts, taskViews } from "../../../src/api/views/views-of-state.ts";
+import { type ClusterFacts, taskViews } from "../../../src/api/views/service-views.ts";
 import { watchHeartbeatMs } from "../../../src/features/watch/feed.ts";
 import { feedLingerMs, WatchService } from "../../../src/features/watch/live.ts";
 import { formatIsoTime } from "../../../src/lib/format-time.ts";

@@ -12,11 +12,11 @@ import {
   describeUnhealthyStop,
   emptyTaskRecord,
 } from "../../../src/agent/task-record.ts";
-import { decodeExecFrame, encodeExecFrame } from "../../../src/api/contract/console/index.ts";
+import { decodeExecFrame, encodeExecFrame } from "../../../src/api/contract/exec/index.ts";
 import { createProblem, parseProblem, rejectionError } from "../../../src/api/contract/problem.ts";
-import { formatValidationError, quotesInput } from "../../../src/api/contract/validation-text.ts";
+import { formatValidationError, quotesInput } from "../../../src/api/contract/validation-errors.ts";
 import { tokenError } from "../../../src/api/server/access.ts";
-import { redactLogRecord } from "../../../src/api/server/for-strangers.ts";
+import { redactLogRecord } from "../../../src/api/server/bundle-redaction.ts";
 import { diffService } from "../../../src/api/views/changes.ts";
 import { describeChanges } from "../../../src/cli/output/changes-text.ts";
 import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";

@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../lib/frames.ts";
 import { type Abortable, messageOf, raceAbort } from "../../../lib/index.ts";
-import type { ExecStream } from "../../contract/console/link.ts";
+import type { ExecStream } from "../../contract/exec/link.ts";
 import { maxExecFrameBytes } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import { TransportError } from "./transport-error.ts";

@@ -5,7 +5,7 @@ import type { RequestOptions } from "node:https";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { type Abortable, codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
-import type { ExecStream } from "../../contract/console/link.ts";
+import type { ExecStream } from "../../contract/exec/link.ts";
 import { execPath, execProtocol, roleHeader } from "../../contract/http.ts";
 import { parseProblem } from "../../contract/problem.ts";
 import type { ApiTransport, TransportResponse } from "../client.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { validateNamespaceName, validateServiceName } from "../../../model/state/validate-names.ts";
-import { quotesInput } from "../validation-text.ts";
+import { quotesInput } from "../validation-errors.ts";
 
 /** Schemas for namespace and service names, shared by all routes. */
 

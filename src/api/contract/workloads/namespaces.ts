@@ -1,7 +1,7 @@
 // API contract for namespaces, their quotas, and removing services.
 
 import { z } from "zod";
-import { expectedVersionsSchema } from "../common/expecting.ts";
+import { expectedVersionsSchema } from "../common/expected-versions.ts";
 import { anyNamespace, namespaceName, serviceParams } from "../common/names.ts";
 import { queueQuery } from "../common/queries.ts";
 import { quotaSchema } from "../common/quota.ts";

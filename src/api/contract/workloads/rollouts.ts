@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { appliedSchema, committedSchema, fieldChangeSchema } from "../common/changes.ts";
-import { expectedVersionSchema } from "../common/expecting.ts";
+import { expectedVersionSchema } from "../common/expected-versions.ts";
 import { namespaceName, serviceParams } from "../common/names.ts";
 import { queueQuery, valuesQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";

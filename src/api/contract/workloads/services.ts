@@ -2,11 +2,11 @@ import { z } from "zod";
 import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
 import { serviceSpecSchema, submittedServiceSchema } from "../../../model/spec/service-spec.ts";
 import { submittedSchema } from "../common/changes.ts";
-import { expectedVersionsSchema } from "../common/expecting.ts";
+import { expectedVersionsSchema } from "../common/expected-versions.ts";
 import { serviceParams } from "../common/names.ts";
 import { namespaceQuery, queueQuery } from "../common/queries.ts";
 import type { RouteContracts } from "../route-contract.ts";
-import { quotesInput } from "../validation-text.ts";
+import { quotesInput } from "../validation-errors.ts";
 
 /** API contract for deploying services and reading their status. */
 

@@ -6,7 +6,7 @@ import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { raceAbort } from "../../../lib/index.ts";
 import { execSubprotocol } from "../../contract/browser-session.ts";
-import type { ExecStream } from "../../contract/console/link.ts";
+import type { ExecStream } from "../../contract/exec/link.ts";
 import { maxExecFrameBytes } from "../../contract/http.ts";
 
 /** Number of unread frames at which the connection is paused. */

@@ -4,7 +4,7 @@ import type { FastifyInstance } from "fastify";
 import type { Abortable } from "../../../lib/index.ts";
 import { metricsPaths } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";
-import type { RequestSignalFactory } from "./console-upgrade.ts";
+import type { RequestSignalFactory } from "./exec-endpoint.ts";
 
 /** Supplies metrics and scrape targets in the formats of Prometheus. */
 export interface PrometheusSource {

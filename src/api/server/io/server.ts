@@ -25,22 +25,22 @@ import {
   formatValidationError,
   parseOptionsFor,
   validationFields,
-} from "../../contract/validation-text.ts";
-import type { ClusterFacts } from "../../views/views-of-state.ts";
+} from "../../contract/validation-errors.ts";
+import type { ClusterFacts } from "../../views/service-views.ts";
 import { type ApiAccess, tokenError } from "../access.ts";
 import { type AuditRecorder, withAuditLog } from "../audit.ts";
 import { type AnyHandler, type Handlers, handlerEntries, mapResponses } from "../handler.ts";
 import { type EndpointAccess, rawEndpoints } from "../rbac/checks.ts";
 import type { DiscoverOwners } from "../rbac/guard.ts";
-import { createProxyProtocolServer } from "./announced-clients.ts";
+import { Authenticator } from "./authenticator.ts";
+import { serveBlobRoutes } from "./blob-routes.ts";
 import {
   type OpenExecSession,
   type RequestSignalFactory,
   serveExecSessions,
-} from "./console-upgrade.ts";
-import { Authenticator } from "./gate.ts";
+} from "./exec-endpoint.ts";
 import { type PrometheusSource, serveMetrics } from "./metrics-routes.ts";
-import { serveBlobRoutes } from "./piece-routes.ts";
+import { createProxyProtocolServer } from "./proxy-protocol-server.ts";
 
 declare module "fastify" {
   interface FastifyContextConfig {

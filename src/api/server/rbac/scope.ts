@@ -4,7 +4,7 @@ import type { Ownership } from "../../../model/state/admission/resource.ts";
 import { Tenant } from "../../../model/state/admission/tenant.ts";
 import type { Grant } from "../../../model/state/index.ts";
 import { ApiError } from "../../contract/problem.ts";
-import type { ClusterFacts } from "../../views/views-of-state.ts";
+import type { ClusterFacts } from "../../views/service-views.ts";
 
 /** An RBAC denial. Its message quotes only the client's own input, so it is not redacted. */
 export class ForbiddenError extends ApiError {

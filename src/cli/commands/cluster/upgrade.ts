@@ -1,6 +1,6 @@
 // Implements `skein upgrade`: a rolling upgrade or rollback of Skein itself, one node at a time.
 
-import { describeCluster } from "../../../api/client/right-cluster.ts";
+import { describeCluster } from "../../../api/client/check-cluster.ts";
 import { upgradeStartTimeoutMs, watchMaxMs } from "../../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
 import {

@@ -1,6 +1,6 @@
 // Implements `skein status`, which prints the cluster's health and its alerts.
 
-import { describeMissingLeader } from "../../../api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../../api/client/format-quorum.ts";
 import type { StatusView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";

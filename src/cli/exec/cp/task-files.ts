@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { pathStatSchema } from "../../../api/contract/console/index.ts";
+import { pathStatSchema } from "../../../api/contract/exec/index.ts";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { Session } from "../../session/session.ts";

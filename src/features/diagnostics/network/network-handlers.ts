@@ -11,7 +11,7 @@ import type { Handlers } from "../../../api/server/handler.ts";
 import { namespaceDeployer, namespaceViewer } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import type { ClusterFacts } from "../../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../api/views/service-views.ts";
 import {
   type Abortable,
   type ServiceKey,

@@ -10,7 +10,7 @@ import {
   type ExecSessionRequest,
   type ExecTiming,
   splitExecChunks,
-} from "../../../api/contract/console/index.ts";
+} from "../../../api/contract/exec/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { errorFieldsOf } from "../../../api/contract/problem.ts";
 import { deadline, onAbort, withTimeout } from "../../../lib/async.ts";

@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import type { ContainerFiles, ContainerSession } from "../../../agent/runtime/index.ts";
-import type { ExecSessionRequest } from "../../../api/contract/console/index.ts";
+import type { ExecSessionRequest } from "../../../api/contract/exec/index.ts";
 import { createByteSession } from "./byte-console.ts";
 
 /** Opens a session for `skein cp`: a download or stat is its output, and an upload its input. */

@@ -3,7 +3,7 @@ import {
   type ContainerSession,
   containerLabels,
 } from "../../../agent/runtime/index.ts";
-import type { ExecSessionRequest } from "../../../api/contract/console/index.ts";
+import type { ExecSessionRequest } from "../../../api/contract/exec/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { codeOf, messageOf, raceAbort, splitServiceKey } from "../../../lib/index.ts";
 import {

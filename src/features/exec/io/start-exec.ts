@@ -1,6 +1,6 @@
-import type { ExecSessionRequest } from "../../../api/contract/console/request.ts";
+import type { ExecSessionRequest } from "../../../api/contract/exec/request.ts";
 import { type AuditRecorder, auditEntry } from "../../../api/server/audit.ts";
-import type { OpenExecSession } from "../../../api/server/io/console-upgrade.ts";
+import type { OpenExecSession } from "../../../api/server/io/exec-endpoint.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { type AuditRecord, type ClusterState, taskName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";

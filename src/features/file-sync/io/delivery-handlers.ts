@@ -3,8 +3,8 @@
 import type { FileSyncView } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
+import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { namespaceDeployer, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
 import { messageOf, type NodeId } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import {

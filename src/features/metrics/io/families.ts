@@ -1,7 +1,7 @@
 // Defines the Prometheus metric families: name, help, labels and samples.
 
 import type { NodeView, ServiceView } from "../../../api/contract/index.ts";
-import type { ClusterFacts } from "../../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../api/views/service-views.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import {
   type Entry,

@@ -1,6 +1,6 @@
 import { ApiError } from "../../../api/contract/index.ts";
-import { nodeViews } from "../../../api/views/node-views-of-state.ts";
-import { type ClusterFacts, serviceViews } from "../../../api/views/views-of-state.ts";
+import { nodeViews } from "../../../api/views/node-views.ts";
+import { type ClusterFacts, serviceViews } from "../../../api/views/service-views.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import { compareText, taskName } from "../../../model/state/index.ts";

@@ -4,11 +4,11 @@ import { ApiError, type StoredValueView } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import { commit } from "../../../api/server/commit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
+import { checkOwnership, checkStoredValue } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwnership, checkStoredValue } from "../../../api/server/rbac/deployable.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
+import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import { maskValues } from "../../../api/server/rbac/without-values.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import {
   compareText,

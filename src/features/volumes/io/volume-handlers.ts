@@ -7,11 +7,11 @@ import { rejectionError } from "../../../api/contract/problem.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
+import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
-import { checkOwnership } from "../../../api/server/rbac/deployable.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
+import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import { maskValues } from "../../../api/server/rbac/without-values.ts";
 import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
 import {

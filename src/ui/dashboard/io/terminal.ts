@@ -6,7 +6,7 @@ import {
   encodeExecFrame,
   execFrameTypes,
   splitExecChunks,
-} from "../../../api/contract/console/index.ts";
+} from "../../../api/contract/exec/index.ts";
 import { execPath, execSubprotocol, keySubprotocol } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { RunShell, Shell } from "../page.ts";

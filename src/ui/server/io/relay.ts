@@ -8,13 +8,13 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ApiTransport } from "../../../api/client/client.ts";
-import type { ExecStream } from "../../../api/contract/console/index.ts";
+import type { ExecStream } from "../../../api/contract/exec/index.ts";
 import { ApiError, maxRequestBytes, type ProblemCode } from "../../../api/contract/index.ts";
 import {
   acceptExecStream,
   isExecUpgrade,
   refuseUpgrade,
-} from "../../../api/server/io/accept-console.ts";
+} from "../../../api/server/io/exec-handshake.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
 import { dataHeaders, sendProblem } from "./answers.ts";

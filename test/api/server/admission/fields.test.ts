@@ -5,7 +5,7 @@ import type { AnyRule } from "../../../../src/model/spec/field-rules.ts";
 import type { ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { serviceSpecSchema } from "../../../../src/model/spec/service-spec.ts";
 import { serviceSpec, template } from "../../../builders.ts";
-import { AdmissionFixture, down, handlers, port, put, putSecret, volume } from "./rig.ts";
+import { AdmissionFixture, down, handlers, port, put, putSecret, volume } from "./fixture.ts";
 import { createSample, isFreeText, listFields, toJsonSchema } from "./schema-fields.ts";
 
 /**

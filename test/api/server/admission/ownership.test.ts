@@ -13,7 +13,7 @@ import { encodeState } from "../../../../src/model/state/fsm/snapshot.ts";
 import { ClusterStore, type Command, formatAuthor } from "../../../../src/model/state/index.ts";
 import { createSubmit } from "../../../../src/node/consensus/submit.ts";
 import { applyAll, serviceSpec, template } from "../../../builders.ts";
-import { AdmissionFixture, down, port, put, putSecret, volume } from "./rig.ts";
+import { AdmissionFixture, down, port, put, putSecret, volume } from "./fixture.ts";
 
 const web = (fields: Partial<TaskTemplate> = {}, more: Partial<ServiceSpec> = {}) =>
   serviceSpec({ template: template(fields), ...more });

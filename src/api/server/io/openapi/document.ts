@@ -22,7 +22,7 @@ import type { Handlers } from "../../handler.ts";
 import type { RawEndpointName } from "../../rbac/checks.ts";
 import { rawEndpoints } from "../../rbac/checks.ts";
 import { Components, pascalCase, refTo, type Schema, toJsonSchema } from "./components.ts";
-import { rawOperations } from "./doors.ts";
+import { rawOperations } from "./raw-operations.ts";
 
 /** Components with fixed public names. Other shared schemas are named after their first use. */
 const namedComponents: Readonly<Record<string, z.ZodType>> = {

@@ -7,7 +7,7 @@ import {
   maskSpecValues,
   maskValues,
   redactLogRecord,
-} from "../../../../api/server/for-strangers.ts";
+} from "../../../../api/server/bundle-redaction.ts";
 import type { AnyHandler, Handlers, RouteRequest } from "../../../../api/server/handler.ts";
 import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";

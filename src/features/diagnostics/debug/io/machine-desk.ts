@@ -5,7 +5,7 @@ import { loadavg, release } from "node:os";
 import { z } from "zod";
 import { ApiError, type LogLevelsView } from "../../../../api/contract/index.ts";
 import { logLevelsViewSchema } from "../../../../api/contract/observability/debug.ts";
-import { redactSettings } from "../../../../api/server/for-strangers.ts";
+import { redactSettings } from "../../../../api/server/bundle-redaction.ts";
 import type { Abortable } from "../../../../lib/async.ts";
 import { formatIsoTime } from "../../../../lib/format-time.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";

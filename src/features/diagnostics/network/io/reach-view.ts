@@ -2,7 +2,7 @@
 // the result.
 
 import { ApiError, type ReachTarget, type ReachView } from "../../../../api/contract/index.ts";
-import type { ClusterFacts } from "../../../../api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../../api/views/service-views.ts";
 import { type ServiceKey, taskId } from "../../../../lib/index.ts";
 import {
   fullTaskName,

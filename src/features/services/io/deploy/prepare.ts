@@ -1,7 +1,7 @@
 // Runs the steps that precede a deploy: takeover planning, builds, file sync and secret uploads.
 
+import { checkTargetCluster } from "../../../../api/client/check-cluster.ts";
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
-import { checkTargetCluster } from "../../../../api/client/right-cluster.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
 import { resolvePwdMounts, syncManifestFiles } from "../../../file-sync/io/deploy/step.ts";

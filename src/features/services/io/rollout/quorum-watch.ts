@@ -1,6 +1,6 @@
 // Detects a loss of quorum during the wait for a rollout.
 
-import { describeMissingLeader } from "../../../../api/client/quorum-text.ts";
+import { describeMissingLeader } from "../../../../api/client/format-quorum.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError } from "./errors.ts";
 

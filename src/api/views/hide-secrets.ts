@@ -5,7 +5,7 @@ import { mask } from "../../model/reasons/mask.ts";
 import { redactDriverOption, type ServiceSpec } from "../../model/spec/index.ts";
 import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
-import { maskSecretsInText, maskSecretVariable } from "./secret-looks.ts";
+import { maskSecretsInText, maskSecretVariable } from "./secret-heuristics.ts";
 
 type Path = readonly string[];
 

@@ -1,7 +1,7 @@
 import type { RouteName } from "../../../../src/api/contract/routes.ts";
 import type { AnyHandler, CallerContext } from "../../../../src/api/server/handler.ts";
 import { type DiscoverOwners, Guard } from "../../../../src/api/server/rbac/guard.ts";
-import type { ClusterFacts } from "../../../../src/api/views/views-of-state.ts";
+import type { ClusterFacts } from "../../../../src/api/views/service-views.ts";
 import { codeOf, messageOf, nodeId } from "../../../../src/lib/index.ts";
 import type { MountSpec, PortSpec, ServiceSpec } from "../../../../src/model/spec/index.ts";
 import { ownersOf } from "../../../../src/model/state/admission/owners.ts";

@@ -3,8 +3,8 @@
 import type { Abortable, Clock } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { ApiError } from "../problem.ts";
-import { decodeExecFrame } from "./frame.ts";
-import { type ExecFrame, encodeExecFrame } from "./octets.ts";
+import { decodeExecFrame } from "./decode-frame.ts";
+import { type ExecFrame, encodeExecFrame } from "./frames.ts";
 
 /** Transports encoded exec frames, over a client's connection or a stream between nodes. */
 export interface ExecStream {

@@ -5,7 +5,7 @@ import { digestSchema } from "../../../lib/blob-ref.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
 import { blobsPath } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";
-import type { RequestSignalFactory } from "./console-upgrade.ts";
+import type { RequestSignalFactory } from "./exec-endpoint.ts";
 
 const params = z.object({ digest: digestSchema });
 const query = z.object({ size: z.coerce.number().int().nonnegative() });

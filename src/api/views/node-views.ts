@@ -17,7 +17,7 @@ import {
 } from "../../model/state/index.ts";
 import type { NodeDetail, NodeTask, NodeView } from "../contract/cluster/nodes.ts";
 import { shouldRun } from "./rollout/replica-failures.ts";
-import { type ClusterFacts, pendingFields, taskView } from "./views-of-state.ts";
+import { type ClusterFacts, pendingFields, taskView } from "./service-views.ts";
 
 export function nodeViews(facts: ClusterFacts): NodeView[] {
   const { state } = facts;

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import { FrameSocket } from "../../client/io/frame-socket.ts";
-import type { ExecStream } from "../../contract/console/link.ts";
+import type { ExecStream } from "../../contract/exec/link.ts";
 import { execPath, execProtocol } from "../../contract/http.ts";
 import { createProblem, type ProblemCode, problemStatus } from "../../contract/problem.ts";
 

@@ -6,10 +6,10 @@ import { redactFailure } from "../../model/reasons/redact.ts";
 import { failureSchema } from "../../model/reasons/schemas.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import { maskSecretsInText, maskSecretVariable } from "../views/secret-looks.ts";
-import { maskSpecValues } from "./rbac/without-values.ts";
+import { maskSecretsInText, maskSecretVariable } from "../views/secret-heuristics.ts";
+import { maskSpecValues } from "./rbac/mask-spec.ts";
 
-export { maskSpecValues, maskValues } from "./rbac/without-values.ts";
+export { maskSpecValues, maskValues } from "./rbac/mask-spec.ts";
 
 const tokenPattern = /\bskein1_[\w-]+/g;
 

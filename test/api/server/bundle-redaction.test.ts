@@ -1,5 +1,5 @@
 import t from "tap";
-import { createRedactor, redactSettings } from "../../../src/api/server/for-strangers.ts";
+import { createRedactor, redactSettings } from "../../../src/api/server/bundle-redaction.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 

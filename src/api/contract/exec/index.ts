@@ -1,6 +1,13 @@
 /** The exec protocol, which connects a client to a process in a container. */
 
-export { decodeExecFrame } from "./frame.ts";
+export { decodeExecFrame } from "./decode-frame.ts";
+export {
+  type ExecEndFrame,
+  type ExecFrame,
+  encodeExecFrame,
+  execFrameTypes,
+  splitExecChunks,
+} from "./frames.ts";
 export {
   defaultExecTiming,
   type ExecChannel,
@@ -8,11 +15,4 @@ export {
   type ExecStream,
   type ExecTiming,
 } from "./link.ts";
-export {
-  type ExecEndFrame,
-  type ExecFrame,
-  encodeExecFrame,
-  execFrameTypes,
-  splitExecChunks,
-} from "./octets.ts";
 export { type ExecSessionRequest, type ExecTerminalSize, pathStatSchema } from "./request.ts";

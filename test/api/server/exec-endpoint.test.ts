@@ -11,7 +11,7 @@ import {
   ExecLink,
   type ExecSessionRequest,
   encodeExecFrame,
-} from "../../../src/api/contract/console/index.ts";
+} from "../../../src/api/contract/exec/index.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";

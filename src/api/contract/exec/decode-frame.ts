@@ -3,8 +3,8 @@ import type { ErrorReason } from "../../../model/reasons/codes.ts";
 import { parseLegacyError } from "../../../model/reasons/legacy/errors.ts";
 import { maxExecFrameBytes } from "../http.ts";
 import { ApiError, isProblemCode } from "../problem.ts";
-import { formatValidationError, validationFields } from "../validation-text.ts";
-import { type ExecFrame, execFrameTypes, maxExecChunkBytes, maxMessageLength } from "./octets.ts";
+import { formatValidationError, validationFields } from "../validation-errors.ts";
+import { type ExecFrame, execFrameTypes, maxExecChunkBytes, maxMessageLength } from "./frames.ts";
 import { type ExecTerminalSize, execRequestSchema, terminalSizeSchema } from "./request.ts";
 
 const errorSchema = z.object({

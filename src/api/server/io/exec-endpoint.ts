@@ -4,12 +4,12 @@ import type { EventEmitter } from "node:events";
 import type { IncomingMessage, Server } from "node:http";
 import type { Duplex } from "node:stream";
 import { type Clock, codeOf, messageOf } from "../../../lib/index.ts";
-import { type ExecChannel, ExecLink, type ExecStream } from "../../contract/console/link.ts";
-import type { ExecSessionRequest } from "../../contract/console/request.ts";
+import { type ExecChannel, ExecLink, type ExecStream } from "../../contract/exec/link.ts";
+import type { ExecSessionRequest } from "../../contract/exec/request.ts";
 import { ApiError, errorFieldsOf, isProblemCode } from "../../contract/problem.ts";
 import type { CallerContext } from "../handler.ts";
-import { acceptExecStream, isExecUpgrade, refuseUpgrade } from "./accept-console.ts";
-import type { Authenticator } from "./gate.ts";
+import type { Authenticator } from "./authenticator.ts";
+import { acceptExecStream, isExecUpgrade, refuseUpgrade } from "./exec-handshake.ts";
 
 /** Maximum number of concurrent sessions per API server. */
 const maxSessions = 256;

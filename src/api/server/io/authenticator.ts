@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import { formatAuthor, type Grant, type RequestOrigin } from "../../../model/state/index.ts";
 import { roleHeader } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
-import type { ClusterFacts } from "../../views/views-of-state.ts";
+import type { ClusterFacts } from "../../views/service-views.ts";
 import { type ApiAccess, type TokenUse, tokenError } from "../access.ts";
 import type { DiscoverOwners, Guard } from "../rbac/guard.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
-import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hidden-values.ts";
-import { maskSecretVariable } from "../../../src/api/views/secret-looks.ts";
+import { withSecretsHidden, withSecretsRestored } from "../../../src/api/views/hide-secrets.ts";
+import { maskSecretVariable } from "../../../src/api/views/secret-heuristics.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { put, stateAfter } from "../../model/state/states.ts";

@@ -33,7 +33,7 @@ import {
 } from "../../model/state/index.ts";
 import type { ServiceView } from "../contract/workloads/services.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
-import { withSecretsHidden } from "./hidden-values.ts";
+import { withSecretsHidden } from "./hide-secrets.ts";
 import { formatHostPorts } from "./host-ports.ts";
 import { listIngressUrls } from "./ingress-urls.ts";
 import { jobView } from "./job-view.ts";
