@@ -25,9 +25,9 @@ import {
   formatAuthor,
   type Observations,
 } from "../../src/model/state/index.ts";
+import { startClusterVersionLoop } from "../../src/node/consensus/cluster-version-loop.ts";
 import { watchDigests } from "../../src/node/consensus/digest-watch.ts";
 import { watchLeadership } from "../../src/node/consensus/leadership.ts";
-import { startClusterVersionLoop } from "../../src/node/consensus/rules-loop.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";

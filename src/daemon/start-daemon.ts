@@ -3,7 +3,7 @@
 import { openAudit } from "../features/audit/io/start-audit.ts";
 import { startEvents } from "../features/events/io/start-events.ts";
 import { resignLeadership } from "../node/consensus/leadership.ts";
-import { openRaftLog } from "../node/consensus/start-log.ts";
+import { openRaftLog } from "../node/consensus/start-raft.ts";
 import type { DaemonOptions } from "../node/context.ts";
 import { startAnnouncing } from "../node/identity/announce-self.ts";
 import { openNode } from "../node/open-node.ts";

@@ -27,7 +27,7 @@ import type { Identity } from "../transport/io/pki/identity.ts";
 import type { ClusterMembership } from "./identity/enter-cluster.ts";
 import type { DaemonLog } from "./log-output.ts";
 import type { Paths } from "./paths.ts";
-import type { TokenClock } from "./pki/token-time.ts";
+import type { TokenClock } from "./pki/token-clock.ts";
 import type { Settings } from "./settings.ts";
 
 export type DaemonOptions = {

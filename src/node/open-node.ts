@@ -4,10 +4,10 @@ import { ClusterStore } from "../model/state/index.ts";
 import { loadCredentials } from "../transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../transport/io/pki/identity.ts";
 import type { DaemonOptions, LocalContext } from "./context.ts";
+import { assertNoDuplicate } from "./identity/duplicate-guard.ts";
 import { enterCluster } from "./identity/enter-cluster.ts";
-import { ensureSecureDirectory } from "./identity/own-directory.ts";
 import { assertNotRemoved } from "./identity/removal.ts";
-import { assertNoDuplicate } from "./identity/twin.ts";
+import { ensureSecureDirectory } from "./identity/secure-directory.ts";
 import { resolveNodePaths } from "./paths.ts";
 import { SettingsError } from "./settings.ts";
 

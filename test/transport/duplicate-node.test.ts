@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
-import { assertNoDuplicate, assertNoDuplicateAt } from "../../src/node/identity/twin.ts";
+import { assertNoDuplicate, assertNoDuplicateAt } from "../../src/node/identity/duplicate-guard.ts";
 import { lockDirectory } from "../../src/raft/io/directory-lock.ts";
 import {
   type CopyLocation,

@@ -21,9 +21,9 @@ import type { NodeContext } from "../context.ts";
 import { resolveNodePaths } from "../paths.ts";
 import { issueToken } from "../pki/issue-token.ts";
 import { defaultDataDirectory, type Settings } from "../settings.ts";
-import { createAddressCache, readLinkFingerprint, readRouteFingerprint } from "./address-look.ts";
-import { chooseAdvertiseAddress, listHostAddresses } from "./own-address.ts";
-import { assertNoDuplicateAt } from "./twin.ts";
+import { createAddressCache, readLinkFingerprint, readRouteFingerprint } from "./address-cache.ts";
+import { chooseAdvertiseAddress, listHostAddresses } from "./advertise-address.ts";
+import { assertNoDuplicateAt } from "./duplicate-guard.ts";
 
 type CreateJoinToken = (
   request: { readonly role: "node"; readonly ttlMs: number; readonly uses: number },

@@ -33,7 +33,7 @@ import {
 import type { Identity } from "../../transport/io/pki/identity.ts";
 import { resolveNodePaths } from "../paths.ts";
 import { everyAddress, type Settings, SettingsError } from "../settings.ts";
-import { chooseAdvertiseAddress, configuredAddress } from "./own-address.ts";
+import { chooseAdvertiseAddress, configuredAddress } from "./advertise-address.ts";
 
 /** The node's membership, and how this daemon obtained it. */
 export type ClusterMembership = {

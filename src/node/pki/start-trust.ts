@@ -8,7 +8,7 @@ import {
 } from "../../transport/io/pki/cluster-key.ts";
 import { saveCredentials } from "../../transport/io/pki/credentials.ts";
 import type { LocalContext, NodeContext, Trust } from "../context.ts";
-import { DuplicateNodeTracker } from "../identity/twin-watch.ts";
+import { DuplicateNodeTracker } from "../identity/duplicate-warning.ts";
 import { proxyConfiguration } from "../start-proxy.ts";
 import { createNodeAdmitter } from "./admit.ts";
 import { startCertificateLoop } from "./certificate-loop.ts";

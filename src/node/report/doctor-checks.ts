@@ -11,7 +11,7 @@ import {
 } from "../../proxy/io/mesh/data-path.ts";
 import { connectTcp } from "../../proxy/io/sockets/connect-tcp.ts";
 import { splitAddress } from "../../transport/io/peer-address.ts";
-import { computeDiskSpace } from "./machine-usage.ts";
+import { computeDiskSpace } from "./host-usage.ts";
 
 /**
  * The host and network checks that `skein doctor` runs on a node. Failures are returned as results,

@@ -14,8 +14,8 @@ import type { Scheduling } from "../start-scheduler.ts";
 import { blobWarnings } from "./blob-warning.ts";
 import { clockWarnings } from "./clock-warning.ts";
 import { diskWarnings } from "./disk-warning.ts";
+import { type HostMeter, watchUsage } from "./host-usage.ts";
 import { linkWarnings } from "./link-warning.ts";
-import { type HostMeter, watchUsage } from "./machine-usage.ts";
 import { watchReachability } from "./reachability.ts";
 import { startReportLoop, type UpgradeReportFields } from "./report-loop.ts";
 

@@ -2,7 +2,7 @@ import t from "tap";
 import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
 import { Cell } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { DuplicateNodeTracker } from "../../../src/node/identity/twin-watch.ts";
+import { DuplicateNodeTracker } from "../../../src/node/identity/duplicate-warning.ts";
 import { explainService, suggestPlacementRemedy } from "../../../src/scheduler/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";

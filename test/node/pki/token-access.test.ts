@@ -5,7 +5,7 @@ import { type Clock, nodeId } from "../../../src/lib/index.ts";
 import { ClusterStore, encodeCommand, type Token } from "../../../src/model/state/index.ts";
 import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";
 import { TokenAccess } from "../../../src/node/pki/token-access.ts";
-import { TokenClock } from "../../../src/node/pki/token-time.ts";
+import { TokenClock } from "../../../src/node/pki/token-clock.ts";
 import { hashSecret } from "../../../src/node/pki/tokens.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 

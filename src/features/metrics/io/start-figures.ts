@@ -14,7 +14,7 @@ import {
 import { kernelCounters } from "../../../lib/stats/io/kernel-counters.ts";
 import type { HostUsage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { createHostMeter, type HostMeter } from "../../../node/report/machine-usage.ts";
+import { createHostMeter, type HostMeter } from "../../../node/report/host-usage.ts";
 import { listHttpRouteNames } from "../../../proxy/index.ts";
 import { serveUnary } from "../../../transport/index.ts";
 import { metricsHandlers } from "./metrics-handlers.ts";

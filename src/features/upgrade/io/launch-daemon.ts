@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
-import { ensureSecureDirectory } from "../../../node/identity/own-directory.ts";
+import { ensureSecureDirectory } from "../../../node/identity/secure-directory.ts";
 import { defaultDataDirectory } from "../../../node/settings.ts";
 import { chooseVersion, execProgram } from "./launch.ts";
 import { originalProgramPath } from "./older-package.ts";

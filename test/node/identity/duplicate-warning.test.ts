@@ -4,7 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import { Cell } from "../../../src/lib/index.ts";
 import { emptyClusterState } from "../../../src/model/state/index.ts";
-import { DuplicateNodeTracker } from "../../../src/node/identity/twin-watch.ts";
+import { DuplicateNodeTracker } from "../../../src/node/identity/duplicate-warning.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterNode } from "../../builders.ts";
 

@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { listenPrivately } from "../../../src/lib/io/private-socket.ts";
-import { ensureSecureDirectory } from "../../../src/node/identity/own-directory.ts";
+import { ensureSecureDirectory } from "../../../src/node/identity/secure-directory.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "skein-own-"));
 t.teardown(() => rmSync(parent, { recursive: true }));
@@ -74,7 +74,7 @@ t.test("rejects a directory that another user owns or has written to", asRoot, a
 });
 
 t.test("fails rather than hangs on a directory under /proc", async (t) => {
-  const module = new URL("../../../src/node/identity/own-directory.ts", import.meta.url);
+  const module = new URL("../../../src/node/identity/secure-directory.ts", import.meta.url);
   // A separate process, because only a kill would end a hang.
   const script = `(await import("${module}")).ownDirectory("/proc/x/y")`;
   const limit = { timeout: 60_000, killSignal: "SIGKILL", encoding: "utf8" } as const;

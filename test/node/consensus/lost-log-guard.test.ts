@@ -6,7 +6,7 @@ import { Cell } from "../../../src/lib/index.ts";
 import {
   assertLogNotLost,
   markLogOnFirstCommit,
-} from "../../../src/node/consensus/log-presence.ts";
+} from "../../../src/node/consensus/lost-log-guard.ts";
 import { MemoryLogStorage } from "../../../src/raft/index.ts";
 
 t.test("a node that has lost its log refuses to start", async (t) => {

@@ -10,7 +10,7 @@ import {
 } from "../../raft/index.ts";
 import { openFileLogStorage } from "../../raft/io/file-log-storage.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
-import { assertLogNotLost, markLogOnFirstCommit } from "./log-presence.ts";
+import { assertLogNotLost, markLogOnFirstCommit } from "./lost-log-guard.ts";
 
 /** Opens the Raft log on disk. Throws if this node had a log and has lost it. */
 export async function openRaftLog({

@@ -5,7 +5,7 @@ import {
   computeDiskSpace,
   createHostMeter,
   watchUsage,
-} from "../../../src/node/report/machine-usage.ts";
+} from "../../../src/node/report/host-usage.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 
 const capacity = { cpuMillis: 4_000, memoryBytes: 1_000 };

@@ -2,7 +2,7 @@ import t from "tap";
 import {
   chooseAdvertiseAddress,
   listHostAddresses,
-} from "../../../src/node/identity/own-address.ts";
+} from "../../../src/node/identity/advertise-address.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
 const settingsOf = (flags: Readonly<Record<string, string>> = {}) =>

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import t from "tap";
-import { createAddressCache } from "../../../src/node/identity/address-look.ts";
+import { createAddressCache } from "../../../src/node/identity/address-cache.ts";
 
 function createHost() {
   const kernel = {
@@ -63,7 +63,7 @@ t.test("lists on every poll if there is no fingerprint", async (t) => {
 });
 
 const mayUnshare = spawnSync("unshare", ["--net", "ip", "link"]).status === 0;
-const source = new URL("../../../src/node/identity/address-look.ts", import.meta.url);
+const source = new URL("../../../src/node/identity/address-cache.ts", import.meta.url);
 const skip = !mayUnshare && "needs root and ip to create a network namespace";
 
 t.test(

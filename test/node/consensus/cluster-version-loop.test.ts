@@ -8,7 +8,7 @@ import {
   noObservations,
   type Observations,
 } from "../../../src/model/state/index.ts";
-import { startClusterVersionLoop } from "../../../src/node/consensus/rules-loop.ts";
+import { startClusterVersionLoop } from "../../../src/node/consensus/cluster-version-loop.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { clusterOf } from "../../builders.ts";
 import { reportEntry } from "../../model/state/reports.ts";

@@ -2,7 +2,7 @@
 
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { type Clock, codeOf } from "../../lib/index.ts";
-import { isEngineInterface } from "./own-address.ts";
+import { isEngineInterface } from "./advertise-address.ts";
 
 /**
  * Keep listing for this long after a change: a new link's addresses appear only once it has a
