@@ -1,9 +1,9 @@
 // Runs the daemon process: logging, signal handling, shutdown and relaunch after an upgrade.
 
 import { flushCompileCache } from "node:module";
-import { execProgram } from "../features/upgrade/io/launch.ts";
 import { packageRootOf } from "../features/upgrade/io/launch-daemon.ts";
 import { programPath } from "../features/upgrade/io/package.ts";
+import { execProgram } from "../features/upgrade/io/select-version.ts";
 import { CodedError, codeOf, messageOf, onAbort } from "../lib/index.ts";
 import { returnFreedMemory } from "../lib/io/malloc-trim.ts";
 import { ignoreReloadSignals } from "../lib/io/signals.ts";

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
-import { renderEventReference } from "../../src/features/events/reason-table.ts";
+import { renderEventReference } from "../../src/features/events/reference-page.ts";
 
 const page = new URL("../../docs/reference/events.md", import.meta.url);
 

@@ -1,25 +1,25 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { z } from "zod";
-import { auditProtocol } from "../../src/features/audit/io/audit-exchange.ts";
+import { auditProtocol } from "../../src/features/audit/io/audit-protocol.ts";
 import { loadProtocol, scalingProtocol } from "../../src/features/autoscale/io/start-scaling.ts";
-import { challengeProtocol } from "../../src/features/certificates/io/challenge-board.ts";
+import { challengeProtocol } from "../../src/features/certificates/io/challenge-publisher.ts";
 import { debugProtocol } from "../../src/features/diagnostics/debug/io/debug-protocol.ts";
 import {
   nodeCheckProtocol,
   pingProtocol,
 } from "../../src/features/diagnostics/doctor/io/doctor.ts";
-import { remoteProbeProtocol } from "../../src/features/diagnostics/network/io/visits.ts";
-import { eventsProtocol } from "../../src/features/events/io/event-exchange.ts";
-import { execProtocols } from "../../src/features/exec/io/consoles.ts";
-import { syncCheckProtocol } from "../../src/features/file-sync/io/checks.ts";
-import { syncStateProtocol } from "../../src/features/file-sync/io/inheritance.ts";
+import { remoteProbeProtocol } from "../../src/features/diagnostics/network/io/probe-protocol.ts";
+import { eventsProtocol } from "../../src/features/events/io/events-protocol.ts";
+import { execProtocols } from "../../src/features/exec/io/exec-router.ts";
+import { syncCheckProtocol } from "../../src/features/file-sync/io/check-rpc.ts";
+import { syncStateProtocol } from "../../src/features/file-sync/io/sync-state-rpc.ts";
 import { imagesProtocol } from "../../src/features/images/io/image-peers.ts";
 import { registryPinProtocol } from "../../src/features/images/io/start-registries.ts";
 import { logSearchProtocol, logsProtocol } from "../../src/features/logs/task-logs.ts";
-import { parseCurrentSample } from "../../src/features/metrics/io/shares.ts";
+import { parseCurrentSample } from "../../src/features/metrics/io/usage-codec.ts";
 import { usageProtocol } from "../../src/features/metrics/io/usage-protocol.ts";
-import { valueKeyProtocol } from "../../src/features/secrets/io/key-desk.ts";
+import { valueKeyProtocol } from "../../src/features/secrets/io/key-service.ts";
 import { upgradeProtocol } from "../../src/features/upgrade/io/start-upgrades.ts";
 import { volumeProtocols } from "../../src/features/volumes/io/volume-peers.ts";
 import { dialBackProtocol } from "../../src/node/report/reachability.ts";

@@ -11,7 +11,7 @@ import type {
   StatusView,
   TaskView,
 } from "../../src/api/contract/index.ts";
-import { SyncStateStore } from "../../src/features/file-sync/io/receipts.ts";
+import { SyncStateStore } from "../../src/features/file-sync/io/sync-state.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
 import { checkOutRelease, release } from "./release.ts";
 

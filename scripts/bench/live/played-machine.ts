@@ -4,8 +4,8 @@ import {
   taskEventFields,
   taskStatusEvents,
 } from "../../../src/features/events/index.ts";
-import { serveEvents } from "../../../src/features/events/io/event-exchange.ts";
 import type { EventJournal } from "../../../src/features/events/io/event-journal.ts";
+import { serveEvents } from "../../../src/features/events/io/events-protocol.ts";
 import { Cell, type NodeId, type TaskId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import {

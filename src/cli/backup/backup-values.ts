@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { z } from "zod";
 import type { StoredValueView } from "../../api/contract/index.ts";
 import { savedHttpsSchema } from "../../api/contract/network/certificate-backup.ts";
-import { readSecretFile } from "../../features/secrets/io/deploy/value-bytes.ts";
+import { readSecretFile } from "../../features/secrets/io/deploy/read-secret-file.ts";
 import { derivePassphraseKeys, type PassphraseLock } from "../../features/secrets/io/passphrase.ts";
 import { codeOf } from "../../lib/index.ts";
 import { type ServiceSpec, valueMountsOf } from "../../model/spec/index.ts";

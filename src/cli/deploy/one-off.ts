@@ -1,7 +1,7 @@
 import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import { type ParseManifestOptions, parseManifest } from "../../compose/parse-manifest.ts";
-import { syncManifestFiles } from "../../features/file-sync/io/deploy/step.ts";
-import { adaptToDaemon } from "../../features/services/io/deploy/first-daemons.ts";
+import { syncManifestFiles } from "../../features/file-sync/io/deploy/deploy-steps.ts";
+import { adaptToDaemon } from "../../features/services/io/deploy/adapt-to-daemon.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
@@ -92,7 +92,9 @@ export async function buildOneOffSpec(
   for (const { message, hint } of parsed.notices) {
     session.note(`notice: ${message}${hint === undefined ? "" : `; ${hint}`}\n`);
   }
-  const { withRecordedDirectories } = await import("../../features/takeover/io/deploy/step.ts");
+  const { withRecordedDirectories } = await import(
+    "../../features/takeover/io/deploy/deploy-steps.ts"
+  );
   const located = await withRecordedDirectories(session, parsed.manifest, files);
   const synced = await syncManifestFiles(session, located, { isDryRun: false, files });
   const [spec] = await adaptToDaemon(session, synced.services);

@@ -1,7 +1,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isOlderRelease } from "../../features/upgrade/index.ts";
-import { readPackageVersion, VersionStore } from "../../features/upgrade/io/versions.ts";
+import { readPackageVersion, VersionStore } from "../../features/upgrade/io/version-store.ts";
 import { CliError } from "../session/cli-error.ts";
 
 /**

@@ -3,8 +3,8 @@
 import { type ContainerRuntime, containerLabels } from "../../agent/runtime/index.ts";
 import { chooseRuntime } from "../../agent/runtime/io/choose-runtime.ts";
 import { emptyImage } from "../../agent/runtime/io/docker/volumes/helper-containers.ts";
-import { hasUserTag, listPlainTags } from "../../features/images/io/cleaner.ts";
-import { ImageLedger } from "../../features/images/io/ledger.ts";
+import { hasUserTag, listPlainTags } from "../../features/images/io/image-gc.ts";
+import { ImageLedger } from "../../features/images/io/image-ledger.ts";
 import { silentLogger as logger, type NodeId } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { resolveNodePaths } from "../../node/paths.ts";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { pinnedNode, readPackageManifest } from "../../features/upgrade/io/package.ts";
 import { queryPackageVersion, stageRelease } from "../../features/upgrade/io/stage.ts";
-import { redirectCli } from "../../features/upgrade/io/versions.ts";
+import { redirectCli } from "../../features/upgrade/io/version-store.ts";
 import type { Session } from "../session/session.ts";
 import type { LoadedPackage } from "./packages.ts";
 

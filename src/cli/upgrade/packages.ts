@@ -9,7 +9,7 @@ import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import type { ReleasePackage, UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
-import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
+import type { LoadedBlob } from "../../features/file-sync/io/pack-files.ts";
 import {
   nodePackage,
   parsePackageManifest,

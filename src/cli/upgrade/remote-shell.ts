@@ -7,7 +7,7 @@ import {
   upgradeStatusSchema,
 } from "../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../api/contract/index.ts";
-import type { LoadedBlob } from "../../features/file-sync/io/parcel.ts";
+import type { LoadedBlob } from "../../features/file-sync/io/pack-files.ts";
 import { shellQuote } from "../../lib/index.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";

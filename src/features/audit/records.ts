@@ -7,7 +7,7 @@ import {
   maxAuditDetails,
 } from "../../model/state/index.ts";
 import type { ClusterEvent } from "../events/index.ts";
-import { describeCommandForAudit } from "./deeds.ts";
+import { describeCommandForAudit } from "./describe-command.ts";
 
 /**
  * Converts audit records to events, so that the event journal can store, filter and order them.

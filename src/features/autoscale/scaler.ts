@@ -1,14 +1,14 @@
 // The autoscaling algorithm for one service: a moving average with surge detection and a cooldown.
 
 import { durationLiteral } from "../../lib/units.ts";
+import { formatScalingLoad, formatWholeSeconds } from "./format.ts";
 import {
   fractionalReplicas,
   type Load,
   requiredReplicas,
   type ScalingPolicy,
   steadyStateReplicas,
-} from "./need.ts";
-import { formatScalingLoad, formatWholeSeconds } from "./texts.ts";
+} from "./policy.ts";
 
 /** One load sample of a service. The string fields hold complete sentences. */
 export type LoadSample = {

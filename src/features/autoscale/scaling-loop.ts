@@ -19,9 +19,9 @@ import {
   type Task,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import type { NodeLoadReport } from "./figures.ts";
-import { resolveScalingPolicy } from "./need.ts";
-import { type PollRound, sampleService } from "./reading.ts";
+import type { NodeLoadReport } from "./load-report.ts";
+import { resolveScalingPolicy } from "./policy.ts";
+import { type PollRound, sampleService } from "./sample.ts";
 import { Scaler } from "./scaler.ts";
 
 const roundsPerWindow = 5;

@@ -11,10 +11,10 @@ import {
 import { dayMs, dueAtMs, retainUntilMs } from "../../model/state/certificates/schedule.ts";
 import { getStoredHost } from "../../model/state/index.ts";
 import { accountKey, ticketKey } from "../secrets/index.ts";
-import { commitHttpsCommand } from "./host-file.ts";
-import { IssuanceJobs } from "./jobs.ts";
+import { commitHttpsCommand } from "./host-record-writer.ts";
+import { IssuanceJobs } from "./issuance-jobs.ts";
 import { signLocally } from "./obtain.ts";
-import type { IssuingDeps } from "./parts.ts";
+import type { IssuingDeps } from "./types.ts";
 
 /** Maximum number of host names in one Raft log entry. */
 const maxChanges = 100;

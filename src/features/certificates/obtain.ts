@@ -18,9 +18,9 @@ import {
   sameValue,
 } from "../../model/state/index.ts";
 import { authorityKey, certificateKey } from "../secrets/index.ts";
-import { commitHttpsCommand } from "./host-file.ts";
+import { commitHttpsCommand } from "./host-record-writer.ts";
 import { type IssuanceJob, orderCertificate } from "./order.ts";
-import type { IssuingDeps, KeyPair } from "./parts.ts";
+import type { IssuingDeps, KeyPair } from "./types.ts";
 
 /** Grace period for a chain and key in separate secrets, which are updated one after the other. */
 const secondSecretGraceMs = 1_000;

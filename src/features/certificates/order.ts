@@ -10,7 +10,7 @@ import {
 } from "../../model/state/certificates/schedule.ts";
 import type { HostRecord } from "../../model/state/index.ts";
 import { accountKey, certificateKey } from "../secrets/index.ts";
-import type { HostRecordWriter } from "./host-file.ts";
+import type { HostRecordWriter } from "./host-record-writer.ts";
 import {
   type ChallengeType,
   type Issuer,
@@ -18,7 +18,7 @@ import {
   issuerTimeoutMs,
   type KeyPair,
   type OfferedChallenge,
-} from "./parts.ts";
+} from "./types.ts";
 
 export type IssuanceJob = IssuingDeps &
   DesiredCertificate &

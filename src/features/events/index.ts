@@ -1,9 +1,8 @@
 /**
  * Cluster events, derived from committed and observed changes, and the journal that stores them.
  */
-export { deriveCommittedEvents } from "./agreed-events.ts";
-export type { StateTransition } from "./agreed-step.ts";
-export { reconstructPlacedEvent } from "./agreed-task-events.ts";
+export { deriveCommittedEvents } from "./committed-events.ts";
+export { reconstructPlacedEvent } from "./committed-task-events.ts";
 export {
   type ClusterEvent,
   clusterObject,
@@ -24,7 +23,7 @@ export {
   raftStatusEvents,
 } from "./observed-cluster-events.ts";
 export { taskEventFields, taskStatusEvents } from "./observed-task-events.ts";
-export { reconstructPastState } from "./past.ts";
+export { reconstructPastState } from "./past-state.ts";
 export { type PendingReplica, PendingWatch } from "./pending-watch.ts";
 export { type EventReason, type EventType, eventReasons } from "./reasons.ts";
 export {
@@ -35,3 +34,4 @@ export {
   maxSelectedEvents,
   NewestEvents,
 } from "./selection.ts";
+export type { StateTransition } from "./state-transition.ts";

@@ -4,7 +4,6 @@
  */
 export { hasOnlyPlaceholders, isDatabaseFile, isMassDeletion } from "./data-files.ts";
 export { FileSyncError } from "./errors.ts";
-export type { VolumeFolder } from "./folder.ts";
 export {
   findSharers,
   type LocalPath,
@@ -31,3 +30,4 @@ export {
   updateCopiedBack,
 } from "./merge.ts";
 export { ancestorsOf, isInnerPath, joinPath, relativeWithin } from "./paths.ts";
+export type { VolumeFolder } from "./volume-folder.ts";

@@ -2,6 +2,13 @@
  * The offline queue stores changes on the node that accepted them while there is no quorum, and
  * commits each at most once when quorum returns.
  */
+
+export { ChangeQueue, ChangeQueueError, maxQueuedChanges } from "./change-queue.ts";
+export {
+  type ChangeOutcome,
+  ChangeSubmitter,
+  type ChangeSubmitterOptions,
+} from "./change-submitter.ts";
 export {
   affectedNamespaces,
   affectedServices,
@@ -11,6 +18,4 @@ export {
   type QueueableCommand,
   type QueuedChange,
   type StoredQueue,
-} from "./intent.ts";
-export { type ChangeOutcome, ChangeSubmitter, type ChangeSubmitterOptions } from "./intent-desk.ts";
-export { ChangeQueue, ChangeQueueError, maxQueuedChanges } from "./intent-queue.ts";
+} from "./queued-change.ts";

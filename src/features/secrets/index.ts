@@ -3,7 +3,8 @@
  * them.
  */
 export { SecretsError } from "./errors.ts";
-export { keysNeededOn, mayStartContainers } from "./readers.ts";
+export { withMountedFiles, withRewrittenPaths } from "./inject-files.ts";
+export { keysNeededOn, mayStartContainers } from "./key-access.ts";
 export {
   accountKey,
   authorityKey,
@@ -13,5 +14,4 @@ export {
   sealedKinds,
   ticketKey,
 } from "./sealed-name.ts";
-export { renderSecretFiles } from "./value-files.ts";
-export { withMountedFiles, withRewrittenPaths } from "./with-files.ts";
+export { renderSecretFiles } from "./secret-files.ts";

@@ -6,15 +6,15 @@ import { diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { type Command, serviceKeyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-images.ts";
+import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-tags.ts";
 import { buildAcceptRollbacksCommand } from "./accept-rollbacks.ts";
+import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
 import { noticeForeignOwners } from "./foreign-owners.ts";
-import { adaptToClusterVersion } from "./half-upgraded.ts";
-import { noticeUnusedNetworks } from "./lone-networks.ts";
-import { commitReplacement, findServicesToRemove, planReplacement } from "./replacing.ts";
+import { commitReplacement, findServicesToRemove, planReplacement } from "./replace-services.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { checkCommand, withPlaceholderSecrets, withRevisions } from "./service-state.ts";
 import { noticeStorage } from "./storage-notices.ts";
+import { noticeUnusedNetworks } from "./unused-networks.ts";
 
 export type ApplyDeps = ResolveDeps &
   Pick<NodeContext, "submit" | "clock"> & {

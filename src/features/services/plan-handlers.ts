@@ -19,7 +19,7 @@ import type { NodeContext } from "../../node/context.ts";
 import { whatIfView } from "../diagnostics/planning.ts";
 import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
-import { adaptToClusterVersion } from "./half-upgraded.ts";
+import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { findService } from "./service-state.ts";
 import { noticeDeployedStorage, noticeStorage } from "./storage-notices.ts";

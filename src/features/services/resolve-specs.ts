@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../model/spec/index.ts";
 import { pinValueVersions } from "../../model/state/index.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type PinImage, type SharedPinOptions, withPinnedImages } from "../images/pin-images.ts";
-import { type IsPortTaken, withAssignedPorts } from "./own-ports.ts";
+import { type IsPortTaken, withAssignedPorts } from "./assign-ports.ts";
 
 export type ResolveDeps = FactsSource & {
   readonly pinImage: PinImage;

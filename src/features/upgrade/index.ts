@@ -2,6 +2,8 @@
  * Rolling upgrades of Skein: the requests that a node handles and the order of nodes. `io/` manages
  * packages and the versions on a node's disk.
  */
+
+export { requireClusterVersionSupport } from "./check-cluster-version.ts";
 export { UpgradeError } from "./errors.ts";
 export {
   findUnrevertedNodes,
@@ -13,4 +15,3 @@ export {
   type UpgradeCandidate,
   type VersionChange,
 } from "./plan.ts";
-export { requireClusterVersionSupport } from "./rules.ts";

@@ -1,7 +1,7 @@
 // Plans a rolling upgrade or rollback of Skein: which nodes change version, and in what order.
 
 import type { UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
-import { requireClusterVersionSupport } from "./rules.ts";
+import { requireClusterVersionSupport } from "./check-cluster-version.ts";
 
 /** `status` is undefined for a daemon that predates `skein upgrade`, until its shim is running. */
 export type UpgradeCandidate = {

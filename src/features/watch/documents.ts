@@ -1,5 +1,5 @@
 import type { WatchDocument } from "../../api/contract/index.ts";
-import { isRowVisible, type WatchSubscriber } from "./reader.ts";
+import { isRowVisible, type WatchSubscriber } from "./subscriber.ts";
 import type { RowChange } from "./tables.ts";
 
 type TopicChanges = Omit<WatchDocument, "kind" | "index" | "time">;

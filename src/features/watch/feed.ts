@@ -14,7 +14,7 @@ import {
 import { compareText } from "../../model/state/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
 import { groupVisibleChanges } from "./documents.ts";
-import type { WatchSubscriber } from "./reader.ts";
+import type { WatchSubscriber } from "./subscriber.ts";
 import type { TableContents, WatchTables } from "./tables.ts";
 
 export const watchHeartbeatMs = 10_000;

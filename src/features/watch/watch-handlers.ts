@@ -6,7 +6,7 @@ import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts
 import { keepMessages, redactMessage } from "../../api/views/redact.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import { redactEvent } from "../events/redact-event.ts";
-import type { WatchService } from "./live.ts";
+import type { WatchService } from "./watch-service.ts";
 
 type Deps = { readonly serviceFor: (audience: Audience | undefined) => Promise<WatchService> };
 

@@ -9,7 +9,7 @@ import { Scope } from "../../../src/api/server/rbac/scope.ts";
 import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { parseEvent } from "../../../src/features/events/index.ts";
 import { createEventsBackend } from "../../../src/features/events/io/events-backend.ts";
-import { startWatch } from "../../../src/features/watch/io/start-live.ts";
+import { startWatch } from "../../../src/features/watch/io/start-watch.ts";
 import { Cell, nodeId, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import type { FailureFields } from "../../../src/model/reasons/failure.ts";
 import { mask } from "../../../src/model/reasons/mask.ts";
@@ -17,7 +17,7 @@ import { redactFailure } from "../../../src/model/reasons/redact.ts";
 import { decodeReport, type Grant } from "../../../src/model/state/index.ts";
 import type { NodeContext } from "../../../src/node/context.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
-import { leaderStatus } from "../../features/alerts/looking.ts";
+import { leaderStatus } from "../../features/alerts/alert-harness.ts";
 import { FakeCluster, web } from "../../scheduler/fake-cluster.ts";
 import { declaredHandlers } from "../handlers.ts";
 

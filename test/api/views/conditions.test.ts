@@ -4,7 +4,7 @@ import { type Evidence, rolloutVerdict } from "../../../src/api/views/rollout/ve
 import { serviceViews } from "../../../src/api/views/service-views.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { serviceView, taskView } from "../../cli/views.ts";
-import { AlertHarness } from "../../features/alerts/looking.ts";
+import { AlertHarness } from "../../features/alerts/alert-harness.ts";
 import { FakeCluster, type FakeClusterOptions } from "../../scheduler/fake-cluster.ts";
 
 t.test("rolloutVerdict weighs a service's view against the evidence", async (t) => {

@@ -3,11 +3,11 @@ import { whyTo } from "../../../src/cli/commands/network/reach.ts";
 import { inspect } from "../../../src/cli/commands/observe/inspect.ts";
 import { listServices, listTasks } from "../../../src/cli/commands/observe/see.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import type { ProbeReport } from "../../../src/features/diagnostics/network/io/on-site.ts";
-import type { NodeDiscovery } from "../../../src/features/diagnostics/network/io/own-names.ts";
+import type { NodeDiscovery } from "../../../src/features/diagnostics/network/io/discovery-status.ts";
 import type { ProbeResult } from "../../../src/features/diagnostics/network/io/probe.ts";
+import { serveRemoteProbes } from "../../../src/features/diagnostics/network/io/probe-protocol.ts";
 import { checkReachability } from "../../../src/features/diagnostics/network/io/reach-view.ts";
-import { serveRemoteProbes } from "../../../src/features/diagnostics/network/io/visits.ts";
+import type { ProbeReport } from "../../../src/features/diagnostics/network/io/task-prober.ts";
 import type { ConnectivityBackend } from "../../../src/features/diagnostics/network/network-handlers.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
@@ -21,7 +21,7 @@ import {
   discoveryOn,
   type ServiceFixture,
   withoutDiscovery,
-} from "../../features/diagnostics/named-cluster.ts";
+} from "../../features/diagnostics/discovery-cluster.ts";
 import { quietSession, serviceView, taskView } from "../views.ts";
 
 type Case = {

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import t from "tap";
 import { refuseDowngrade } from "../../../src/cli/install/downgrade.ts";
 import { isOlderRelease } from "../../../src/features/upgrade/index.ts";
-import { VersionStore } from "../../../src/features/upgrade/io/versions.ts";
+import { VersionStore } from "../../../src/features/upgrade/io/version-store.ts";
 
 t.test("isOlderRelease orders releases and prereleases, and ignores the build", async (t) => {
   const ordered = ["0.3.0-rc.2", "0.3.0-rc.10", "0.3.0", "0.3.1", "0.10.0", "1.0.0"];

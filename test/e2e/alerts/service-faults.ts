@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { machine } from "node:os";
 import { join } from "node:path";
 import type { Test } from "tap";
-import { certificateCrypto } from "../../../src/features/certificates/io/mint.ts";
+import { certificateCrypto } from "../../../src/features/certificates/io/certificate-crypto.ts";
 import { type AlertCluster, program, sleepCommand } from "./scene.ts";
 
 /** Each fault has its own namespace, so that they can run concurrently on three nodes. */

@@ -6,7 +6,7 @@ import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import { certificateCrypto } from "../../../src/features/certificates/io/mint.ts";
+import { certificateCrypto } from "../../../src/features/certificates/io/certificate-crypto.ts";
 import {
   filesIn,
   filesWithKeys,

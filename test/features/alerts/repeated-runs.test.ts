@@ -2,7 +2,7 @@ import t from "tap";
 import { AgentHarness } from "../../agent/harness.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
-import { AlertHarness } from "./looking.ts";
+import { AlertHarness } from "./alert-harness.ts";
 
 /** The remedies that are shown `laterMs` after a real agent has seen these exits. */
 async function remedies(

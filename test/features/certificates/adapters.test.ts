@@ -5,12 +5,12 @@ import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
 import tls from "node:tls";
 import t from "tap";
-import { presentDnsChallenge } from "../../../src/features/certificates/io/dns-hook.ts";
-import { probeChallenge } from "../../../src/features/certificates/io/knock.ts";
 import {
   certificateCrypto,
   challengeCertificate,
-} from "../../../src/features/certificates/io/mint.ts";
+} from "../../../src/features/certificates/io/certificate-crypto.ts";
+import { probeChallenge } from "../../../src/features/certificates/io/challenge-probe.ts";
+import { presentDnsChallenge } from "../../../src/features/certificates/io/dns-hook.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
 import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 

@@ -1,6 +1,6 @@
 import t from "tap";
+import type { ChallengeProbeResult } from "../../../src/features/certificates/challenge-types.ts";
 import { selectChallengeTypes } from "../../../src/features/certificates/index.ts";
-import type { ChallengeProbeResult } from "../../../src/features/certificates/ways.ts";
 import { keysNeededOn } from "../../../src/features/secrets/index.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { desiredCertificates } from "../../../src/model/state/certificates/desired-certificates.ts";

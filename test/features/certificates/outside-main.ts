@@ -10,7 +10,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import packet from "dns-packet";
-import { certificateCrypto } from "../../../src/features/certificates/io/mint.ts";
+import { certificateCrypto } from "../../../src/features/certificates/io/certificate-crypto.ts";
 
 /**
  * Simulates the internet for certificate tests: Debian's pebble behind a counting, fault-injecting

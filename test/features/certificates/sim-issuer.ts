@@ -2,7 +2,7 @@ import {
   type Issuer,
   issuerTimeoutMs,
   type OrderStatus,
-} from "../../../src/features/certificates/parts.ts";
+} from "../../../src/features/certificates/types.ts";
 import type { Clock } from "../../../src/lib/index.ts";
 import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
 

@@ -1,6 +1,6 @@
 import { VirtualTime } from "../../../sim/virtual-time.ts";
 import { startIssuing } from "../../../src/features/certificates/issuing-loop.ts";
-import type { CertificateCrypto, IssuingDeps } from "../../../src/features/certificates/parts.ts";
+import type { CertificateCrypto, IssuingDeps } from "../../../src/features/certificates/types.ts";
 import {
   Cell,
   type Clock,

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t from "tap";
 import { parseFirewallExceptions } from "../../../src/features/firewall/exceptions.ts";
 import { FirewallHook } from "../../../src/features/firewall/io/firewall-hook.ts";
-import { HostFirewall } from "../../../src/features/firewall/io/machine-firewall.ts";
+import { HostFirewall } from "../../../src/features/firewall/io/host-firewall.ts";
 import { parseSshPorts } from "../../../src/features/firewall/io/ssh-ports.ts";
 import { planOpenPorts, tcpPort } from "../../../src/features/firewall/open-ports.ts";
 import { nodeId } from "../../../src/lib/index.ts";

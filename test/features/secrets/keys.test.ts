@@ -3,7 +3,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import { openEnvelope, sealEnvelope } from "../../../src/features/secrets/io/envelope.ts";
 import { GrantedKeys } from "../../../src/features/secrets/io/granted-keys.ts";
-import { KeyService } from "../../../src/features/secrets/io/key-desk.ts";
+import { KeyService } from "../../../src/features/secrets/io/key-service.ts";
 import { Cell, nodeId, silentLogger, taskId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import type { ClusterState, Task } from "../../../src/model/state/index.ts";

@@ -9,7 +9,7 @@ import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import {
   planSyncMounts,
   withSyncMounts,
-} from "../../../src/features/file-sync/io/deploy/shipments.ts";
+} from "../../../src/features/file-sync/io/deploy/sync-plan.ts";
 import { checkWriters } from "../../../src/features/services/io/deploy/check-writers.ts";
 import { exportStorage, restoreStorage } from "../../../src/features/services/storage-backup.ts";
 import {

@@ -2,7 +2,7 @@ import t from "tap";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { planHandlers } from "../../../src/features/services/plan-handlers.ts";
 import { nothingToTakeOver, quietSession } from "../../cli/views.ts";
-import { createVolumeFixture } from "../volumes/volume-rig.ts";
+import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 
 t.test("a plan places a service on the node whose data it would adopt", async (t) => {
   const workingDirectory = t.testdir({

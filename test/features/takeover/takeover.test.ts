@@ -12,7 +12,7 @@ import {
   prepareTakeover,
   type TakeoverOptions,
   takeOver,
-} from "../../../src/features/takeover/io/deploy/step.ts";
+} from "../../../src/features/takeover/io/deploy/deploy-steps.ts";
 import { takeoverHandlers } from "../../../src/features/takeover/io/takeover-handlers.ts";
 import { Cell, nodeId } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";

@@ -9,7 +9,7 @@ import {
   type UpgradeCandidate,
   type VersionChange,
 } from "../../../src/features/upgrade/index.ts";
-import { readPackageVersion } from "../../../src/features/upgrade/io/versions.ts";
+import { readPackageVersion } from "../../../src/features/upgrade/io/version-store.ts";
 import { maxClusterVersion } from "../../../src/model/state/index.ts";
 
 const version = (name: string, maxSupported = 3) => ({ name, rules: maxSupported });

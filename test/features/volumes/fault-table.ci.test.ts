@@ -5,7 +5,7 @@ import { codeOf, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { template } from "../../builders.ts";
 import { web } from "../../scheduler/fake-cluster.ts";
 import { mount, one, operationsOn, type VolumeFixture } from "./operations.ts";
-import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
+import { archiveOf, createVolumeFixture } from "./volume-fixture.ts";
 
 t.setTimeout(120_000);
 

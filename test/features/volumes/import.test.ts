@@ -6,10 +6,10 @@ import t from "tap";
 import { formatLeftData } from "../../../src/cli/output/left-data.ts";
 import { planPrune, removalRefusal } from "../../../src/features/volumes/deletion.ts";
 import { findReplacedNode } from "../../../src/features/volumes/import-effect.ts";
-import { ArchiveInventory } from "../../../src/features/volumes/io/inventory.ts";
+import { ArchiveInventory } from "../../../src/features/volumes/io/archive-inventory.ts";
 import { storageLeftOn } from "../../../src/model/state/index.ts";
 import { operationsOn, tarOf } from "./operations.ts";
-import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
+import { archiveOf, createVolumeFixture } from "./volume-fixture.ts";
 
 const backup = await archiveOf("backup");
 

@@ -7,7 +7,7 @@ import { task, template } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
 import { web } from "../../scheduler/fake-cluster.ts";
 import { mount, one, operationsOn, type VolumeFixture } from "./operations.ts";
-import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
+import { archiveOf, createVolumeFixture } from "./volume-fixture.ts";
 
 /** Adds an anonymous volume as if adopted from Compose: only the record identifies its service. */
 async function addAnonymous({ a, world, settle, signal }: VolumeFixture) {

@@ -1,7 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import { pack } from "tar-stream";
 import type { MountSpec } from "../../../src/model/spec/index.ts";
-import type { createVolumeFixture } from "./volume-rig.ts";
+import type { createVolumeFixture } from "./volume-fixture.ts";
 
 export type VolumeFixture = Awaited<ReturnType<typeof createVolumeFixture>>;
 

@@ -6,7 +6,7 @@ import { noObservations } from "../../../src/model/state/index.ts";
 import { memoryVolumes } from "../../agent/runtime/memory-volumes.ts";
 import { task, template } from "../../builders.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
-import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
+import { archiveOf, createVolumeFixture } from "./volume-fixture.ts";
 
 const self = nodeId("a");
 

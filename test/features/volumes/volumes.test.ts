@@ -16,7 +16,7 @@ import { web } from "../../scheduler/fake-cluster.ts";
 import { notFull } from "../../tier.ts";
 import { writeFiles } from "../file-sync/files.ts";
 import { mount } from "./operations.ts";
-import { archiveOf, createVolumeFixture } from "./volume-rig.ts";
+import { archiveOf, createVolumeFixture } from "./volume-fixture.ts";
 
 type VolumeFixture = Awaited<ReturnType<typeof createVolumeFixture>>;
 

@@ -6,7 +6,7 @@ import {
 } from "../../../src/api/contract/observability/watch.ts";
 import { type ClusterFacts, taskViews } from "../../../src/api/views/service-views.ts";
 import { watchHeartbeatMs } from "../../../src/features/watch/feed.ts";
-import { feedLingerMs, WatchService } from "../../../src/features/watch/live.ts";
+import { feedLingerMs, WatchService } from "../../../src/features/watch/watch-service.ts";
 import { formatIsoTime } from "../../../src/lib/format-time.ts";
 import { Cell, nodeId, randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { type NodeReport, type Observations, sameValue } from "../../../src/model/state/index.ts";
@@ -15,7 +15,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { uncoded } from "../../model/reasons/uncoded.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
-import { leaderStatus } from "../alerts/looking.ts";
+import { leaderStatus } from "../alerts/alert-harness.ts";
 import { Mirror } from "./mirror.ts";
 
 type Request = Partial<Omit<Parameters<WatchService["watch"]>[0], "signal">>;

@@ -41,7 +41,7 @@ import {
 import { clockWarnings } from "../../../src/node/report/clock-warning.ts";
 import { linkWarnings } from "../../../src/node/report/link-warning.ts";
 import { template } from "../../builders.ts";
-import { AlertHarness } from "../../features/alerts/looking.ts";
+import { AlertHarness } from "../../features/alerts/alert-harness.ts";
 import { FakeCluster, web } from "../../scheduler/fake-cluster.ts";
 import { reportEntry } from "../state/reports.ts";
 import { uncodedProblem } from "./uncoded.ts";

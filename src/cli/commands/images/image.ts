@@ -1,7 +1,7 @@
 // Implements `skein image ls`, `push` and `prune`.
 
-import { uploadImage } from "../../../features/images/io/deploy/deliver-image.ts";
 import { findLocalImage } from "../../../features/images/io/deploy/docker-command.ts";
+import { uploadImage } from "../../../features/images/io/deploy/upload-image.ts";
 import { formatBytes, formatBytesCompact } from "../../../lib/units.ts";
 import { isImageName, isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts";
 import { formatTable, shortImage } from "../../output/table.ts";

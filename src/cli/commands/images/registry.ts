@@ -3,7 +3,7 @@
 import { createInterface } from "node:readline/promises";
 import { findDockerLogin } from "../../../features/images/io/deploy/docker-logins.ts";
 import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
-import { readSecretFile } from "../../../features/secrets/io/deploy/value-bytes.ts";
+import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
 import {
   loginName,
   normalizeRegistry,

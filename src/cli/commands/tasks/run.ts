@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { uploadRegistryLogins } from "../../../features/images/io/deploy/hand-over.ts";
+import { uploadRegistryLogins } from "../../../features/images/io/deploy/upload-logins.ts";
 import { buildOneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
 import { noteUnreadInput, requireTerminal } from "../../exec/console.ts";

@@ -6,9 +6,9 @@ import { checkQueryNamespace } from "../../../api/server/rbac/checks.ts";
 import { isOwnRecord } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { type Clock, deadline, raceAbort } from "../../../lib/index.ts";
-import type { AuditBackfill } from "./audit-gaps.ts";
+import type { AuditBackfill } from "./audit-backfill.ts";
+import type { AuditRecorder } from "./audit-recorder.ts";
 import { queryAuditLog } from "./audit-view.ts";
-import type { AuditRecorder } from "./audit-witness.ts";
 
 /** How long a request waits for the backfill, which continues afterwards. */
 const backfillWaitMs = 10_000;

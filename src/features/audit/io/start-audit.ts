@@ -8,10 +8,10 @@ import { resolveActor } from "../../../model/state/index.ts";
 import type { LocalContext, NodeContext } from "../../../node/context.ts";
 import { openEventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits } from "../index.ts";
-import { AuditBackfill } from "./audit-gaps.ts";
+import { AuditBackfill } from "./audit-backfill.ts";
 import { auditHandlers } from "./audit-handlers.ts";
-import { AuditRecorder as AuditWitness } from "./audit-witness.ts";
-import { AuditOutbox } from "./deed-notes.ts";
+import { AuditOutbox } from "./audit-outbox.ts";
+import { AuditRecorder as AuditWitness } from "./audit-recorder.ts";
 
 /** The storage format version, used as the directory name. */
 const format = "1";

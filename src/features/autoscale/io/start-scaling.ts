@@ -26,7 +26,7 @@ import {
   resolveScalingPolicy,
   ScalingLoop,
 } from "../index.ts";
-import { measureNodeLoad } from "./node-meter.ts";
+import { measureNodeLoad } from "./measure-load.ts";
 import { startWakeLoop } from "./wake-loop.ts";
 
 const rpcTimeoutMs = 1_500;

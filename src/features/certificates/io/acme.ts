@@ -9,8 +9,8 @@ import {
   type IssuingDeps,
   type OfferedChallenge,
   type OrderStatus,
-} from "../parts.ts";
-import { callIssuer, orderRejectedError } from "./acme-calls.ts";
+} from "../types.ts";
+import { callIssuer, orderRejectedError } from "./acme-requests.ts";
 import { createCsr } from "./x509.ts";
 
 type AcmeChallenge = Authorization["challenges"][number];

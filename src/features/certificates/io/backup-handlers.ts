@@ -10,7 +10,7 @@ import {
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { accountKey, authorityKey, certificateKey, type SealedName } from "../../secrets/index.ts";
-import type { KeyService } from "../../secrets/io/key-desk.ts";
+import type { KeyService } from "../../secrets/io/key-service.ts";
 import type { IssuingDeps } from "../index.ts";
 import { createHttpsSubmitter } from "./certificate-handlers.ts";
 

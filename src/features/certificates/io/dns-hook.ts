@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { type Abortable, type Logger, messageOf } from "../../../lib/index.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
-import type { Challenge } from "../parts.ts";
+import type { Challenge } from "../types.ts";
 
 /** `present` waits until the record is served, which takes some providers minutes. */
 const timeoutsMs = { present: 600_000, cleanup: 30_000 } as const;

@@ -5,7 +5,7 @@ import { isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { messageOf } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import type { KeyPair } from "../parts.ts";
+import type { KeyPair } from "../types.ts";
 
 const maxPemLength = 64 * 1024;
 /** Tolerates an issuer whose clock is slightly ahead. */

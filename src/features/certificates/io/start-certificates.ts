@@ -4,14 +4,14 @@ import { chooseIssuer, issuerWarnings } from "../../../model/state/certificates/
 import { certificateWarnings } from "../../../model/state/certificates/views.ts";
 import { clusterVersionOf, httpsMinVersion } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { KeyService } from "../../secrets/io/key-desk.ts";
+import type { KeyService } from "../../secrets/io/key-service.ts";
 import { type IssuingDeps, startIssuing } from "../index.ts";
 import { certificateBackupHandlers } from "./backup-handlers.ts";
+import { certificateCrypto } from "./certificate-crypto.ts";
 import { certificateHandlers } from "./certificate-handlers.ts";
-import { ChallengePublisher } from "./challenge-board.ts";
-import { certificateCrypto } from "./mint.ts";
-import { createChallengeSolver } from "./proofs.ts";
-import { ProxyKeySync } from "./served-keys.ts";
+import { ChallengePublisher } from "./challenge-publisher.ts";
+import { createChallengeSolver } from "./challenge-solver.ts";
+import { ProxyKeySync } from "./proxy-key-sync.ts";
 
 /**
  * Starts TLS certificate management: the leader obtains certificates, and every node loads them

@@ -6,7 +6,7 @@ import { createPrivateKey, createPublicKey, hash } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import { dayMs } from "../../../model/state/certificates/schedule.ts";
-import type { Authority, KeyPair } from "../parts.ts";
+import type { Authority, KeyPair } from "../types.ts";
 
 const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const leafLifetimeMs = 90 * dayMs;

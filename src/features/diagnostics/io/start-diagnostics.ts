@@ -6,7 +6,7 @@ import type { Warnings } from "../../../node/feature.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { Doctor } from "../doctor/io/doctor.ts";
 import { doctorHandlers } from "../doctor/io/doctor-handlers.ts";
-import { startNetworkDiagnostics } from "../network/io/start-inquiries.ts";
+import { startNetworkDiagnostics } from "../network/io/start-network-diagnostics.ts";
 import { networkHandlers } from "../network/network-handlers.ts";
 import { type PlacementDeps, placementHandlers } from "../placement-handlers.ts";
 

@@ -14,8 +14,8 @@ import {
   maxSelectedEvents,
   NewestEvents,
 } from "../index.ts";
-import { type FetchEvents, type PeerEventsResponse, serveEvents } from "./event-exchange.ts";
 import type { EventJournal } from "./event-journal.ts";
+import { type FetchEvents, type PeerEventsResponse, serveEvents } from "./events-protocol.ts";
 
 export type ClusterEventsOptions = Pick<
   NodeContext,

@@ -4,7 +4,7 @@ import type { OpenExecSession } from "../../../api/server/io/exec-endpoint.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { type AuditRecord, type ClusterState, taskName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { ExecRouter } from "./consoles.ts";
+import { ExecRouter } from "./exec-router.ts";
 
 /** Serves exec sessions. Returns the function that audits and opens one for a client. */
 export function startExec(context: NodeContext, recordAudit: AuditRecorder): OpenExecSession {

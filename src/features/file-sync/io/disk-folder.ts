@@ -1,13 +1,13 @@
 import { watch } from "node:fs";
 import { access, constants, lstat, open, readdir, readlink, stat } from "node:fs/promises";
 import { codeOf } from "../../../lib/index.ts";
-import type { VolumeFolder } from "../folder.ts";
 import { maxSyncBytes } from "../listing.ts";
 import type { FoundEntry } from "../merge.ts";
 import { parentOf } from "../paths.ts";
-import { descriptorPath, noFollowFlags, SafePathResolver } from "./descent.ts";
+import type { VolumeFolder } from "../volume-folder.ts";
 import { digestStream } from "./digest.ts";
 import { applyDiskSteps } from "./disk-steps.ts";
+import { descriptorPath, noFollowFlags, SafePathResolver } from "./safe-path-resolver.ts";
 
 /**
  * Opens a volume through its directory. Returns undefined if this process cannot see or write it.

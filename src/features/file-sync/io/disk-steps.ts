@@ -22,11 +22,11 @@ import {
   syncEntries,
   syncFileSystem,
 } from "../../../lib/io/atomic-file.ts";
-import type { ApplyStepsOptions } from "../folder.ts";
 import type { FileEntry } from "../listing.ts";
 import type { SyncStep } from "../merge.ts";
-import { descriptorPath, noFollowFlags, SafePathResolver } from "./descent.ts";
+import type { ApplyStepsOptions } from "../volume-folder.ts";
 import { digestStream } from "./digest.ts";
+import { descriptorPath, noFollowFlags, SafePathResolver } from "./safe-path-resolver.ts";
 
 /** Up to this many steps are fsynced individually. For more, the file system is synced once. */
 const maxIndividualFlushes = 64;

@@ -4,9 +4,9 @@ import { Readable } from "node:stream";
 import { extract, type Header, pack } from "tar-stream";
 import type { VolumeStore } from "../../../agent/runtime/index.ts";
 import { type Abortable, codeOf } from "../../../lib/index.ts";
-import type { ApplyStepsOptions, VolumeFolder } from "../folder.ts";
 import type { FoundEntry, SyncStep } from "../merge.ts";
 import { parentOf } from "../paths.ts";
+import type { ApplyStepsOptions, VolumeFolder } from "../volume-folder.ts";
 import { digestContent, digestStream } from "./digest.ts";
 
 /** Up to this many paths are requested individually. For more, the whole volume is read. */

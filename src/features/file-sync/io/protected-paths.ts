@@ -10,7 +10,7 @@ import {
   type MergeSides,
   type VolumeFolder,
 } from "../index.ts";
-import type { VolumeSyncState } from "./receipts.ts";
+import type { VolumeSyncState } from "./sync-state.ts";
 
 type Options = Abortable & {
   readonly within: string;

@@ -7,8 +7,8 @@ import type { Clock } from "../../../lib/index.ts";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { parseFirewallExceptions } from "../exceptions.ts";
-import type { HostFirewall } from "./machine-firewall.ts";
-import type { InboundRequirements } from "./machine-needs.ts";
+import type { HostFirewall } from "./host-firewall.ts";
+import type { InboundRequirements } from "./inbound-requirements.ts";
 
 const firewallObject = { kind: "firewall", name: "own" };
 

@@ -9,8 +9,8 @@ import type { NodeContext } from "../../../node/context.ts";
 import { nft } from "../../../proxy/discovery/io/netfilter/nftables.ts";
 import { firewallHandlers } from "./firewall-handlers.ts";
 import { FirewallHook } from "./firewall-hook.ts";
-import { HostFirewall } from "./machine-firewall.ts";
-import { InboundRequirements } from "./machine-needs.ts";
+import { HostFirewall } from "./host-firewall.ts";
+import { InboundRequirements } from "./inbound-requirements.ts";
 
 /** Polls for changes that raise no event: a new SSH port, or a flushed table. */
 const pollMs = 20_000;

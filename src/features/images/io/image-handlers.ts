@@ -14,7 +14,7 @@ import { isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts
 import { normalizeResource } from "../../../model/state/admission/resource-uses.ts";
 import { imagesOf } from "../../../model/state/index.ts";
 import { imageUses } from "../image-uses.ts";
-import type { ImageDeps } from "./image-parts.ts";
+import type { ImageDeps } from "./image-deps.ts";
 import type { ImagePeer } from "./image-peers.ts";
 
 const listTimeoutMs = 15_000;

@@ -11,7 +11,7 @@ import {
   templateOf,
 } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { Registries } from "./image-parts.ts";
+import type { Registries } from "./image-deps.ts";
 
 export type RegistryAccessOptions = Pick<NodeContext, "self" | "state"> & {
   readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage">;

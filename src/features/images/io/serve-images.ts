@@ -1,9 +1,9 @@
 import type { ImageCopy } from "../../../api/contract/index.ts";
 import { parseImageFingerprint } from "../../../model/spec/index.ts";
-import type { ImageFetcher } from "./bringer.ts";
-import { listLocalImageCopies, pruneLocalImages } from "./cleaner.ts";
-import type { ImageDeps } from "./image-parts.ts";
-import { SingleFlight } from "./shared-work.ts";
+import type { ImageDeps } from "./image-deps.ts";
+import type { ImageFetcher } from "./image-fetcher.ts";
+import { listLocalImageCopies, pruneLocalImages } from "./image-gc.ts";
+import { SingleFlight } from "./single-flight.ts";
 
 /** Serves other nodes' requests for this node's images. */
 export function serveImages(deps: ImageDeps, fetcher: ImageFetcher): void {

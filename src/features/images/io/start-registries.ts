@@ -8,7 +8,7 @@ import { whenCell } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { registryHandlers } from "../registry-handlers.ts";
-import type { Registries } from "./image-parts.ts";
+import type { Registries } from "./image-deps.ts";
 import { RegistryAccess, type RegistryAccessOptions } from "./registry-access.ts";
 
 const pinTimeoutMs = 8_000;

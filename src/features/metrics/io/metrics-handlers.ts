@@ -5,7 +5,7 @@ import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { isOwnHost } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
-import type { createMetricQueries } from "./figure-queries.ts";
+import type { createMetricQueries } from "./metric-queries.ts";
 
 type Deps = { readonly queries: () => Promise<ReturnType<typeof createMetricQueries>> };
 

@@ -24,7 +24,7 @@ import {
   usageBetween,
 } from "../../../lib/stats/index.ts";
 import { type ClusterState, type HostUsage, taskName } from "../../../model/state/index.ts";
-import type { TrafficAccumulator } from "./traffic-ledger.ts";
+import type { TrafficAccumulator } from "./traffic-accumulator.ts";
 
 /** The first sample is taken early, as a baseline for the second. */
 const firstMs = 1_000;

@@ -6,7 +6,7 @@ import { certificateViews } from "../../../model/state/certificates/views.ts";
 import { compareText, taskName } from "../../../model/state/index.ts";
 import { sumTaskLimits } from "../task-limits.ts";
 import type { Scrape } from "./families.ts";
-import type { Readings } from "./start-figures.ts";
+import type { Readings } from "./start-sampling.ts";
 
 /** Collects this node's data for a Prometheus scrape. */
 export function buildScrape(facts: ClusterFacts, { totals, ...readings }: Readings): Scrape {

@@ -13,7 +13,7 @@ import {
 import { basename, dirname, join } from "node:path";
 import { type TaskId, taskId } from "../../../lib/index.ts";
 import { SecretsError } from "../errors.ts";
-import type { SecretFile } from "../value-files.ts";
+import type { SecretFile } from "../secret-files.ts";
 
 /** tmpfs and ramfs; see statfs(2). */
 const memoryTypes = [0x01021994, 0x858458f6];

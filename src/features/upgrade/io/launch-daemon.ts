@@ -8,10 +8,10 @@ import { codeOf, messageOf } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import { ensureSecureDirectory } from "../../../node/identity/secure-directory.ts";
 import { defaultDataDirectory } from "../../../node/settings.ts";
-import { chooseVersion, execProgram } from "./launch.ts";
-import { originalProgramPath } from "./older-package.ts";
-import { takeVerification } from "./trial.ts";
-import { VersionStore } from "./versions.ts";
+import { originalProgramPath } from "./legacy-package.ts";
+import { chooseVersion, execProgram } from "./select-version.ts";
+import { takeVerification } from "./verification.ts";
+import { VersionStore } from "./version-store.ts";
 
 /** Passed in the environment, because this process may exec another version. */
 const failureVariable = "SKEIN_FAILED_TRIAL";

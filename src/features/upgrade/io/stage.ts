@@ -18,7 +18,7 @@ import type { BlobRef, Bytes } from "../../../lib/blob-ref.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { UpgradeError } from "../index.ts";
-import { formatExitCause } from "./last-words.ts";
+import { formatExitCause } from "./exit-cause.ts";
 import { nodePackage, programPath, readPackageManifest } from "./package.ts";
 import { readTarballFiles } from "./tarball.ts";
 

@@ -2,13 +2,13 @@ import { join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { upgradeRequestSchema } from "../../../api/contract/cluster/upgrade.ts";
 import { messageOf } from "../../../lib/index.ts";
-import { NodeUpgrader } from "./desk.ts";
-import { execProgram } from "./launch.ts";
 import { launchDaemon, resolveDataDirectory } from "./launch-daemon.ts";
-import { installLauncher, originalProgramPath } from "./older-package.ts";
+import { installLauncher, originalProgramPath } from "./legacy-package.ts";
+import { NodeUpgrader } from "./node-upgrader.ts";
 import { programPath } from "./package.ts";
-import { readDaemonInvocation, restartDaemon } from "./running-daemon.ts";
-import { VersionStore } from "./versions.ts";
+import { readDaemonInvocation, restartDaemon } from "./restart-daemon.ts";
+import { execProgram } from "./select-version.ts";
+import { VersionStore } from "./version-store.ts";
 
 /**
  * A shim that performs upgrade steps for a daemon that predates `skein upgrade`. It is a separate

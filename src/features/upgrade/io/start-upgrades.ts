@@ -30,11 +30,11 @@ import { nodeObject } from "../../events/index.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { UpgradeError } from "../index.ts";
 import { upgradeHandlers } from "../upgrade-handlers.ts";
-import { NodeUpgrader } from "./desk.ts";
 import { packageRootOf, takeVerificationFailure } from "./launch-daemon.ts";
-import { gossipPropagationMs, type ReadinessSignals, runUpgradeSelfCheck } from "./prove-well.ts";
-import { upgradeProxy } from "./renew-proxy.ts";
-import { VersionStore } from "./versions.ts";
+import { NodeUpgrader } from "./node-upgrader.ts";
+import { gossipPropagationMs, type ReadinessSignals, runUpgradeSelfCheck } from "./self-check.ts";
+import { upgradeProxy } from "./upgrade-proxy.ts";
+import { VersionStore } from "./version-store.ts";
 
 export const upgradeProtocol = unaryProtocol({
   id: "/skein/upgrade/1",

@@ -9,8 +9,8 @@ import { batchChunks } from "../../../lib/chunks.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { freeSpaceCheckBytes, requireFreeSpace } from "../../../transport/blobs/io/free-space.ts";
 import type { ExportArchive } from "../export-retention.ts";
-import { hasEntries } from "./inventory.ts";
-import type { VolumeDeps } from "./volume-parts.ts";
+import { hasEntries } from "./archive-inventory.ts";
+import type { VolumeDeps } from "./volume-deps.ts";
 
 /**
  * Tasks may be stopped during an export, and a write to an unreachable file server blocks forever.

@@ -7,9 +7,9 @@ import { ApiError } from "../../../api/contract/index.ts";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { storageKind } from "../../../model/spec/index.ts";
 import { locationsOfVolume } from "../../../model/state/index.ts";
-import { ArchiveInventory, hasEntries } from "./inventory.ts";
-import type { LocalVolumes } from "./own-volumes.ts";
-import type { VolumeDeps } from "./volume-parts.ts";
+import { ArchiveInventory, hasEntries } from "./archive-inventory.ts";
+import type { LocalVolumes } from "./local-volumes.ts";
+import type { VolumeDeps } from "./volume-deps.ts";
 import { asApiError } from "./volume-rpc.ts";
 
 type FillOptions = {

@@ -14,8 +14,8 @@ import {
 import { fanOut } from "../../../transport/index.ts";
 import { isLeftoverCopy } from "../deletion.ts";
 import { lostVolumeViews } from "../volume-views.ts";
+import type { VolumeDeps } from "./volume-deps.ts";
 import type { VolumeLocks } from "./volume-locks.ts";
-import type { VolumeDeps } from "./volume-parts.ts";
 import type { VolumePeers } from "./volume-peers.ts";
 
 /** The dependencies of the volume commands. */

@@ -21,7 +21,7 @@ import {
 import type { PrestartHook } from "../../../node/feature.ts";
 import { imageVolumesOf, recordedContainer, type StorageGuard } from "../storage-guard.ts";
 import type { VolumeContext } from "./find-volumes.ts";
-import type { LocalVolumes } from "./own-volumes.ts";
+import type { LocalVolumes } from "./local-volumes.ts";
 
 type Use = { readonly source: string; readonly mount: MountSpec; readonly spec: ServiceSpec };
 

@@ -27,7 +27,7 @@ import { isLeftoverCopy } from "../deletion.ts";
 import { dataLineage, expiredArchives } from "../export-retention.ts";
 import { inspectArchiveFile, writeArchiveFile } from "./archive-file.ts";
 import type { VolumeContext } from "./find-volumes.ts";
-import type { LocalVolumes } from "./own-volumes.ts";
+import type { LocalVolumes } from "./local-volumes.ts";
 import { activeTasks, jobRefusal, nodesSharing } from "./volume-locks.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 

@@ -7,13 +7,13 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { startStorageControllers } from "../storage-controllers.ts";
 import { discoverOwners } from "./discover-owners.ts";
-import { LocalVolumes } from "./own-volumes.ts";
+import { LocalVolumes } from "./local-volumes.ts";
 import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
 import { storageHandlers } from "./storage-handlers.ts";
+import type { VolumeDeps } from "./volume-deps.ts";
 import { volumeHandlers } from "./volume-handlers.ts";
 import { VolumeLocks } from "./volume-locks.ts";
-import type { VolumeDeps } from "./volume-parts.ts";
 import { serveVolumes } from "./volume-peers.ts";
 
 /** An export may start up to this late. */

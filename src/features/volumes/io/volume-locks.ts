@@ -18,7 +18,7 @@ import {
   usesOfVolume,
   type VolumeLock,
 } from "../../../model/state/index.ts";
-import type { VolumeDeps } from "./volume-parts.ts";
+import type { VolumeDeps } from "./volume-deps.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
 /** Added to the stop timeout in a task's spec. */

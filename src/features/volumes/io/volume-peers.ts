@@ -11,8 +11,8 @@ import { type BlobRef, blobRefSchema } from "../../../lib/blob-ref.ts";
 import { batchChunks, readAhead } from "../../../lib/chunks.ts";
 import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
 import { VolumeFiller } from "./fill-volume.ts";
-import type { LocalVolumes } from "./own-volumes.ts";
-import type { VolumeDeps } from "./volume-parts.ts";
+import type { LocalVolumes } from "./local-volumes.ts";
+import type { VolumeDeps } from "./volume-deps.ts";
 import { serveVolumeRpc } from "./volume-rpc.ts";
 
 /** Only one blob is on each disk at a time, so a copy needs little space beyond the volume. */

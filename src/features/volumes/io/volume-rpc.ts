@@ -12,7 +12,7 @@ import {
   type StreamHandler,
   servePullStream,
 } from "../../../transport/index.ts";
-import type { VolumeDeps } from "./volume-parts.ts";
+import type { VolumeDeps } from "./volume-deps.ts";
 
 /** Serves a volume protocol. Calls fail with API errors, and end when gossip finds the peer down. */
 export function serveVolumeRpc<Request, Response>(

@@ -13,7 +13,7 @@ import { redactResponse } from "../../../../api/server/rbac/redaction.ts";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import type { DebugService } from "./machine-desk.ts";
+import type { DebugService } from "./debug-service.ts";
 
 const maxEvents = 5_000;
 /** Limits how many nodes' logs are in memory at once. */

@@ -4,7 +4,7 @@ import { auditEntry, auditedCluster } from "../../../../api/server/audit.ts";
 import type { Handlers } from "../../../../api/server/handler.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import type { BundleSources } from "./bundle-files.ts";
-import type { DebugService } from "./machine-desk.ts";
+import type { DebugService } from "./debug-service.ts";
 
 type Deps = Pick<NodeContext, "state"> & {
   readonly debugService: () => Promise<DebugService>;

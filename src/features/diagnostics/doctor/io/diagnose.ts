@@ -11,8 +11,8 @@ import { formatDuration } from "../../../../lib/units.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import { clockSkewWarningMs } from "../../../../node/report/clock-warning.ts";
-import type { ProbeReport } from "../../network/io/on-site.ts";
-import { findDiscoveryProblems, toDiscoveryView } from "./names-findings.ts";
+import type { ProbeReport } from "../../network/io/task-prober.ts";
+import { findDiscoveryProblems, toDiscoveryView } from "./discovery-findings.ts";
 
 /** The result of a node's checks of itself and its links. */
 export type NodeCheckResult = {

@@ -23,7 +23,7 @@ import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { createTlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
-import { type ProbeReport, probeReportSchema } from "../../network/io/on-site.ts";
+import { type ProbeReport, probeReportSchema } from "../../network/io/task-prober.ts";
 import { type CheckedNode, diagnose, type NodeCheckResult } from "./diagnose.ts";
 
 /** A node checks at most this many links, so larger clusters are sampled. */

@@ -8,7 +8,7 @@ import type { NodeContext } from "../../../../node/context.ts";
 import type { Warnings } from "../../../../node/feature.ts";
 import { forwardsPackets } from "../../../../node/report/doctor-checks.ts";
 import { readKernelRoutes } from "../../../../proxy/discovery/io/local-range.ts";
-import { isMasqueradeMissing } from "./way-out.ts";
+import { isMasqueradeMissing } from "./masquerade.ts";
 
 const checkEveryMs = 60_000;
 

@@ -14,18 +14,18 @@ import {
 } from "../../../../model/state/index.ts";
 import { findInDirectory } from "../network-handlers.ts";
 import {
-  type ConnectionPrediction,
-  type ConnectionQuery,
-  isAddress,
-  predictConnection,
-} from "./expect-call.ts";
-import {
   type DestinationReport,
   explainConnection,
   formatProbeResult,
   type SourceReport,
-} from "./explain-call.ts";
-import { maxHoldMs, type ProbeNode } from "./visits.ts";
+} from "./explain-connection.ts";
+import {
+  type ConnectionPrediction,
+  type ConnectionQuery,
+  isAddress,
+  predictConnection,
+} from "./predict-connection.ts";
+import { maxHoldMs, type ProbeNode } from "./probe-protocol.ts";
 
 /** This node's view of the cluster, and its client for remote probes. */
 export type ProbeContext = Pick<ClusterFacts, "self" | "state" | "observations"> & {

@@ -3,7 +3,7 @@ import type { SyncCheckResult, SyncFindings } from "../../../../api/contract/ind
 import { pluralize } from "../../../../lib/index.ts";
 import { joinPath, relativeWithin } from "../../index.ts";
 import type { FileSyncOptions } from "./options.ts";
-import type { SyncMount } from "./shipments.ts";
+import type { SyncMount } from "./sync-plan.ts";
 import { uploadMissingBlobs } from "./upload.ts";
 
 type Preview = { readonly mount: SyncMount["mount"]; readonly checked: SyncCheckResult };

@@ -1,5 +1,5 @@
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
-import type { LoadedBlob } from "../parcel.ts";
+import type { LoadedBlob } from "../pack-files.ts";
 
 /** Uploads the blobs that the daemon lacks, and returns the number of bytes sent. */
 export async function uploadMissingBlobs(

@@ -9,7 +9,7 @@ import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import { type BuildSpec, isLocalContext, type Manifest } from "../../../../model/spec/index.ts";
-import { toDockerBuildCommand } from "./build-call.ts";
+import { toDockerBuildCommand } from "./build-command.ts";
 import { dockerErrorHint, findLocalImage, readDocker, runDocker } from "./docker-command.ts";
 
 /** How much of a quiet build's output is kept, to be shown if it fails. */

@@ -15,8 +15,8 @@ import {
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { ImageBuilder } from "./builder.ts";
-import { uploadImage } from "./deliver-image.ts";
 import { findLocalImage } from "./docker-command.ts";
+import { uploadImage } from "./upload-image.ts";
 
 export type BuildOptions = {
   readonly files: ParseManifestOptions;

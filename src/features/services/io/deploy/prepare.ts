@@ -3,13 +3,16 @@
 import { checkTargetCluster } from "../../../../api/client/check-cluster.ts";
 import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { Manifest, ServiceSpec } from "../../../../model/spec/index.ts";
+import { resolvePwdMounts, syncManifestFiles } from "../../../file-sync/io/deploy/deploy-steps.ts";
 import type { FileSyncOptions } from "../../../file-sync/io/deploy/options.ts";
-import { resolvePwdMounts, syncManifestFiles } from "../../../file-sync/io/deploy/step.ts";
 import type { BuildOptions } from "../../../images/io/deploy/built-images.ts";
-import { uploadRegistryLogins } from "../../../images/io/deploy/hand-over.ts";
-import { type StageSecretsOptions, stageSecrets } from "../../../secrets/io/deploy/store-values.ts";
-import type { TakeoverOptions } from "../../../takeover/io/deploy/step.ts";
-import { adaptToDaemon } from "./first-daemons.ts";
+import { uploadRegistryLogins } from "../../../images/io/deploy/upload-logins.ts";
+import {
+  type StageSecretsOptions,
+  stageSecrets,
+} from "../../../secrets/io/deploy/stage-secrets.ts";
+import type { TakeoverOptions } from "../../../takeover/io/deploy/deploy-steps.ts";
+import { adaptToDaemon } from "./adapt-to-daemon.ts";
 
 export type PrepareOptions = BuildOptions &
   FileSyncOptions &
@@ -37,7 +40,7 @@ export async function prepareDeploy(
 ) {
   await checkTargetCluster(context, source.context);
   const relative = await resolvePwdMounts(context, source, options);
-  const { prepareTakeover, takeOver } = await import("../../../takeover/io/deploy/step.ts");
+  const { prepareTakeover, takeOver } = await import("../../../takeover/io/deploy/deploy-steps.ts");
   const { manifest, steps } = await prepareTakeover(context, relative, options);
   const services = await uploadDependencies(context, manifest, options);
   return {

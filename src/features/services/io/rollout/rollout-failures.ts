@@ -4,7 +4,7 @@ import type { EventView, RunView, ServiceView, TaskView } from "../../../../api/
 import { haveFailedPermanently, type Verdict } from "../../../../api/views/rollout/verdict.ts";
 import type { RolloutContext } from "./context.ts";
 import { ServiceError } from "./errors.ts";
-import { formatUnreadyTask } from "./progress-text.ts";
+import { formatUnreadyTask } from "./format-progress.ts";
 
 const maxReasons = 3;
 

@@ -10,14 +10,14 @@ import {
 } from "../../../../api/views/rollout/verdict.ts";
 import { formatElapsed } from "../../../../lib/units.ts";
 import type { PendingReason } from "../../../../model/reasons/schemas.ts";
+import { ConflictWatch, type ScaleTarget } from "./conflict-watch.ts";
 import type { RolloutContext } from "./context.ts";
-import { ConflictWatch, type ScaleTarget } from "./others-watch.ts";
-import { formatRolloutProgress, formatUnreadyTask } from "./progress-text.ts";
+import { formatRolloutProgress, formatUnreadyTask } from "./format-progress.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { ReasonDeduplicator } from "./reasons.ts";
 import { explainRolloutFailure, type FailureFilter } from "./rollout-failures.ts";
+import { StabilityWatch } from "./stability-watch.ts";
 import { StallWatch } from "./stall-watch.ts";
-import { StabilityWatch } from "./start-watch.ts";
 
 /** A process that crashes at once is briefly running, so services must stay ready for this long. */
 const settledForMs = 1_000;

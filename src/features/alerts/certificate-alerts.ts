@@ -1,0 +1,52 @@
+import { issuerWarnings } from "../../model/state/certificates/issuer-choice.ts";
+import { certificateViews } from "../../model/state/certificates/views.ts";
+import { getStoredHost } from "../../model/state/index.ts";
+import { commandAction } from "./actions.ts";
+import { type AlertCandidate, clusterSubject, serviceSubject } from "./alert.ts";
+import type { AlertContext } from "./context.ts";
+import { toClause, toSentence } from "./grammar.ts";
+
+/**
+ * Detects missing or expiring certificates. Each is attributed to the first service that uses the
+ * host name.
+ */
+export function detectCertificateAlerts(context: AlertContext): readonly AlertCandidate[] {
+  const { state, nowMs } = context;
+  if (state.https === undefined) return [];
+  const list = commandAction("Certificates", "skein certificate ls");
+  const candidates = issuerWarnings(context).map(({ message, details }): AlertCandidate => {
+    const { summary: cause = message, remedy = "" } = details;
+    return {
+      ...clusterSubject("issuer_differs"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: undefined,
+      cause: toSentence(cause),
+      remedy: toSentence(remedy),
+      actions: [list],
+    };
+  });
+  for (const { host, state: status, endsAt, problem } of certificateViews(state, nowMs).values()) {
+    const isExpired = status === "expired";
+    if (problem === undefined && !isExpired) continue;
+    const [key] =
+      state.services
+        .entries()
+        .find(([, { spec }]) => spec.ingress.some((rule) => rule.host === host)) ?? [];
+    if (key === undefined) continue;
+    const what =
+      endsAt === undefined
+        ? `${host} has no certificate`
+        : `The certificate of ${host} ${isExpired ? "expired" : "expires"} on ${endsAt.slice(0, 10)}`;
+    candidates.push({
+      ...serviceSubject(key, "certificate", host),
+      severity: status === "valid" ? "warning" : "broken",
+      tasks: 0,
+      sinceMs: isExpired ? getStoredHost(state, host).record.certificate?.untilMs : undefined,
+      cause: `${what}${problem === undefined ? "" : `: ${toClause(problem.cause)}`}.`,
+      remedy: toSentence(toClause(problem?.remedy || "The leader renews it as soon as it can.")),
+      actions: [list],
+    });
+  }
+  return candidates;
+}

@@ -1,0 +1,227 @@
+import { formatBytes } from "../../lib/units.ts";
+import { formatHook } from "../../model/reasons/failure.ts";
+import { formatCheckResult } from "../../model/reasons/legacy/format.ts";
+import { redactFailure } from "../../model/reasons/redact.ts";
+import type { FailureCode, FailureDetails, TaskFailure } from "../../model/reasons/schemas.ts";
+import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
+import {
+  type AlertAction,
+  commandAction,
+  findPortOwnerAction,
+  nodeCommandAction,
+} from "./actions.ts";
+import type { AlertReason } from "./alert.ts";
+import type { AlertContext } from "./context.ts";
+import { byCount, toClause, toSentence } from "./grammar.ts";
+
+/** The alert text for a task failure, usable for any number of tasks. */
+export type FailureDescription = {
+  readonly reason: AlertReason;
+  /** Completes a sentence whose subject is, for example, `2 of 3 tasks`. */
+  readonly predicate: (count: number) => string;
+  /** Completes `a new task` in the past tense. Defaults to `predicate(1)`. */
+  readonly pastPredicate?: string;
+  /** Why the container did not start, if that is the failure. */
+  readonly startError?: string;
+  readonly remedy: string;
+  readonly actions?: readonly AlertAction[];
+};
+
+export type FailureContext = Pick<AlertContext, "audience"> & {
+  readonly template: TaskTemplate | undefined;
+  readonly node: string;
+  /** Whether the failure has occurred more than once. */
+  readonly isRepeated: boolean;
+};
+
+/** Describes a task failure. All task text enters alerts here, so it is redacted here. */
+export function describeFailure(
+  reported: TaskFailure,
+  context: FailureContext,
+): FailureDescription {
+  const failure = context.audience ? redactFailure(reported, context.audience) : reported;
+  switch (failure.reason) {
+    case "oom_killed":
+      return describeOutOfMemory(context, failure.details);
+    case "exited":
+      return describeExit(context, failure);
+    case "killed":
+      return describeKill(context);
+    case "paused":
+      return describePause(context, failure.details);
+    case "probe_failed":
+    case "unhealthy":
+    case "hook_failed":
+      return describeUnhealthy(failure);
+    case "not_listening":
+      return describeNotListening(failure.details);
+    case "image_unavailable":
+      return {
+        ...describeStartFailure(context, failure),
+        ...describeMissingImage(failure.details),
+      };
+    default:
+      return describeStartFailure(context, failure);
+  }
+}
+
+function describeOutOfMemory(
+  { template, node, isRepeated }: FailureContext,
+  { container: name }: FailureDetails,
+): FailureDescription {
+  const containerTemplate =
+    template && containersOf(template).find((each) => each.name === name)?.template;
+  const limit = (containerTemplate ?? template)?.limits.memoryBytes;
+  const how =
+    limit === undefined
+      ? `because ${node} ran out of memory`
+      : `for exceeding the memory limit of ${formatBytes(limit)}${containerSuffix(name)}`;
+  return {
+    reason: "out_of_memory",
+    predicate: (count) =>
+      `${isRepeated ? byCount(count, "keeps being", "keep being") : byCount(count, "was", "were")} killed ${how}`,
+    remedy:
+      limit === undefined
+        ? "Set the memory of each service on that node in deploy.resources, and redeploy."
+        : "Raise deploy.resources.limits.memory and redeploy, or reduce the program's memory use.",
+  };
+}
+
+function describeUnhealthy(failure: TaskFailure): FailureDescription {
+  const { reason, message, details } = failure;
+  const what = reason === "hook_failed" ? `the ${formatHook(details)}` : "the health check";
+  const result = toClause(
+    reason === "probe_failed" ? message : (details.summary ?? formatCheckResult(failure)),
+  );
+  const rest = `${what}${containerSuffix(details.container)}${result && `: ${result}`}`;
+  return {
+    reason: "unhealthy",
+    predicate: (count) => `${byCount(count, "fails", "fail")} ${rest}`,
+    pastPredicate: `failed ${rest}`,
+    remedy: `Fix the problem that ${what} reports, or change it in the Compose file and redeploy.`,
+  };
+}
+
+function describeExit(
+  { isRepeated, template }: FailureContext,
+  { details, output }: TaskFailure,
+): FailureDescription {
+  const { container: name, exitCode: code } = details;
+  const printed = output === undefined ? "" : `, after printing "${output}"`;
+  const runsOnce = code === 0 && template?.restart.condition === "any";
+  return {
+    reason: "crash_loop",
+    predicate: (count) =>
+      `${isRepeated ? byCount(count, "keeps exiting", "keep exiting") : "exited"} with code ${code}${containerSuffix(name)}${printed}`,
+    remedy: runsOnce
+      ? 'A container that exits is restarted: to run it only once, set restart: "no" and redeploy.'
+      : `Fix ${output === undefined ? "the cause of the exit" : "the error in the program's output"}, and redeploy.`,
+  };
+}
+
+function describeKill({ isRepeated, node }: FailureContext): FailureDescription {
+  return {
+    reason: "crash_loop",
+    predicate: (count) =>
+      `${isRepeated ? byCount(count, "keeps being", "keep being") : byCount(count, "was", "were")} killed externally`,
+    remedy: `Find what kills containers on ${node}, such as a script or another supervisor.`,
+  };
+}
+
+function describePause(
+  { node }: FailureContext,
+  { engineName: name }: FailureDetails,
+): FailureDescription {
+  return {
+    reason: "task_paused",
+    predicate: (count) =>
+      `${byCount(count, "was", "were")} paused externally on ${node}, and ${byCount(count, "gets", "get")} no requests`,
+    remedy: `Unpause the container with the container engine on ${node}.`,
+    actions: [nodeCommandAction(node, "Unpause", `sudo docker unpause ${name}`)],
+  };
+}
+
+function describeNotListening(details: FailureDetails): FailureDescription {
+  const ports = details.ports?.join(", ");
+  const others = details.otherPorts?.join(", ");
+  const instead = others === undefined ? ", or only on localhost" : `, but on ${others}`;
+  return {
+    reason: "not_listening",
+    predicate: (count) => `${byCount(count, "does", "do")} not listen on port ${ports}${instead}`,
+    pastPredicate: `did not listen on port ${ports}${instead}`,
+    remedy:
+      others === undefined
+        ? `Make the program listen on 0.0.0.0, port ${ports}, or set its actual port in the Compose file.`
+        : `Set port ${others} in the Compose file, and redeploy.`,
+  };
+}
+
+function describeMissingImage({
+  image,
+  imageProblem,
+  registry,
+  remedy,
+}: FailureDetails): Pick<FailureDescription, "reason" | "remedy" | "actions"> {
+  const reason = "image_unavailable";
+  switch (imageProblem) {
+    case "denied":
+      return {
+        reason,
+        remedy:
+          "Correct the image name or, if the image is private, add credentials for its registry.",
+        actions: registry ? [commandAction("Log in", `skein registry login ${registry}`)] : [],
+      };
+    case "not_pushed":
+      return {
+        reason,
+        remedy: "Push the image from the host that has it, or rebuild it and redeploy.",
+        actions: image ? [commandAction("Push", `skein image push ${image}`)] : [],
+      };
+    case "unreachable":
+    case "timeout":
+      return {
+        reason,
+        remedy:
+          "Make the registry reachable from the nodes, or correct the image name and redeploy.",
+      };
+    case undefined:
+      return {
+        reason,
+        remedy: toSentence(remedy ?? "correct the image name and redeploy"),
+      };
+  }
+}
+
+function describeStartFailure(
+  { node }: FailureContext,
+  { reason, message, details }: TaskFailure,
+): FailureDescription {
+  const ports = reason === "port_in_use" ? (details.ports ?? []) : [];
+  const startError =
+    ports.length > 0
+      ? `port ${ports.join(", ")} is in use on ${node}`
+      : toClause(details.summary ?? message);
+  const needsNode = reason === "port_in_use" ? ports.length === 0 : details.isNodeSpecific;
+  const where = needsNode ? ` on ${node}` : "";
+  const remedies: Partial<Record<FailureCode, string>> = {
+    command_not_found:
+      "correct command or entrypoint in the Compose file or the image, and redeploy: the first item must be an executable",
+    no_space: `free disk space on ${node}`,
+  };
+  const remedy =
+    remedies[reason] ??
+    details.remedy ??
+    `fix the Compose file and redeploy; if the node is at fault, fix ${node}`;
+  return {
+    reason: "start_failed",
+    startError,
+    predicate: () => `cannot start${where}: ${startError}`,
+    pastPredicate: `could not start${where}: ${startError}`,
+    remedy: toSentence(remedy),
+    actions: ports.map((port) => findPortOwnerAction(node, port)),
+  };
+}
+
+function containerSuffix(name: string | undefined): string {
+  return name === undefined ? "" : ` in container ${name}`;
+}

@@ -1,0 +1,226 @@
+// Runs all alert detectors over a node's view of the cluster, and tracks when each alert began.
+
+import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
+import { compareText, onsetKeys } from "../../model/state/index.ts";
+import { type Explanations, explainPending } from "../../scheduler/index.ts";
+import { type Alert, type AlertCandidate, serviceSubject } from "./alert.ts";
+import { detectCertificateAlerts } from "./certificate-alerts.ts";
+import {
+  type AlertContext,
+  type AlertInputs,
+  type EvaluatedService,
+  findOnset,
+  toEvaluatedService,
+} from "./context.ts";
+import { detectNodeAlerts } from "./node-alerts.ts";
+import {
+  detectDependencyAlerts,
+  detectPendingAlerts,
+  findVacantSlots,
+  isPendingAtLeader,
+  mayBePending,
+} from "./pending-alerts.ts";
+import { detectQuorumAlerts } from "./quorum-alerts.ts";
+import { RollbackChecker } from "./rollback.ts";
+import { detectServiceAlerts } from "./service-alerts.ts";
+import { detectStorageAlerts, isCoveredByDataLoss } from "./storage-alerts.ts";
+import { type TaskObservations, TaskObserver } from "./task-observer.ts";
+
+/**
+ * How long scheduler explanations are cached. A state or membership change also invalidates them.
+ */
+const replanMs = 5_000;
+/**
+ * After a longer gap between evaluations, a problem cannot be assumed to have lasted throughout.
+ */
+const maxGapMs = 60_000;
+/**
+ * A reported start time up to this long after the local detection belongs to the same occurrence.
+ */
+const lagMs = 5_000;
+/** Reasons with an authoritative start time: a later one means another outage or update. */
+const exactlyTimedReasons: ReadonlySet<AlertCandidate["reason"]> = new Set([
+  "node_lost",
+  "update_rolled_back",
+]);
+
+export type AlertEvaluation = {
+  /** Sorted by severity, worst first. */
+  readonly alerts: readonly Alert[];
+  readonly taskObservations: TaskObservations;
+  /** Per service, the number of slots that have no task and fit on no node. */
+  readonly unplaced: ReadonlyMap<ServiceKey, number>;
+};
+
+type CachedPlan = {
+  readonly cacheKey: readonly unknown[];
+  readonly atMs: number;
+  readonly untilMs: number;
+  readonly explanations: Explanations;
+};
+
+/**
+ * Derives alerts from its inputs. It keeps only caches, the ids of the active alerts, and
+ * first-seen times for problems whose start the inputs do not record.
+ */
+export class AlertEvaluator {
+  #taskObserver = new TaskObserver();
+  #rollbackChecker = new RollbackChecker();
+  #cachedPlan: CachedPlan | undefined;
+  /** Services that may have been pending at the last evaluation. */
+  #possiblyPending: ReadonlySet<ServiceKey> = new Set();
+  #sinceMs: ReadonlyMap<string, number> = new Map();
+  #activeIds: ReadonlySet<string> = new Set();
+  #evaluatedAtMs = Number.NEGATIVE_INFINITY;
+
+  /**
+   * @param options.isPeriodic another evaluation follows soon, so a task that was just lost gets
+   * time to be replaced
+   */
+  evaluate(inputs: AlertInputs, { looksAgain: isPeriodic = false } = {}): AlertEvaluation {
+    const { state, observations, nowMs } = inputs;
+    const taskObservations = this.#taskObserver.update(state, observations, nowMs);
+    const rollbackTarget = (subject: EvaluatedService) =>
+      this.#rollbackChecker.findTarget(inputs, subject);
+    const context = { ...inputs, taskObservations, rollbackTarget };
+    const services = [...state.services]
+      .filter(([, { spec }]) => spec.isStopped !== true)
+      .map(([key, service]) => toEvaluatedService(context, key, service));
+    const possiblyPending = this.#selectForPlanning(context, services, isPeriodic);
+    const explanations = this.#explain(context, possiblyPending);
+    const pendingOf = ({ key }: EvaluatedService) => explanations.get(key) ?? [];
+    const losses = detectStorageAlerts(context);
+    const unschedulable = possiblyPending.flatMap((each) =>
+      detectPendingAlerts(
+        context,
+        each,
+        pendingOf(each).filter((slot) => !isCoveredByDataLoss(losses, slot)),
+      ),
+    );
+    const active = new Set(this.#promote(unschedulable, nowMs).map(({ id }) => id));
+    const alertedVacancies = (each: EvaluatedService) =>
+      active.size > 0 && active.has(serviceSubject(each.key, "no_place").id)
+        ? findVacantSlots(context, each, pendingOf(each))
+        : [];
+    const candidates = [
+      ...detectQuorumAlerts(context),
+      ...state.nodes.values().flatMap((node) => detectNodeAlerts(context, node)),
+      ...services.flatMap((each) => detectServiceAlerts(context, each, alertedVacancies(each))),
+      ...losses,
+      ...unschedulable,
+      ...detectCertificateAlerts(context),
+    ];
+    const broken = new Set(
+      this.#promote(candidates, nowMs).flatMap((each) =>
+        each.severity === "broken" ? each.object : [],
+      ),
+    );
+    candidates.push(
+      ...possiblyPending.flatMap((each) =>
+        detectDependencyAlerts(context, each, pendingOf(each), broken),
+      ),
+    );
+    const alerts = this.#promote(candidates, nowMs).sort(worstFirst);
+    this.#sinceMs = new Map(candidates.map((each) => [each.id, this.#resolveSince(each, nowMs)]));
+    this.#activeIds = new Set(alerts.map(({ id }) => id));
+    this.#evaluatedAtMs = nowMs;
+    const unplaced = new Map(
+      possiblyPending.map((each) => [
+        each.key,
+        findVacantSlots(context, each, pendingOf(each)).length,
+      ]),
+    );
+    return { alerts, taskObservations, unplaced };
+  }
+
+  /** Releases the caches that grow with the cluster. */
+  clearCaches(): void {
+    this.#taskObserver = new TaskObserver();
+    this.#rollbackChecker = new RollbackChecker();
+    this.#cachedPlan = undefined;
+  }
+
+  /**
+   * Selects the services to explain. Planning cost grows with the cluster, and most gaps close
+   * unaided.
+   */
+  #selectForPlanning(
+    context: AlertContext,
+    services: readonly EvaluatedService[],
+    isPeriodic: boolean,
+  ): readonly EvaluatedService[] {
+    const possiblyPending = services.filter((each) => mayBePending(context, each));
+    const before = this.#possiblyPending;
+    this.#possiblyPending = new Set(possiblyPending.map(({ key }) => key));
+    if (!isPeriodic || !context.log.hasQuorum) return possiblyPending;
+    return possiblyPending.filter(({ key }) => before.has(key) || isPendingAtLeader(context, key));
+  }
+
+  #explain(context: AlertContext, services: readonly EvaluatedService[]): Explanations {
+    if (services.length === 0) return new Map();
+    const { state, observations, nowMs, startedAtMs } = context;
+    const keys = services.map(({ key }) => key);
+    const cacheKey = [state, observations.members, observations.reports.size, keys.join()];
+    const cached = this.#cachedPlan;
+    const isFresh = cached !== undefined && cached.atMs <= nowMs && nowMs < cached.untilMs;
+    if (isFresh && cacheKey.every((each, i) => each === cached.cacheKey[i])) {
+      return cached.explanations;
+    }
+    const { explanations, nextWakeMs = Number.POSITIVE_INFINITY } = explainPending({
+      ...{ state, observations, now: nowMs, leaderSinceMs: startedAtMs },
+      silentForMs: measureEngineDowntime(context),
+      only: new Set(keys),
+    });
+    this.#cachedPlan = {
+      cacheKey,
+      atMs: nowMs,
+      untilMs: Math.min(nextWakeMs, nowMs + replanMs),
+      explanations,
+    };
+    return explanations;
+  }
+
+  /**
+   * Returns the distinct candidates whose delay has passed. An active alert stays until it is
+   * resolved.
+   */
+  #promote(candidates: readonly AlertCandidate[], nowMs: number): Alert[] {
+    const alerts = new Map<string, Alert>();
+    for (const each of candidates) {
+      const { delayMs = 0, ...fields } = each;
+      const sinceMs = this.#resolveSince(each, nowMs);
+      const wasActive = this.#activeIds.has(each.id) && sinceMs <= this.#evaluatedAtMs;
+      if (delayMs === 0 || wasActive || nowMs - sinceMs >= delayMs) {
+        alerts.getOrInsert(each.id, { ...fields, sinceMs });
+      }
+    }
+    return [...alerts.values()];
+  }
+
+  /**
+   * Prefers the first-seen time, because a new leader or a replacement task resets the reported
+   * one.
+   */
+  #resolveSince({ id, reason, sinceMs }: AlertCandidate, nowMs: number): number {
+    const isRemembered =
+      elapsedMs(this.#evaluatedAtMs, nowMs) <= maxGapMs && !exactlyTimedReasons.has(reason);
+    const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
+    return sinceMs !== undefined && sinceMs <= seenMs + lagMs ? sinceMs : seenMs;
+  }
+}
+
+/** How long each container engine has been unresponsive. The leader measures this separately. */
+function measureEngineDowntime(context: AlertContext): ReadonlyMap<NodeId, number> {
+  const silent = [...context.observations.reports].filter(([, report]) => report.isEngineSilent);
+  return new Map(
+    silent.map(([id]) => [
+      id,
+      context.nowMs - (findOnset(context, id, onsetKeys.engine)?.sinceMs ?? 0),
+    ]),
+  );
+}
+
+/** Within a severity, ids sort as cluster, node, service, which puts likely causes first. */
+function worstFirst(a: Alert, b: Alert): number {
+  return compareText(a.severity, b.severity) || compareText(a.id, b.id);
+}

@@ -1,0 +1,174 @@
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
+import { pluralize } from "../../lib/index.ts";
+import { truncateTexts } from "../../model/reasons/failure.ts";
+import { redactWarning } from "../../model/reasons/redact.ts";
+import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { runsPerNode } from "../../model/spec/index.ts";
+import {
+  type ClusterNode,
+  fullDiskPercent,
+  maxReasonLength,
+  type NodeReport,
+  neededVolumesOn,
+  onsetKeys,
+  type PortProblem,
+  storageLeftOn,
+} from "../../model/state/index.ts";
+import {
+  commandAction,
+  doctorAction,
+  findPortOwnerAction,
+  nodeCommandAction,
+  removeNodeAction,
+  startDaemonAction,
+} from "./actions.ts";
+import { type AlertCandidate, nodeSubject } from "./alert.ts";
+import { type AlertContext, findOnset, unreachableSinceMs } from "./context.ts";
+import { byCount, toClause, toSentence } from "./grammar.ts";
+import { isCoveredByQuorumAlert } from "./quorum-alerts.ts";
+import { nodeWarningAlert } from "./warning-alerts.ts";
+
+/**
+ * Detects the problems of one node. The report of an unreachable node is ignored, since it may be
+ * stale.
+ */
+export function detectNodeAlerts(
+  context: AlertContext,
+  node: ClusterNode,
+): readonly AlertCandidate[] {
+  const sinceMs = unreachableSinceMs(context, node);
+  if (sinceMs !== undefined)
+    return isCoveredByQuorumAlert(context, node.id) ? [] : [nodeLostAlert(context, node, sinceMs)];
+  const report = context.observations.reports.get(node.id);
+  const warnings = node.id === context.self ? context.warnings : (report?.warnings ?? []);
+  const engineWarning = warnings.find(({ reason }) => reason === "engine_away");
+  const others = warnings.filter((warning) => warning !== engineWarning);
+  const isSilent = report?.isEngineSilent === true;
+  return [
+    ...(isSilent || engineWarning ? [engineDownAlert(context, node, engineWarning, isSilent)] : []),
+    ...(report === undefined ? [] : detectFullDisk(context, node, report)),
+    ...(report?.portProblems ?? []).map((problem) => portClosedAlert(context, node, problem)),
+    ...others.map((warning) =>
+      nodeWarningAlert(context, node, truncateTexts(warning, maxReasonLength)),
+    ),
+  ];
+}
+
+function nodeLostAlert(context: AlertContext, node: ClusterNode, sinceMs: number): AlertCandidate {
+  const { state, observations } = context;
+  const { id, name, eligibility } = node;
+  const member = observations.members.get(id);
+  const remaining = [...state.tasks.values()].filter(
+    (task) => task.nodeId === id && shouldRun(task),
+  );
+  const movable = remaining.filter(({ service }) => {
+    const mode = state.services.get(service)?.spec.mode;
+    return mode !== undefined && !runsPerNode(mode);
+  }).length;
+  const hasStopped = member?.status === "left";
+  const what = hasStopped
+    ? `The daemon on ${name} was stopped`
+    : member?.isGone === true
+      ? `The daemon on ${name} has exited`
+      : `${name} is unreachable`;
+  const rest = `, and ${pluralize(movable, "task")} on it ${byCount(movable, "is", "are")} not replaced yet`;
+  const hasExited = hasStopped || member?.isGone === true;
+  const recovery = hasExited
+    ? `Start the daemon on ${name}, or boot the host if it is off`
+    : `Check that ${name} is up, its daemon is running and ${node.address} is reachable`;
+  const hasData =
+    (storageLeftOn(state, [id], context.observations) ?? neededVolumesOn(state, [id])).length > 0;
+  const removalAdvice = hasData
+    ? "it holds the only copy of some volumes"
+    : "if it is permanently lost, remove it";
+  const removal =
+    remaining.length === 0
+      ? removeNodeAction(name)
+      : commandAction("Remove", `skein node rm --force ${name}`, name);
+  // systemd restarts a daemon that fails. If it stays down, the journal has the cause.
+  const hostActions = [
+    startDaemonAction(name),
+    ...(hasStopped ? [] : [nodeCommandAction(name, "Journal", "sudo journalctl -u skein")]),
+  ];
+  const mayRemove = !hasData && movable === 0 && context.log.hasQuorum;
+  return {
+    ...nodeSubject(name, "node_lost"),
+    severity: eligibility === "drain" && movable === 0 ? "warning" : "broken",
+    tasks: movable,
+    sinceMs,
+    cause: `${what}${movable === 0 ? "" : rest}.`,
+    remedy: `${recovery}; ${removalAdvice}.`,
+    actions: [
+      doctorAction(name),
+      ...(hasExited ? hostActions : []),
+      ...(mayRemove ? [removal] : []),
+    ],
+  };
+}
+
+/** @param isSustained the outage is longer than an engine restart, so failover has begun */
+function engineDownAlert(
+  context: AlertContext,
+  { id, name }: ClusterNode,
+  engineWarning: NodeWarning | undefined,
+  isSustained: boolean,
+): AlertCandidate {
+  const first = engineWarning && findOnset(context, id, onsetKeys.warning(engineWarning));
+  const effect = isSustained
+    ? "no new tasks are scheduled there, and its tasks are rescheduled where possible"
+    : "if this continues, its tasks will be rescheduled";
+  return {
+    ...nodeSubject(name, "engine_silent"),
+    severity: isSustained ? "broken" : "warning",
+    tasks: 0,
+    sinceMs: (first ?? findOnset(context, id, onsetKeys.engine))?.sinceMs,
+    cause: `The container engine on ${name} is not responding: ${effect}.`,
+    remedy: `Restart the container engine on ${name}${isSustained ? "" : ", unless it is already restarting"}.`,
+    actions: [
+      nodeCommandAction(name, "Restart", "sudo systemctl restart docker"),
+      doctorAction(name),
+    ],
+  };
+}
+
+function detectFullDisk(
+  context: AlertContext,
+  { id, name }: ClusterNode,
+  report: NodeReport,
+): AlertCandidate[] {
+  const percent = fullDiskPercent(report);
+  if (percent === undefined) return [];
+  return [
+    {
+      ...nodeSubject(name, "disk_full"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: findOnset(context, id, onsetKeys.disk)?.sinceMs,
+      cause: `The disk of ${name} is ${percent}% full, and the daemon exits if it cannot write the Raft log.`,
+      remedy: `Free disk space on ${name}, for example by pruning unused images.`,
+      actions: [commandAction("Prune images", "skein image prune", name)],
+    },
+  ];
+}
+
+function portClosedAlert(
+  context: AlertContext,
+  { id, name }: ClusterNode,
+  problem: PortProblem,
+): AlertCandidate {
+  const key = onsetKeys.port(problem);
+  const { reason, message, details } = context.audience ? redactWarning(problem) : problem;
+  const { summary = message, remedy, service } = details ?? {};
+  const namespace = service?.split("/")[0] ?? null;
+  const holder = findPortOwnerAction(name, problem.port);
+  return {
+    ...nodeSubject(name, "port_closed", service === undefined ? key : `${key}:${service}`),
+    namespace,
+    severity: "broken",
+    tasks: 0,
+    sinceMs: findOnset(context, id, key)?.sinceMs,
+    cause: `On ${name}, ${toClause(summary)}.`,
+    remedy: toSentence(remedy ?? `free the port on ${name}, or publish a different one`),
+    actions: [...(reason === "port_taken" ? [holder] : []), doctorAction(name)],
+  };
+}

@@ -1,0 +1,270 @@
+// Detects tasks that cannot be scheduled, blocked drains, and dependencies that will not become
+// ready.
+
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
+import { pluralize, type ServiceKey, serviceKey } from "../../lib/index.ts";
+import { conditionTexts } from "../../model/reasons/codes.ts";
+import { isJobMode } from "../../model/spec/index.ts";
+import {
+  areRevisionsEquivalent,
+  nodeName,
+  onsetKeys,
+  taskResources,
+} from "../../model/state/index.ts";
+import type { PendingReplica } from "../../scheduler/index.ts";
+import { resumeNodeAction, scaleAction, startAction, whyAction } from "./actions.ts";
+import { type AlertCandidate, nodeSubject, serviceSubject } from "./alert.ts";
+import { type AlertContext, type EvaluatedService, findOnset, isUpdating } from "./context.ts";
+import { byCount, formatTaskShare, toSentence } from "./grammar.ts";
+import { isQuorumLost } from "./quorum-alerts.ts";
+import { formatRolloutName, suggestRollback } from "./rollback.ts";
+import { findSchedulingBlocker, type SchedulingBlocker } from "./scheduling-blocker.ts";
+import type { TaskObservation } from "./task-observer.ts";
+
+/** Stopping tasks release their resources within their grace period, usually ten seconds. */
+const transientDelayMs = 20_000;
+
+/** Whether the leader reports the service as pending. Its report lists only the first few. */
+export function isPendingAtLeader(
+  { log: { leader }, observations }: AlertContext,
+  key: ServiceKey,
+): boolean {
+  const reported = leader === undefined ? undefined : observations.reports.get(leader)?.pending;
+  return reported?.some((each) => each.service === key) ?? false;
+}
+
+/** Whether the service may lack a task or have one to replace, so that the planner must be run. */
+export function mayBePending(
+  context: AlertContext,
+  { key, service, taskObservations, slotCount: slots }: EvaluatedService,
+): boolean {
+  if (isPendingAtLeader(context, key)) return true;
+  if (isJobMode(service.spec.mode))
+    return (service.runs ?? []).some(({ state }) => state === "active");
+  let settled = 0;
+  for (const { task, isHeard: isReachable, isWell } of taskObservations) {
+    if (task.desired !== "running") continue;
+    const canStay =
+      isWell || (isReachable && context.state.nodes.get(task.nodeId)?.eligibility === "active");
+    if (!canStay || !areRevisionsEquivalent(service, task.revision, service.revision)) return true;
+    settled += 1;
+  }
+  return settled < slots;
+}
+
+/** Returns the unschedulable slots that have no task at all. */
+export function findVacantSlots(
+  context: AlertContext,
+  subject: EvaluatedService,
+  pending: readonly PendingReplica[],
+): readonly PendingReplica[] {
+  return pending.filter(
+    (each) => each.cause === "unplaceable" && findSlotTasks(context, subject, each).length === 0,
+  );
+}
+
+/** Detects unschedulable tasks: for empty slots, for an update, and for leaving a draining node. */
+export function detectPendingAlerts(
+  context: AlertContext,
+  subject: EvaluatedService,
+  pending: readonly PendingReplica[],
+): readonly AlertCandidate[] {
+  // Without a quorum nothing is replaced, and tasks on unreachable nodes may still be running.
+  const groups = Map.groupBy(
+    isQuorumLost(context)
+      ? findVacantSlots(context, subject, pending)
+      : pending.filter(({ cause }) => cause === "unplaceable"),
+    (each) => {
+      const occupant = findSlotTasks(context, subject, each).find(
+        ({ isHeard: isReachable }) => isReachable,
+      );
+      const node = occupant && context.state.nodes.get(occupant.task.nodeId);
+      return node === undefined ? "empty" : node.eligibility === "drain" ? node : "held";
+    },
+  );
+  return [...groups].map(([kind, slots]) => {
+    const tasks = kind === "held" && isUpdating(subject) ? 1 : slots.length;
+    const blocker = findSchedulingBlocker(context, subject, slots[0]?.nodes ?? [], tasks);
+    const candidate =
+      kind === "empty"
+        ? pendingAlert(context, subject, blocker, slots.length)
+        : kind === "held"
+          ? pendingReplacementAlert(context, subject, blocker, slots.length)
+          : drainBlockedAlert(subject, kind.name, blocker, slots.length);
+    const sinceMs =
+      typeof kind === "string"
+        ? pendingSinceMs(context, subject)
+        : findOnset(context, kind.id, onsetKeys.drain)?.sinceMs;
+    const isTransient = blocker.isTransient === true || isCapacityBeingFreed(context, slots[0]);
+    return {
+      ...candidate,
+      tasks: slots.length,
+      sinceMs,
+      delayMs: isTransient ? transientDelayMs : 0,
+    };
+  });
+}
+
+type AlertText = Omit<AlertCandidate, "tasks" | "sinceMs">;
+
+function pendingAlert(
+  context: AlertContext,
+  subject: EvaluatedService,
+  blocker: SchedulingBlocker,
+  count: number,
+): AlertText {
+  const { key, service, slotCount: slots } = subject;
+  const { mode, autoscale } = service.spec;
+  const fitting = slots - count;
+  const mayScale = mode.kind === "replicated" && autoscale === undefined && fitting > 0;
+  const areAllPending = count === slots;
+  return {
+    ...serviceSubject(key, "no_place"),
+    severity: "broken",
+    cause: toSentence(
+      `${formatTaskShare(count, slots)} ${byCount(count, "is", "are")} pending: ${blocker.cause}`,
+    ),
+    remedy: toSentence(blocker.remedy),
+    actions: [
+      whyAction(key),
+      ...(blocker.actions ?? []),
+      ...(mayScale ? [scaleAction(key, fitting)] : []),
+      ...(areAllPending && blocker.actions === undefined ? suggestRollback(context, subject) : []),
+    ],
+  };
+}
+
+function pendingReplacementAlert(
+  context: AlertContext,
+  subject: EvaluatedService,
+  blocker: SchedulingBlocker,
+  count: number,
+): AlertText {
+  const { key, service } = subject;
+  const isUpdate = isUpdating(subject);
+  const what = isUpdate
+    ? `${formatRolloutName(service)} cannot schedule a new task`
+    : `${pluralize(count, "task")} should move but cannot be scheduled`;
+  return {
+    ...serviceSubject(key, "no_place", "successor"),
+    severity: "warning",
+    cause: `${what}: ${blocker.cause}.`,
+    remedy: toSentence(blocker.remedy),
+    actions: [
+      whyAction(key),
+      ...(blocker.actions ?? []),
+      ...(isUpdate ? suggestRollback(context, subject) : []),
+    ],
+  };
+}
+
+function drainBlockedAlert(
+  { key }: EvaluatedService,
+  name: string,
+  blocker: SchedulingBlocker,
+  count: number,
+): AlertText {
+  const isOnlyOne = blocker.drainCause !== undefined;
+  const cause = blocker.drainCause ?? blocker.cause;
+  return {
+    ...nodeSubject(name, "drain_blocked", key),
+    namespace: serviceSubject(key, "drain_blocked").namespace,
+    severity: "warning",
+    cause: `The drain of ${name} is blocked, because ${pluralize(count, "task")} of ${key} cannot be rescheduled: ${cause}.`,
+    remedy: toSentence(isOnlyOne ? blocker.remedy : `${blocker.remedy}; otherwise resume ${name}`),
+    actions: [whyAction(key), resumeNodeAction(name)],
+  };
+}
+
+/** Detects a dependency that is missing, stopped or broken. Waiting for a healthy one is normal. */
+export function detectDependencyAlerts(
+  context: AlertContext,
+  subject: EvaluatedService,
+  pending: readonly PendingReplica[],
+  broken: ReadonlySet<string>,
+): readonly AlertCandidate[] {
+  const { key, service, taskObservations } = subject;
+  const waiting = pending.filter(({ cause }) => cause === "waiting_for_dependency");
+  const { dependency: name, condition } = waiting[0]?.details ?? {};
+  if (name === undefined || condition === undefined) return [];
+  const other = serviceKey(service.spec.namespace, name);
+  const blocker = findDependencyBlocker(context, other, broken);
+  if (blocker === undefined) return [];
+  const isUpdate = taskObservations.some(({ task }) => shouldRun(task));
+  return [
+    {
+      ...serviceSubject(key, "dependency"),
+      severity: isUpdate ? "warning" : "broken",
+      tasks: waiting.length,
+      sinceMs: pendingSinceMs(context, subject),
+      cause: `${isUpdate ? "Its update" : "It"} is waiting for ${name} ${conditionTexts[condition]}, but ${blocker.cause}.`,
+      remedy: toSentence(blocker.remedy),
+      actions: [whyAction(key), ...(blocker.actions ?? [])],
+    },
+  ];
+}
+
+function findDependencyBlocker(
+  { state }: AlertContext,
+  key: ServiceKey,
+  broken: ReadonlySet<string>,
+): SchedulingBlocker | undefined {
+  const other = state.services.get(key);
+  if (other === undefined) {
+    const remedy = `deploy ${key}, or remove it from depends_on`;
+    return { cause: "that service does not exist", remedy };
+  }
+  if (other.spec.isStopped === true) {
+    return {
+      cause: "that service is stopped",
+      remedy: `start ${key}`,
+      actions: [startAction(key)],
+    };
+  }
+  if (!broken.has(`service/${key}`)) return undefined;
+  return {
+    cause: "that service is broken",
+    remedy: `fix ${key}; this service then starts automatically`,
+  };
+}
+
+/** Returns the start time that the leader recorded. */
+function pendingSinceMs(context: AlertContext, { key }: EvaluatedService): number | undefined {
+  const { leader } = context.log;
+  return leader && findOnset(context, leader, onsetKeys.pending(key))?.sinceMs;
+}
+
+function findSlotTasks(
+  { state }: AlertContext,
+  { taskObservations }: EvaluatedService,
+  { slot, nodeName: only }: PendingReplica,
+): readonly TaskObservation[] {
+  return taskObservations.filter(
+    ({ task }) =>
+      shouldRun(task) &&
+      (only === undefined ? task.slot === slot : nodeName(state, task.nodeId) === only),
+  );
+}
+
+/** Whether stopping tasks are about to release resources on a node that lacks them. */
+function isCapacityBeingFreed(
+  { state, taskObservations }: AlertContext,
+  slot: PendingReplica | undefined,
+): boolean {
+  const short = new Set(
+    slot?.nodes
+      .filter(
+        ({ code, missing, tooSmall }) => code === "host_port_in_use" || (missing && !tooSmall),
+      )
+      .map(({ nodeId }) => nodeId),
+  );
+  if (short.size === 0) return false;
+  return taskObservations.values().some((list) =>
+    list.some(({ task, status }) => {
+      const isStopping = task.desired === "stopped" && status?.phase !== "failed";
+      if (!isStopping || task.result !== undefined || !short.has(task.nodeId)) return false;
+      const { cpuMillis, memoryBytes, hostPorts, resources } = taskResources(state, task);
+      return Boolean(cpuMillis || memoryBytes || hostPorts?.length || resources);
+    }),
+  );
+}

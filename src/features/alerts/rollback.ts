@@ -1,0 +1,73 @@
+// Decides whether an alert should suggest a rollback, by simulating it.
+
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
+import { apply, areRevisionsEquivalent, type Service } from "../../model/state/index.ts";
+import { isSchedulable } from "../../scheduler/index.ts";
+import { type AlertAction, rollbackAction } from "./actions.ts";
+import type { AlertContext, AlertInputs, EvaluatedService } from "./context.ts";
+
+/** How long a planner result is cached. A service or membership change also invalidates it. */
+const cacheTtlMs = 5_000;
+
+type CachedResult = {
+  readonly cacheKey: readonly unknown[];
+  readonly atMs: number;
+  readonly fits: boolean;
+};
+
+/** Finds the target of a rollback. Caches planner results, which are expensive. */
+export class RollbackChecker {
+  readonly #cache = new WeakMap<Service, CachedResult>();
+
+  /** Undefined if the rollback would be rejected, or its revision could not be scheduled. */
+  findTarget(
+    { state, observations, nowMs }: AlertInputs,
+    subject: EvaluatedService,
+  ): number | undefined {
+    const { key, service, taskObservations } = subject;
+    const command = { kind: "roll_back_service", service: key, nowMs } as const;
+    const after = apply(state, state.index + 1, command);
+    const revision = after.state.services.get(key)?.revisions?.at(-1)?.source;
+    if (after.outcome.kind !== "accepted" || revision === undefined) return undefined;
+    const isRunning = taskObservations.some(
+      ({ task, isHeard: isReachable }) =>
+        isReachable && shouldRun(task) && areRevisionsEquivalent(service, task.revision, revision),
+    );
+    if (isRunning) return revision;
+    const cacheKey = [state.nodes, observations.members, observations.reports.size];
+    let cached = this.#cache.get(service);
+    const isFresh = cached !== undefined && Math.abs(nowMs - cached.atMs) < cacheTtlMs;
+    if (!isFresh || cacheKey.some((each, i) => each !== cached?.cacheKey[i])) {
+      const fits = isSchedulable({ state: after.state, observations, now: nowMs }, key);
+      cached = { cacheKey, atMs: nowMs, fits };
+      this.#cache.set(service, cached);
+    }
+    return cached?.fits ? revision : undefined;
+  }
+}
+
+export function suggestRollback(
+  context: AlertContext,
+  subject: EvaluatedService,
+): readonly AlertAction[] {
+  return context.rollbackTarget(subject) === undefined ? [] : [rollbackAction(subject.key)];
+}
+
+/** Names the current rollout, for the start of a sentence. */
+export function formatRolloutName(service: Service): string {
+  if (isRestartRevision(service)) return "The restart";
+  const source = restoredRevisionOf(service);
+  return source === undefined
+    ? `The update to revision ${service.revision}`
+    : `The rollback to revision ${source}`;
+}
+
+/** Returns the revision that the current one restored. */
+export function restoredRevisionOf({ revisions }: Service): number | undefined {
+  return revisions?.at(-1)?.source;
+}
+
+/** Whether the current revision is a restart of the previous one. */
+export function isRestartRevision({ revisions }: Service): boolean {
+  return revisions?.at(-1)?.cause === "restart";
+}

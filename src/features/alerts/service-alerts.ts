@@ -1,0 +1,382 @@
+// Detects failing tasks, paused or rolled-back rollouts, and failed job runs.
+
+import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
+import { elapsedMs, pluralize } from "../../lib/index.ts";
+import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
+import type { TaskFailure } from "../../model/reasons/schemas.ts";
+import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
+import {
+  areRevisionsEquivalent,
+  imagesToPrefetch,
+  isServing,
+  nodeName,
+  templateOf,
+} from "../../model/state/index.ts";
+import type { PendingReplica } from "../../scheduler/index.ts";
+import {
+  type AlertAction,
+  commandAction,
+  logsAction,
+  restartAction,
+  resumeRolloutAction,
+  rollbackAction,
+  whyAction,
+} from "./actions.ts";
+import { type AlertCandidate, type AlertReason, serviceSubject } from "./alert.ts";
+import { type AlertContext, type EvaluatedService, isUpdating } from "./context.ts";
+import { describeFailure, type FailureDescription } from "./describe-failure.ts";
+import { type FailingSlot, findFailingSlots } from "./failing-slots.ts";
+import { byCount, formatTaskShare, toClause, toSentence } from "./grammar.ts";
+import {
+  formatRolloutName,
+  isRestartRevision,
+  restoredRevisionOf,
+  suggestRollback,
+} from "./rollback.ts";
+
+const rolledBackAlertMs = 86_400_000;
+
+/** Failures after which the task may have logs. */
+const reasonsWithLogs: ReadonlySet<AlertReason> = new Set([
+  "crash_loop",
+  "out_of_memory",
+  "unhealthy",
+  "not_listening",
+  "task_failed",
+]);
+
+export function detectServiceAlerts(
+  context: AlertContext,
+  subject: EvaluatedService,
+  unplaced: readonly PendingReplica[],
+): readonly AlertCandidate[] {
+  const { service } = subject;
+  const failing = findFailingSlots(context, subject, unplaced);
+  const hasFailed = service.rollout === "paused" && (service.pauseCause ?? "failed") === "failed";
+  const rolloutFailures = hasFailed ? selectRolloutFailures(context, subject, failing) : [];
+  const others = failing.filter((each) => !rolloutFailures.includes(each));
+  return [
+    ...Map.groupBy(others, ({ failure }) => failure.reason)
+      .values()
+      .flatMap((slots) => detectFailingTasks(context, subject, slots)),
+    ...(hasFailed ? [failedRolloutAlert(context, subject, rolloutFailures)] : []),
+    ...(service.rollout === "paused" && !hasFailed ? [pausedRolloutAlert(context, subject)] : []),
+    ...detectRolledBack(context, subject),
+    ...detectPrefetchFailure(context, subject),
+    ...detectFailedRun(context, subject),
+  ];
+}
+
+/**
+ * Returns the slots that fail because of the rollout. A restart keeps the template, so old tasks
+ * that fail the same way count too.
+ */
+function selectRolloutFailures(
+  context: AlertContext,
+  subject: EvaluatedService,
+  failing: readonly FailingSlot[],
+) {
+  const { service } = subject;
+  const own = failing.filter(({ isNew }) => isNew);
+  if (!isRestartRevision(service)) return own;
+  const reference =
+    own[0]?.failure ??
+    describeRevisionFailure(context, subject, service.revision) ??
+    failing[0]?.failure;
+  const older = failing.filter(
+    ({ isNew, failure }) => !isNew && failure.reason === reference?.reason,
+  );
+  return [...own, ...older];
+}
+
+function detectFailingTasks(
+  context: AlertContext,
+  subject: EvaluatedService,
+  slots: readonly FailingSlot[],
+): AlertCandidate[] {
+  const { key } = subject;
+  const [first] = slots;
+  if (first === undefined) return [];
+  const { failure } = first;
+  const count = slots.length;
+  const tasks =
+    isUpdating(subject) && first.isNew
+      ? formatNewTasks(count)
+      : formatTaskShare(count, subject.slotCount);
+  const isRevisionsFault = first.isNew && failure.reason !== "task_paused";
+  return [
+    {
+      ...serviceSubject(key, failure.reason),
+      severity: slots.every(({ isServed }) => isServed) ? "warning" : "broken",
+      tasks: count,
+      sinceMs: Math.min(...slots.map(({ sinceMs }) => sinceMs)),
+      cause: toSentence(`${tasks} ${failure.predicate(count)}`),
+      remedy: failure.remedy,
+      actions: [
+        ...inspectionActions(subject, failure),
+        ...(failure.reason === "task_failed" ? [restartAction(key)] : []),
+        ...(isRevisionsFault ? suggestUsefulRollback(context, subject, failure) : []),
+      ],
+    },
+  ];
+}
+
+function failedRolloutAlert(
+  context: AlertContext,
+  subject: EvaluatedService,
+  slots: readonly FailingSlot[],
+): AlertCandidate {
+  const { key, service } = subject;
+  const failure = slots[0]?.failure ?? describeRevisionFailure(context, subject, service.revision);
+  const count = slots.length;
+  const tasks = slots.every(({ isNew }) => isNew)
+    ? formatNewTasks(count)
+    : formatTaskShare(count, subject.slotCount);
+  const what = slots[0]
+    ? `${tasks} ${slots[0].failure.predicate(count)}`
+    : formatPastFailure(failure);
+  const failed = {
+    what,
+    isFailing: slots.length > 0,
+    rollbackActions: suggestUsefulRollback(context, subject, failure),
+  };
+  const text =
+    restoredRevisionOf(service) === undefined
+      ? describeFailedUpdate(subject, failed)
+      : describeFailedRollback(subject, failed);
+  return {
+    ...serviceSubject(key, "update_failed"),
+    severity: slots.every(({ isServed }) => isServed) ? "warning" : "broken",
+    tasks: count,
+    sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
+    ...text,
+    actions: [...inspectionActions(subject, failure), ...text.actions],
+  };
+}
+
+type RolloutFailure = {
+  readonly what: string;
+  /** False if no task is failing now. */
+  readonly isFailing: boolean;
+  readonly rollbackActions: readonly AlertAction[];
+};
+
+type AlertText = Pick<AlertCandidate, "cause" | "remedy" | "actions">;
+
+function describeFailedUpdate(
+  { key, service, taskObservations }: EvaluatedService,
+  { what, isFailing, rollbackActions }: RolloutFailure,
+): AlertText {
+  const old = taskObservations.filter(
+    ({ task, status, isHeard: isReachable }) =>
+      shouldRun(task) &&
+      isReachable &&
+      status !== undefined &&
+      isServing(status) &&
+      !areRevisionsEquivalent(service, task.revision, service.revision),
+  ).length;
+  const meanwhile =
+    old === 0 ? "" : `${pluralize(old, "old task")} ${byCount(old, "is", "are")} still serving: `;
+  const advice = `fix the cause and redeploy${isFailing ? "" : ", or resume the rollout"}`;
+  return {
+    cause: `${formatRolloutName(service)} is paused: ${what}.`,
+    remedy: toSentence(
+      `${meanwhile}${advice}${rollbackActions.length === 0 ? "" : "; otherwise roll back"}`,
+    ),
+    actions: [...rollbackActions, ...(isFailing ? [] : [resumeRolloutAction(key)])],
+  };
+}
+
+/** The restored revision fails too, so the change may not be the cause. */
+function describeFailedRollback(
+  { key, service }: EvaluatedService,
+  { what, isFailing, rollbackActions }: RolloutFailure,
+): AlertText {
+  const isAutomatic = service.revisions?.at(-1)?.cause === "failed";
+  const failed = isAutomatic
+    ? `The update to revision ${service.revision - 1} failed, and so did the rollback to revision ${restoredRevisionOf(service)}`
+    : `${formatRolloutName(service)} failed`;
+  const outside = "look for a cause outside the service, such as its data or its dependencies";
+  const cause = isAutomatic
+    ? `the previous revision fails too: ${outside}`
+    : `if that revision has ever worked, ${outside}`;
+  const advice = isFailing
+    ? cause
+    : "no task is failing now: finish the rollback, or deploy a fixed version";
+  const further = `; otherwise roll back ${isAutomatic ? "further" : "from it"}`;
+  return {
+    cause: `${failed}: ${what}.`,
+    remedy: toSentence(`${advice}${rollbackActions.length === 0 ? "" : further}`),
+    actions: [
+      ...rollbackActions,
+      ...(isFailing ? [] : [resumeRolloutAction(key, "Finish rollback")]),
+    ],
+  };
+}
+
+function pausedRolloutAlert(context: AlertContext, subject: EvaluatedService): AlertCandidate {
+  const { key, service } = subject;
+  const isCanary = service.pauseCause === "canary";
+  return {
+    ...serviceSubject(key, "update_waits"),
+    severity: "warning",
+    tasks: 0,
+    sinceMs: service.updatedAtMs,
+    cause: `${formatRolloutName(service)} ${isCanary ? "is waiting after its canary" : "was paused manually"}.`,
+    remedy: "Resume it if the new tasks are healthy; otherwise roll back.",
+    actions: [logsAction(key), resumeRolloutAction(key), ...suggestRollback(context, subject)],
+  };
+}
+
+function detectRolledBack(context: AlertContext, subject: EvaluatedService): AlertCandidate[] {
+  const { key, service } = subject;
+  if (service.rollout !== "rolled_back") return [];
+  const { atMs = service.updatedAtMs, source } = service.revisions?.at(-1) ?? {};
+  if (elapsedMs(atMs, context.nowMs) > rolledBackAlertMs) return [];
+  const revision = service.revision - 1;
+  const failure = describeRevisionFailure(context, subject, revision);
+  const isRestart = service.revisions?.at(-2)?.cause === "restart";
+  const before = source === undefined ? "The previous revision" : `Revision ${source}`;
+  return [
+    {
+      ...serviceSubject(key, "update_rolled_back"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: atMs,
+      cause: `The ${isRestart ? "restart" : `update to revision ${revision}`} was rolled back: ${formatPastFailure(failure)}.`,
+      remedy: isRestart
+        ? "Fix what prevents new tasks from running, then restart or redeploy."
+        : `${before} was restored: fix or revert the change, and redeploy.`,
+      actions: [
+        whyAction(key),
+        ...(failure?.actions ?? []),
+        ...(isRestart ? [] : [commandAction("Show changes", `skein history ${key}`, key)]),
+      ],
+    },
+  ];
+}
+
+/** Suggests a rollback, unless the target revision is not serving and failed the same way. */
+function suggestUsefulRollback(
+  context: AlertContext,
+  subject: EvaluatedService,
+  failure: FailureDescription | undefined,
+): readonly AlertAction[] {
+  const revision = context.rollbackTarget(subject);
+  if (revision === undefined) return [];
+  const serves = subject.taskObservations.some(
+    ({ task, isWell }) =>
+      isWell && shouldRun(task) && areRevisionsEquivalent(subject.service, task.revision, revision),
+  );
+  const before = serves ? undefined : describeRevisionFailure(context, subject, revision);
+  return before !== undefined && before.reason === failure?.reason
+    ? []
+    : [rollbackAction(subject.key)];
+}
+
+function describeRevisionFailure(
+  context: AlertContext,
+  { key, service }: EvaluatedService,
+  revision: number,
+): FailureDescription | undefined {
+  const { atMs = service.createdAtMs } =
+    service.revisions?.find((each) => each.revision === revision) ?? {};
+  const reported = context.findPastFailure(key, { revision, atMs });
+  return reported && describeOnce(context, reported, service.templates.get(revision));
+}
+
+function describeOnce(
+  { audience }: AlertContext,
+  reported: TaskFailure,
+  template: TaskTemplate | undefined,
+  node = "its node",
+): FailureDescription {
+  return describeFailure(reported, { audience, template, node, isRepeated: false });
+}
+
+function formatPastFailure(failure: FailureDescription | undefined): string {
+  if (failure === undefined) return "its new tasks failed";
+  return `a new task ${failure.pastPredicate ?? failure.predicate(1)}`;
+}
+
+/**
+ * Detects a failed image prefetch. A stop-first update fetches its image before it stops any task.
+ */
+function detectPrefetchFailure(context: AlertContext, subject: EvaluatedService): AlertCandidate[] {
+  const { state, observations } = context;
+  const { key, service } = subject;
+  for (const { task, status, isHeard: isReachable } of subject.taskObservations) {
+    if (task.revision === service.revision || !isReachable || !templateOf(state, task)) continue;
+    const prefetched = imagesToPrefetch(state, task, status);
+    const missing = observations.reports
+      .get(task.nodeId)
+      ?.images?.find(({ image, isThere, failures }) => {
+        return !isThere && failures > 0 && prefetched.includes(image);
+      });
+    if (missing === undefined) continue;
+    const node = nodeName(state, task.nodeId);
+    const { message = "", details = {} } = missing;
+    const failure = describeOnce(
+      context,
+      { reason: "image_unavailable", message, details },
+      undefined,
+      node,
+    );
+    return [
+      {
+        ...serviceSubject(key, "image_unavailable", "ahead"),
+        severity: "warning",
+        tasks: 0,
+        sinceMs: service.updatedAtMs,
+        cause: `${formatRolloutName(service)} cannot start on ${node}: ${failure.startError}.`,
+        remedy: failure.remedy,
+        actions: [...inspectionActions(subject, failure), ...suggestRollback(context, subject)],
+      },
+    ];
+  }
+  return [];
+}
+
+function detectFailedRun(
+  context: AlertContext,
+  { key, service }: EvaluatedService,
+): AlertCandidate[] {
+  const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
+  // The client of a one-off command gets the result directly.
+  if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
+  if (
+    !isJobMode(service.spec.mode) ||
+    !areRevisionsEquivalent(service, run.revision, service.revision)
+  )
+    return [];
+  const reported = decodeStoredFailure(run.message);
+  const failure = reported && describeOnce(context, reported, service.spec.template);
+  const cause = failure ? `its last attempt ${failure.predicate(1)}` : toClause(run.message);
+  const hasNoOutput = failure?.startError !== undefined;
+  return [
+    {
+      ...serviceSubject(key, "job_failed"),
+      severity: "broken",
+      tasks: 0,
+      sinceMs: run.endedAtMs,
+      cause: `Run ${run.number} of the job failed: ${cause}.`,
+      remedy: "Fix the cause, and run the job again.",
+      actions: [
+        hasNoOutput ? whyAction(key) : logsAction(key),
+        commandAction("Run again", `skein job run ${key}`, key),
+      ],
+    },
+  ];
+}
+
+function inspectionActions(
+  { key }: EvaluatedService,
+  failure: FailureDescription | undefined,
+): readonly AlertAction[] {
+  const hasRun = failure === undefined || reasonsWithLogs.has(failure.reason);
+  return [whyAction(key), ...(hasRun ? [logsAction(key)] : []), ...(failure?.actions ?? [])];
+}
+
+function formatNewTasks(count: number): string {
+  return count === 1 ? "its new task" : `${count} of its new tasks`;
+}

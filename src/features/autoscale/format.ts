@@ -1,0 +1,40 @@
+import { pluralize } from "../../lib/index.ts";
+import { durationLiteral, formatCpus } from "../../lib/units.ts";
+import { fractionalReplicas, isOverloaded, type Load, type ScalingPolicy } from "./policy.ts";
+
+/** Formats the metrics that a service scales by: `200 concurrent requests (20 per replica)`. */
+export function formatScalingLoad(policy: ScalingPolicy, load: Load): string {
+  const { concurrency, cpuPercent, cpuBaseMillis, max } = policy;
+  const requests = pluralize(round(load.concurrency, 1), "concurrent request");
+  const parts = [
+    concurrency && `${requests} (${concurrency} per replica)`,
+    cpuPercent &&
+      `${formatCpus(load.cpuMillis)} (${formatCpus((cpuBaseMillis * cpuPercent) / 100)} per replica)`,
+  ];
+  const text = parts.filter(Boolean).join(" and ") || requests;
+  return isOverloaded(max, fractionalReplicas(policy, load))
+    ? `${text}, too much for \`max: ${max}\``
+    : text;
+}
+
+/** Formats a scaling policy as a sentence, including its defaults. */
+export function formatScalingPolicy(policy: ScalingPolicy): string {
+  const { min, max, concurrency, cpuPercent, cpuBaseMillis, windowMs, cooldownMs, idleMs } = policy;
+  const parts = [
+    `From ${min} to ${pluralize(max, "replica")}`,
+    concurrency && `${pluralize(concurrency, "concurrent request")} each`,
+    cpuPercent && `${cpuPercent} % of ${formatCpus(cpuBaseMillis)} each`,
+    `window ${durationLiteral(windowMs)}`,
+    `cooldown ${durationLiteral(cooldownMs)}`,
+    min === 0 && `scales to zero after ${durationLiteral(idleMs)} idle`,
+  ];
+  return `${parts.filter(Boolean).join(", ")}.`;
+}
+
+export function formatWholeSeconds(ms: number): string {
+  return durationLiteral(Math.ceil(ms / 1_000) * 1_000);
+}
+
+function round(value: number, digits: number): number {
+  return Number(value.toFixed(digits));
+}

@@ -1,0 +1,65 @@
+import type { NodeContext } from "../../../../node/context.ts";
+import type { Warnings } from "../../../../node/feature.ts";
+import type { EventRecorder } from "../../../events/io/event-recorder.ts";
+import { watchRefusals } from "../../../events/io/refusal-events.ts";
+import type { ConnectivityBackend } from "../network-handlers.ts";
+import { findMissingDiscoveryNotices, findUnenforcedPolicyNotices } from "./discovery-notices.ts";
+import { findDiscoveryWarnings, readLocalDiscovery } from "./discovery-status.ts";
+import { watchEngineNetwork } from "./engine-network-watch.ts";
+import { serveRemoteProbes } from "./probe-protocol.ts";
+import { checkReachability } from "./reach-view.ts";
+import { TaskProber } from "./task-prober.ts";
+
+/** Starts the network diagnostics: connectivity checks, and events for refused connections. */
+export function startNetworkDiagnostics(
+  context: NodeContext,
+  events: EventRecorder,
+): ConnectivityBackend & Pick<TaskProber, "checkDiscovery"> {
+  const { self, settings, state, observations, network, proxy, clock, logger, resources } = context;
+  resources.use(watchRefusals({ node: settings.name, proxy, events, clock, logger }));
+  const local = {
+    names: () => readLocalDiscovery(context),
+    statuses: () => observations.get().reports.get(self)?.tasks ?? [],
+  };
+  const prober = new TaskProber({ ...local, range: () => state.get().addresses?.range });
+  const probeNode = serveRemoteProbes({ ...local, network, clock, prober });
+  const probeContext = (signal: AbortSignal) => ({
+    self,
+    state: state.get(),
+    observations: observations.get(),
+    probeNode,
+    signal,
+  });
+  return {
+    reach: (from, target, { signal }) => checkReachability(probeContext(signal), from, target),
+    nameless: async (namespace, { signal }) => {
+      const notices = [findMissingDiscoveryNotices, findUnenforcedPolicyNotices].map((find) =>
+        find(probeContext(signal), namespace),
+      );
+      return (await Promise.all(notices)).flat();
+    },
+    checkDiscovery: (signal) => prober.checkDiscovery(signal),
+  };
+}
+
+/** Warns when service discovery or the engine's network does not work on this node as configured. */
+export function discoveryWarnings(context: NodeContext): Warnings {
+  const { self, settings, state, proxy, runtimeKind, clock } = context;
+  const startedAtMs = clock.monotonic();
+  const hasBridge = runtimeKind === "docker" && settings.names !== "off";
+  const engineWarnings = hasBridge ? watchEngineNetwork(context) : () => [];
+  return () => [
+    ...findDiscoveryWarnings({
+      self,
+      state: state.get(),
+      names: readLocalDiscovery(context),
+      runtime: runtimeKind,
+      configuredRange: settings.addressRange,
+      awaitingProxyMs:
+        proxy.discovery.get() === undefined
+          ? Math.round(clock.monotonic() - startedAtMs)
+          : undefined,
+    }),
+    ...engineWarnings(),
+  ];
+}

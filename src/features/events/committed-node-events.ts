@@ -1,0 +1,96 @@
+import type { NodeId } from "../../lib/index.ts";
+import { type ClusterNode, type ClusterState, sameValue } from "../../model/state/index.ts";
+import { clusterObject, type EventDraft, nodeObject } from "./event.ts";
+import type { StateTransition } from "./state-transition.ts";
+
+/** Derives the events of a committed entry for nodes and revoked tokens. */
+export function nodeEvents(step: StateTransition): readonly EventDraft[] {
+  const { before, after, command } = step;
+  const drafts: EventDraft[] = [];
+  if (before.nodes !== after.nodes) {
+    for (const node of after.nodes.values()) drafts.push(...diffNode(before, after, node));
+    for (const node of before.nodes.values()) {
+      if (after.nodes.has(node.id)) continue;
+      const how = command.kind === "recover" ? "It was removed to recover the quorum." : "";
+      const message = `${node.name} (${node.address}) is no longer a member. ${how}`;
+      drafts.push({ reason: "NodeRemoved", ...nodeFields(before, node), message });
+    }
+  }
+  if (command.kind === "revoke_token" && !after.tokens.has(command.tokenId)) {
+    const message = `Token ${command.tokenId} was revoked.`;
+    drafts.push({ reason: "TokenRevoked", object: clusterObject, message });
+  }
+  return [...drafts, ...drainedEvents(step)];
+}
+
+function diffNode(before: ClusterState, after: ClusterState, node: ClusterNode): EventDraft[] {
+  const previous = before.nodes.get(node.id);
+  if (previous === node) return [];
+  const subject = nodeFields(after, node);
+  if (previous === undefined) {
+    return [
+      { reason: "NodeJoined", ...subject, message: `${node.name} joined at ${node.address}.` },
+    ];
+  }
+  const drafts: EventDraft[] = [];
+  if (previous.eligibility !== node.eligibility) {
+    drafts.push(
+      node.eligibility === "drain"
+        ? { reason: "NodeDraining", ...subject, message: "Its tasks are moving to other nodes." }
+        : { reason: "NodeResumed", ...subject, message: "It accepts tasks again." },
+    );
+  }
+  if (previous.address !== node.address || previous.name !== node.name) {
+    const message = `${previous.name} at ${previous.address} is now ${node.name} at ${node.address}.`;
+    drafts.push({ reason: "NodeChanged", ...subject, message });
+  }
+  if (!sameValue(previous.labels, node.labels)) {
+    drafts.push({
+      reason: "NodeLabelled",
+      ...subject,
+      message: formatLabelChanges(previous, node),
+    });
+  }
+  return drafts;
+}
+
+function formatLabelChanges(previous: ClusterNode, node: ClusterNode): string {
+  const names = new Set([...Object.keys(previous.labels), ...Object.keys(node.labels)]);
+  const changes = [...names].flatMap((name) => {
+    const [old, now] = [previous.labels[name], node.labels[name]];
+    if (old === now) return [];
+    return now === undefined ? [`${name} was removed`] : [`${name} is ${now}`];
+  });
+  return `Labels: ${changes.join(", ")}.`;
+}
+
+/** Finds draining nodes whose last task this entry stopped, or that had no tasks. */
+function drainedEvents({ before, after }: StateTransition): readonly EventDraft[] {
+  if (before.nodes === after.nodes && before.tasks === after.tasks) return [];
+  const draining = [...after.nodes.values()].filter(({ eligibility }) => eligibility === "drain");
+  if (draining.length === 0) return [];
+  const busyNow = busyNodes(after);
+  const busyBefore = busyNodes(before);
+  return draining
+    .filter(({ id }) => {
+      const wasDrained = before.nodes.get(id)?.eligibility === "drain" && !busyBefore.has(id);
+      return !busyNow.has(id) && !wasDrained;
+    })
+    .map((node) => ({
+      reason: "NodeDrained",
+      ...nodeFields(after, node),
+      message: "No running tasks are assigned to it.",
+    }));
+}
+
+function busyNodes({ tasks }: ClusterState): ReadonlySet<NodeId> {
+  const busy = new Set<NodeId>();
+  for (const { desired, result, nodeId } of tasks.values()) {
+    if (desired === "running" && result === undefined) busy.add(nodeId);
+  }
+  return busy;
+}
+
+function nodeFields(state: ClusterState, { id, name }: ClusterNode) {
+  return { object: nodeObject(state, id), node: name };
+}

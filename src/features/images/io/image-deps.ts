@@ -1,0 +1,35 @@
+// The dependencies shared by the modules of the images feature.
+
+import type { PullOptions } from "../../../agent/runtime/index.ts";
+import type { Abortable } from "../../../lib/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { ImageLedger } from "./image-ledger.ts";
+import type { ImagePeers } from "./image-peers.ts";
+import type { LocalImages } from "./local-images.ts";
+
+/** The registry operations that this feature needs. */
+export type Registries = {
+  pull(image: string, options: Omit<PullOptions, "login">): Promise<void>;
+  /** Like the runtime's `pinImage`, with the credentials of that namespace. */
+  pin(
+    image: string,
+    options: Abortable & { readonly namespace?: string | undefined; readonly isFresh?: boolean },
+  ): Promise<string | undefined>;
+};
+
+export type ImageDeps = Pick<NodeContext, "self" | "state" | "clock" | "logger" | "content"> & {
+  readonly localImages: LocalImages;
+  readonly peers: ImagePeers;
+  readonly registries: Registries;
+  readonly ledger: ImageLedger;
+  /** This node's platform, such as `linux/amd64`. */
+  readonly platform: (options: Abortable) => Promise<string>;
+  /** Resolves once this node has applied everything committed so far. */
+  readonly catchUp: (options: Abortable) => Promise<unknown>;
+  /** Aborts when the daemon stops. */
+  readonly signal: AbortSignal;
+};
+
+export function localNodeName({ self, state }: ImageDeps): string {
+  return state.get().nodes.get(self)?.name ?? self;
+}

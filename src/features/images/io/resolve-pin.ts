@@ -1,0 +1,111 @@
+import { CodedError, messageOf } from "../../../lib/index.ts";
+import {
+  neverPulls,
+  parseImageFingerprint,
+  pinByContent,
+  refreshAfterMs,
+  toEngineTag,
+} from "../../../model/spec/index.ts";
+import { clusterVersionOf, contentImagesMinVersion } from "../../../model/state/index.ts";
+import type { PinOptions } from "../pin-images.ts";
+import type { ImageDeps } from "./image-deps.ts";
+import type { LocalImage } from "./local-images.ts";
+
+/**
+ * Resolves an image tag to an immutable reference: the registry's digest, else the content of this
+ * node's copy, else that of another node's.
+ */
+export async function pinImage(
+  deps: ImageDeps,
+  image: string,
+  options: PinOptions,
+): Promise<string | undefined> {
+  const { policy, running, signal } = options;
+  const fresh = await refreshPin(deps, image, options);
+  if (fresh !== undefined) return fresh;
+  const mayPull = !neverPulls(policy);
+  const built =
+    running !== undefined && parseImageFingerprint(running) !== undefined ? running : undefined;
+  if (running !== undefined && built === undefined && mayPull) return running;
+  const registryDigest = async () =>
+    mayPull ? await deps.registries.pin(image, options) : undefined;
+  if (clusterVersionOf(deps.state.get()) < contentImagesMinVersion)
+    return running ?? (await registryDigest());
+  // An engine failure here must not prevent the service from running elsewhere.
+  const own = await deps.localImages.find(image, { signal }).catch((error: unknown) => {
+    if (built === undefined) return undefined;
+    options.warn?.(
+      `Keeping the running build, because this node cannot be checked for a newer ${image}. ${messageOf(error)}`,
+    );
+    return undefined;
+  });
+  if (own === undefined)
+    return built ?? (await pinFromPeers(deps, image, { ...options, registryDigest }));
+  const pinned = pinByContent(image, own.fingerprint);
+  if (pinned === built) return built;
+  if (built !== undefined && (await isSuperseded(deps, own, { built, signal }))) return built;
+  const digest = own.digests.length === 0 ? undefined : await registryDigest();
+  if (digest !== undefined) return digest;
+  if (!options.isDryRun) await deps.localImages.keep(pinned, { signal });
+  return pinned;
+}
+
+/** Resolves the tag in its registry, if the pull policy requires a refresh now. */
+async function refreshPin(
+  { registries, ledger, clock }: ImageDeps,
+  image: string,
+  options: PinOptions,
+): Promise<string | undefined> {
+  const afterMs = refreshAfterMs(options.policy);
+  if (afterMs === undefined) return undefined;
+  const atMs = ledger.refreshedAtMs(options.running ?? "");
+  if (atMs !== undefined && Math.abs(clock.now() - atMs) < afterMs) return undefined;
+  const fresh = await registries.pin(image, { ...options, isFresh: true });
+  if (fresh === undefined) {
+    options.warn?.(
+      `Cannot resolve ${image} in its registry, so the cluster's copy is used. The registry is unreachable, does not have the image, or rejects the credentials.`,
+    );
+  } else if (!options.isDryRun) ledger.recordRefresh(fresh, clock.now());
+  return fresh;
+}
+
+/** Whether the local copy is an old push that a newer running build has superseded. */
+async function isSuperseded(
+  { ledger, localImages, peers }: ImageDeps,
+  copy: LocalImage,
+  { built, signal }: { readonly built: string; readonly signal: AbortSignal },
+): Promise<boolean> {
+  if (ledger.get(toEngineTag(copy.name))?.id !== copy.id) return false;
+  const running =
+    (await localImages.find(built, { signal })) ??
+    (await peers.holders(built, { signal })).holders[0];
+  return running !== undefined && running.createdAtMs > copy.createdAtMs;
+}
+
+async function pinFromPeers(
+  { peers }: ImageDeps,
+  image: string,
+  {
+    registryDigest,
+    policy,
+    running,
+    isDryRun,
+    signal,
+  }: PinOptions & { readonly registryDigest: () => Promise<string | undefined> },
+): Promise<string | undefined> {
+  const { holders, errorText } = await peers.holders(image, { signal });
+  const [newest] = holders;
+  const digest = newest?.digests.length === 0 ? undefined : await registryDigest();
+  if (digest !== undefined) return digest;
+  if (newest === undefined) {
+    // A dry run has built nothing, and a host program is not an image.
+    if (running || !neverPulls(policy) || isDryRun || peers.nodes().length === 0) return running;
+    throw new CodedError(
+      "not_found",
+      `No node has the image ${image}, and the pull policy is \`${policy}\`.${errorText} On a host that has it, run: skein image push ${image}`,
+    );
+  }
+  const pinned = pinByContent(image, newest.fingerprint);
+  if (!isDryRun) await peers.request(newest.node, { kind: "keep", image: pinned }, { signal });
+  return pinned;
+}

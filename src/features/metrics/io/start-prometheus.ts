@@ -1,0 +1,25 @@
+import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
+import type { PrometheusSource } from "../../../api/server/io/metrics-routes.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { FactsSource } from "../../../node/facts.ts";
+import { prometheusHandlers } from "./prometheus-handlers.ts";
+import type { MetricsSampling } from "./start-sampling.ts";
+
+/** Serves the Prometheus endpoint. Its code is loaded on the first scrape. */
+export function startPrometheus(
+  { credentials }: NodeContext,
+  { facts, sampling }: FactsSource & { readonly sampling: MetricsSampling },
+): PrometheusSource & { readonly handlers: Handlers<"prometheus"> } {
+  return {
+    scrape: async (options) => {
+      const [{ buildScrape }, { renderScrape }, readings] = await Promise.all([
+        import("./scrape.ts"),
+        import("./exposition.ts"),
+        sampling.read(options),
+      ]);
+      return await renderScrape(buildScrape(facts(), readings));
+    },
+    targets: async () => (await import("./scrape.ts")).listScrapeTargets(facts()),
+    handlers: bindHandlers(prometheusHandlers, { facts, caPem: credentials.caPem }),
+  };
+}

@@ -1,0 +1,146 @@
+// The deploy step that reads and uploads a manifest's secrets and configs.
+
+import { homedir } from "node:os";
+import { resolve } from "node:path";
+import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
+import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
+import { messageOf } from "../../../../lib/index.ts";
+import {
+  type FileSpec,
+  ingressSecretsOf,
+  type Manifest,
+  mapValueMounts,
+  valueMountsOf,
+} from "../../../../model/spec/index.ts";
+import {
+  maxValueBytes,
+  storedValueKey,
+  type ValueMount,
+} from "../../../../model/spec/storage/stored-value-spec.ts";
+import { refuseBlankSecrets } from "./blank-secrets.ts";
+import { readSecretFile } from "./read-secret-file.ts";
+
+export type StageSecretsOptions = {
+  readonly files: ParseManifestOptions;
+  readonly isDryRun: boolean;
+  /** Leaves configs and secrets that are in use unchanged, since a change would start a rollout. */
+  readonly keepsValuesInUse?: boolean | undefined;
+};
+
+type Declared = FileSpec & Pick<ValueMount, "kind">;
+
+/**
+ * Stages the configs and secrets that the services use, and writes their versions into the specs.
+ * They take effect with the services, so all changes cause a single rollout. `beforeStoring` runs
+ * after all are read, unless there is nothing to store.
+ */
+export async function stageSecrets(
+  context: DeployContext,
+  manifest: Manifest,
+  options: StageSecretsOptions & { readonly beforeStoring: () => Promise<unknown> },
+): Promise<Manifest> {
+  const { files, isDryRun } = options;
+  const used = new Set(
+    manifest.services.flatMap(({ template }) => valueMountsOf(template)).map(storedValueKey),
+  );
+  // Secrets of ingress rules are not staged, because no revision references their versions.
+  const usedByIngress = new Set(manifest.services.flatMap(ingressSecretsOf).map(storedValueKey));
+  const declared = (["config", "secret"] as const)
+    .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
+    .filter((file) => used.has(storedValueKey(file)) || usedByIngress.has(storedValueKey(file)));
+  // All are read before any is stored.
+  const contents = new Map<Declared, Buffer>();
+  const problems: string[] = [];
+  for (const file of declared) {
+    await readContent(context, file, files).then(
+      (bytes) => bytes && contents.set(file, bytes),
+      (error: unknown) => problems.push(messageOf(error)),
+    );
+  }
+  if (problems.length > 0) throw new DeployError("usage", problems.join("\n"));
+  if (contents.size > 0) await options.beforeStoring();
+  if (!options.keepsValuesInUse) {
+    const drafts = [...contents].map(([file, bytes]) => ({
+      ...file,
+      bytes,
+      source: describeSource(file),
+    }));
+    await refuseBlankSecrets(context, drafts);
+  }
+  const own = new Set(manifest.services.map(({ namespace, name }) => `${namespace}/${name}`));
+  const versions = new Map<string, number>();
+  for (const [file, bytes] of contents) {
+    const { kind, name, labels = {}, isTemplate = false } = file;
+    const isStaged = used.has(storedValueKey(file));
+    const data = bytes.toString("base64");
+    const put = (dryRun: boolean) =>
+      context.client.call("putValue", {
+        params: { kind, name },
+        body: { data, labels, isTemplate, isStaged, goesWithUsers: true, dryRun },
+        signal: context.signal,
+      });
+    const preview = options.keepsValuesInUse ? await put(true) : undefined;
+    if (preview?.before?.usedBy.length) {
+      versions.set(storedValueKey(file), preview.before.version);
+      if (preview.version !== preview.before.version)
+        context.note(
+          `notice: using the deployed ${storedValueKey(file)}, which differs from the local one\n`,
+        );
+      continue;
+    }
+    const { version, before } = await put(isDryRun);
+    versions.set(storedValueKey(file), version);
+    // No service changes, so the output would not mention it otherwise.
+    if (!isStaged && before !== undefined && version !== before.version) {
+      const what = `${storedValueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
+      context.note(`notice: the ${what}; this changes no service\n`);
+    }
+    const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
+    if (!isStaged || version === before?.version || others.length === 0) continue;
+    context.note(
+      `notice: the ${storedValueKey(file)} changes, which also updates ${others.join(", ")}\n`,
+    );
+  }
+  const withVersion = (use: ValueMount) => {
+    const version = versions.get(storedValueKey(use));
+    return version === undefined ? use : { ...use, version };
+  };
+  return {
+    ...manifest,
+    services: manifest.services.map((spec) => mapValueMounts(spec, withVersion)),
+  };
+}
+
+function describeSource({ source }: FileSpec): string {
+  if (source.kind === "environment") return `the variable ${source.variable}`;
+  return source.kind === "file" ? `the file ${source.path}` : "its `content`";
+}
+
+/** Returns undefined for an external secret or config. */
+async function readContent(
+  context: DeployContext,
+  { kind, key, source }: Declared,
+  { environment, projectPath = "" }: ParseManifestOptions,
+): Promise<Buffer | undefined> {
+  const what = `the ${kind} \`${key}\``;
+  switch (source.kind) {
+    case "external":
+      return undefined;
+    case "content":
+      return Buffer.from(source.text);
+    case "environment": {
+      const text = source.read?.() ?? environment[source.variable];
+      if (typeof text === "string") return Buffer.from(text);
+      const reason = `the variable ${source.variable} is not set. Set it in the environment or in .env`;
+      throw new DeployError("usage", `Cannot read ${what}: ${reason}`);
+    }
+    case "file": {
+      const expanded = source.path.replace(
+        /^~(?=\/)/,
+        () => context.environment["HOME"] ?? homedir(),
+      );
+      const path = resolve(context.workingDirectory, projectPath, expanded);
+      return await readSecretFile(context, path, { what, maxBytes: maxValueBytes[kind] });
+    }
+  }
+}

@@ -1,0 +1,146 @@
+// Starts the handling of secrets, configs and registry credentials on a node.
+
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { peerIdFromString } from "@libp2p/peer-id";
+import { containerLabels } from "../../../agent/runtime/index.ts";
+import { bindHandlers } from "../../../api/server/handler.ts";
+import { coalesceChanges } from "../../../lib/coalesce.ts";
+import { type Abortable, assert, messageOf } from "../../../lib/index.ts";
+import {
+  describeMissingValue,
+  findValueVersion,
+  storedValueKey,
+  taskTemplateContext,
+  type ValueReference,
+} from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
+import { sharedMemoryPath } from "../../../node/paths.ts";
+import { clusterKeySeed } from "../../../transport/io/pki/cluster-key.ts";
+import {
+  mayStartContainers,
+  renderSecretFiles,
+  SecretsError,
+  withMountedFiles,
+  withRewrittenPaths,
+} from "../index.ts";
+import { GrantedKeys } from "./granted-keys.ts";
+import { KeyService } from "./key-service.ts";
+import { isInMemory, MemoryFiles } from "./memory-files.ts";
+import { secretHandlers } from "./secret-handlers.ts";
+
+/** A burst of state changes triggers a single cleanup. */
+const coalesceMs = 100;
+
+/**
+ * Returns the API handlers, and the prestart hook that gives tasks their secret and config files.
+ */
+export function startSecrets(context: NodeContext) {
+  const { content, runtime, submit, state, clock } = context;
+  const grants = new GrantedKeys(join(context.paths.data, "value-keys.json"), context.logger);
+  const keyService = startKeyService(context, grants);
+  const memory = new MemoryFiles(memoryDirectory(context));
+  startCleanup(context, { grants, memory });
+  content.addRoots(() =>
+    [...(state.get().values?.values() ?? [])]
+      .flatMap(({ versions }) => versions)
+      .flatMap(({ body }) => (body?.kind === "piece" ? body : [])),
+  );
+
+  /** Returns the plaintext of a secret, config or credential that a task on this node needs. */
+  async function open(reference: ValueReference, options: Abortable): Promise<Uint8Array> {
+    const body = findValueVersion(state.get(), reference)?.body;
+    if (body === undefined) throw new SecretsError("not_found", describeMissingValue(reference));
+    if (body.kind === "sealed") return await keyService.open(reference, body, options);
+    await content.fetch(body, options).catch((cause: unknown) => {
+      options.signal.throwIfAborted();
+      const message = `Cannot fetch ${storedValueKey(reference)}. ${messageOf(cause)}`;
+      throw new SecretsError("not_found", message, { cause });
+    });
+    return await buffer(content.read(body.digest));
+  }
+
+  const prestart: PrestartHook = async (request, options) => {
+    const { taskId, template, labels } = request;
+    if (template.values === undefined) return request;
+    const engine = await runtime.info(options);
+    const uses = [];
+    for (const use of template.values) {
+      const isTemplate = findValueVersion(state.get(), use)?.isTemplate ?? false;
+      uses.push({ ...use, isTemplate, bytes: await open(use, options) });
+    }
+    const facts = taskTemplateContext(state.get(), taskId, engine);
+    // Files written for a stopped task would never be cleaned up.
+    if (facts === undefined || !mayStartContainers(state.get().tasks.get(taskId))) {
+      throw new SecretsError("not_found", "The task was stopped while it was starting.");
+    }
+    const container = labels[containerLabels.container] ?? "";
+    const paths = memory.write(taskId, container, renderSecretFiles(uses, template, facts));
+    const withFiles = engine.kind === "process" ? withRewrittenPaths : withMountedFiles;
+    return { ...request, template: withFiles(template, paths) };
+  };
+
+  const handlers = bindHandlers(secretHandlers, {
+    state,
+    submit,
+    keyService,
+    content,
+    now: () => clock.now(),
+  });
+  return { open, prestart, handlers, keyService };
+}
+
+function startKeyService(context: NodeContext, grants: GrantedKeys) {
+  const { network, raft, trust } = context;
+  return new KeyService({
+    network,
+    clock: context.clock,
+    state: context.state,
+    voters: () => raft.status.get().voters,
+    grants,
+    ownSeed: context.identity.privateKey.raw.subarray(0, 32),
+    publicKeyOf: (node) => {
+      const { publicKey } = peerIdFromString(node);
+      assert(publicKey?.type === "Ed25519", "node ids are Ed25519 keys");
+      return publicKey.raw;
+    },
+    clusterPublicKey: Buffer.from(context.credentials.clusterPublicKey, "base64url"),
+    clusterSeed: () => {
+      const key = trust.clusterKey.get();
+      return key && clusterKeySeed(key);
+    },
+  });
+}
+
+/** Never inside the data directory, which users copy. */
+function memoryDirectory({ paths, self }: NodeContext): string {
+  const hasOwn = paths.run !== paths.data && isInMemory(paths.run);
+  return hasOwn ? join(paths.run, "values") : sharedMemoryPath(self);
+}
+
+/**
+ * Removes a task's files and keys once it is to stop; its container keeps what it has mounted until
+ * it exits. A daemon that only shuts down leaves them in place, as it does the containers.
+ */
+function startCleanup(
+  { state, self, removedBy, isSettled, clock, logger, resources }: NodeContext,
+  { grants, memory }: { readonly grants: GrantedKeys; readonly memory: MemoryFiles },
+): void {
+  const cleanUp = () => {
+    if (!isSettled.get()) return;
+    try {
+      grants.prune(state.get(), self);
+      memory.retain((task) => mayStartContainers(state.get().tasks.get(task)));
+    } catch (error) {
+      logger.warn({ error: messageOf(error) }, "failed to remove secret files of stopped tasks");
+    }
+  };
+  resources.defer(coalesceChanges([state, isSettled], cleanUp, { delayMs: coalesceMs, clock }));
+  cleanUp();
+  resources.defer(() => {
+    if (removedBy.get() === undefined) return cleanUp();
+    grants.clear();
+    memory.retain(() => false);
+  });
+}

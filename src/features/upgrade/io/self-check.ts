@@ -1,0 +1,92 @@
+// The health checks that a new daemon runs on itself during upgrade verification.
+
+import type { UpgradeVerification } from "../../../api/contract/cluster/upgrade.ts";
+import { type Cell, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
+import { clusterVersionOf } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { UpgradeReportFields } from "../../../node/report/report-loop.ts";
+import { upgradeProxy } from "./upgrade-proxy.ts";
+
+const retryMs = 200;
+/** Time for a node report to reach the other nodes and their proxies. */
+export const gossipPropagationMs = 500;
+
+export type ReadinessSignals = {
+  readonly hasLooked: ReadableCell<boolean>;
+  readonly routesIndex: ReadableCell<number>;
+};
+
+/**
+ * Runs the checks and reports to the launcher. The proxy is replaced only once the daemon is
+ * stable.
+ */
+export async function runUpgradeSelfCheck(
+  context: NodeContext,
+  deps: ReadinessSignals & {
+    readonly trial: UpgradeVerification;
+    readonly report: Cell<UpgradeReportFields>;
+  },
+): Promise<void> {
+  const { signal, paths, state, proxy, clock } = context;
+  const { trial: verification, report } = deps;
+  await waitUntilReady(context, deps);
+  verification.report({ kind: "started" });
+  await clock.sleep(verification.watchMs / 2, { signal });
+  const closed = new Set((await proxy.problems({ signal })).map(({ port }) => port));
+  const outcome = await upgradeProxy(context).catch((cause: unknown) => {
+    throw new Error(`its proxy did not take over: ${messageOf(cause)} (see ${paths.proxyLog})`, {
+      cause,
+    });
+  });
+  const pid = proxy.pid.get();
+  if (outcome === "restarted") await resetPeerTunnels(context, report);
+  await clock.sleep(verification.watchMs / 2, { signal });
+  await waitUntilReady(context, deps);
+  if (proxy.pid.get() !== pid || !proxy.isAttached)
+    throw new Error(`its proxy exited (see ${paths.proxyLog})`);
+  const problem = (await proxy.problems({ signal })).find(({ port }) => !closed.has(port));
+  if (problem !== undefined) throw new Error(`its proxy does not serve port ${problem.port}`);
+  verification.report({ kind: "well", rulesInForce: clusterVersionOf(state.get()) });
+}
+
+/**
+ * Waits until the daemon has applied the Raft log, listed its containers and sent routes to the
+ * proxy.
+ */
+async function waitUntilReady(
+  { raft, clock, signal }: NodeContext,
+  { hasLooked, routesIndex }: ReadinessSignals,
+): Promise<void> {
+  const hasCaughtUp = () =>
+    raft.barrier({ signal }).then(
+      () => true,
+      () => false,
+    );
+  while (!(await hasCaughtUp())) await clock.sleep(retryMs, { signal });
+  await whenCell(hasLooked, (has) => has, { signal });
+  await whenCell(routesIndex, (index) => index > 0, { signal });
+}
+
+/**
+ * Older proxies on other nodes do not notice a proxy restart, and would keep their tunnels until
+ * these break in mid-request. They do close them when the route changes, so briefly report this
+ * node as dial-out-only.
+ */
+async function resetPeerTunnels(
+  { observations, clock, signal }: NodeContext,
+  report: Cell<UpgradeReportFields>,
+): Promise<void> {
+  // Two dial-out-only nodes cannot reach each other.
+  if (
+    observations
+      .get()
+      .reports.values()
+      .some(({ isDialOutOnly }) => isDialOutOnly)
+  )
+    return;
+  const original = report.get();
+  report.set({ ...original, isDialOutOnly: true });
+  await clock.sleep(gossipPropagationMs, { signal });
+  report.set(original);
+  await clock.sleep(gossipPropagationMs, { signal });
+}
