@@ -16,7 +16,7 @@ import type { NodeContext } from "../node/context.ts";
 import { createFacts } from "../node/facts.ts";
 import { combineFeatures } from "../node/feature.ts";
 import { serveApi } from "../node/serve-api.ts";
-import { BrowserAuth } from "../ui/server/io/browser-door.ts";
+import { BrowserAuth } from "../ui/server/io/browser-auth.ts";
 import type { Features } from "./start-features.ts";
 
 type Started = Features & { readonly events: EventRecorder; readonly audit: AuditRecorder };

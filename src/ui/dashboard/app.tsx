@@ -6,13 +6,13 @@ import {
   summarizeHealth,
   type UiRoute,
 } from "../model/index.ts";
-import { formatRouteUrl } from "./address.ts";
+import { Icon, KeyHint, Link } from "./components/primitives.tsx";
+import { emptyMetrics, updateUi, useDashboard } from "./context.ts";
 import { Overlays } from "./dialogs/overlays.tsx";
 import { useCell, useLive, useWhileVisible } from "./hooks.ts";
 import { onKey } from "./keyboard.ts";
-import { emptyMetrics, updateUi, useDashboard } from "./page.ts";
-import { Icon, KeyHint, Link } from "./parts/bits.tsx";
-import { Router } from "./places/view.tsx";
+import { formatRouteUrl } from "./route-url.ts";
+import { Router } from "./screens/router.tsx";
 import { ShellPanel } from "./shell-panel.tsx";
 
 /**

@@ -3,7 +3,7 @@
 import { useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 import type { ReadableCell } from "../../lib/index.ts";
 import { type Lifetime, type Polled, poll, type WatchClient } from "../model/index.ts";
-import { type Dashboard, useDashboard } from "./page.ts";
+import { type Dashboard, useDashboard } from "./context.ts";
 
 /** Returns a function that schedules a re-render. Repeated calls are batched. */
 export function useRerender(): () => void {

@@ -1,7 +1,7 @@
 import { findKeyAction, type KeyAction } from "../model/index.ts";
-import { parseRouteUrl } from "./address.ts";
-import { type Dashboard, updateUi } from "./page.ts";
-import { type ActionTarget, performAction } from "./verbs.ts";
+import { type ActionTarget, performAction } from "./actions.ts";
+import { type Dashboard, updateUi } from "./context.ts";
+import { parseRouteUrl } from "./route-url.ts";
 
 /**
  * Keyboard shortcuts, shared with the terminal UI. They act on the focused row, which keeps them

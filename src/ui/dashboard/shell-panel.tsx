@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Cell, messageOf } from "../../lib/index.ts";
-import { type Shell, updateUi, useDashboard } from "./page.ts";
+import { type Shell, updateUi, useDashboard } from "./context.ts";
 
 /** The shell panel at the bottom of the dashboard. It stays open across navigation. */
 export function ShellPanel({ shell }: { readonly shell: Shell }) {

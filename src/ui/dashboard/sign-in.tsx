@@ -2,7 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { messageOf } from "../../lib/index.ts";
-import { CopyableCommand, Icon } from "./parts/bits.tsx";
+import { CopyableCommand, Icon } from "./components/primitives.tsx";
 
 type SignInProps = {
   /** Why the user is not signed in. Empty before the first attempt. */

@@ -7,7 +7,7 @@ import type {
 } from "../../api/contract/index.ts";
 import type { KeyAction } from "./keys.ts";
 import type { Mirror } from "./mirror.ts";
-import type { UiRoute } from "./places.ts";
+import type { UiRoute } from "./routes.ts";
 
 /** A change that the UIs can submit. `service` is a key such as `shop/web`, and `node` a name. */
 export type UiChange =

@@ -2,7 +2,7 @@
 
 import type { PendingView, WhatIfView } from "../../api/contract/index.ts";
 import { pluralize } from "../../lib/index.ts";
-import type { Phrase } from "./words.ts";
+import type { Phrase } from "./status-labels.ts";
 
 type Move = WhatIfView["services"][number]["moves"][number];
 

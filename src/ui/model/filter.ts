@@ -1,6 +1,10 @@
 import type { EventView, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
 import type { Mirror } from "./mirror.ts";
-import { describeNodeState, describeServiceState, describeTaskWithAlerts } from "./words.ts";
+import {
+  describeNodeState,
+  describeServiceState,
+  describeTaskWithAlerts,
+} from "./status-labels.ts";
 
 /**
  * Compiles the row filter typed after `/`. Every word must match, ignoring case. `!word` excludes,

@@ -1,7 +1,7 @@
 // Resolves the text of the `:` prompt to screens, services, tasks and nodes.
 
 import type { Mirror } from "./mirror.ts";
-import { routeToTask, type UiRoute } from "./places.ts";
+import { routeToTask, type UiRoute } from "./routes.ts";
 
 export type Destination = {
   /** The completed input. */

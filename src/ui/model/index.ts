@@ -3,7 +3,6 @@
  * It also runs in browsers, so it imports only types from the API.
  */
 
-export { findServiceAlerts, mergeFindings } from "./causes.ts";
 export {
   changeKinds,
   listNodeChanges,
@@ -15,6 +14,7 @@ export {
   type UiChange,
   withSuggestedReplicas,
 } from "./changes.ts";
+export { type Confirmation, prepareConfirmation } from "./confirmations.ts";
 export { compileFilter, searchableText } from "./filter.ts";
 export { followLogs, type LogInterruption, type OpenLogStream } from "./follow-logs.ts";
 export {
@@ -34,18 +34,10 @@ export {
 } from "./formats.ts";
 export { type Destination, findDestinations, listMirrorNamespaces } from "./go-to.ts";
 export { findKeyAction, type KeyAction, keyActions, keyBindings } from "./keys.ts";
-export { type Condition, type ConnectionState, type OpenWatch, WatchClient } from "./live.ts";
 export { LogBuffer, type LogLine } from "./log-lines.ts";
 export { Mirror, newestFirst } from "./mirror.ts";
 export { type NamespaceRow, namespaceRows } from "./namespaces.ts";
 export { logObject, objectName, serviceOf, taskObject, toServiceParams } from "./objects.ts";
-export {
-  listBreadcrumbs,
-  resolveTaskRoute,
-  routeToObject,
-  routeToTask,
-  type UiRoute,
-} from "./places.ts";
 export {
   failurePercent,
   MetricsIndex,
@@ -54,8 +46,15 @@ export {
   poll,
   pollMetrics,
 } from "./polling.ts";
-export { type Confirmation, prepareConfirmation } from "./questions.ts";
+export { findServiceAlerts, mergeFindings } from "./related-alerts.ts";
 export { type Lifetime, reconnectForever } from "./retry.ts";
+export {
+  listBreadcrumbs,
+  resolveTaskRoute,
+  routeToObject,
+  routeToTask,
+  type UiRoute,
+} from "./routes.ts";
 export { byName, SortedRows } from "./sorted-rows.ts";
 export {
   clusterName,
@@ -81,4 +80,10 @@ export {
   type TaskState,
   type Tone,
   taskMarks,
-} from "./words.ts";
+} from "./status-labels.ts";
+export {
+  type Condition,
+  type ConnectionState,
+  type OpenWatch,
+  WatchClient,
+} from "./watch-client.ts";

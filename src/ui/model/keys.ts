@@ -1,6 +1,6 @@
 // The key bindings of the dashboard and the terminal UI.
 
-import type { UiRoute } from "./places.ts";
+import type { UiRoute } from "./routes.ts";
 
 type Binding = {
   /** The first is displayed. Characters are literal, and other keys are named, as `ctrl-d`. */

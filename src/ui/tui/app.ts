@@ -13,20 +13,25 @@ import {
   type UiChange,
   type WatchClient,
 } from "../model/index.ts";
+import {
+  checkKeyCommand,
+  listKeyCommands,
+  listKeyHints,
+  type TuiPermissions,
+} from "./available-commands.ts";
 import { renderBody } from "./body.ts";
-import { checkKeyCommand, listKeyCommands, listKeyHints, type TuiPermissions } from "./choices.ts";
 import { breadcrumbLine, horizontalRule, keysLine, titleLine } from "./chrome.ts";
 import { ConfirmPrompt } from "./dialog.ts";
 import type { FeedsOptions } from "./feeds.ts";
+import type { Size } from "./frame-renderer.ts";
 import type { Input } from "./key-reader.ts";
 import { type Line, restyle, span, wrapHanging } from "./line.ts";
+import { NavigationStack } from "./navigation-stack.ts";
 import { filterPrompt, goToPrompt, type Prompt } from "./prompts.ts";
-import type { Size } from "./screen.ts";
-import type { KeyCommand, Row, ScreenContent, ShellTarget } from "./sheet.ts";
-import { buildScreen } from "./sheets/index.ts";
-import { moveInLogs } from "./sheets/logs.ts";
-import { NavigationStack } from "./trail.ts";
-import type { RenderContext } from "./visit.ts";
+import type { KeyCommand, Row, ScreenContent, ShellTarget } from "./screen-content.ts";
+import type { RenderContext } from "./screen-state.ts";
+import { buildScreen } from "./screens/index.ts";
+import { moveInLogs } from "./screens/logs.ts";
 
 export type TuiAppOptions = Pick<RenderContext, "qualifyCommands" | "report"> &
   FeedsOptions & {

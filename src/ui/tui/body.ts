@@ -1,8 +1,8 @@
 // Renders the visible rows of a screen, with the selection and an optional side panel.
 
 import { fitLine, type Line, quiet, restyle } from "./line.ts";
-import type { Row, ScreenContent } from "./sheet.ts";
-import type { ScreenState } from "./visit.ts";
+import type { Row, ScreenContent } from "./screen-content.ts";
+import type { ScreenState } from "./screen-state.ts";
 
 /** The minimum terminal width for a side panel. */
 const minWidthForAside = 160;

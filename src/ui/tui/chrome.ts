@@ -9,7 +9,8 @@ import {
   summarizeHealth,
   type WatchClient,
 } from "../model/index.ts";
-import type { Hint } from "./choices.ts";
+import type { Hint } from "./available-commands.ts";
+import { formatKeyHint } from "./key-commands.ts";
 import {
   blank,
   bold,
@@ -21,9 +22,8 @@ import {
   quiet,
   span,
 } from "./line.ts";
-import { formatKeyHint } from "./offers.ts";
-import type { ScreenContent, TuiRoute } from "./sheet.ts";
-import type { ScreenState } from "./visit.ts";
+import type { ScreenContent, TuiRoute } from "./screen-content.ts";
+import type { ScreenState } from "./screen-state.ts";
 
 /** The title, breadcrumb and key hint lines around a screen. */
 

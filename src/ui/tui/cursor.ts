@@ -1,7 +1,7 @@
 // Scrolling and row selection in the terminal UI.
 
 import type { KeyAction } from "../model/index.ts";
-import type { Row } from "./sheet.ts";
+import type { Row } from "./screen-content.ts";
 
 /** How far beyond the viewport the selection may jump in one step. Longer text scrolls instead. */
 const maxJump = 4;

@@ -4,5 +4,5 @@
  */
 
 export { runTui } from "./run.ts";
-export type { ShellTarget } from "./sheet.ts";
-export type { CliReport } from "./visit.ts";
+export type { ShellTarget } from "./screen-content.ts";
+export type { CliReport } from "./screen-state.ts";

@@ -1,7 +1,7 @@
 import { type Destination, findDestinations, type Mirror } from "../model/index.ts";
 import { editText, type Input } from "./key-reader.ts";
 import { bold, fitLine, justify, type Line, quiet, restyle, span } from "./line.ts";
-import type { ScreenState } from "./visit.ts";
+import type { ScreenState } from "./screen-state.ts";
 
 /** A modal input at the bottom of the terminal UI, which receives all keys while it is open. */
 export interface Prompt {

@@ -5,9 +5,9 @@ import { codeOf, messageOf, Wakeup } from "../../lib/index.ts";
 import { WatchClient } from "../model/index.ts";
 import { TuiApp, type TuiAppOptions } from "./app.ts";
 import type { Client } from "./feeds.ts";
+import { FrameRenderer, type Size, type TerminalCapabilities } from "./frame-renderer.ts";
 import type { Input } from "./key-reader.ts";
-import { FrameRenderer, type Size, type TerminalCapabilities } from "./screen.ts";
-import type { ShellTarget } from "./sheet.ts";
+import type { ShellTarget } from "./screen-content.ts";
 
 /** The terminal, as the main loop uses it. */
 export interface Display {

@@ -1,7 +1,7 @@
 // Lays out tables for the terminal UI, shrinking and dropping columns to fit.
 
 import { blank, fitLine, type Line, lineText, lineWidth, quiet, truncateLine } from "./line.ts";
-import type { Row } from "./sheet.ts";
+import type { Row } from "./screen-content.ts";
 
 export type Column<T> = {
   readonly heading: string;

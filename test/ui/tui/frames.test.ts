@@ -4,7 +4,7 @@ import { randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import type { TuiAppOptions } from "../../../src/ui/tui/app.ts";
 import { lineWidth } from "../../../src/ui/tui/line.ts";
 import { ago, alertRow, emptyPlan, logEntry, node, put, service, task } from "../model/rows.ts";
-import { TuiHarness } from "./viewer.ts";
+import { TuiHarness } from "./tui-harness.ts";
 
 const esc = "\x1b";
 const why = {

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
 import { toServiceParams } from "../../model/index.ts";
+import { PolledResult, PropertyList } from "../components/primitives.tsx";
+import { useDashboard } from "../context.ts";
 import { rarePollMs, usePolled } from "../hooks.ts";
-import { useDashboard } from "../page.ts";
-import { PolledResult, PropertyList } from "../parts/bits.tsx";
 import { flattenSettings } from "../settings.ts";
 import { CloseButton, Dialog } from "./dialog.tsx";
 

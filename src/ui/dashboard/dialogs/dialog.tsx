@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { updateUi, useDashboard } from "../context.ts";
 import { focusView } from "../keyboard.ts";
-import { updateUi, useDashboard } from "../page.ts";
 
 type DialogProps = {
   readonly title: string;

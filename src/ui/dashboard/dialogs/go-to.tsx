@@ -2,9 +2,9 @@
 
 import { useState } from "preact/hooks";
 import { findDestinations, type UiRoute } from "../../model/index.ts";
+import { Placeholder } from "../components/primitives.tsx";
+import { updateUi, useDashboard } from "../context.ts";
 import { useLive } from "../hooks.ts";
-import { updateUi, useDashboard } from "../page.ts";
-import { Placeholder } from "../parts/bits.tsx";
 import { Dialog } from "./dialog.tsx";
 
 export function GoToDialog() {

@@ -1,14 +1,14 @@
 // Renders the dialog that is currently open, including the list of shortcuts.
 
 import { keyBindings } from "../../model/index.ts";
+import { CopyableCommand } from "../components/primitives.tsx";
+import { Toggle } from "../components/table.tsx";
+import { useDashboard } from "../context.ts";
 import { browserKeys } from "../keyboard.ts";
-import { useDashboard } from "../page.ts";
-import { CopyableCommand } from "../parts/bits.tsx";
-import { Toggle } from "../parts/table.tsx";
+import { ConfirmDialog } from "./confirm.tsx";
 import { DetailsDialog } from "./details.tsx";
 import { CloseButton, Dialog } from "./dialog.tsx";
 import { GoToDialog } from "./go-to.tsx";
-import { ConfirmDialog } from "./question.tsx";
 
 export function Overlays() {
   const { overlay } = useDashboard().uiState.get();

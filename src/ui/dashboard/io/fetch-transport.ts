@@ -1,6 +1,6 @@
 import type { ApiTransport } from "../../../api/client/client.ts";
 import { ApiError, keyHeader } from "../../../api/contract/index.ts";
-import type { PrefetchedRequest } from "./head-start.ts";
+import type { PrefetchedRequest } from "./preload.ts";
 
 type FetchRequest = {
   readonly method: string;

@@ -3,9 +3,7 @@ import { ApiClient } from "../../../api/client/client.ts";
 import { endpoints } from "../../../api/contract/io/route-index.ts";
 import { Cell, codeOf, messageOf, whenCell } from "../../../lib/index.ts";
 import { WatchClient } from "../../model/index.ts";
-import { formatRouteUrl, parseRouteUrl } from "../address.ts";
 import { App } from "../app.tsx";
-import { rememberFocusedRow, restoreRowFocus } from "../left-rows.ts";
 import {
   type Dashboard,
   DashboardContext,
@@ -13,11 +11,13 @@ import {
   emptyMetrics,
   type UiState,
   updateUi,
-} from "../page.ts";
+} from "../context.ts";
+import { rememberFocusedRow, restoreRowFocus } from "../restore-focus.ts";
+import { formatRouteUrl, parseRouteUrl } from "../route-url.ts";
 import { SignIn } from "../sign-in.tsx";
 import { browserClock as clock } from "./browser-clock.ts";
 import { fetchTransport } from "./fetch-transport.ts";
-import type { Preload } from "./head-start.ts";
+import type { Preload } from "./preload.ts";
 import { fetchAuthMethod, signInWithToken, signOut } from "./session.ts";
 
 /** The dashboard's entry point: signs in, connects to the cluster and renders the app. */

@@ -1,6 +1,6 @@
 import { messageOf } from "../../../lib/index.ts";
 import { fetchWithKey } from "./fetch-transport.ts";
-import type { PrefetchedRequest, Preload } from "./head-start.ts";
+import type { PrefetchedRequest, Preload } from "./preload.ts";
 import { fetchAuthMethod, signInWithTicket, storedKey } from "./session.ts";
 
 /**

@@ -9,7 +9,7 @@ import {
 } from "../../../api/contract/exec/index.ts";
 import { execPath, execSubprotocol, keySubprotocol } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
-import type { RunShell, Shell } from "../page.ts";
+import type { RunShell, Shell } from "../context.ts";
 
 /**
  * Connects xterm.js to an exec session over a WebSocket. Loaded with the first shell, since it is

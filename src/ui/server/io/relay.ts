@@ -17,8 +17,8 @@ import {
 } from "../../../api/server/io/exec-handshake.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
-import { dataHeaders, sendProblem } from "./answers.ts";
-import { BrowserAuth } from "./browser-door.ts";
+import { BrowserAuth } from "./browser-auth.ts";
+import { dataHeaders, sendProblem } from "./responses.ts";
 
 type RelayOptions = {
   readonly transport: ApiTransport;

@@ -2,10 +2,10 @@
 
 import { PassThrough, type Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
+import type { Size, TerminalCapabilities } from "../frame-renderer.ts";
 import { type Input, KeyReader } from "../key-reader.ts";
 import type { Display } from "../run.ts";
-import type { Size, TerminalCapabilities } from "../screen.ts";
-import { startTtyWatchdog } from "./guardian.ts";
+import { startTtyWatchdog } from "./tty-watchdog.ts";
 
 /** Alternate screen, hidden cursor, no wrapping, bracketed paste. The mouse is not captured. */
 const enterSequence = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[?2004h";

@@ -1,0 +1,137 @@
+// The table of tasks, with checkboxes that select them for logs.
+
+import type { LiveService, LiveTask } from "../../../api/contract/index.ts";
+import {
+  compileFilter,
+  describeTaskWithAlerts,
+  formatPendingCount,
+  hasTaskProblem,
+  logObject,
+  missingValue,
+  routeToTask,
+  searchableText,
+} from "../../model/index.ts";
+import { toggleItem } from "../actions.ts";
+import { updateUi, useDashboard } from "../context.ts";
+import { useLive } from "../hooks.ts";
+import { Age, KeyHint, Link, QualifiedName, StatusText } from "./primitives.tsx";
+import { filterAndSortRows, Table, usageColumns } from "./table.tsx";
+
+type TaskTableProps = {
+  readonly tasks: readonly LiveTask[];
+  /** What all the tasks share, and the rows therefore omit. */
+  readonly of?: "service" | "machine";
+};
+
+export function TaskTable({ tasks, of }: TaskTableProps) {
+  const { live, metrics, uiState } = useDashboard();
+  // A task's mark also depends on its service's revision and alerts.
+  useLive(({ mirror }) => [mirror.services.all, mirror.alerts.all]);
+  const metricsFor = (task: LiveTask) => metrics.get().forTask(task);
+  const stateOf = (task: LiveTask) => describeTaskWithAlerts(task, live.mirror);
+  const nameOf = ({ namespace, name }: LiveTask) =>
+    of === "service" ? name : `${namespace}/${name}`;
+  const textOf = (task: LiveTask) => searchableText.task(task, live.mirror);
+  const accessors = { textOf, hasProblem: hasTaskProblem, metricsFor };
+  return (
+    <Table
+      label="Tasks"
+      rows={filterAndSortRows(tasks, uiState.get(), accessors)}
+      depsOf={(task) => [stateOf(task).mark, metricsFor(task)]}
+      columns={[
+        { title: "For logs", class: "select medium", cell: (task) => <SelectTask task={task} /> },
+        {
+          ...{ title: "Name", class: of === "service" ? "word" : "name long", order: "name" },
+          cell: (task) => (
+            <Link to={routeToTask(task)} label={nameOf(task)}>
+              <i class={`mark ${stateOf(task).mark}`} />
+              <TaskName of={nameOf(task)} />
+            </Link>
+          ),
+        },
+        { title: "State", class: "short", cell: (task) => <StatusText phrase={stateOf(task)} /> },
+        of !== "machine" && {
+          ...{ title: "Node", class: "short" },
+          cell: ({ node }) => <Link to={{ kind: "machine", name: node }}>{node}</Link>,
+        },
+        { title: "Revision", class: "numeric medium", cell: ({ revision }) => revision },
+        {
+          ...{ title: "Restarts", class: "numeric medium" },
+          cell: ({ restarts, status }) =>
+            status === "unknown" ? (
+              missingValue
+            ) : (
+              <span class={restarts ? "warning" : "quiet"}>{restarts}</span>
+            ),
+        },
+        ...usageColumns(metricsFor),
+        {
+          ...{ title: "Age", class: "numeric medium quiet" },
+          cell: ({ createdAt }) => <Age since={createdAt} />,
+        },
+        {
+          ...{ title: "Message", class: "rest wide quiet" },
+          cell: ({ message }) => <span title={message}>{message}</span>,
+        },
+      ]}
+    />
+  );
+}
+
+/** The number of characters that fit the narrowest column. */
+const maxFullNameLength = 12;
+
+/** Truncates a long name before the slot number, which distinguishes it from its neighbours. */
+function TaskName({ of }: { readonly of: string }) {
+  const at = of.lastIndexOf(".");
+  if (at < 0 || of.length <= maxFullNameLength) return <QualifiedName of={of} />;
+  return (
+    <>
+      <span class="stem" title={of} style={{ "--kept": `${of.length - at}ch` }}>
+        <QualifiedName of={of.slice(0, at)} />
+      </span>
+      {of.slice(at)}
+    </>
+  );
+}
+
+/** Pending tasks have no rows, so this renders a line for each service that has any. */
+export function PendingTasks({ services }: { readonly services: readonly LiveService[] }) {
+  const matches = compileFilter(useDashboard().uiState.get().filter);
+  return services
+    .filter(({ id, unplaced }) => unplaced > 0 && matches(id))
+    .map(({ id, unplaced }) => (
+      <p key={id} class="pending-tasks" data-row>
+        <Link to={{ kind: "why", service: id }}>
+          <i class="mark pending" />
+          <QualifiedName of={id} />: <span class="broken">{formatPendingCount(unplaced)}.</span>{" "}
+          <u>Why</u>
+        </Link>
+      </p>
+    ));
+}
+
+function SelectTask({ task }: { readonly task: LiveTask }) {
+  const dashboard = useDashboard();
+  const { selected } = dashboard.uiState.get();
+  return (
+    <input
+      type="checkbox"
+      tabIndex={-1}
+      aria-label={`Select ${task.name} for logs`}
+      checked={selected.includes(logObject(task))}
+      onChange={() => updateUi(dashboard, { selected: toggleItem(selected, logObject(task)) })}
+    />
+  );
+}
+
+/** Links to the logs of the selected tasks, if there are any. */
+export function SelectedLogsLink() {
+  const { selected } = useDashboard().uiState.get();
+  if (selected.length === 0) return null;
+  return (
+    <Link to={{ kind: "logs", objects: selected }} class="button main">
+      Logs of {selected.length} selected <KeyHint>l</KeyHint>
+    </Link>
+  );
+}

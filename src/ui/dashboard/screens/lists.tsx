@@ -1,0 +1,143 @@
+// The list screens for services, tasks and queued changes.
+
+import { pluralize } from "../../../lib/index.ts";
+import { formatTaskCounts, listMirrorNamespaces } from "../../model/index.ts";
+import { listAllowedChanges } from "../actions.ts";
+import { ChangeButton, Heading } from "../components/heading.tsx";
+import { Age, Icon, Placeholder } from "../components/primitives.tsx";
+import { ServiceTable } from "../components/service-table.tsx";
+import { ListTools } from "../components/table.tsx";
+import { PendingTasks, SelectedLogsLink, TaskTable } from "../components/task-table.tsx";
+import { useDashboard } from "../context.ts";
+import { rarePollMs, useLive, usePolled } from "../hooks.ts";
+
+type NamespaceProps = { readonly namespace: string | undefined };
+
+function inNamespace<Row extends NamespaceProps>(
+  rows: readonly Row[],
+  namespace?: string,
+): readonly Row[] {
+  return namespace === undefined ? rows : rows.filter((row) => row.namespace === namespace);
+}
+
+export function ServicesScreen({ namespace }: NamespaceProps) {
+  const [all] = useLive(({ mirror }) => [mirror.services.all, mirror.alerts.all]);
+  const services = inNamespace(all, namespace);
+  return (
+    <>
+      <Heading title="Services" line={pluralize(services.length, "service")}>
+        <ListTools>
+          <NamespaceSelect kind="services" namespace={namespace} />
+        </ListTools>
+      </Heading>
+      <ServiceTable services={services} />
+    </>
+  );
+}
+
+export function TasksScreen({ namespace }: NamespaceProps) {
+  const [line] = useLive(({ mirror }) => [
+    formatTaskCounts(
+      inNamespace(mirror.tasks.all, namespace),
+      inNamespace(mirror.services.all, namespace).reduce((sum, { unplaced }) => sum + unplaced, 0),
+    ),
+  ]);
+  return (
+    <>
+      <Heading title="Tasks" line={line}>
+        <ListTools>
+          <SelectedLogsLink />
+          <NamespaceSelect kind="tasks" namespace={namespace} />
+        </ListTools>
+      </Heading>
+      <NamespaceTasks namespace={namespace} />
+    </>
+  );
+}
+
+function NamespaceTasks({ namespace }: NamespaceProps) {
+  const [tasks, services] = useLive(({ mirror }) => [mirror.tasks.all, mirror.services.all]);
+  return (
+    <>
+      <PendingTasks services={inNamespace(services, namespace)} />
+      <TaskTable tasks={inNamespace(tasks, namespace)} />
+    </>
+  );
+}
+
+function NamespaceSelect({
+  kind,
+  namespace,
+}: NamespaceProps & { readonly kind: "services" | "tasks" }) {
+  const { live, navigate } = useDashboard();
+  useLive(({ mirror }) => [mirror.services.all]);
+  return (
+    <select
+      aria-label="Namespace"
+      value={namespace ?? ""}
+      onChange={({ currentTarget: { value } }) =>
+        navigate(value ? { kind, namespace: value } : { kind })
+      }
+    >
+      <option value="">All namespaces</option>
+      {listMirrorNamespaces(live.mirror).map((name) => (
+        <option key={name}>{name}</option>
+      ))}
+    </select>
+  );
+}
+
+/** Lists the changes that the serving node has queued until there is a quorum. */
+export function QueueScreen() {
+  const dashboard = useDashboard();
+  const { live } = dashboard;
+  const [queued] = useLive(({ mirror }) => [mirror.queuedChanges.all]);
+  const tokens = usePolled(
+    async (client, signal) =>
+      dashboard.role === "admin" && queued.length > 0
+        ? await client.call("listTokens", { signal })
+        : [],
+    [queued.length],
+    rarePollMs,
+  );
+  const nameOf = (author: string) =>
+    tokens?.value?.find(({ id }) => author.endsWith(id))?.name ?? author;
+  return (
+    <>
+      <Heading
+        title="Queued changes"
+        line={queued.length > 0 && `Queued on ${live.mirror.cluster?.node}, in this order`}
+      />
+      {queued.length === 0 ? (
+        <Placeholder>
+          No queued changes. A change made without a quorum waits here until there is one.
+        </Placeholder>
+      ) : (
+        <ol class="alerts">
+          {queued.map(({ number, change, state, author, takenAt, message }) => (
+            <li key={number} data-row data-queued={number}>
+              <Icon name={state === "refused" ? "broken" : "warning"} />
+              <div class="alert-subject">
+                <b>Change {number}</b>
+                <p class="quiet">
+                  for <Age since={takenAt} />
+                </p>
+              </div>
+              <div class="alert-text">
+                <p>
+                  <code>{change}</code> <span class="quiet">by {nameOf(author)}</span>
+                </p>
+                <p class="remedy">{message}</p>
+              </div>
+              <div class="actions">
+                {listAllowedChanges(dashboard, number).map((each) => (
+                  <ChangeButton key={each.kind} change={each} />
+                ))}
+              </div>
+            </li>
+          ))}
+        </ol>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,52 @@
+// Renders the screen for a route.
+
+import type { UiRoute } from "../../model/index.ts";
+import { DoctorScreen } from "./doctor.tsx";
+import { EventsScreen } from "./events.tsx";
+import { HistoryScreen } from "./history.tsx";
+import { QueueScreen, ServicesScreen, TasksScreen } from "./lists.tsx";
+import { LogsScreen } from "./logs.tsx";
+import { NamespacesScreen } from "./namespaces.tsx";
+import { NodeScreen, NodesScreen } from "./nodes.tsx";
+import { OverviewScreen } from "./overview.tsx";
+import { ServiceFrame, ServiceScreen } from "./service.tsx";
+import { TaskScreen } from "./task.tsx";
+import { PastStateScreen, WhyScreen } from "./why.tsx";
+
+export function Router({ route }: { readonly route: UiRoute }) {
+  switch (route.kind) {
+    case "overview":
+      return <OverviewScreen />;
+    case "namespaces":
+      return <NamespacesScreen />;
+    case "services":
+      return <ServicesScreen namespace={route.namespace} />;
+    case "tasks":
+      return <TasksScreen namespace={route.namespace} />;
+    case "service":
+      return <ServiceFrame route={route}>{(it) => <ServiceScreen service={it} />}</ServiceFrame>;
+    case "history":
+      return <ServiceFrame route={route}>{(it) => <HistoryScreen service={it} />}</ServiceFrame>;
+    case "why":
+      if (route.at !== undefined) return <PastStateScreen service={route.service} at={route.at} />;
+      return (
+        <ServiceFrame route={route}>
+          {(it) => <WhyScreen service={it} task={route.task} />}
+        </ServiceFrame>
+      );
+    case "task":
+      return <TaskScreen route={route} />;
+    case "machines":
+      return <NodesScreen />;
+    case "machine":
+      return <NodeScreen route={route} />;
+    case "events":
+      return <EventsScreen object={route.object} />;
+    case "logs":
+      return <LogsScreen route={route} />;
+    case "waiting":
+      return <QueueScreen />;
+    case "doctor":
+      return <DoctorScreen />;
+  }
+}

@@ -1,0 +1,300 @@
+// The status labels and colours that both UIs show for the cluster, services, tasks and nodes.
+
+import type { Alert, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
+import { formatLocalTime } from "../../lib/format-time.ts";
+import { pluralize } from "../../lib/index.ts";
+import type { Mirror } from "./mirror.ts";
+import { isTaskLost, isTaskUnreachable, serviceOf } from "./objects.ts";
+import type { MetricsIndex } from "./polling.ts";
+import { findCrashLoopingTasks, findPortAlerts, isNotListening } from "./related-alerts.ts";
+import { byName } from "./sorted-rows.ts";
+import type { WatchClient } from "./watch-client.ts";
+
+/** Colour only draws attention: every state also has a label. */
+export type Tone = "plain" | "quiet" | "good" | "warning" | "broken";
+export type Phrase = { readonly text: string; readonly tone: Tone };
+
+/**
+ * Summarizes the cluster's health. While disconnected, it does not present stale state as current.
+ */
+export function summarizeHealth(
+  { condition, mirror, connection }: WatchClient,
+  metrics?: MetricsIndex,
+): Phrase {
+  if (condition === "connecting") return { text: "Connecting", tone: "quiet" };
+  if (connection.kind === "disconnected") {
+    return {
+      text: connection.asOfMs === undefined ? "No response" : "Disconnected",
+      tone: "warning",
+    };
+  }
+  const { length, 0: worst } = mirror.alerts.all;
+  if (worst !== undefined) {
+    const text = length === 1 ? "1 alert" : `${length} alerts`;
+    return { text, tone: worst.severity };
+  }
+  if (condition === "no_quorum") return { text: "No quorum", tone: "warning" };
+  if (condition === "empty") return { text: "No services yet", tone: "plain" };
+  // Alerts do not consider metrics.
+  if (metrics?.failing.size) return { text: "Requests failing", tone: "warning" };
+  return { text: "All healthy", tone: "good" };
+}
+
+/** Describes how current the displayed data is. */
+export function describeConnection(live: WatchClient): Phrase {
+  const { connection, mirror, condition } = live;
+  if (connection.kind === "connecting") return { text: "connecting", tone: "quiet" };
+  if (connection.kind === "disconnected") {
+    const asOf =
+      connection.asOfMs === undefined
+        ? ""
+        : `as of ${formatLocalTime(connection.asOfMs, live.now())}, `;
+    return { text: `${asOf}reconnecting`, tone: "warning" };
+  }
+  if (condition === "no_quorum")
+    return { text: "changes blocked; tasks keep running", tone: "warning" };
+  return { text: `live from ${mirror.cluster?.node}`, tone: "quiet" };
+}
+
+/** The hint for a cluster without services. */
+export const firstServiceHint = {
+  text: "In a directory with a Compose file:",
+  command: "skein up",
+};
+
+/** Falls back to the cluster's id. */
+export function clusterName({ cluster }: Mirror): string {
+  return cluster?.name ?? cluster?.id ?? "skein";
+}
+
+/** Returns the totals below the title, such as `33 of 36` `tasks running`. */
+export function computeTotals(
+  mirror: Mirror,
+): readonly { readonly value: string; readonly label: string }[] {
+  const { services, nodes, cluster } = mirror;
+  if (cluster === undefined) return [];
+  const sum = (of: (service: LiveService) => number) =>
+    services.all.reduce((total, service) => total + of(service), 0);
+  const running = sum((service) => Math.min(countStableTasks(service, mirror), service.desired));
+  const desiredCount = sum(({ desired }) => desired);
+  const ready = nodes.all.filter(({ status }) => status === "ready").length;
+  return [
+    ...(desiredCount === 0
+      ? []
+      : [{ value: `${running} of ${desiredCount}`, label: "tasks running" }]),
+    { value: `${ready} of ${nodes.all.length}`, label: "nodes ready" },
+    { value: `${cluster.quorum.votersAlive} of ${cluster.quorum.voters}`, label: "voters" },
+  ];
+}
+
+/** Formats `19 tasks, 4 lost, 2 pending`. The tasks must be in the mirror's order. */
+export function formatTaskCounts(tasks: readonly LiveTask[], unplaced: number): string {
+  const kept = tasks.findLastIndex((task) => !isTaskLost(task)) + 1;
+  return [
+    pluralize(kept, "task"),
+    ...(kept < tasks.length ? [`${tasks.length - kept} lost`] : []),
+    ...(unplaced > 0 ? [`${unplaced} pending`] : []),
+  ].join(", ");
+}
+
+export function formatPendingCount(count: number): string {
+  return `${count} pending`;
+}
+
+/** `n2, n10`. */
+export function formatSortedNames(names: Iterable<string>): string {
+  return [...names].sort(byName).join(", ");
+}
+
+/** The status marks of tasks, with their legend text. */
+export const taskMarks = {
+  running: { text: "running", tone: "good" },
+  older: { text: "older revision", tone: "good" },
+  starting: { text: "starting", tone: "good" },
+  failed: { text: "failing or unreachable", tone: "broken" },
+  pending: { text: "pending", tone: "broken" },
+  idle: { text: "idle or finished", tone: "quiet" },
+} as const satisfies Readonly<Record<string, Phrase>>;
+
+export type Mark = keyof typeof taskMarks;
+export type TaskState = Phrase & { readonly mark: Mark };
+
+export function describeTaskState(task: LiveTask, service: LiveService | undefined): TaskState {
+  const { status, health, desired } = task;
+  const failing = (text: string): TaskState => ({ mark: "failed", text, tone: "broken" });
+  const idle = (text: string): TaskState => ({ mark: "idle", text, tone: "quiet" });
+  if (status === "completed") return idle(task.run === null ? "completed" : "succeeded");
+  if (isTaskLost(task)) return idle("lost");
+  if (task.hasStopped) return idle("stopped");
+  if (desired === "stopped") return idle(status === "running" ? "draining" : status);
+  if (status === "failed" || status === "unknown") return failing(status);
+  if (status === "stopping") return idle(status);
+  if (task.isPaused) return failing("paused");
+  if (health === "unhealthy") return failing(health);
+  if (status !== "running" && task.restarts > 0) return failing("restarting");
+  if (status !== "running" || health === "starting") {
+    return { mark: "starting", text: status === "running" ? "starting" : status, tone: "plain" };
+  }
+  if (task.isStandby) return idle("standby");
+  // After a rollback, tasks with an earlier revision number can be up to date.
+  const isOlder =
+    service !== undefined && task.revision < service.revision && service.updated < service.running;
+  return { mark: isOlder ? "older" : "running", text: "running", tone: "plain" };
+}
+
+/** Also considers alerts: a starting task with a `not_listening` alert is shown as failing. */
+export function describeTaskWithAlerts(task: LiveTask, mirror: Mirror): TaskState {
+  const state = describeTaskState(task, mirror.services.get(serviceOf(task)));
+  if (state.mark !== "starting" || !isNotListening(task, mirror)) return state;
+  return { mark: "failed", text: "not listening", tone: "broken" };
+}
+
+/** Beyond this, tasks are shown as a bar with counts. */
+export const maxMarks = 24;
+
+/** Returns a mark for each desired task and each pending one. */
+export function listTaskMarks(service: LiveService, mirror: Mirror): readonly Mark[] {
+  const looping = new Set(findCrashLoopingTasks(service, mirror));
+  const shown = mirror
+    .tasksOf(service.id)
+    .filter(({ desired, run, status }) => {
+      const isPast = run !== null && (status === "completed" || status === "failed");
+      return desired === "running" && !isPast;
+    })
+    .map((task) => (looping.has(task) ? "failed" : describeTaskWithAlerts(task, mirror).mark));
+  const all = [...shown, ...Array<Mark>(service.unplaced).fill("pending")];
+  return all.length === 0 ? ["idle"] : all;
+}
+
+/** Counts the running tasks that are not in a crash loop. */
+function countStableTasks(service: LiveService, mirror: Mirror): number {
+  const brief = findCrashLoopingTasks(service, mirror).filter(
+    (task) => describeTaskState(task, undefined).mark === "running",
+  );
+  return Math.max(0, service.running - brief.length);
+}
+
+/**
+ * Returns a count, such as `4` or `1 of 3`, and a note, such as `2 pending`. Either may be empty.
+ */
+export function describeServiceState(
+  service: LiveService,
+  mirror: Mirror,
+  nowMs: number,
+): { readonly count: Phrase; readonly note: Phrase } {
+  const { desired } = service;
+  const running = countStableTasks(service, mirror);
+  const note = serviceNote(service, mirror, nowMs);
+  if (desired === 0 && running === 0) return { count: { text: "", tone: "quiet" }, note };
+  if (running >= desired) return { count: { text: String(running), tone: "plain" }, note };
+  const tone = note.tone === "broken" || isDown(service, mirror) ? "broken" : "warning";
+  return { count: { text: `${running} of ${desired}`, tone }, note };
+}
+
+/** No task is running, and at least one is failing. */
+function isDown(service: LiveService, mirror: Mirror): boolean {
+  return service.running === 0 && listTaskMarks(service, mirror).includes("failed");
+}
+
+/** Short labels by alert reason. A newer daemon may send other reasons. */
+const alertLabels: Readonly<Record<string, string>> = {
+  engine_silent: "engine down",
+  disk_full: "disk full",
+  port_closed: "port closed",
+  proxy_down: "proxy down",
+  link_broken: "link broken",
+  clock_wrong: "clock wrong",
+  dependency: "awaits dependency",
+  image_unavailable: "no image",
+  start_failed: "cannot start",
+  crash_loop: "crash loop",
+  out_of_memory: "out of memory",
+  unhealthy: "unhealthy",
+  not_listening: "not listening",
+  task_paused: "paused",
+  task_failed: "failed",
+  job_failed: "last run failed",
+};
+
+function toAlertLabel({ reason, severity }: Alert): Phrase {
+  return { text: alertLabels[reason] ?? "has an alert", tone: severity };
+}
+
+function serviceNote(service: LiveService, mirror: Mirror, nowMs: number): Phrase {
+  const { unplaced, rollout, pauseCause, running, updated, desired, mode, nextDueAt } = service;
+  const quiet = (text: string): Phrase => ({ text, tone: "quiet" });
+  if (unplaced > 0) return { text: formatPendingCount(unplaced), tone: "broken" };
+  if (service.isStopped) return quiet(service.stopping > 0 ? "stopping" : "stopped");
+  if (rollout === "paused") {
+    return { text: pauseCause === "canary" ? "canary waiting" : "update paused", tone: "warning" };
+  }
+  const [worst] = mirror.alertsOf(`service/${service.id}`);
+  if (worst?.severity === "broken") return toAlertLabel(worst);
+  const [closed] = findPortAlerts(service.id, mirror);
+  if (closed !== undefined) return toAlertLabel(closed);
+  if (updated < running) return { text: `updating, ${updated} of ${desired} new`, tone: "plain" };
+  if (rollout === "rolled_back") return { text: "update rolled back", tone: "warning" };
+  if (service.isAsleep) return quiet("asleep");
+  if (nextDueAt !== null)
+    return quiet(`next run ${formatLocalTime(nextDueAt, nowMs).slice(0, -3)}`);
+  if (mode.endsWith("-job")) return quiet(desired === 0 ? "job, not running" : "job");
+  if (running < desired) return describeShortfall(service, mirror);
+  if (service.completed > 0) return quiet(`${service.completed} completed`);
+  if (mode === "global") return quiet("one per node");
+  return quiet(desired === 0 ? "no replicas" : "");
+}
+
+/** Counts tasks on unreachable nodes separately, since they may still be running. */
+function describeShortfall(service: LiveService, mirror: Mirror): Phrase {
+  const missing = service.desired - service.running;
+  const unreachable = Math.min(
+    missing,
+    mirror.tasksOf(service.id).filter(isTaskUnreachable).length,
+  );
+  const parts = [
+    ...(unreachable > 0 ? [`${unreachable} unreachable`] : []),
+    ...(unreachable < missing ? [`${missing - unreachable} not running`] : []),
+  ];
+  return { text: parts.join(", "), tone: isDown(service, mirror) ? "broken" : "warning" };
+}
+
+export function describeNodeState(node: LiveNode, mirror: Mirror): Phrase {
+  const { status, eligibility, tasks } = node;
+  if (status === "failed") return { text: "unreachable", tone: "broken" };
+  if (status !== "ready") return { text: status, tone: "warning" };
+  if (eligibility === "active") {
+    const [worst] = mirror.alertsOf(`node/${node.name}`);
+    return worst === undefined ? { text: "ready", tone: "plain" } : toAlertLabel(worst);
+  }
+  const text = tasks === 0 ? "drained" : `draining, ${pluralize(tasks, "task")} left`;
+  return { text, tone: "warning" };
+}
+
+/** For the "problems only" filter. */
+export function hasServiceProblem(
+  service: LiveService,
+  mirror: Mirror,
+  metrics: MetricsIndex,
+): boolean {
+  return (
+    service.running < service.desired ||
+    metrics.failing.has(service.id) ||
+    findPortAlerts(service.id, mirror).length > 0 ||
+    mirror.alertsOf(`service/${service.id}`).length > 0
+  );
+}
+
+export function hasTaskProblem(task: LiveTask): boolean {
+  const { mark } = describeTaskState(task, undefined);
+  return mark === "failed" || mark === "starting";
+}
+
+/** Sorts tasks with problems first, and stopping tasks last. */
+export function problemsFirst(a: LiveTask, b: LiveTask): number {
+  const rank = (task: LiveTask) => (task.desired === "stopped" ? 2 : Number(!hasTaskProblem(task)));
+  return rank(a) - rank(b);
+}
+
+export function hasNodeProblem(node: LiveNode, mirror: Mirror): boolean {
+  return describeNodeState(node, mirror).tone !== "plain";
+}

@@ -1,0 +1,122 @@
+import type { LiveService, PendingView, WhyView } from "../../../api/contract/index.ts";
+import {
+  describeTaskWithAlerts,
+  findServiceAlerts,
+  formatAgeCell,
+  problemsFirst,
+  toServiceParams,
+} from "../../model/index.ts";
+import { markGlyph } from "../glyphs.ts";
+import { serviceKeyCommands } from "../key-commands.ts";
+import { blank, bold, phraseSpan, quiet, span, wrapHanging } from "../line.ts";
+import {
+  gap,
+  paragraph,
+  polledRows,
+  propertyRows,
+  type Row,
+  row,
+  type ScreenContent,
+  section,
+  toRows,
+} from "../screen-content.ts";
+import type { RenderContext } from "../screen-state.ts";
+import { alertRows } from "./alerts.ts";
+import { unreachableRows } from "./events.ts";
+
+const maxTasks = 50;
+
+/**
+ * The placement screen of a service: pending tasks, why each task is on its node, and where one
+ * more would fit.
+ */
+export function whyScreen(
+  service: LiveService,
+  task: string | undefined,
+  context: RenderContext,
+): ScreenContent {
+  const { mirror, screenState, width } = context;
+  const { id, version, unplaced, running, desired, stopping } = service;
+  const polled = screenState.feeds.polled(
+    "why",
+    (client, signal) => client.call("why", { params: toServiceParams(id), signal }),
+    {
+      everyMs: 3_000,
+      stamp: `${version} ${unplaced === 0} ${running === desired} ${stopping === 0}`,
+    },
+  );
+  const explained = polledRows(polled, width, (view) => {
+    const tasks = view.tasks.filter(({ name }) => name === (task ?? name)).sort(problemsFirst);
+    const more = `and ${tasks.length - maxTasks} more: press w on a task to see its placement`;
+    const pending = task === undefined ? view.pending : [];
+    return [
+      ...unreachableRows(view.unreachable, width),
+      ...section("Last update", view.rollout ? paragraph(span(view.rollout), width, 2) : []),
+      ...scalingRows(view, width),
+      ...pendingRows(pending, width),
+      ...tasks.slice(0, maxTasks).flatMap((each) => placedRows(each, context)),
+      ...(tasks.length > maxTasks ? [gap, row(quiet(more))] : []),
+      ...section(
+        "One more task",
+        pending.some(({ nodes }) => nodes.length > 0) ? [] : nodeFitRows(view.nodes, width),
+      ),
+    ];
+  });
+  const rows = [...alertRows(findServiceAlerts(id, mirror), context), ...explained];
+  return { rows: rows[0] === gap ? rows.slice(1) : rows, commands: serviceKeyCommands(id, mirror) };
+}
+
+function scalingRows({ scaling }: WhyView, width: number): readonly Row[] {
+  if (scaling === undefined) return [];
+  const { replicas, ...sentences } = scaling;
+  return section(`Autoscaled to ${replicas}`, propertyRows(Object.entries(sentences), width));
+}
+
+/** Groups the pending tasks by reason. */
+function pendingRows(pending: readonly PendingView[], width: number): readonly Row[] {
+  const groups = Map.groupBy(pending, ({ nodes, message }) =>
+    nodes.length === 0 ? message : JSON.stringify(nodes),
+  );
+  return [...groups.values()].flatMap((all) => {
+    const [{ service, slot, node, message, nodes, wouldHelp }] = all as [PendingView];
+    const name = `${toServiceParams(service).name}.${node ?? slot}`;
+    const title =
+      all.length === 1 ? `${name} is pending` : `${name} and ${all.length - 1} more are pending`;
+    return section(title, [
+      ...(nodes.length === 0 ? paragraph(span(message), width, 2) : nodeFitRows(nodes, width)),
+      ...(wouldHelp === "" ? [] : paragraph(span(`Would be placed by: ${wouldHelp}.`), width, 2)),
+    ]);
+  });
+}
+
+function nodeFitRows(nodes: WhyView["nodes"], width: number): readonly Row[] {
+  const longest = Math.max(...nodes.map(({ node }) => node.length));
+  return nodes.flatMap(({ node, fits, message }) => {
+    const lead = [
+      span(`  ${node.padEnd(longest)}  `),
+      fits ? span("yes  ", "good") : span("no   ", "broken"),
+    ];
+    return toRows(wrapHanging(lead, span(message), width));
+  });
+}
+
+function placedRows(task: WhyView["tasks"][number], context: RenderContext): readonly Row[] {
+  const { name, node, revision, restarts, throttledPercent: throttled } = task;
+  const state = describeTaskWithAlerts(task, context.mirror);
+  const where = ` on ${node}, ${formatAgeCell(task.createdAt, context.nowMs)} old, revision ${revision}`;
+  return [
+    gap,
+    row(markGlyph(state.mark), blank(1), bold(name), blank(2), phraseSpan(state), quiet(where)),
+    ...propertyRows(
+      [
+        ["message", task.message === task.stopReason ? "" : task.message],
+        ["started", task.reason],
+        ["placement", task.placement],
+        ["restarts", restarts === 0 ? "" : String(restarts)],
+        ["throttled", throttled === undefined ? "" : `${throttled}% of the time, by its CPU limit`],
+        ["stopped", task.stopReason],
+      ],
+      context.width,
+    ),
+  ];
+}

@@ -1,0 +1,43 @@
+import t from "tap";
+import { formatRouteUrl, parseRouteUrl } from "../../../src/ui/dashboard/route-url.ts";
+import type { UiRoute } from "../../../src/ui/model/index.ts";
+
+t.test("every route survives a round trip through its URL", async (t) => {
+  const odd = "a b+c?d#e%f&g=<h>ü";
+  const routes: readonly UiRoute[] = [
+    { kind: "overview" },
+    { kind: "services" },
+    { kind: "tasks", namespace: "shop" },
+    { kind: "service", service: "shop/web.v2" },
+    { kind: "task", service: "shop/web", name: "web.2", id: "t1" },
+    { kind: "machine", name: odd },
+    { kind: "events", object: "node/n1" },
+    { kind: "logs", objects: [] },
+    { kind: "logs", objects: [], namespace: "shop" },
+    { kind: "logs", objects: ["shop/web/2", "shop/db"], container: odd },
+    { kind: "why", service: "shop/web", task: "web.1", at: "2030-01-01T00:00:00+01:00" },
+  ];
+  for (const route of routes) {
+    // Normalized as a browser would.
+    const { hash } = new URL(formatRouteUrl(route), "http://127.0.0.1/");
+    t.strictSame(parseRouteUrl(hash), route, hash);
+  }
+  t.equal(formatRouteUrl({ kind: "service", service: "shop/web" }), "#/service/shop/web");
+});
+
+t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
+  const invalid = [
+    "",
+    "#",
+    "#/nowhere",
+    "#/constructor",
+    "#/service",
+    "#/task/shop/web",
+    "#/machine/",
+  ];
+  for (const url of invalid) t.strictSame(parseRouteUrl(url), { kind: "overview" }, url);
+  t.strictSame(parseRouteUrl("#/machine/50%?kind=logs&service=x"), {
+    kind: "machine",
+    name: "50%",
+  });
+});
