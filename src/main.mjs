@@ -66,7 +66,7 @@ if (command === "proxy") {
     process.argv.slice(2),
   );
   const { makeProgram, runProgram } = await import("./cli/program.ts");
-  const { addDaemonCommand } = await import("./cli/command.ts");
+  const { addDaemonCommand } = await import("./cli/daemon-commands.ts");
   const program = makeProgram(manifest.version);
   addDaemonCommand(program, { version: manifest.version, mainPath, verification });
   process.exitCode = await runProgram(program, process.argv.slice(2));

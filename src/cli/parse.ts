@@ -2,8 +2,8 @@
 
 import { type Command, CommanderError } from "commander";
 import { codeOf } from "../lib/index.ts";
-import { parentOptions } from "./client-command.ts";
-import { disambiguateCompose } from "./compat/compose-meaning.ts";
+import { parentOptions } from "./command-action.ts";
+import { disambiguateCompose } from "./compat/disambiguate-compose.ts";
 import { type GlobalOptions, parseOutputFormat } from "./project/process-session.ts";
 import { findSubcommand, resolveCommand } from "./session/command-tree.ts";
 import { exitCode } from "./session/exit-code.ts";
@@ -26,7 +26,7 @@ export async function parseAndRun(program: Command, rawArgv: readonly string[]):
     hasStarted = true;
   });
   const withProjectFirst = async () =>
-    (await import("./compat/late-project.ts")).hoistProjectFlags(program, argv);
+    (await import("./compat/hoist-project-flags.ts")).hoistProjectFlags(program, argv);
   if (mayBeNative(program, argv)) {
     try {
       await program.parseAsync(argv, { from: "user" });
@@ -47,7 +47,7 @@ export async function parseAndRun(program: Command, rawArgv: readonly string[]):
     const { suggestion } = translation;
     const fitted =
       suggestion &&
-      (await (await import("./compat/offer.ts")).refineSuggestion(program, suggestion));
+      (await (await import("./compat/refine-suggestion.ts")).refineSuggestion(program, suggestion));
     throw new CommanderError(exitCode.usage, "skein.alias", `skein: ${fitted ?? translation.text}`);
   }
   // If no alias matches, parsing again reproduces the original error.

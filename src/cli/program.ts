@@ -9,37 +9,37 @@ import {
   parentOptions,
   resolveOptions,
   setAction,
-} from "./client-command.ts";
+} from "./command-action.ts";
 import { addProjectFlags } from "./groups/arguments.ts";
 import { addCertificateCommands } from "./groups/certificates.ts";
-import { addLifecycleCommands, addQueueCommands } from "./groups/changing.ts";
+import { addClusterStateCommands } from "./groups/cluster-state.ts";
 import { addCompletionCommands } from "./groups/completion.ts";
 import { addContextCommands } from "./groups/contexts.ts";
-import { addDebugCommands } from "./groups/debugging.ts";
-import { addExplainCommands } from "./groups/explaining.ts";
+import { addDebugCommands } from "./groups/debug.ts";
+import { addCopyAndForwardCommands, addExecCommands } from "./groups/exec.ts";
+import { addExplainCommands } from "./groups/explain.ts";
 import { addFirewallCommands } from "./groups/firewall.ts";
 import { addImageCommands } from "./groups/images.ts";
 import { addJobCommands } from "./groups/jobs.ts";
-import { addClusterStateCommands } from "./groups/keeping.ts";
+import { addLifecycleCommands, addQueueCommands } from "./groups/lifecycle.ts";
 import { addManifestCommands } from "./groups/manifests.ts";
-import { addMetricsCommands } from "./groups/measuring.ts";
+import { addMetricsCommands } from "./groups/metrics.ts";
 import { addNamespaceCommands } from "./groups/namespaces.ts";
 import { addNodeCommands } from "./groups/nodes.ts";
+import { addObserveCommands } from "./groups/observe.ts";
 import { addRegistryCommands } from "./groups/registries.ts";
 import { addPromoteCommand, addRolloutCommands } from "./groups/rollouts.ts";
-import { addCopyAndForwardCommands, addExecCommands } from "./groups/running.ts";
-import { addObserveCommands } from "./groups/seeing.ts";
+import { addSecretCommands } from "./groups/secrets.ts";
 import { addTokenCommands } from "./groups/tokens.ts";
+import { addUiCommand } from "./groups/ui.ts";
 import { addUpgradeCommand } from "./groups/upgrade.ts";
-import { addSecretCommands } from "./groups/values.ts";
-import { addUiCommand } from "./groups/viewing.ts";
 import { addVolumeCommands } from "./groups/volumes.ts";
 import { groupedHelp } from "./help.ts";
 import { isHelpOrVersionExit, parseAndRun } from "./parse.ts";
 import { type GlobalOptions, parseOutputFormat } from "./project/process-session.ts";
+import { handleBrokenPipes } from "./session/broken-pipe.ts";
 import { exitCode, exitCodeOf } from "./session/exit-code.ts";
-import { handleBrokenPipes } from "./session/reader.ts";
-import { qualifyCommands, type TargetFlags } from "./session/typed-here.ts";
+import { qualifyCommands, type TargetFlags } from "./session/qualify-commands.ts";
 
 /**
  * Builds the CLI with all client commands; the entry point adds `daemon`. Each group only declares

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { type Command, Help, type Option } from "commander";
 import t from "tap";
-import { addDaemonCommand } from "../../src/cli/command.ts";
+import { addDaemonCommand } from "../../src/cli/daemon-commands.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 
 const page = new URL("../../docs/reference/commands.md", import.meta.url);

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import t from "tap";
 import { flagAliases } from "../../src/cli/compat/table/flags.ts";
 import { aliasTables } from "../../src/cli/compat/table/tools.ts";
-import type { CompatAlias } from "../../src/cli/hints/habit.ts";
+import type { CompatAlias } from "../../src/cli/hints/alias.ts";
 
 const page = new URL("../../docs/reference/other-tools.md", import.meta.url);
 const marker = "<!-- From here on generated from src/cli/compat/table/. -->\n";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { addDaemonCommand } from "../../src/cli/command.ts";
+import { addDaemonCommand } from "../../src/cli/daemon-commands.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { parseManifest } from "../../src/compose/parse-manifest.ts";
 

@@ -2,7 +2,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { root, skein } from "../../scripts/run.ts";
-import { addDaemonCommand } from "../../src/cli/command.ts";
+import { addDaemonCommand } from "../../src/cli/daemon-commands.ts";
 import { makeProgram } from "../../src/cli/program.ts";
 import { type Daemon, startDaemon } from "../../src/daemon/start-daemon.ts";
 import { silentLogger } from "../../src/lib/index.ts";

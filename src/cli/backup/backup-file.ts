@@ -18,8 +18,8 @@ import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts"
 import { voterCounts } from "../../model/state/voter-counts.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { type SavedBlobs, savedBlobsSchema } from "./backup-deliveries.ts";
-import { type SavedValues, savedValuesSchema } from "./backup-values.ts";
+import { type SavedValues, savedValuesSchema } from "./backup-secrets.ts";
+import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 
 /** Format 2 added cluster settings. Format 3 added configs, secrets and synced files. */
 const newestFormat = 3;

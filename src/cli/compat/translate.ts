@@ -2,11 +2,10 @@
 
 import type { Command } from "commander";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
-import type { CompatAlias } from "../hints/habit.ts";
+import type { CompatAlias } from "../hints/alias.ts";
 import { commandPath, findOption, resolveCommand } from "../session/command-tree.ts";
-import { qualifyAliasNote } from "../session/typed-here.ts";
-import { type AliasMatch, createIdentityAlias, matchAlias } from "./fit.ts";
-import { splitFlags, type TranslatedFlag, translateFlag } from "./given-flags.ts";
+import { qualifyAliasNote } from "../session/qualify-commands.ts";
+import { type AliasMatch, createIdentityAlias, matchAlias } from "./match-alias.ts";
 import {
   expandForShell,
   expandReplacement,
@@ -16,6 +15,7 @@ import {
 } from "./pattern.ts";
 import { compose } from "./table/compose.ts";
 import { aliasTables } from "./table/tools.ts";
+import { splitFlags, type TranslatedFlag, translateFlag } from "./translate-flags.ts";
 
 export type Translation =
   | { readonly kind: "run"; readonly argv: readonly string[] }

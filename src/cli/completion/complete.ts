@@ -3,11 +3,11 @@
 import { type Argument, type Command, Option } from "commander";
 import type { GlobalOptions } from "../project/process-session.ts";
 import { findOption } from "../session/command-tree.ts";
-import { localContext } from "../session/contexts/chosen-context.ts";
 import { readContexts } from "../session/contexts/context-file.ts";
+import { localContext } from "../session/contexts/select-context.ts";
 import type { Session } from "../session/session.ts";
 import { liveNames } from "./live-names.ts";
-import { type CompletionPosition, findCompletionPosition } from "./place.ts";
+import { type CompletionPosition, findCompletionPosition } from "./position.ts";
 
 type SessionFactory = (options: GlobalOptions) => Session;
 

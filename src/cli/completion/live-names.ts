@@ -1,6 +1,6 @@
 // Fetches the names of services, nodes and other objects from the cluster for shell completion.
 
-import { isClusterVolume } from "../commands/cluster/is-of-cluster.ts";
+import { isClusterVolume } from "../commands/cluster/is-cluster-volume.ts";
 import type { Session } from "../session/session.ts";
 
 type NameSource = (session: Session, typed: string) => Promise<readonly string[]>;

@@ -4,9 +4,9 @@ import { syncManifestFiles } from "../../features/file-sync/io/deploy/deploy-ste
 import { adaptToDaemon } from "../../features/services/io/deploy/adapt-to-daemon.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { CliError } from "../session/cli-error.ts";
+import { parseEnvFlags } from "../session/env-flags.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles } from "../session/text-file.ts";
-import { parseEnvFlags } from "../session/variables.ts";
 
 export type RunOptions = {
   readonly rm?: boolean;

@@ -9,7 +9,7 @@ import { timeoutSignal } from "../../lib/io/system.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
-import { passExitCode, runExecSession } from "./console.ts";
+import { passExitCode, runExecSession } from "./exec-session.ts";
 
 const pollMs = 100;
 /** A task that is still pending after this long is reported as unschedulable. */

@@ -3,7 +3,7 @@ import { escapeControls } from "../../lib/escape-controls.ts";
 import { taskId } from "../../lib/index.ts";
 import type { ShellTarget } from "../../ui/tui/index.ts";
 import type { Tty } from "../../ui/tui/io/tty.ts";
-import { makeRaw, runExecSession } from "./console.ts";
+import { makeRaw, runExecSession } from "./exec-session.ts";
 
 const shellCommand = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
 const ctrlC = 0x03;

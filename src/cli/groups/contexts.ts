@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { clientAction, offlineAction } from "../client-command.ts";
+import { clientAction, offlineAction } from "../command-action.ts";
 import { optionalString, stringList } from "./arguments.ts";
 
 const load = {

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { clientAction, clusterWideAction } from "../client-command.ts";
+import { clientAction, clusterWideAction } from "../command-action.ts";
 import { addManifestFlags, collect, stringList, yesFlag } from "./arguments.ts";
 
 const load = {

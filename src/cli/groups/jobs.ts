@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { clientAction } from "../client-command.ts";
+import { clientAction } from "../command-action.ts";
 
 const load = {
   jobs: () => import("../commands/tasks/jobs.ts"),

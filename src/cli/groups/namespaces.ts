@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { clientAction } from "../client-command.ts";
+import { clientAction } from "../command-action.ts";
 import { noQueueFlag, yesFlag } from "./arguments.ts";
 
 const load = {

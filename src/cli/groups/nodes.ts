@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { clientAction } from "../client-command.ts";
+import { clientAction } from "../command-action.ts";
 import { stringList, yesFlag } from "./arguments.ts";
 
 const load = {
-  lifecycle: () => import("../commands/deploy/change.ts"),
+  lifecycle: () => import("../commands/deploy/lifecycle.ts"),
   node: () => import("../commands/cluster/node.ts"),
-  list: () => import("../commands/observe/see.ts"),
+  list: () => import("../commands/observe/list.ts"),
 };
 
 /** Declares `skein node` and its subcommands. */

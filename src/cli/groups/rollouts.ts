@@ -1,7 +1,7 @@
 // Declares `skein rollout` and `skein promote`.
 
 import type { Command } from "commander";
-import { clientAction } from "../client-command.ts";
+import { clientAction } from "../command-action.ts";
 import { yesFlag } from "./arguments.ts";
 
 const load = {

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { clientAction } from "../client-command.ts";
+import { clientAction } from "../command-action.ts";
 import { yesFlag } from "./arguments.ts";
 
 const load = {
   volume: () => import("../commands/storage/volume.ts"),
   records: () => import("../commands/storage/volume-records.ts"),
-  transfer: () => import("../commands/storage/volume-files.ts"),
+  transfer: () => import("../commands/storage/volume-transfer.ts"),
 };
 const onNode = ["--node <NODE>", "on this node"] as const;
 const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;

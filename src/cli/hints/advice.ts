@@ -1,9 +1,9 @@
 // Suggests the right command when one does not apply to its target, such as `stop` on a job.
 
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
-import { formatSidecarNote } from "../session/companions.ts";
 import type { Session } from "../session/session.ts";
-import { wholeServiceNote } from "./alike.ts";
+import { formatSidecarNote } from "../session/sidecars.ts";
+import { wholeServiceNote } from "./shared-aliases.ts";
 
 /** The service, task or sidecar that an argument resolves to. */
 export type AdviceSubject = {

@@ -18,8 +18,8 @@ import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { refuseDowngrade } from "./downgrade.ts";
-import { chooseDefaultGroup, groupExistsNote, planGroupCreation } from "./group.ts";
-import { installPaths } from "./places.ts";
+import { chooseDefaultGroup, groupExistsNote, planGroupCreation } from "./operator-group.ts";
+import { installPaths } from "./paths.ts";
 import {
   isDelegatedUpgrade,
   locateProgramCopy,

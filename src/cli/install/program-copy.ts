@@ -14,7 +14,7 @@ import { dirname, join } from "node:path";
 import { codeOf } from "../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../lib/io/atomic-file.ts";
 import { CliError } from "../session/cli-error.ts";
-import { installPaths } from "./places.ts";
+import { installPaths } from "./paths.ts";
 import { type InstallStep, removeWithFolder } from "./steps.ts";
 
 type CopyPaths = Readonly<Record<"copies" | "command", string>>;

@@ -8,7 +8,7 @@ import type { StatusView } from "../../api/contract/index.ts";
 import { codeOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { CliError } from "../session/cli-error.ts";
-import { installPaths } from "./places.ts";
+import { installPaths } from "./paths.ts";
 
 /** systemd itself waits 90 s for a unit to stop. */
 const programTimeoutMs = 120_000;

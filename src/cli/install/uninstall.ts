@@ -12,17 +12,16 @@ import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { dropClusterKey } from "../../transport/io/pki/cluster-key.ts";
 import { loadCredentials } from "../../transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../transport/io/pki/identity.ts";
-import { twoNodeNotice } from "../output/two-machines.ts";
+import { twoNodeNotice } from "../output/two-node-notice.ts";
 import { CliError } from "../session/cli-error.ts";
 import { confirm, type YesFlag } from "../session/confirm.ts";
 import type { Session } from "../session/session.ts";
 import { clearNetwork } from "./clear-network.ts";
-import { planGroupRemoval } from "./group.ts";
-import { type Member, RuntimeResources } from "./holdings.ts";
-import { planNpxCacheRemoval, planUserCacheRemoval } from "./homes.ts";
 import type { RunningPackage } from "./install.ts";
-import { forceHint, formatRemovalHint, leaveCluster } from "./leave.ts";
-import { installPaths } from "./places.ts";
+import { forceHint, formatRemovalHint, leaveCluster } from "./leave-cluster.ts";
+import { planGroupRemoval } from "./operator-group.ts";
+import { installPaths } from "./paths.ts";
+import { type Member, RuntimeResources } from "./runtime-resources.ts";
 import { applySteps, formatSteps, type InstallStep, removeWithFolder } from "./steps.ts";
 import {
   fetchLocalStatus,
@@ -33,6 +32,7 @@ import {
   succeeds,
 } from "./system.ts";
 import { readSetup } from "./unit.ts";
+import { planNpxCacheRemoval, planUserCacheRemoval } from "./user-caches.ts";
 import type { DaemonVariables } from "./variables.ts";
 
 export type UninstallFlags = YesFlag & {

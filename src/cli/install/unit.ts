@@ -3,7 +3,7 @@
 import { globSync } from "node:fs";
 import { Command, type Option } from "commander";
 import { CliError } from "../session/cli-error.ts";
-import { installPaths } from "./places.ts";
+import { installPaths } from "./paths.ts";
 import { readTextIfExists } from "./system.ts";
 import {
   type DaemonVariables,

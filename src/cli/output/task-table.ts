@@ -2,7 +2,7 @@
 
 import type { ImageTransfer, ServiceView, TaskView } from "../../api/contract/index.ts";
 import type { Session } from "../session/session.ts";
-import { formatEndpoints } from "./addresses-text.ts";
+import { formatEndpoints } from "./format-addresses.ts";
 import { formatAge, formatTable } from "./table.ts";
 import { fetchTransfers, formatTransfer } from "./transfer-watch.ts";
 

@@ -13,11 +13,11 @@ import {
 } from "../../compose/parse-manifest.ts";
 import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import type { Manifest, ManifestProblem } from "../../model/spec/index.ts";
-import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles, readTextFile, requireText } from "../session/text-file.ts";
-import { defaultFiles, defaultOverrides, suggestParentProject } from "./usual-files.ts";
+import { validateNamespace } from "../session/validate-namespace.ts";
+import { defaultFiles, defaultOverrides, suggestParentProject } from "./default-files.ts";
 
 type ProjectContext = Pick<
   Session,

@@ -2,11 +2,11 @@
 
 import { isatty } from "node:tty";
 import { escapeControls, escapeControlsExceptColours } from "../../lib/escape-controls.ts";
-import { validateNamespace } from "../session/checked-namespace.ts";
 import { CliError } from "../session/cli-error.ts";
-import type { NamedContext } from "../session/contexts/chosen-context.ts";
+import type { NamedContext } from "../session/contexts/select-context.ts";
+import { qualifyCommands, type TargetFlags } from "../session/qualify-commands.ts";
 import type { Session } from "../session/session.ts";
-import { qualifyCommands, type TargetFlags } from "../session/typed-here.ts";
+import { validateNamespace } from "../session/validate-namespace.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 
 export type GlobalOptions = ManifestFlags &

@@ -4,8 +4,8 @@ import { checkTargetCluster } from "../../api/client/check-cluster.ts";
 import { codeOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import type { Session } from "../session/session.ts";
+import { defaultFiles, defaultOverrides } from "./default-files.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
-import { defaultFiles, defaultOverrides } from "./usual-files.ts";
 
 /**
  * Finds the namespace that `skein up` would use in this folder. This loads the whole parser, so

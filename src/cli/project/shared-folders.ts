@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { ParseManifestOptions } from "../../compose/parse-manifest.ts";
 import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
 import type { Session } from "../session/session.ts";
-import { DeploymentHistory } from "./deployments.ts";
+import { DeploymentHistory } from "./deployment-history.ts";
 
 /** Warns of local directories that another project syncs too, since each gets its own copy. */
 export async function warnOfSharedFolders(

@@ -2,7 +2,7 @@ import type { ServiceView } from "../../api/contract/index.ts";
 import type { FollowOptions } from "../../features/services/io/rollout/rollout-watch.ts";
 import { waitForRollout } from "../../features/services/io/rollout/wait.ts";
 import { watchTransfers } from "../output/transfer-watch.ts";
-import { awaitAccepted } from "../session/accepted.ts";
+import { awaitAccepted } from "../session/await-accepted.ts";
 import type { Session } from "../session/session.ts";
 
 /** {@link waitForRollout}, with the progress of image transfers and a hint after Ctrl-C. */

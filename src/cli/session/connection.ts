@@ -13,9 +13,9 @@ import { messageOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import { isInstalled } from "../../lib/io/service-unit.ts";
 import { CliError } from "./cli-error.ts";
-import type { NamedContext } from "./contexts/chosen-context.ts";
+import type { NamedContext } from "./contexts/select-context.ts";
 
-export { selectContext } from "./contexts/chosen-context.ts";
+export { selectContext } from "./contexts/select-context.ts";
 
 const defaultPort = 7946;
 const systemSocket = "/run/skein/skein.sock";

@@ -3,9 +3,9 @@
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { validateNamespaceName } from "../../model/state/validate-names.ts";
 import { CliError } from "./cli-error.ts";
-import { findSidecar, serviceNamesOf } from "./companions.ts";
 import { kindPrefixPattern } from "./kinds.ts";
 import { findService, matchServices, type Session } from "./session.ts";
+import { findSidecar, serviceNamesOf } from "./sidecars.ts";
 
 /** A service with the task and sidecar that an argument selects. */
 export type TaskSelector = {

@@ -2,7 +2,7 @@ import type { ApiClient } from "../../api/client/client.ts";
 import { describeMissingLeader } from "../../api/client/format-quorum.ts";
 import type { ServiceView } from "../../api/contract/index.ts";
 import { CliError } from "./cli-error.ts";
-import { serviceNamesOf } from "./companions.ts";
+import { serviceNamesOf } from "./sidecars.ts";
 
 /** The context of a running command: API client, output streams, project and abort signal. */
 export type Session = {

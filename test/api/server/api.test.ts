@@ -10,7 +10,7 @@ import type { EventsView } from "../../../src/api/contract/index.ts";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
-import { removeNodes } from "../../../src/cli/commands/deploy/change.ts";
+import { removeNodes } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { placementHandlers } from "../../../src/features/diagnostics/placement-handlers.ts";

@@ -5,7 +5,7 @@ import {
   taskViews,
 } from "../../../src/api/views/service-views.ts";
 import { statusView } from "../../../src/api/views/status-view.ts";
-import { listTasks } from "../../../src/cli/commands/observe/see.ts";
+import { listTasks } from "../../../src/cli/commands/observe/list.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { Member, NodeReport, TaskStatus } from "../../../src/model/state/index.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
 import { down } from "../../../src/cli/commands/deploy/down.ts";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
-import { selectControllableServices } from "../../../src/cli/project/whole-project.ts";
+import { selectControllableServices } from "../../../src/cli/project/project-services.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView, statusWith } from "../views.ts";
 

@@ -1,7 +1,7 @@
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import type { RevisionView } from "../../../src/api/contract/index.ts";
-import { history } from "../../../src/cli/commands/observe/planning.ts";
+import { history } from "../../../src/cli/commands/observe/why.ts";
 import { quietSession, serviceView } from "../views.ts";
 
 function revision(overrides: Partial<RevisionView>): RevisionView {

@@ -1,7 +1,7 @@
 import t from "tap";
 import type { JobView, WhyView } from "../../../src/api/contract/index.ts";
-import { whyAt } from "../../../src/cli/commands/observe/past.ts";
-import { why } from "../../../src/cli/commands/observe/planning.ts";
+import { why } from "../../../src/cli/commands/observe/why.ts";
+import { whyAt } from "../../../src/cli/commands/observe/why-at.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
 

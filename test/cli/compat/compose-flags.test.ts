@@ -1,6 +1,6 @@
 import t from "tap";
-import { controlServices } from "../../../src/cli/commands/deploy/change.ts";
 import { down } from "../../../src/cli/commands/deploy/down.ts";
+import { controlServices } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { up } from "../../../src/cli/commands/deploy/up.ts";
 import { pull } from "../../../src/cli/commands/images/pull.ts";
 import { logs } from "../../../src/cli/commands/logs/logs.ts";

@@ -2,10 +2,10 @@ import { globSync, readFileSync } from "node:fs";
 import { type Command, CommanderError } from "commander";
 import t from "tap";
 import ts from "typescript";
-import { resolveOptions } from "../../../src/cli/client-command.ts";
-import { addDaemonCommand } from "../../../src/cli/command.ts";
+import { resolveOptions } from "../../../src/cli/command-action.ts";
+import { addDaemonCommand } from "../../../src/cli/daemon-commands.ts";
 import { makeProgram } from "../../../src/cli/program.ts";
-import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
+import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
 
 /** Every command that a message suggests must work as printed. */
 

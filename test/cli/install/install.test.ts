@@ -10,9 +10,9 @@ import {
 import { dirname, join } from "node:path";
 import { Command } from "commander";
 import t, { type Test } from "tap";
-import { addDaemonCommand } from "../../../src/cli/command.ts";
-import { chooseDefaultGroup, planGroupRemoval } from "../../../src/cli/install/group.ts";
-import { installPaths } from "../../../src/cli/install/places.ts";
+import { addDaemonCommand } from "../../../src/cli/daemon-commands.ts";
+import { chooseDefaultGroup, planGroupRemoval } from "../../../src/cli/install/operator-group.ts";
+import { installPaths } from "../../../src/cli/install/paths.ts";
 import {
   isDelegatedUpgrade,
   planProgramCopy,

@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { findProject, findProjectWith } from "../../../src/cli/project/project.ts";
+import { resolveTaskSelector } from "../../../src/cli/session/find-task.ts";
 import {
   qualifyEventObject,
   qualifyResourceName,
   qualifyWriteTarget,
-} from "../../../src/cli/session/bare-names.ts";
-import { resolveTaskSelector } from "../../../src/cli/session/find-task.ts";
+} from "../../../src/cli/session/qualify-names.ts";
 import { findService, type Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
 

@@ -10,7 +10,7 @@ import type {
   WhyView,
 } from "../../../src/api/contract/index.ts";
 import { drainNode } from "../../../src/cli/commands/cluster/node.ts";
-import { controlServices } from "../../../src/cli/commands/deploy/change.ts";
+import { controlServices } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { awaitRollout } from "../../../src/cli/commands/deploy/rollout.ts";
 import {
   waitUntilGone,

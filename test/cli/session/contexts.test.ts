@@ -8,9 +8,9 @@ import {
   removeContexts,
   useContext,
 } from "../../../src/cli/commands/cluster/context.ts";
-import { selectContext } from "../../../src/cli/session/contexts/chosen-context.ts";
+import { selectContext } from "../../../src/cli/session/contexts/select-context.ts";
+import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";
 import { encodeToken } from "../../../src/transport/token.ts";
 

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
-import { controlServices, scale } from "../../../src/cli/commands/deploy/change.ts";
+import { controlServices, scale } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { warnOfSharedFolders } from "../../../src/cli/project/shared-folders.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { parseManifest } from "../../../src/compose/parse-manifest.ts";

@@ -3,7 +3,7 @@ import { existsSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { DeployContext } from "../../../src/api/client/deploy-context.ts";
-import { describeKeptStorage } from "../../../src/cli/output/kept-storage-text.ts";
+import { describeKeptStorage } from "../../../src/cli/output/format-kept-storage.ts";
 import { syncedVolumeName } from "../../../src/features/file-sync/io/digest.ts";
 import { keptStorage } from "../../../src/features/services/kept-storage.ts";
 import { refuseSharedDirectory } from "../../../src/features/takeover/check-promotion.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { Session } from "../../../src/cli/session/session.ts";
-import { awaitHealthyCluster } from "../../../src/cli/upgrade/turns.ts";
+import { awaitHealthyCluster } from "../../../src/cli/upgrade/switch-node.ts";
 import { nodeDetail, quietSession } from "../../cli/views.ts";
 import { matchWhole } from "../../match-whole.ts";
 

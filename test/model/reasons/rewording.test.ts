@@ -18,8 +18,8 @@ import { formatValidationError, quotesInput } from "../../../src/api/contract/va
 import { tokenError } from "../../../src/api/server/access.ts";
 import { redactLogRecord } from "../../../src/api/server/bundle-redaction.ts";
 import { diffService } from "../../../src/api/views/changes.ts";
-import { describeChanges } from "../../../src/cli/output/changes-text.ts";
-import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
+import { describeChanges } from "../../../src/cli/output/format-changes.ts";
+import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
 import { nodeId } from "../../../src/lib/index.ts";
 import { failureCodes } from "../../../src/model/reasons/codes.ts";
 import { legacyAdminRemedy } from "../../../src/model/reasons/legacy/errors.ts";

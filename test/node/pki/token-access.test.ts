@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
 import { tokenError } from "../../../src/api/server/access.ts";
-import { qualifyCommands } from "../../../src/cli/session/typed-here.ts";
+import { qualifyCommands } from "../../../src/cli/session/qualify-commands.ts";
 import { type Clock, nodeId } from "../../../src/lib/index.ts";
 import { ClusterStore, encodeCommand, type Token } from "../../../src/model/state/index.ts";
 import { createNodeAdmitter } from "../../../src/node/pki/admit.ts";

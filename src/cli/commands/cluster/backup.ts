@@ -6,7 +6,6 @@ import { escapeControls } from "../../../lib/escape-controls.ts";
 import { pluralize } from "../../../lib/index.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
-import { prepareBlobRestore, saveBlobs } from "../../backup/backup-deliveries.ts";
 import {
   type BackupContent,
   isRestorable,
@@ -18,11 +17,12 @@ import {
   type PassphraseFlags,
   type SavedValues,
   saveStoredValues,
-} from "../../backup/backup-values.ts";
+} from "../../backup/backup-secrets.ts";
+import { prepareBlobRestore, saveBlobs } from "../../backup/backup-synced-files.ts";
 import { prepareOwnerRestore } from "../../backup/restore-owners.ts";
+import { prepareStoredValueRestore } from "../../backup/restore-secrets.ts";
 import { restoreStorage } from "../../backup/restore-storage.ts";
-import { prepareStoredValueRestore } from "../../backup/restore-values.ts";
-import { describeChanges } from "../../output/changes-text.ts";
+import { describeChanges } from "../../output/format-changes.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";

@@ -1,7 +1,7 @@
 import { contextNamePattern, contextNameRule } from "../../../model/spec/service-name.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
-import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 
 /** `skein cluster-name [NAME]`: shows or sets the name of the cluster. */
 export async function clusterName(session: Session, name: string | undefined): Promise<void> {

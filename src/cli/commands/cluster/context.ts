@@ -4,7 +4,6 @@ import { contextNamePattern, contextNameRule } from "../../../model/spec/service
 import { decodeToken } from "../../../transport/token.ts";
 import { formatTable, formatTimeLeft } from "../../output/table.ts";
 import type { GlobalOptions } from "../../project/process-session.ts";
-import { validateNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
 import {
   parseHostAddress,
@@ -12,9 +11,10 @@ import {
   parseSshUrl,
   readToken,
 } from "../../session/connection.ts";
-import { findContext, localContext, selectContext } from "../../session/contexts/chosen-context.ts";
 import { changeContexts, readContexts } from "../../session/contexts/context-file.ts";
+import { findContext, localContext, selectContext } from "../../session/contexts/select-context.ts";
 import { type Session, show } from "../../session/session.ts";
+import { validateNamespace } from "../../session/validate-namespace.ts";
 
 /** `skein ctx ls`. Tokens are never printed. */
 export function listContexts(session: Session): void {

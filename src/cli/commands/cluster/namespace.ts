@@ -3,12 +3,12 @@
 import type { NamespaceView, RemovalResult, VolumeView } from "../../../api/contract/index.ts";
 import { formatBytesCompact, formatCpusCompact, parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/scalars.ts";
-import { describeKeptStorage } from "../../output/kept-storage-text.ts";
+import { describeKeptStorage } from "../../output/format-kept-storage.ts";
 import { formatTable } from "../../output/table.ts";
-import { warnOfUnreachableNodes } from "../../rollout/silent-nodes.ts";
+import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmDestructive, describeAffectedService } from "../../session/harm.ts";
+import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import { type Session, show } from "../../session/session.ts";
 import { waitUntilGone } from "../deploy/wait-until-gone.ts";
 import { type QueueFlags, queueQuery } from "./queue.ts";

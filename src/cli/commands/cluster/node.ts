@@ -13,7 +13,7 @@ import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { fetchRecentEvents, formatRecentEvents } from "../observe/recent-events.ts";
-import { suggestDrainRemedy } from "./drain-way-out.ts";
+import { suggestDrainRemedy } from "./drain-remedy.ts";
 
 /** `skein node inspect NAME` */
 export async function inspectNode(session: Session, name: string): Promise<void> {

@@ -6,10 +6,10 @@ import {
   resourceKinds,
 } from "../../../model/state/admission/resource.ts";
 import { formatTable } from "../../output/table.ts";
-import { validateNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
-import { rethrowAsOldDaemon } from "../../session/too-old.ts";
+import { validateNamespace } from "../../session/validate-namespace.ts";
 
 /** `skein owner ls` */
 export async function listOwners(session: Session): Promise<void> {

@@ -4,11 +4,11 @@ import type { CreatedToken, TokenView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
 import { codeOf, pluralize } from "../../../lib/index.ts";
 import { type DetailRows, formatDetails, formatTable, formatTimeLeft } from "../../output/table.ts";
-import { validateNamespace } from "../../session/checked-namespace.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
-import { rethrowAsOldDaemon } from "../../session/too-old.ts";
+import { validateNamespace } from "../../session/validate-namespace.ts";
 
 type TokenOptions = {
   readonly role: string;

@@ -17,15 +17,15 @@ import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
+import { type LoadedPackage, loadPackage } from "../../upgrade/packages.ts";
+import { awaitHealthyCluster, awaitVerification, switchNode } from "../../upgrade/switch-node.ts";
 import {
   acquireUpgradeLock,
   connectTargets,
   type UpgradeLock,
   type UpgradeTarget,
-} from "../../upgrade/fleet.ts";
-import { upgradeLocalCli } from "../../upgrade/own-command.ts";
-import { type LoadedPackage, loadPackage } from "../../upgrade/packages.ts";
-import { awaitHealthyCluster, awaitVerification, switchNode } from "../../upgrade/turns.ts";
+} from "../../upgrade/targets.ts";
+import { upgradeLocalCli } from "../../upgrade/upgrade-cli.ts";
 
 /** Long enough for an election, as after an interrupted upgrade restarted the leader. */
 const initialTimeoutMs = 8_000;

@@ -3,20 +3,20 @@
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
 import { oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
-import { selectServices } from "../../project/chosen-services.ts";
-import { warnOfOrphans } from "../../project/left-over.ts";
+import { announceDeployTarget } from "../../project/deploy-target.ts";
+import { suggestDeployedName } from "../../project/deployed-name-hint.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
   readManifest,
 } from "../../project/manifest-files.ts";
-import { suggestDeployedName } from "../../project/other-name.ts";
+import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { checkProjectCluster } from "../../project/project.ts";
-import { announceDeployTarget } from "../../project/whereabouts.ts";
-import { type StoppedScope, warnOfUnreachableNodes } from "../../rollout/silent-nodes.ts";
+import { selectServices } from "../../project/select-services.ts";
+import { type StoppedScope, warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmDestructive, describeAffectedService } from "../../session/harm.ts";
+import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import type { Session } from "../../session/session.ts";
 import { emptyNamespace, removeNamespace, showRemoved } from "../cluster/namespace.ts";
 import { type QueueFlags, queueQuery } from "../cluster/queue.ts";

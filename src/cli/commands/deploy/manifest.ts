@@ -15,8 +15,8 @@ import {
   readManifest,
 } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { qualifyCommands, toProjectArguments } from "../../session/qualify-commands.ts";
 import { type Session, warnWithoutQuorum } from "../../session/session.ts";
-import { qualifyCommands, toProjectArguments } from "../../session/typed-here.ts";
 
 type ConfigFlags = ManifestFlags & {
   readonly format?: string;

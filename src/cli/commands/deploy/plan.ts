@@ -7,22 +7,22 @@ import {
 import { pluralize } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/scalars.ts";
-import { describeChanges } from "../../output/changes-text.ts";
-import { warnOfOrphans } from "../../project/left-over.ts";
+import { describeChanges } from "../../output/format-changes.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
   readManifest,
 } from "../../project/manifest-files.ts";
-import { withRenameHint } from "../../project/orphans.ts";
+import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { checkProjectCluster } from "../../project/project.ts";
+import { withRenameHint } from "../../project/rename-hint.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { findService, type Session, show } from "../../session/session.ts";
-import { formatPendingTask } from "../observe/planning.ts";
-import { parseScaleArgument } from "./change.ts";
+import { formatPendingTask } from "../observe/why.ts";
+import { parseScaleArgument } from "./lifecycle.ts";
 
 type PlanOptions = ManifestFlags &
   Pick<PrepareOptions, "onConflict" | "inPlace" | "sync"> & {

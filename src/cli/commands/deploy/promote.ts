@@ -1,5 +1,5 @@
 import { hasReason } from "../../../api/contract/problem.ts";
-import { describeChanges } from "../../output/changes-text.ts";
+import { describeChanges } from "../../output/format-changes.ts";
 import { shortImage } from "../../output/table.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";

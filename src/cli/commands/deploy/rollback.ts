@@ -1,10 +1,10 @@
 import type { ServiceView } from "../../../api/contract/index.ts";
 import { hasReason } from "../../../api/contract/problem.ts";
 import { messageOf } from "../../../lib/index.ts";
-import { describeChanges } from "../../output/changes-text.ts";
-import { assessRollbackRisk, findDefaultRollbackTarget } from "../../rollout/doubtful-revision.ts";
+import { describeChanges } from "../../output/format-changes.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
+import { assessRollbackRisk, findDefaultRollbackTarget } from "../../rollout/rollback-risk.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";

@@ -3,13 +3,13 @@
 import type { Change, ServiceView } from "../../../api/contract/index.ts";
 import { codeOf } from "../../../lib/index.ts";
 import { oneOffOrigin } from "../../../model/spec/index.ts";
-import { listProjectServices } from "../../project/whole-project.ts";
+import { listProjectServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { kindPrefixPattern } from "../../session/kinds.ts";
 import { findService, type Session, show } from "../../session/session.ts";
-import { withWaitTimeout } from "../../session/within.ts";
+import { withWaitTimeout } from "../../session/wait-timeout.ts";
 
 /**
  * `skein rollout status [NAME …]`: waits for rollouts and exits like the `up` that started them.

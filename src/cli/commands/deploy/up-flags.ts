@@ -1,7 +1,7 @@
 import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
-import { selectServices } from "../../project/chosen-services.ts";
+import { selectServices } from "../../project/select-services.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { parseScaleArgument } from "./change.ts";
+import { parseScaleArgument } from "./lifecycle.ts";
 
 /** Overrides the manifest's replica counts with `--scale web=3`. */
 export function withScales(manifest: Manifest, pairs: readonly string[]): Manifest {

@@ -2,28 +2,28 @@
 
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
 import { codeOf } from "../../../lib/index.ts";
-import { describeAddresses, formatPortWarnings } from "../../output/addresses-text.ts";
-import { describeChanges } from "../../output/changes-text.ts";
-import { selectServices, withDependencies } from "../../project/chosen-services.ts";
-import { warnOfOrphans } from "../../project/left-over.ts";
+import { describeAddresses, formatPortWarnings } from "../../output/format-addresses.ts";
+import { describeChanges } from "../../output/format-changes.ts";
+import { announceDeployTarget } from "../../project/deploy-target.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
   readManifest,
 } from "../../project/manifest-files.ts";
-import { withRenameHint } from "../../project/orphans.ts";
+import { warnOfOrphans } from "../../project/orphan-warning.ts";
+import { withRenameHint } from "../../project/rename-hint.ts";
+import { selectServices, withDependencies } from "../../project/select-services.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
-import { announceDeployTarget } from "../../project/whereabouts.ts";
-import { awaitCertificates } from "../../rollout/awaited-urls.ts";
+import { awaitCertificates } from "../../rollout/await-certificates.ts";
+import { findFailedStarts } from "../../rollout/failed-starts.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
-import { findFailedStarts } from "../../rollout/refused-starts.ts";
-import { warnOfUnreachableNodes } from "../../rollout/silent-nodes.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
+import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
-import { confirmDestructive, describeAffectedService } from "../../session/harm.ts";
+import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import type { Session } from "../../session/session.ts";
-import { withWaitTimeout } from "../../session/within.ts";
+import { withWaitTimeout } from "../../session/wait-timeout.ts";
 import type { QueueFlags } from "../cluster/queue.ts";
 import { withScales } from "./up-flags.ts";
 

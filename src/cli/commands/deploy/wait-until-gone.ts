@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, pluralize } from "../../../lib/index.ts";
-import { awaitAccepted } from "../../session/accepted.ts";
+import { awaitAccepted } from "../../session/await-accepted.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
 

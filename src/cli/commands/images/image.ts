@@ -8,7 +8,7 @@ import { formatTable, shortImage } from "../../output/table.ts";
 import { watchTransfers } from "../../output/transfer-watch.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmDestructive } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein image ls`: lists the images that services use or Skein fetched, with their nodes. */

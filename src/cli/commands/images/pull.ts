@@ -1,15 +1,15 @@
 import { prepareServices } from "../../../features/services/io/deploy/prepare.ts";
 import { shellQuoteIfNeeded } from "../../../lib/index.ts";
-import { selectServices } from "../../project/chosen-services.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
   readManifest,
 } from "../../project/manifest-files.ts";
+import { selectServices } from "../../project/select-services.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
+import { toProjectArguments } from "../../session/qualify-commands.ts";
 import { type Session, show } from "../../session/session.ts";
-import { toProjectArguments } from "../../session/typed-here.ts";
 
 /**
  * `skein pull [SERVICE…]`: reports tags that point to a newer image. Services stay pinned to their

@@ -3,9 +3,9 @@
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import type { ServiceView } from "../../../api/contract/index.ts";
-import { sidecarNamesOf } from "../../session/companions.ts";
 import { resolveTaskSelector } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
+import { sidecarNamesOf } from "../../session/sidecars.ts";
 
 /** One log request. The daemon reads one container per task. */
 type Source = {

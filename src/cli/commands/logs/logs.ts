@@ -1,13 +1,13 @@
 // Implements `skein logs`, which prints or follows the output of tasks on all nodes.
 
 import { type LogEntry, lineMatcher, maxMatchLength } from "../../../api/contract/index.ts";
-import { parseSinceMs } from "../../output/clock-text.ts";
-import { findInteractiveProject } from "../../project/whole-project.ts";
+import { parseSinceMs } from "../../output/parse-time.ts";
+import { findInteractiveProject } from "../../project/project-services.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import type { Session } from "../../session/session.ts";
 import { type LogSelection, mergeLogStreams, resolveLogSources } from "./log-sources.ts";
-import { rejectMisreadFlags } from "./logs-mix-up.ts";
+import { rejectMisreadFlags } from "./misread-flags.ts";
 
 type LogsOptions = {
   readonly follow?: boolean;

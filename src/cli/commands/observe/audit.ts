@@ -2,12 +2,12 @@
 
 import type { AuditRecordView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
-import { formatActor } from "../../output/asker-text.ts";
-import { parseSinceMs } from "../../output/clock-text.ts";
+import { formatActor } from "../../output/format-actor.ts";
+import { parseSinceMs } from "../../output/parse-time.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
-import { rethrowAsOldDaemon } from "../../session/too-old.ts";
 
 type AuditOptions = {
   readonly since?: string;

@@ -8,9 +8,9 @@ import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { exitCode } from "../../session/exit-code.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
+import { saveArchive } from "../../session/save-archive.ts";
 import { type Session, show } from "../../session/session.ts";
-import { rethrowAsOldDaemon } from "../../session/too-old.ts";
-import { saveArchive } from "../../session/whole-file.ts";
 
 const weekMs = 7 * 86_400_000;
 

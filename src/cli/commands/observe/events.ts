@@ -2,14 +2,14 @@
 
 import type { EventsView, EventView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
-import { formatActor } from "../../output/asker-text.ts";
-import { parseSinceMs } from "../../output/clock-text.ts";
+import { formatActor } from "../../output/format-actor.ts";
+import { parseSinceMs } from "../../output/parse-time.ts";
 import { formatTable } from "../../output/table.ts";
-import { qualifyEventObject } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
+import { qualifyEventObject } from "../../session/qualify-names.ts";
 import type { Session } from "../../session/session.ts";
-import { noteUnreachableNodes } from "./past.ts";
+import { noteUnreachableNodes } from "./why-at.ts";
 
 type EventsOptions = {
   readonly follow?: boolean;

@@ -3,16 +3,16 @@
 import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/index.ts";
 import { listUnreadyReasons } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
-import { formatEndpoints } from "../../output/addresses-text.ts";
-import { summarizeSpec } from "../../output/spec-facts.ts";
+import { formatEndpoints } from "../../output/format-addresses.ts";
+import { summarizeSpec } from "../../output/format-spec.ts";
 import { type DetailRows, formatDetails, formatTable, shortImage } from "../../output/table.ts";
 import { fetchAwaitedTransfers, formatTaskStatus } from "../../output/task-table.ts";
 import { formatTransfer } from "../../output/transfer-watch.ts";
 import { findTask, resolveTaskSelector } from "../../session/find-task.ts";
 import { type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { inspectNode } from "../cluster/node.ts";
+import { formatReplicaCount } from "./list.ts";
 import { fetchRecentEvents, formatRecentEvents } from "./recent-events.ts";
-import { formatReplicaCount } from "./see.ts";
 
 type Inspected = {
   readonly service: ServiceView;

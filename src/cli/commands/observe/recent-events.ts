@@ -2,7 +2,7 @@ import type { EventView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatTable } from "../../output/table.ts";
 import type { Session } from "../../session/session.ts";
-import { noteUnreachableNodes } from "./past.ts";
+import { noteUnreachableNodes } from "./why-at.ts";
 
 const shownEvents = 5;
 

@@ -4,7 +4,7 @@ import { describeMissingLeader } from "../../../api/client/format-quorum.ts";
 import type { StatusView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { formatAlerts } from "../../output/attention-text.ts";
+import { formatAlerts } from "../../output/format-alerts.ts";
 import { type DetailRows, formatDetails } from "../../output/table.ts";
 import { fetchTransfers, formatTransfer } from "../../output/transfer-watch.ts";
 import { type Session, show } from "../../session/session.ts";

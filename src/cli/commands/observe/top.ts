@@ -7,8 +7,8 @@ import { systemClock } from "../../../lib/io/system.ts";
 import { wordWrap } from "../../../ui/tui/text-width.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
-import { resolveTopSelection, type TopSelection } from "./top/choice.ts";
 import { formatTopTable, rowName, sortTopRows, type TopRow } from "./top/columns.ts";
+import { resolveTopSelection, type TopSelection } from "./top/selection.ts";
 
 /** Metrics are sampled every ten seconds; this bounds the added display delay. */
 const pollIntervalMs = 2_500;

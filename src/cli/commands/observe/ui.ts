@@ -4,8 +4,8 @@ import { systemClock } from "../../../lib/io/system.ts";
 import { type CliReport, runTui } from "../../../ui/tui/index.ts";
 import { Tty } from "../../../ui/tui/io/tty.ts";
 import { CliError } from "../../session/cli-error.ts";
+import { qualifyCommands, type TargetFlags } from "../../session/qualify-commands.ts";
 import type { Session } from "../../session/session.ts";
-import { qualifyCommands, type TargetFlags } from "../../session/typed-here.ts";
 
 /** `skein ui [SCREEN]`: runs the terminal UI. */
 export async function ui(
@@ -50,7 +50,7 @@ async function captureReport(report: CliReport, outer: Session): Promise<string>
   };
   if (report.kind === "doctor") await (await import("./doctor.ts")).doctor(session);
   else if (report.kind === "then") {
-    await (await import("./past.ts")).whyAt(session, report.object, report.at);
+    await (await import("./why-at.ts")).whyAt(session, report.object, report.at);
   } else await (await import("./inspect.ts")).inspect(session, report.object);
   return printed;
 }

@@ -2,9 +2,9 @@
 
 import type { StorageRecordView } from "../../../api/contract/storage/records.ts";
 import { formatTable } from "../../output/table.ts";
-import { qualifyResourceName } from "../../session/bare-names.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmDestructive } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/confirm-destructive.ts";
+import { qualifyResourceName } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
 
 type Flags = YesFlag & { readonly node?: string; readonly from?: string };

@@ -7,14 +7,14 @@ import {
   removalRefusal,
 } from "../../../features/volumes/deletion.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { formatExportCommand } from "../../output/save-volume.ts";
+import { formatExportCommand } from "../../output/export-command.ts";
 import { formatTable } from "../../output/table.ts";
-import { qualifyResourceName } from "../../session/bare-names.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
-import { confirmDestructive } from "../../session/harm.ts";
+import { confirmDestructive } from "../../session/confirm-destructive.ts";
+import { qualifyResourceName } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
-import { isClusterVolume } from "../cluster/is-of-cluster.ts";
+import { isClusterVolume } from "../cluster/is-cluster-volume.ts";
 
 const removeByNameHint = "one: skein volume rm VOLUME --node NODE";
 

@@ -11,7 +11,7 @@ import {
   copyBasename,
   namesFolder,
   resolveCopyDestination,
-} from "../../exec/cp/landing.ts";
+} from "../../exec/cp/destination.ts";
 import { packPath } from "../../exec/cp/pack.ts";
 import { TaskFiles } from "../../exec/cp/task-files.ts";
 import { unpack } from "../../exec/cp/unpack.ts";

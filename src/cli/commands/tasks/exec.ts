@@ -6,10 +6,10 @@ import {
   passExitCode,
   requireTerminal,
   runExecSession,
-} from "../../exec/console.ts";
+} from "../../exec/exec-session.ts";
+import { parseEnvFlags } from "../../session/env-flags.ts";
 import { resolveTaskSelector, selectTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
-import { parseEnvFlags } from "../../session/variables.ts";
 
 /** `skein exec [-it] SERVICE[/TASK] CMD...`: runs a command in a task on any node. */
 export async function exec(

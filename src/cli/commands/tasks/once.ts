@@ -17,22 +17,22 @@ import {
 } from "../../../model/spec/index.ts";
 import { validateServiceName } from "../../../model/state/validate-names.ts";
 import { declareNamedVolumes, generateManifestFile } from "../../deploy/one-off.ts";
-import { checkOutdated } from "../../deploy/outdated.ts";
+import { checkOutdated } from "../../deploy/outdated-dependencies.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
-import { requireTerminal } from "../../exec/console.ts";
+import { requireTerminal } from "../../exec/exec-session.ts";
 import { launchOneOff } from "../../exec/launch.ts";
-import { selectServices, withDependencies } from "../../project/chosen-services.ts";
+import { announceDeployTarget } from "../../project/deploy-target.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
   readManifest,
 } from "../../project/manifest-files.ts";
-import { announceDeployTarget } from "../../project/whereabouts.ts";
+import { selectServices, withDependencies } from "../../project/select-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
+import { parseEnvFlags } from "../../session/env-flags.ts";
 import type { Session } from "../../session/session.ts";
-import { parseEnvFlags } from "../../session/variables.ts";
 
 type OnceOptions = ManifestFlags &
   YesFlag & {

@@ -2,9 +2,9 @@ import { randomBytes } from "node:crypto";
 import { uploadRegistryLogins } from "../../../features/images/io/deploy/upload-logins.ts";
 import { buildOneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
-import { noteUnreadInput, requireTerminal } from "../../exec/console.ts";
+import { noteUnreadInput, requireTerminal } from "../../exec/exec-session.ts";
 import { launchOneOff } from "../../exec/launch.ts";
-import { noteServiceAsImage } from "../../project/whole-project.ts";
+import { noteServiceAsImage } from "../../project/project-services.ts";
 import type { Session } from "../../session/session.ts";
 
 const defaultNamespace = "default";

@@ -1,7 +1,7 @@
 // Compatibility aliases for Docker Compose commands.
 
-import { containerAliases, eventsUntilNote } from "../../hints/alike.ts";
-import { type AliasTable, near, same } from "../../hints/habit.ts";
+import { type AliasTable, near, same } from "../../hints/alias.ts";
+import { containerAliases, eventsUntilNote } from "../../hints/shared-aliases.ts";
 
 const removesRunning =
   "Stopped containers are removed automatically. Here rm takes service names, and also removes running services.";

@@ -1,7 +1,12 @@
 // Compatibility aliases for Docker CLI commands.
 
-import { containerAliases, contextNote, editFileNote, eventsUntilNote } from "../../hints/alike.ts";
-import { type AliasTable, near, none, same } from "../../hints/habit.ts";
+import { type AliasTable, near, none, same } from "../../hints/alias.ts";
+import {
+  containerAliases,
+  contextNote,
+  editFileNote,
+  eventsUntilNote,
+} from "../../hints/shared-aliases.ts";
 
 const engineNote = "That applies to the engine of one node: use docker there.";
 const cleanupNote =

@@ -1,5 +1,5 @@
-import { hostNote } from "../../hints/alike.ts";
-import { type FlagAliases, near, none, same } from "../../hints/habit.ts";
+import { type FlagAliases, near, none, same } from "../../hints/alias.ts";
+import { hostNote } from "../../hints/shared-aliases.ts";
 
 const composeKeyNote = "Set this in a Compose file, with the key of a similar name.";
 const noTrafficNote = "Ports and names stay with the service: a one-off gets none of its traffic.";

@@ -1,5 +1,6 @@
 // Compatibility aliases for kubectl commands.
 
+import { type AliasTable, near, none, same } from "../../hints/alias.ts";
 import {
   attachAlias,
   contextNote,
@@ -7,8 +8,7 @@ import {
   editFileNote,
   rolloutWaitNote,
   wholeServiceNote,
-} from "../../hints/alike.ts";
-import { type AliasTable, near, none, same } from "../../hints/habit.ts";
+} from "../../hints/shared-aliases.ts";
 
 const pods = "pods|pod|po";
 const workloads =

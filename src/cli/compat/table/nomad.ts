@@ -1,7 +1,7 @@
 // Compatibility aliases for Nomad commands.
 
-import { cordonNote, joinTokenNote, wholeServiceNote } from "../../hints/alike.ts";
-import { type AliasTable, near, none, same } from "../../hints/habit.ts";
+import { type AliasTable, near, none, same } from "../../hints/alias.ts";
+import { cordonNote, joinTokenNote, wholeServiceNote } from "../../hints/shared-aliases.ts";
 
 const noHcl = "Services are described in a Compose file, not in HCL.";
 

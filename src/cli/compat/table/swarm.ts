@@ -1,7 +1,7 @@
 // Compatibility aliases for Docker Swarm commands.
 
-import { cordonNote, editFileNote, joinTokenNote } from "../../hints/alike.ts";
-import { type AliasTable, near, none, same } from "../../hints/habit.ts";
+import { type AliasTable, near, none, same } from "../../hints/alias.ts";
+import { cordonNote, editFileNote, joinTokenNote } from "../../hints/shared-aliases.ts";
 
 const noManagers = "There are no managers: the cluster chooses which nodes vote.";
 

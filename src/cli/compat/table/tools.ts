@@ -1,4 +1,4 @@
-import type { AliasTable } from "../../hints/habit.ts";
+import type { AliasTable } from "../../hints/alias.ts";
 import { compose } from "./compose.ts";
 import { docker } from "./docker.ts";
 import { kubectl } from "./kubectl.ts";

@@ -4,8 +4,8 @@ import { pathStatSchema } from "../../../api/contract/exec/index.ts";
 import type { TaskView } from "../../../api/contract/index.ts";
 import { taskId } from "../../../lib/index.ts";
 import type { Session } from "../../session/session.ts";
-import { ExecByteStream } from "../byte-console.ts";
-import type { CopyEndpoint } from "./landing.ts";
+import { ExecByteStream } from "../byte-stream.ts";
+import type { CopyEndpoint } from "./destination.ts";
 
 /** Reads and writes the files of a container on any node. */
 export class TaskFiles {

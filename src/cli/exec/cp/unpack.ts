@@ -9,7 +9,7 @@ import { extract, type Header } from "tar-stream";
 import { codeOf } from "../../../lib/index.ts";
 import { syncDirectory, syncEntries } from "../../../lib/io/atomic-file.ts";
 import { CliError } from "../../session/cli-error.ts";
-import type { CopyDestination } from "./landing.ts";
+import type { CopyDestination } from "./destination.ts";
 
 export type UnpackOptions = CopyDestination & {
   /** The root name in the archive, or `.` if it has only a folder's contents. */

@@ -5,7 +5,7 @@ import { type Abortable, backoffMs, codeOf, taskId } from "../../../lib/index.ts
 import { systemClock } from "../../../lib/io/system.ts";
 import { findTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
-import { ExecByteStream } from "../byte-console.ts";
+import { ExecByteStream } from "../byte-stream.ts";
 
 /** How long a connection waits for a task that is being replaced or restarted. */
 const timeoutMs = 30_000;

@@ -1,0 +1,105 @@
+import { openEnvelope } from "../../features/secrets/io/envelope.ts";
+import { derivePassphraseKeys } from "../../features/secrets/io/passphrase.ts";
+import {
+  ingressSecretsOf,
+  mapValueMounts,
+  type ServiceSpec,
+  valueMountsOf,
+} from "../../model/spec/index.ts";
+import { storedValueKey, type ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
+import { hasHttpsKeys, httpsKeysLabel, restoreHttps } from "./backup-https.ts";
+import {
+  fetchStoredValues,
+  type PassphraseFlags,
+  passphraseRemedy,
+  readPassphrase,
+  type SavedValue,
+  type SavedValues,
+} from "./backup-secrets.ts";
+
+type DecryptedValue = Omit<SavedValue, "body"> & { readonly data: string };
+
+/**
+ * Validates the secrets, configs and credentials of a backup. Nothing changes until `store` is
+ * called. If the backup lacks a secret, services use this cluster's secret of the same name.
+ */
+export async function prepareStoredValueRestore(
+  session: Session,
+  backup: SavedValues & { readonly services: readonly ServiceSpec[] },
+  flags: PassphraseFlags,
+): Promise<{ readonly services: readonly ServiceSpec[]; store(): Promise<void> }> {
+  const seed = deriveSeed(backup, await readPassphrase(session, flags));
+  const decrypted = decryptValues(backup, seed);
+  const available = new Set(decrypted.map(storedValueKey));
+  const uses = backup.services.flatMap((spec) => [
+    ...valueMountsOf(spec.template),
+    ...ingressSecretsOf(spec),
+  ]);
+  const locked = new Set(backup.values?.map(storedValueKey)).difference(available);
+  await requireInCluster(session, new Set(uses.map(storedValueKey)).difference(available), locked);
+  if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysLabel);
+  if (locked.size > 0) {
+    const names = [...locked].join(", ");
+    session.note(`warning: not restored without the passphrase (${passphraseRemedy}): ${names}\n`);
+  }
+  await putValues(session, decrypted, { dryRun: true });
+  const resolveVersion = (use: ValueMount) => {
+    const { version: _version, ...current } = use;
+    return available.has(storedValueKey(use)) ? use : current;
+  };
+  return {
+    services: backup.services.map((spec) => mapValueMounts(spec, resolveVersion)),
+    store: async () => {
+      await putValues(session, decrypted, { dryRun: false });
+      await restoreHttps(session, backup, seed);
+    },
+  };
+}
+
+function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
+  const keys = lock && passphrase ? derivePassphraseKeys(passphrase, lock.salt) : undefined;
+  if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
+    throw new CliError("usage", "Wrong passphrase for this backup. Nothing was changed.");
+  }
+  return keys?.seed;
+}
+
+function decryptValues({ values = [] }: SavedValues, seed?: Uint8Array): DecryptedValue[] {
+  return values.flatMap(({ body, ...value }) => {
+    if (typeof body === "string") return { ...value, data: body };
+    return seed ? { ...value, data: openEnvelope(value, body, seed).toString("base64") } : [];
+  });
+}
+
+async function requireInCluster(
+  session: Session,
+  needed: ReadonlySet<string>,
+  locked: ReadonlySet<string>,
+): Promise<void> {
+  if (needed.size === 0) return;
+  const missing = needed.difference(
+    new Set((await fetchStoredValues(session)).map(storedValueKey)),
+  );
+  if (missing.size === 0) return;
+  const remedy = missing.isSubsetOf(locked)
+    ? `Give its passphrase (${passphraseRemedy}), or create them`
+    : "It was taken without a passphrase, so create them";
+  throw new CliError(
+    "usage",
+    `The services of the backup need: ${[...missing].join(", ")}. ${remedy} first (skein secret set NAME FILE). Nothing was changed.`,
+  );
+}
+
+async function putValues(
+  { client, signal, output, print }: Session,
+  values: readonly DecryptedValue[],
+  { dryRun }: { readonly dryRun: boolean },
+): Promise<void> {
+  for (const { kind, name, isCurrent, ...rest } of values) {
+    const body = { ...rest, isStaged: !isCurrent, dryRun };
+    const { isNew } = await client.call("putValue", { params: { kind, name }, body, signal });
+    if (isNew && isCurrent && !dryRun && output !== "json") print(`+ ${kind} ${name}\n`);
+  }
+}

@@ -1,0 +1,116 @@
+import { dirname } from "node:path";
+import type { Command } from "commander";
+import type { LaunchInfo } from "../daemon/run-daemon.ts";
+import type { DaemonFlags } from "../node/settings.ts";
+import { addOptions, localAction } from "./command-action.ts";
+import { yesFlag } from "./groups/arguments.ts";
+import type { RunningPackage } from "./install/install.ts";
+
+/** Adds `skein daemon`, `install` and `uninstall`. The code of each is loaded only when it runs. */
+export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
+  const daemon = program
+    .command("daemon")
+    .description("run the daemon; without --join it starts a new cluster")
+    .option("--name <NAME>", "name in the cluster (default: the host name)")
+    .option(
+      "--data-dir <DIR>",
+      "where state is kept (default: /var/lib/skein; without root ~/.local/share/skein)",
+    )
+    .option("--listen <ADDR:PORT>", "the cluster port (default: *:7946, all addresses)")
+    .option("--advertise <ADDR:PORT>", "the address that other nodes connect to, when behind NAT")
+    .option("--join <ADDR,…>", "members to join through")
+    .option(
+      "--token <TOKEN>",
+      "the join token; visible in `ps`, so prefer SKEIN_TOKEN or --token-file",
+    )
+    .option("--token-file <FILE>", "a file with the join token")
+    .option("--http-port <PORT>", "the HTTP ingress port (default: 80)")
+    .option(
+      "--https-port <PORT>",
+      "the HTTPS ingress port, or off (default: 443 if the HTTP port is 80, else off)",
+    )
+    .option(
+      "--trusted-proxy <CIDR,…>",
+      "proxies trusted to report client addresses: addresses, networks or private",
+      collect,
+    )
+    .option("--proxy-protocol <PORT,…>", "ports on which trusted proxies send a PROXY header")
+    .option("--proxy-workers <N>", "the number of proxy worker threads (default: auto)")
+    .option("--proxy-direct-io <MODE>", "the proxy's fast socket path: on (default) or off")
+    .option("--runtime <KIND>", "docker, process or auto (default: auto)")
+    .option("--docker-network <NAME>", "the engine's network for tasks (default: its bridge)")
+    .option(
+      "--names <WAY>",
+      "the service discovery backend to try first: nftables, iptables, route or off (default: nftables)",
+    )
+    .option(
+      "--address-range <CIDR>",
+      "the service address range of a new cluster (default: 198.18.0.0/15)",
+    )
+    .option(
+      "--firewall-hook <PROGRAM>",
+      "called with the ports to open, for a cloud firewall or load balancer",
+    )
+    .option("--label <K=V>", "a node label for placement; repeatable", collect)
+    .option("--timing <PRESET>", "failure detection timing: local, lan or wan (default: lan)")
+    .option(
+      "--voters <COUNT>",
+      "the maximum number of voters in a new cluster: 1, 3, 5 or 7 (default: 5)",
+    )
+    .option("--certificate-lifetime <DURATION>", "the lifetime of node certificates (default: 90d)")
+    .option(
+      "--issuer <URL>",
+      "the issuer of ingress certificates: an ACME directory, or local (default: Let's Encrypt, accepting its terms)",
+    )
+    .option("--issuer-email <ADDRESS>", "the contact address for the ACME account")
+    .option(
+      "--issuer-resolver <ADDR>",
+      "the DNS server used to check ingress host names (default: the host's resolver)",
+    )
+    .option("--dns-hook <PROGRAM>", "sets DNS-01 challenge records for wildcard certificates")
+    .option("--operator <USER>", "a user who may use the daemon without sudo")
+    .option("--operator-group <GROUP>", "a group that may use the daemon without sudo")
+    .option("--log-level <LEVEL>", "debug, info, warn or error (default: info)")
+    .exitOverride()
+    .action(async (flags: DaemonFlags) => {
+      const { readSettings } = await import("../node/settings.ts");
+      const { runDaemon } = await import("../daemon/run-daemon.ts");
+      const settings = readSettings(flags, process.env);
+      // Child processes must not inherit the token.
+      delete process.env["SKEIN_TOKEN"];
+      process.exitCode = await runDaemon(settings, skein);
+    });
+  addInstallCommands(program, { root: dirname(dirname(skein.mainPath)), options: daemon.options });
+}
+
+function addInstallCommands(program: Command, skeinPackage: RunningPackage): void {
+  const dryRun = ["--dry-run", "print the steps without changing anything"] as const;
+  const install = program
+    .command("install")
+    .summary("install the daemon as a systemd service")
+    .description(
+      "install the daemon as a systemd service; these settings are merged with the existing ones",
+    )
+    .option("--allow-downgrade", "install this package even if the node runs a newer version")
+    .option(...dryRun);
+  addOptions(install, skeinPackage.options);
+  localAction(install, async (session, _, flags) =>
+    (await import("./install/install.ts")).install(session, flags, skeinPackage),
+  );
+  localAction(
+    program
+      .command("uninstall")
+      .description("leave the cluster and remove Skein from this host")
+      .option("--purge", "also delete its data: volumes, images and /var/lib/skein")
+      .option("--data-dir <DIR>", "the data directory, if the systemd unit is already gone")
+      .option("--force", "continue even if the node cannot leave the cluster cleanly")
+      .option(...dryRun)
+      .option(...yesFlag),
+    async (session, _, flags) =>
+      (await import("./install/uninstall.ts")).uninstall(session, flags, skeinPackage),
+  );
+}
+
+function collect(value: string, before: readonly string[] | undefined): readonly string[] {
+  return [...(before ?? []), value];
+}

@@ -1,0 +1,24 @@
+import { errorFieldsOf } from "../../../api/contract/problem.ts";
+import { CodedError, messageOf, shellQuoteIfNeeded } from "../../../lib/index.ts";
+import type { NamedContext } from "./select-context.ts";
+
+/**
+ * Explains how to replace a context's token. The daemon's remedy names SKEIN_TOKEN, which contexts
+ * ignore.
+ */
+export function explainRejectedToken(
+  { name, hosts, namespace }: NamedContext,
+  error: unknown,
+): Error {
+  const cause = errorFieldsOf(error).details?.summary ?? messageOf(error);
+  const args = [
+    ...hosts.map(shellQuoteIfNeeded),
+    ...(namespace === undefined ? [] : ["-n", namespace]),
+  ];
+  const lines = [
+    `The token of context ${name} was rejected. ${cause}`,
+    "Have an admin create a token on a member, with the lowest ROLE that you need (viewer, deploy or admin): skein --context local token create --role ROLE",
+    `Then replace the old one: skein ctx add ${name} ${args.join(" ")} --replace --token-file FILE`,
+  ];
+  return new CodedError("unauthorized", lines.join("\n"), { cause: error });
+}

@@ -1,0 +1,105 @@
+// Switches one node to another version, and waits for its verification and the cluster's health.
+
+import {
+  maxVerificationMs,
+  type UpgradeRequest,
+  type UpgradeStatus,
+  upgradeStartTimeoutMs,
+} from "../../api/contract/cluster/upgrade.ts";
+import type { NodeView } from "../../api/contract/index.ts";
+import { findUpgradeBlocker, type VersionChange } from "../../features/upgrade/index.ts";
+import { codeOf, messageOf } from "../../lib/index.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
+import { pollMs, retryDuringUpgrade } from "./retry.ts";
+import type { UpgradeTarget } from "./targets.ts";
+
+/**
+ * Waits until all nodes are ready and there is a leader, so that one can safely restart. A daemon
+ * that an earlier run restarted gets time to verify its version and to fall back.
+ */
+export function awaitHealthyCluster(
+  session: Session,
+  withinMs: number,
+): Promise<readonly NodeView[]> {
+  let awaited: string | undefined;
+  const retryOptions = {
+    withinMs,
+    graceMs: () => (awaited === undefined ? 0 : 2 * upgradeStartTimeoutMs),
+  };
+  return retryDuringUpgrade(session, retryOptions, async (options) => {
+    const nodes = await session.client.call("listNodes", options);
+    const restarted = nodes.find(({ status, isUpgrading }) => status !== "ready" && isUpgrading);
+    if (restarted !== undefined && awaited === undefined) {
+      awaited = restarted.name;
+      session.note(`${awaited}: waiting for its daemon, which an upgrade has restarted\n`);
+    }
+    const reason = findUpgradeBlocker(nodes);
+    if (reason === undefined) return nodes;
+    throw new CliError(
+      "conflict",
+      `Cannot restart a daemon while ${reason}. Bring nodes back, or remove those that are permanently gone. See: skein node ls`,
+    );
+  });
+}
+
+/** Waits until a node's verification ends and the cluster sees the resulting version. */
+export async function awaitVerification(
+  session: Session,
+  target: UpgradeTarget,
+  watchMs: number,
+): Promise<UpgradeStatus> {
+  const retryOptions = {
+    withinMs: maxVerificationMs(watchMs) + upgradeStartTimeoutMs,
+    intervalMs: pollMs[target.via],
+  };
+  const status = await retryDuringUpgrade(session, retryOptions, async (options) => {
+    const now = await target.send({ kind: "look" }, options);
+    if (now.onTrial !== undefined) throw new Error("Its verification has not finished.");
+    return now;
+  }).catch(rethrowAsNotBack(target));
+  await awaitVersion(session, target, status.current.name);
+  return status;
+}
+
+function awaitVersion(session: Session, target: UpgradeTarget, version: string): Promise<void> {
+  return retryDuringUpgrade(session, { withinMs: upgradeStartTimeoutMs }, async (options) => {
+    const nodes = await session.client.call("listNodes", options);
+    const node = nodes.find(({ name }) => name === target.name);
+    if (node?.status !== "ready" || node.version !== version)
+      throw new Error(`The cluster does not see it running ${version}.`);
+  }).catch(rethrowAsNotBack(target));
+}
+
+function rethrowAsNotBack({ name }: UpgradeTarget) {
+  return (cause: unknown): never => {
+    throw new CliError(
+      "timed_out",
+      `${name} did not come back; check the log of its daemon. ${messageOf(cause)}`,
+      { cause },
+    );
+  };
+}
+
+/** Once the switch has started, the node completes it or falls back without this command. */
+export async function switchNode(
+  session: Session,
+  { node: target, to }: VersionChange<UpgradeTarget>,
+  request: Extract<UpgradeRequest, { watchMs: number }>,
+): Promise<void> {
+  await target.send(request, session).catch((error: unknown) => {
+    // The daemon may have started the switch and exited before responding.
+    if (codeOf(error) !== "unreachable") throw error;
+  });
+  if (to.isMute) return await awaitVersion(session, target, to.name);
+  const { current, failure = "it was not reached" } = await awaitVerification(
+    session,
+    target,
+    request.watchMs,
+  );
+  if (current.name === to.name) return;
+  throw new CliError(
+    "failed",
+    `${to.name} failed on ${target.name}: ${failure}. ${target.name} is back on ${current.name}.\nThe full output is in that daemon's log. For the systemd service, run there: sudo journalctl -u skein`,
+  );
+}
