@@ -3,7 +3,7 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
-import { findPlantedBugs } from "./planted.ts";
+import { findPlantedBugs } from "./find-planted-bugs.ts";
 import { defaultThreads } from "./pool.ts";
 import { runSeeds } from "./seeds.ts";
 import { type Simulation, simulations } from "./simulations.ts";

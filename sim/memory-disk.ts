@@ -1,6 +1,6 @@
 import { type Random, randomBelow } from "../src/lib/index.ts";
 import { type LogStorage, MemoryLogStorage } from "../src/raft/index.ts";
-import type { SimProcess } from "./gossip/machine.ts";
+import type { SimProcess } from "./gossip/process.ts";
 
 /** A simulated node's durable state, which survives crashes and power loss. */
 export class MemoryDisk {

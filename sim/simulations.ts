@@ -1,12 +1,12 @@
 // The registry of simulations, with their planted bugs and statistics.
 
+import { plantedClusterBugs } from "./cluster/planted-bugs.ts";
+import { runClusterSimulation } from "./cluster/world.ts";
 import { plantedGossipBugs } from "./gossip/planted-bugs.ts";
 import { runGossipWorld } from "./gossip/world.ts";
 import { MutatedWorlds } from "./planted-source.ts";
 import { plantedRaftBugs } from "./raft/planted-bugs.ts";
 import { runRaftWorld } from "./raft/world.ts";
-import { plantedClusterBugs } from "./ring/planted-bugs.ts";
-import { runClusterSimulation } from "./ring/world.ts";
 import { plantedRunnerBugs } from "./runner/planted-bugs.ts";
 import { runRunnerWorld } from "./runner/world.ts";
 import { plantedStorageBugs } from "./storage/planted-bugs.ts";
@@ -91,9 +91,9 @@ const gossip: Simulation = {
   },
 };
 
-type ClusterWorldModule = typeof import("./ring/world.ts");
+type ClusterWorldModule = typeof import("./cluster/world.ts");
 const clusterWorlds = new MutatedWorlds<ClusterWorldModule>({
-  url: new URL("./ring/world.ts", import.meta.url),
+  url: new URL("./cluster/world.ts", import.meta.url),
   bugs: plantedClusterBugs,
   reloaded: /\/(src|sim)\/.*\.ts$/,
 });

@@ -13,8 +13,8 @@ import {
 } from "../../src/lib/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { VirtualTime } from "../virtual-time.ts";
-import { SimProcess } from "./machine.ts";
 import { type NetworkConditions, SimNetwork } from "./network.ts";
+import { SimProcess } from "./process.ts";
 import { simSigner } from "./signer.ts";
 
 type Change = { readonly kind: "add" | "remove"; readonly node: NodeId };

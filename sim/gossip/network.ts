@@ -10,7 +10,7 @@ import {
 } from "../../src/lib/index.ts";
 import { NetworkError, type PeerNetwork, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { SimProcess } from "./machine.ts";
+import type { SimProcess } from "./process.ts";
 import { SimStreamPair } from "./streams.ts";
 
 type Handler = Parameters<PeerNetwork["handle"]>[1];

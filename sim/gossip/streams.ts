@@ -3,7 +3,7 @@
 import type { NodeId } from "../../src/lib/index.ts";
 import { awaitPeer, NetworkError, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { SimProcess } from "./machine.ts";
+import type { SimProcess } from "./process.ts";
 
 /** Unread frames above which the sender blocks. */
 const maxUnreadFrames = 256;

@@ -4,10 +4,10 @@ import { encodeProposal } from "../../src/raft/proposal.ts";
 import { Violation } from "./checker.ts";
 import type { RaftSimContext } from "./context.ts";
 import { checkRegister, type Operation } from "./linearizability.ts";
-import type { RaftSimNode } from "./machine.ts";
 import type { RaftSimNetwork } from "./network.ts";
+import type { RaftSimNode } from "./node.ts";
 import type { RaftProcess } from "./process.ts";
-import { encodeWrite } from "./register-machine.ts";
+import { encodeWrite } from "./register-state-machine.ts";
 
 /** Client pause after healing, so that members limited to one entry per round trip can catch up. */
 const restTicks = 100;

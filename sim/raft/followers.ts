@@ -3,8 +3,8 @@
 import { assertNever } from "../../src/lib/index.ts";
 import { Violation } from "./checker.ts";
 import type { RaftSimContext } from "./context.ts";
-import type { RaftSimNode } from "./machine.ts";
 import type { RaftSimNetwork } from "./network.ts";
+import type { RaftSimNode } from "./node.ts";
 
 /**
  * Batches are small during faults, so that faults hit followers mid-way. They are larger after

@@ -4,8 +4,8 @@ import type { NodeId } from "../../src/lib/index.ts";
 import type { TargetConfiguration } from "../../src/raft/configuration.ts";
 import { planVoters, type VoterCandidate } from "../../src/raft/plan-voters.ts";
 import type { RaftSimContext } from "./context.ts";
-import type { RaftSimNode } from "./machine.ts";
 import type { RaftSimNetwork } from "./network.ts";
+import type { RaftSimNode } from "./node.ts";
 
 /** Maximum lag at which a learner can be promoted. */
 const maxLagEntries = 5;

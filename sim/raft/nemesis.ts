@@ -1,7 +1,7 @@
 import type { RaftClients } from "./clients.ts";
 import type { RaftSimContext } from "./context.ts";
-import type { RaftSimNode } from "./machine.ts";
 import type { RaftSimNetwork } from "./network.ts";
+import type { RaftSimNode } from "./node.ts";
 
 /** Injects crashes, pauses, partitions and leadership transfers at the rates drawn for the seed. */
 export class RaftNemesis {

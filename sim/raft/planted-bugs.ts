@@ -8,7 +8,7 @@ import {
   SingleChangeRaft,
   singleChangeRules,
   TermIgnoringRaft,
-} from "./other-cores.ts";
+} from "./raft-variants.ts";
 
 /** Bugs in the code that drives the core, which a replaced safety rule cannot express. */
 export type DriverBug =

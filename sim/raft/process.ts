@@ -9,7 +9,7 @@ import type { Persist, Ready } from "../../src/raft/ready.ts";
 import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
 import type { RaftSimContext } from "./context.ts";
 import { buildSafetyRules, type DriverBug } from "./planted-bugs.ts";
-import { RegisterStateMachine } from "./register-machine.ts";
+import { RegisterStateMachine } from "./register-state-machine.ts";
 import type { OpenedLog, SimStore, StoreTask } from "./store.ts";
 
 export type RaftProcessOptions = {

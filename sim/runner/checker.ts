@@ -5,7 +5,7 @@ import { decodeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration, LogStorage, RaftStatus } from "../../src/raft/index.ts";
 import type { Snapshot } from "../../src/raft/raft-log.ts";
 import { AppliedProposals } from "../../src/raft/runner/applied-proposals.ts";
-import { AppliedState, decodeValue, toProposalId } from "./written-state.ts";
+import { AppliedState, decodeValue, toProposalId } from "./applied-state.ts";
 
 /** A write as first applied. Every other node must apply it identically. */
 type Written = { readonly index: number; readonly value: number; readonly digest: number };

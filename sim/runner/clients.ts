@@ -2,10 +2,10 @@
 
 import { codeOf, messageOf, randomBelow } from "../../src/lib/index.ts";
 import { checkRegister, type Operation } from "../raft/linearizability.ts";
-import { encodeWrite, maxKeys } from "../raft/register-machine.ts";
+import { encodeWrite, maxKeys } from "../raft/register-state-machine.ts";
+import { toProposalId } from "./applied-state.ts";
 import type { RunnerContext } from "./context.ts";
 import type { RunnerHost, RunnerInstance } from "./host.ts";
-import { toProposalId } from "./written-state.ts";
 
 /** The register for filler writes, which is never read. */
 const noiseKey = maxKeys - 1;

@@ -1,6 +1,6 @@
 import type { Random } from "../../src/lib/index.ts";
+import type { SimClusterNetwork } from "../cluster-network.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { SimClusterNetwork } from "../links.ts";
 import type { RunnerChecker } from "./checker.ts";
 import type { RunnerSwarmConfig } from "./swarm.ts";
 

@@ -3,12 +3,12 @@
 import { Cell, type Logger, messageOf, type NodeId, nodeId } from "../../src/lib/index.ts";
 import type { LogStorage } from "../../src/raft/index.ts";
 import { type RaftRunner, type RaftStateMachine, startRaft } from "../../src/raft/index.ts";
-import { SimProcess } from "../gossip/machine.ts";
+import { SimProcess } from "../gossip/process.ts";
+import { AppliedState } from "./applied-state.ts";
+import { withStorageChecks } from "./checked-storage.ts";
+import { type SentEntries, withTransportChecks } from "./checked-transport.ts";
 import type { RunnerContext } from "./context.ts";
 import { LogDisk } from "./log-disk.ts";
-import { withStorageChecks } from "./watched-storage.ts";
-import { type SentEntries, withTransportChecks } from "./watched-transport.ts";
-import { AppliedState } from "./written-state.ts";
 
 /** The components of one running process. */
 export type RunnerInstance = {

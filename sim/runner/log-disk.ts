@@ -2,7 +2,7 @@ import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { EntryId, HardState, LogStorage } from "../../src/raft/index.ts";
 import { openFileLogStorage } from "../../src/raft/io/file-log-storage.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { SimProcess } from "../gossip/machine.ts";
+import type { SimProcess } from "../gossip/process.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import { SimDisk } from "../raft/sim-disk.ts";
 

@@ -7,8 +7,8 @@ import {
   type RaftTiming,
   type SnapshotPolicy,
 } from "../../src/raft/index.ts";
+import type { Disorder } from "../cluster-network.ts";
 import type { NetworkConditions } from "../gossip/network.ts";
-import type { Disorder } from "../links.ts";
 
 /** The faults and leader requests from which each run draws a subset. */
 export const runnerFaults = [

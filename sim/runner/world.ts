@@ -2,16 +2,16 @@
 
 import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { minElectionTimeoutMs } from "../../src/raft/index.ts";
-import { SimClusterNetwork } from "../links.ts";
+import { SimClusterNetwork } from "../cluster-network.ts";
 import { Trace } from "../raft/trace.ts";
 import { VirtualTime } from "../virtual-time.ts";
+import { SentEntries } from "./checked-transport.ts";
 import { RunnerChecker } from "./checker.ts";
 import { RunnerClients } from "./clients.ts";
 import type { RunnerContext } from "./context.ts";
 import { RunnerHost } from "./host.ts";
 import { RunnerNemesis } from "./nemesis.ts";
 import { drawRunnerSwarm, type RunnerSwarmConfig } from "./swarm.ts";
-import { SentEntries } from "./watched-transport.ts";
 
 export type RunnerRun = {
   readonly nodes: number;

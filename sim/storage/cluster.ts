@@ -22,7 +22,7 @@ import {
   type Task,
 } from "../../src/model/state/index.ts";
 import { createMemoryNetwork, type MemoryNetwork } from "../../src/transport/index.ts";
-import type { SimProcess } from "../gossip/machine.ts";
+import type { SimProcess } from "../gossip/process.ts";
 import type { StorageContext } from "./context.ts";
 import { StorageDaemon } from "./daemon.ts";
 import { type Directory, Disk } from "./disk.ts";

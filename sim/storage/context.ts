@@ -7,7 +7,7 @@ import {
   randomBelow,
   seededRandom,
 } from "../../src/lib/index.ts";
-import { SimProcess } from "../gossip/machine.ts";
+import { SimProcess } from "../gossip/process.ts";
 import { Trace } from "../raft/trace.ts";
 import { VirtualTime } from "../virtual-time.ts";
 

@@ -12,10 +12,10 @@ import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
 import { ContentService } from "../../src/transport/blobs/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
-import { never, type SimProcess } from "../gossip/machine.ts";
+import { never, type SimProcess } from "../gossip/process.ts";
+import { createMemoryBlobStore } from "./blob-store.ts";
 import type { StorageContext } from "./context.ts";
 import type { StorageEngine } from "./engine.ts";
-import { createMemoryBlobStore } from "./piece-store.ts";
 
 type Options = {
   readonly process: SimProcess;

@@ -13,7 +13,7 @@ import {
 import { anonymousLabel } from "../../src/agent/runtime/volume-store.ts";
 import { type Abortable, nodeId } from "../../src/lib/index.ts";
 import { isSharedVolume, type MountSpec } from "../../src/model/spec/index.ts";
-import { never, type SimProcess } from "../gossip/machine.ts";
+import { never, type SimProcess } from "../gossip/process.ts";
 import { packWrites, unpackWrites } from "./archive.ts";
 import type { StorageContext } from "./context.ts";
 import { type Directory, Disk } from "./disk.ts";

@@ -1,7 +1,7 @@
 import t from "tap";
-import { SimCluster } from "../../sim/ring/ring.ts";
-import { drawClusterSwarm } from "../../sim/ring/swarm.ts";
-import { formCluster } from "../../sim/ring/world.ts";
+import { SimCluster } from "../../sim/cluster/cluster.ts";
+import { drawClusterSwarm } from "../../sim/cluster/swarm.ts";
+import { formCluster } from "../../sim/cluster/world.ts";
 import { assert, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import { everyCommand } from "../model/state/every-command.ts";

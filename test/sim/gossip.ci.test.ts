@@ -1,7 +1,7 @@
 import t from "tap";
+import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { runGossipWorld } from "../../sim/gossip/world.ts";
-import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
 import { importWithEdit } from "../../sim/planted-source.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { runSeeds } from "../../sim/seeds.ts";

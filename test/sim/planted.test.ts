@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
+import { plantedClusterBugs } from "../../sim/cluster/planted-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
-import { plantedClusterBugs } from "../../sim/ring/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 

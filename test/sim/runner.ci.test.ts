@@ -1,5 +1,5 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
+import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { runRunnerWorld } from "../../sim/runner/world.ts";

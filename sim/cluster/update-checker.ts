@@ -4,10 +4,10 @@ import type { NodeId, ServiceKey } from "../../src/lib/index.ts";
 import { isJobMode } from "../../src/model/spec/index.ts";
 import type { ClusterState, Service, Task } from "../../src/model/state/index.ts";
 import { wasStoppedFirst } from "../../src/scheduler/stop-reasons.ts";
-import { requiredMonitorMs } from "./first-shown.ts";
-import { convergedMs, type SimCluster } from "./ring.ts";
+import { convergedMs, type SimCluster } from "./cluster.ts";
+import { requiredMonitorMs } from "./monitor-period.ts";
 import { isFaultFree } from "./services.ts";
-import { pollMs, type ServingTracker } from "./sightings.ts";
+import { pollMs, type ServingTracker } from "./serving-tracker.ts";
 
 /** A task must have served this long before the leader can be expected to know. */
 const freshMs = 5_000;

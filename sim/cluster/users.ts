@@ -2,10 +2,10 @@ import type { QueuedChange } from "../../src/features/offline-queue/index.ts";
 import { type Random, randomBelow, type ServiceKey, splitServiceKey } from "../../src/lib/index.ts";
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, type Service, serviceKeyOf } from "../../src/model/state/index.ts";
+import type { SimCluster } from "./cluster.ts";
 import type { Decision } from "./daemon.ts";
-import type { RevokedClient } from "./guest.ts";
 import type { SimHost } from "./host.ts";
-import type { SimCluster } from "./ring.ts";
+import type { RevokedClient } from "./revoked-client.ts";
 import { isFaultFree, SpecGenerator } from "./services.ts";
 import type { ClusterSwarmConfig, UserAction } from "./swarm.ts";
 

@@ -11,11 +11,11 @@ import {
 } from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/scheduler-view.ts";
 import { wasPreempted } from "../../src/scheduler/stop-reasons.ts";
-import { requiredMonitorMs } from "./first-shown.ts";
+import { convergedMs, type SimCluster } from "./cluster.ts";
 import { JobChecker } from "./job-checker.ts";
-import { convergedMs, type SimCluster } from "./ring.ts";
+import { requiredMonitorMs } from "./monitor-period.ts";
 import { isFaultFree } from "./services.ts";
-import type { ServingTracker } from "./sightings.ts";
+import type { ServingTracker } from "./serving-tracker.ts";
 import { UpdateChecker } from "./update-checker.ts";
 
 /** The states of all nodes are compared byte by byte at multiples of this index. */

@@ -3,7 +3,7 @@
 import { isFarAhead, type ServiceKey } from "../../src/lib/index.ts";
 import { isJobMode, lastDueMs, parseCron } from "../../src/model/spec/index.ts";
 import type { ClusterState, JobRun, Service, Task } from "../../src/model/state/index.ts";
-import { convergedMs, type SimCluster } from "./ring.ts";
+import { convergedMs, type SimCluster } from "./cluster.ts";
 
 /** How late a healthy cluster may handle a due time. */
 const cronLateMs = 15_000;

@@ -1,7 +1,7 @@
 import { type Random, seededRandom } from "../../src/lib/index.ts";
 import { clusterVersionOf, formatAuthor } from "../../src/model/state/index.ts";
+import type { SimCluster } from "./cluster.ts";
 import type { SimHost } from "./host.ts";
-import type { SimCluster } from "./ring.ts";
 
 export const revocableToken = {
   id: "guest",

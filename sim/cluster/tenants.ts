@@ -7,8 +7,8 @@ import {
   formatAuthor,
   serviceKeyOf,
 } from "../../src/model/state/index.ts";
-import { revocableToken } from "./guest.ts";
-import type { SimCluster } from "./ring.ts";
+import type { SimCluster } from "./cluster.ts";
+import { revocableToken } from "./revoked-client.ts";
 import { SpecGenerator } from "./services.ts";
 
 const namespaces = ["red", "blue"];

@@ -8,8 +8,8 @@ import {
   serviceKeyOf,
   unknownOutcome,
 } from "../../src/model/state/index.ts";
+import type { SimCluster } from "./cluster.ts";
 import type { Decision } from "./daemon.ts";
-import type { SimCluster } from "./ring.ts";
 import { versionOf } from "./services.ts";
 
 /**

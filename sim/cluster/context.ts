@@ -1,8 +1,8 @@
 import type { GossipTiming } from "../../src/gossip/index.ts";
 import type { Random } from "../../src/lib/index.ts";
 import type { RaftTiming, SnapshotPolicy } from "../../src/raft/index.ts";
+import type { SimClusterNetwork } from "../cluster-network.ts";
 import type { EventQueue } from "../event-queue.ts";
-import type { SimClusterNetwork } from "../links.ts";
 
 export type ClusterTiming = {
   readonly gossip: GossipTiming;

@@ -1,7 +1,7 @@
 import { type Random, randomBelow, type TaskId } from "../../src/lib/index.ts";
 import type { RoutePlan } from "../../src/proxy/index.ts";
 import { emptyRouteTable } from "../../src/proxy/route-table.ts";
-import type { SimProcess } from "../gossip/machine.ts";
+import type { SimProcess } from "../gossip/process.ts";
 
 /** A host's simulated proxy process. It outlives the daemon, but not a power loss. */
 export class SimProxy {

@@ -1,7 +1,7 @@
 import { type Random, randomBelow, seededRandom } from "../../src/lib/index.ts";
 import { type Command, maxClusterVersion, serviceKeyOf } from "../../src/model/state/index.ts";
+import type { SimCluster } from "./cluster.ts";
 import type { SimHost } from "./host.ts";
-import type { SimCluster } from "./ring.ts";
 import { SpecGenerator } from "./services.ts";
 
 const smallRange = { text: "10.200.4.0/22", size: 1_024 };

@@ -1,8 +1,8 @@
 import t from "tap";
-import { type BugSearch, findPlantedBugs } from "../../sim/planted.ts";
+import { plantedClusterBugs } from "../../sim/cluster/planted-bugs.ts";
+import { runClusterSimulation } from "../../sim/cluster/world.ts";
+import { type BugSearch, findPlantedBugs } from "../../sim/find-planted-bugs.ts";
 import { defaultThreads } from "../../sim/pool.ts";
-import { plantedClusterBugs } from "../../sim/ring/planted-bugs.ts";
-import { runClusterSimulation } from "../../sim/ring/world.ts";
 import { runSeeds } from "../../sim/seeds.ts";
 import { notFull, perTier } from "../tier.ts";
 

@@ -9,10 +9,10 @@ import {
   templateOf,
 } from "../../src/model/state/index.ts";
 import { isUpToDate, priorityOf } from "../../src/scheduler/scheduler-view.ts";
+import type { SimCluster } from "./cluster.ts";
+import { checkDiscoveryTables } from "./discovery-tables.ts";
 import { taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";
-import { checkDiscoveryTables } from "./name-tables.ts";
-import type { SimCluster } from "./ring.ts";
 import { behaviourOf, isFaultFree } from "./services.ts";
 
 /**

@@ -8,10 +8,10 @@ import {
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import { leaseMs } from "../../src/model/spec/index.ts";
 import { clusterVersionOf, storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
-import type { StateChecker } from "./agreed-checker.ts";
+import type { SimCluster } from "./cluster.ts";
 import { serviceOf, taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";
-import type { SimCluster } from "./ring.ts";
+import type { StateChecker } from "./state-checker.ts";
 
 /**
  * The time for a daemon to stop a task without a lease: 9 s waiting for the first renewal, 5 s

@@ -1,8 +1,8 @@
 import { type Random, randomBelow } from "../../src/lib/index.ts";
 import type { ClusterChecker } from "./checker.ts";
+import type { SimCluster } from "./cluster.ts";
 import { noEngineFaults, taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";
-import type { SimCluster } from "./ring.ts";
 import type { ClusterSwarmConfig, Fault } from "./swarm.ts";
 
 /** Injects random faults until `end` heals the cluster. */

@@ -1,7 +1,7 @@
 import type { Task } from "../../src/model/state/index.ts";
 import type { DiscoveryTable } from "../../src/proxy/discovery/index.ts";
 import { findTaskAddress, indexAddresses } from "./address-checker.ts";
-import type { SimCluster } from "./ring.ts";
+import type { SimCluster } from "./cluster.ts";
 
 /**
  * Checks that every proxy's discovery table maps the committed addresses to exactly the serving

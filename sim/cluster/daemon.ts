@@ -41,12 +41,12 @@ import { watchRoutingReadiness } from "../../src/proxy/controller/routing-readin
 import { type RaftRunner, startRaft } from "../../src/raft/index.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
-import { never, type SimProcess } from "../gossip/machine.ts";
+import { never, type SimProcess } from "../gossip/process.ts";
 import { simSigner } from "../gossip/signer.ts";
 import type { MemoryDisk } from "../memory-disk.ts";
 import type { SimClusterContext } from "./context.ts";
 import type { SimEngine } from "./engine.ts";
-import { decodeOnce } from "./report-memory.ts";
+import { decodeOnce } from "./report-cache.ts";
 import type { SimProxy } from "./sim-proxy.ts";
 
 export const clusterId = "sim";

@@ -2,9 +2,9 @@
 
 import type { Container } from "../../src/agent/runtime/index.ts";
 import type { TaskId } from "../../src/lib/index.ts";
+import type { SimCluster } from "./cluster.ts";
 import { taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";
-import type { SimCluster } from "./ring.ts";
 
 type Serving = { readonly sinceMs: number; lastMs: number };
 

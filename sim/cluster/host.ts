@@ -3,7 +3,7 @@
 import { type NodeId, nodeId } from "../../src/lib/index.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
-import { SimProcess } from "../gossip/machine.ts";
+import { SimProcess } from "../gossip/process.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import type { SimClusterContext } from "./context.ts";
 import { clusterId, type SimDaemon, startSimDaemon } from "./daemon.ts";

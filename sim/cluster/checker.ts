@@ -10,14 +10,14 @@ import {
   type TaskStatus,
 } from "../../src/model/state/index.ts";
 import { AddressChecker } from "./address-checker.ts";
-import { StateChecker } from "./agreed-checker.ts";
+import type { SimCluster } from "./cluster.ts";
 import type { SimDaemon } from "./daemon.ts";
 import { taskOf } from "./engine.ts";
 import { EngineChecker } from "./engine-checker.ts";
 import type { SimHost } from "./host.ts";
-import { QueuedChangeChecker } from "./intent-checker.ts";
-import type { SimCluster } from "./ring.ts";
-import { pollMs, ServingTracker } from "./sightings.ts";
+import { QueuedChangeChecker } from "./queued-change-checker.ts";
+import { pollMs, ServingTracker } from "./serving-tracker.ts";
+import { StateChecker } from "./state-checker.ts";
 import { OwnershipChecker } from "./tenants.ts";
 
 /** After this long without a fault, the leader has a node's current report. */

@@ -2,8 +2,8 @@
 
 import { type Service, serviceKeyOf, type Task } from "../../src/model/state/index.ts";
 import { isUpToDate } from "../../src/scheduler/scheduler-view.ts";
-import type { SimCluster } from "./ring.ts";
-import { pollMs, type ServingTracker } from "./sightings.ts";
+import type { SimCluster } from "./cluster.ts";
+import { pollMs, type ServingTracker } from "./serving-tracker.ts";
 
 /** The leader may not have known of an exit this recent when it planned. */
 const propagationMs = 1_000;

@@ -1,7 +1,7 @@
 // Checks that service addresses are unique, stable, allocated in order and equal on all nodes.
 
 import type { ClusterState, Task } from "../../src/model/state/index.ts";
-import type { SimCluster } from "./ring.ts";
+import type { SimCluster } from "./cluster.ts";
 
 /** Address offsets by holder: `SERVICE` or `SERVICE#SLOT`. */
 type Holders = ReadonlyMap<string, number>;

@@ -1,6 +1,6 @@
 // The state machine of the runner simulation, with snapshots that expose mixed-up chunks.
 
-import { maxKeys, RegisterStateMachine } from "../raft/register-machine.ts";
+import { maxKeys, RegisterStateMachine } from "../raft/register-state-machine.ts";
 
 const fillBytes = 8;
 const headBytes = 2 * fillBytes;

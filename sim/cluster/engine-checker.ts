@@ -3,12 +3,12 @@
 import type { Container, ContainerRequest } from "../../src/agent/runtime/index.ts";
 import type { ServiceKey, TaskId } from "../../src/lib/index.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
-import type { StateChecker } from "./agreed-checker.ts";
+import { convergedMs, type SimCluster } from "./cluster.ts";
 import { type ContainerEnd, restartsOf, serviceOf, taskOf } from "./engine.ts";
 import { FenceChecker } from "./fence-checker.ts";
 import type { SimHost } from "./host.ts";
-import { convergedMs, type SimCluster } from "./ring.ts";
-import type { ServingTracker } from "./sightings.ts";
+import type { ServingTracker } from "./serving-tracker.ts";
+import type { StateChecker } from "./state-checker.ts";
 
 /** The drain timeout. No simulated service has a longer grace period. */
 const drainMs = 10_000;

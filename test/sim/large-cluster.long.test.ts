@@ -1,7 +1,7 @@
 import t from "tap";
-import { SimCluster } from "../../sim/ring/ring.ts";
-import { drawClusterSwarm } from "../../sim/ring/swarm.ts";
-import { deploy, formCluster } from "../../sim/ring/world.ts";
+import { SimCluster } from "../../sim/cluster/cluster.ts";
+import { drawClusterSwarm } from "../../sim/cluster/swarm.ts";
+import { deploy, formCluster } from "../../sim/cluster/world.ts";
 import { seededRandom } from "../../src/lib/index.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { notLong } from "../tier.ts";

@@ -20,7 +20,7 @@ import {
   type TaskId,
 } from "../../src/lib/index.ts";
 import type { EventQueue } from "../event-queue.ts";
-import { never, type SimProcess } from "../gossip/machine.ts";
+import { never, type SimProcess } from "../gossip/process.ts";
 import { behaviourOf } from "./services.ts";
 
 /** Fault rates for engine calls. All zero means no faults. */

@@ -5,8 +5,8 @@ import type { PeerMessage, RaftTransport } from "../src/raft/index.ts";
 import { NetworkError, type PeerNetwork, type PeerStream } from "../src/transport/index.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "../src/transport/memory-stream.ts";
 import type { EventQueue } from "./event-queue.ts";
-import type { SimProcess } from "./gossip/machine.ts";
 import { type NetworkConditions, SimNetwork } from "./gossip/network.ts";
+import type { SimProcess } from "./gossip/process.ts";
 
 const proposeProtocol = "/skein/propose/1";
 /** Simulated TCP retransmission delay. */
