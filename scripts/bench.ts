@@ -1,20 +1,20 @@
 import { parseArgs } from "node:util";
+import { dashboardBench } from "./bench/dashboard.ts";
+import { discoveryBench } from "./bench/discovery.ts";
 import { edgeBench } from "./bench/edge.ts";
 import { UnableToRun } from "./bench/errors.ts";
 import { floodsBench } from "./bench/floods.ts";
 import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
-import { watchBench } from "./bench/live.ts";
-import { discoveryBench } from "./bench/names.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
-import { dashboardBench } from "./bench/page.ts";
 import { planBench } from "./bench/plan.ts";
 import { hostTicks } from "./bench/processes.ts";
 import { proxyBench } from "./bench/proxy.ts";
 import { raftBench } from "./bench/raft.ts";
 import { type Bench, type BenchOptions, formatResults } from "./bench/report.ts";
 import { uiBench } from "./bench/ui.ts";
+import { watchBench } from "./bench/watch.ts";
 
 /**
  * `npm run bench -- NAME`: compares a part of Skein with an established alternative, alternating

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { demoPrefix, findDemos, tearDownDemo } from "./demo/end.ts";
+import { demoPrefix, findDemos, tearDownDemo } from "./demo/teardown.ts";
 import { root } from "./run.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
-import { evaluateMutants, isKilled } from "./mutants/hunt.ts";
+import { evaluateMutants, isKilled } from "./mutants/evaluate.ts";
 import { sampleMutants } from "./mutants/sample.ts";
 import { runsIn } from "./test-plan.ts";
 

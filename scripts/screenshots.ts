@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { launchBrowser, navigateTo, startRelay, whyNoBrowser } from "./page/browser.ts";
-import { Screenshotter } from "./page/camera.ts";
-import { captureSignInScene } from "./page/doors.ts";
-import { type Scene, scenes } from "./page/scenes.ts";
-import { Shop } from "./page/shop.ts";
+import { launchBrowser, navigateTo, startRelay, whyNoBrowser } from "./dashboard/browser.ts";
+import { type Scene, scenes } from "./dashboard/scenes.ts";
+import { Screenshotter } from "./dashboard/screenshotter.ts";
+import { Shop } from "./dashboard/shop.ts";
+import { captureSignInScene } from "./dashboard/sign-in-scene.ts";
 
 /**
  * `npm run screenshots -- DIRECTORY`: captures the dashboard of five real daemons in healthy and

@@ -12,7 +12,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
-import { stopProcessesIn } from "./demo/end.ts";
+import { stopProcessesIn } from "./demo/teardown.ts";
 import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";

@@ -8,11 +8,11 @@ import {
   loadDuring,
 } from "../../test/e2e/edge/load.ts";
 import { neighbour } from "../../test/e2e/machines.ts";
-import { hostNumbers, up, waitForService } from "./edge-rig.ts";
+import { type ClusterTestbed, image, runOn } from "./cluster-testbed.ts";
+import { hostNumbers, up, waitForService } from "./edge-testbed.ts";
 import { UnableToRun } from "./errors.ts";
 import { limitCase, neverCase } from "./limit-case.ts";
-import { type ClusterTestbed, image, runOn } from "./names-rig.ts";
-import { retryUntilSuccess } from "./orchestrate-sides.ts";
+import { retryUntilSuccess } from "./orchestrate-testbed.ts";
 import type { Case } from "./report.ts";
 
 const errorsMaxMs = 1_500;

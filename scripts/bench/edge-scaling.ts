@@ -2,10 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { listScalingEvents, startClients } from "../../test/e2e/autoscale/load.ts";
-import { createClient, down, hostNumbers, up, waitForService } from "./edge-rig.ts";
+import { type ClusterTestbed, image, runOn } from "./cluster-testbed.ts";
+import { createClient, down, hostNumbers, up, waitForService } from "./edge-testbed.ts";
 import { UnableToRun } from "./errors.ts";
 import { limitCase, neverCase } from "./limit-case.ts";
-import { type ClusterTestbed, image, runOn } from "./names-rig.ts";
 import { callEngine } from "./orchestrate-engines.ts";
 import { type Case, median } from "./report.ts";
 

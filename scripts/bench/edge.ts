@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
+import { importLoad, startCluster } from "./cluster-testbed.ts";
 import { measurePowerLoss, measureUpdates } from "./edge-faults.ts";
-import { buildApp, hostNumbers, waitForVoters } from "./edge-rig.ts";
 import { measureAutoscaling, measureWaking, measureWakingBesideOthers } from "./edge-scaling.ts";
+import { buildApp, hostNumbers, waitForVoters } from "./edge-testbed.ts";
 import { UnableToRun } from "./errors.ts";
-import { importLoad, startCluster } from "./names-rig.ts";
 import { findPrograms } from "./processes.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 

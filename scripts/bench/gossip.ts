@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Agents } from "./gossip-agents.ts";
-import { startSkeinAgents } from "./gossip-ours.ts";
 import { startSerfAgents } from "./gossip-serf.ts";
+import { startSkeinAgents } from "./gossip-skein.ts";
 import { cpuSeconds, findPrograms } from "./processes.ts";
 import {
   type Bench,

@@ -6,7 +6,7 @@ import {
   hostNumbers,
   type OrchestrateTestbed,
   withService,
-} from "./orchestrate-sides.ts";
+} from "./orchestrate-testbed.ts";
 import { type Case, toCase } from "./report.ts";
 
 const replicas = 10;

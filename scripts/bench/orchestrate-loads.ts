@@ -10,7 +10,7 @@ import {
   type Orchestrator,
   untilQuiet,
   withService,
-} from "./orchestrate-sides.ts";
+} from "./orchestrate-testbed.ts";
 import { type Case, toCase } from "./report.ts";
 
 /** Not slower than Swarm. */

@@ -6,7 +6,7 @@ import {
   hostNumbers,
   type Orchestrator,
   retryUntilSuccess,
-} from "./orchestrate-sides.ts";
+} from "./orchestrate-testbed.ts";
 
 type SwarmNode = {
   readonly Description: { readonly Hostname: string };

@@ -13,9 +13,9 @@ import {
   measureHeal,
   measureUpdate,
 } from "./orchestrate-loads.ts";
-import { startSkein } from "./orchestrate-ours.ts";
-import { hostNumbers, type OrchestrateTestbed } from "./orchestrate-sides.ts";
+import { startSkein } from "./orchestrate-skein.ts";
 import { startSwarm } from "./orchestrate-swarm.ts";
+import { hostNumbers, type OrchestrateTestbed } from "./orchestrate-testbed.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
 const parts: Readonly<Record<string, (testbed: OrchestrateTestbed) => Promise<readonly Case[]>>> = {

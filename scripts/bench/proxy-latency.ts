@@ -8,7 +8,7 @@ import { UnableToRun } from "./errors.ts";
 import { residentMib } from "./processes.ts";
 import { small } from "./proxy-loads.ts";
 import { alternate, countResponses, runLoad } from "./proxy-rates.ts";
-import { type Contender, host } from "./proxy-rig.ts";
+import { type Contender, host } from "./proxy-testbed.ts";
 import { type BenchOptions, type Case, median, toCase } from "./report.ts";
 
 const request = `GET /${small.bodyBytes} HTTP/1.1\r\nHost: ${host}\r\n\r\n`;

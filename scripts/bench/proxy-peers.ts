@@ -11,7 +11,7 @@ import {
   type Ports,
   type ProxyTestbed,
   proxyCore,
-} from "./proxy-rig.ts";
+} from "./proxy-testbed.ts";
 
 /** Starts nginx on the load generator's core. It is fast enough not to be the bottleneck. */
 export async function startBackends(

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { UnableToRun } from "./errors.ts";
 import { cpuSeconds, onCore } from "./processes.ts";
 import type { ProxyLoad } from "./proxy-loads.ts";
-import { type Contender, host, loadCore } from "./proxy-rig.ts";
+import { type Contender, host, loadCore } from "./proxy-testbed.ts";
 import { type BenchOptions, type Case, toCase, warmUpSeconds } from "./report.ts";
 import { measureLoad } from "./wrk.ts";
 

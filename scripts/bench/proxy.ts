@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { findPrograms, freePorts } from "./processes.ts";
 import { buildPace, compareLatency, measureIdle } from "./proxy-latency.ts";
 import { loads, type PeerName } from "./proxy-loads.ts";
-import { startSkeinProxy } from "./proxy-ours.ts";
 import { startBackends, startCaddy, startHaproxy, startNginx } from "./proxy-peers.ts";
 import { compareRates } from "./proxy-rates.ts";
-import { makeCertificate, replicas } from "./proxy-rig.ts";
+import { startSkeinProxy } from "./proxy-skein.ts";
+import { makeCertificate, replicas } from "./proxy-testbed.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 
 const needed = [

@@ -8,7 +8,7 @@ import { findPrograms } from "./processes.ts";
 import { startEtcd } from "./raft-etcd.ts";
 import { measureFailover, measureRestart } from "./raft-faults.ts";
 import { measurePuts, measureReads, type RaftTestbed } from "./raft-loads.ts";
-import { startSkeinCluster } from "./raft-ours.ts";
+import { startSkeinCluster } from "./raft-skein.ts";
 import { measureStore } from "./raft-store.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import type { DemoNode } from "../../scripts/demo/cluster.ts";
-import { stopProcessesIn } from "../../scripts/demo/end.ts";
+import { stopProcessesIn } from "../../scripts/demo/teardown.ts";
 import type { NodeView } from "../../src/api/contract/index.ts";
 import { shortDirectory } from "./directory.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { mock } from "node:test";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import t from "tap";
-import { SimulatedCluster } from "../../../scripts/bench/live/crowd.ts";
+import { SimulatedCluster } from "../../../scripts/bench/watch/simulated-cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { WatchDocument } from "../../../src/api/contract/index.ts";

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
-import { findDemos } from "../../../scripts/demo/end.ts";
 import { demoLabel } from "../../../scripts/demo/image.ts";
 import { demoRange } from "../../../scripts/demo/network.ts";
+import { findDemos } from "../../../scripts/demo/teardown.ts";
 
 const root = join(import.meta.dirname, "../../..");
 const hasEngine = spawnSync("docker", ["version"], { stdio: "ignore" }).status === 0;

@@ -1,13 +1,13 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import {
   launchBrowser,
   navigateTo,
   startRelay,
   whyNoBrowser,
-} from "../../../scripts/page/browser.ts";
+} from "../../../scripts/dashboard/browser.ts";
+import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";

@@ -4,7 +4,7 @@ import type { Browser } from "playwright-core";
 import { testImage, whyNoDocker } from "../../test/agent/runtime/docker-fixture.ts";
 import { DemoNode } from "../demo/cluster.ts";
 import { navigateTo, startRelay } from "./browser.ts";
-import { Screenshotter } from "./camera.ts";
+import { Screenshotter } from "./screenshotter.ts";
 
 /**
  * Captures the screens that the shop's scenes lack: sign-in, which does not depend on the cluster,

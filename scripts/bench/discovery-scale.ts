@@ -6,7 +6,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
-import { UnableToRun } from "./errors.ts";
 import {
   type ClusterTestbed,
   findProcessOn,
@@ -14,8 +13,9 @@ import {
   importLoad,
   runOn,
   startCluster,
-} from "./names-rig.ts";
-import { retryUntilSuccess } from "./orchestrate-sides.ts";
+} from "./cluster-testbed.ts";
+import { UnableToRun } from "./errors.ts";
+import { retryUntilSuccess } from "./orchestrate-testbed.ts";
 import { cpuSeconds, residentMib } from "./processes.ts";
 import { type Case, toCase } from "./report.ts";
 

@@ -4,8 +4,12 @@ import { join } from "node:path";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { SimulationCommands, SimulationRequest, SimulationResponse } from "./crowd-daemon.ts";
-import type { SimulatedClusterSize } from "./players.ts";
+import type {
+  SimulationCommands,
+  SimulationRequest,
+  SimulationResponse,
+} from "./simulated-cluster-process.ts";
+import type { SimulatedClusterSize } from "./simulated-gossip.ts";
 
 export const fullSize: SimulatedClusterSize = { machines: 100, tasks: 5_000, services: 100 };
 
@@ -26,7 +30,7 @@ export class SimulatedCluster implements AsyncDisposable {
     this.client = createApiClient(socketTransport(this.socketPath));
     const args = [directory, address, JSON.stringify(size)];
     // Detached, so that Ctrl-C reaches only the parent. The child exits with it.
-    this.#child = fork(join(import.meta.dirname, "crowd-daemon.ts"), args, {
+    this.#child = fork(join(import.meta.dirname, "simulated-cluster-process.ts"), args, {
       detached: true,
       execArgv: [],
     });

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { type Agents, AgentViews } from "./gossip-agents.ts";
 import type { GossipNodeCommand, GossipNodeConfig, GossipNodeReport } from "./gossip-node.ts";
 import { freePorts } from "./processes.ts";
-import { makeMembers } from "./raft-ours.ts";
+import { makeMembers } from "./raft-skein.ts";
 
 const nodeScript = fileURLToPath(new URL("./gossip-node.ts", import.meta.url));
 const payloadBytes = 400;

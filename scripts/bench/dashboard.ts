@@ -8,7 +8,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startDashboardRelay as startOwnRelay } from "../../src/ui/server/io/relay.ts";
-import { DevToolsTab } from "../page/bare-tab.ts";
 import {
   launchBrowser,
   navigateTo,
@@ -16,10 +15,10 @@ import {
   type Relay,
   startRelay,
   whyNoBrowser,
-} from "../page/browser.ts";
+} from "../dashboard/browser.ts";
+import { DevToolsTab } from "../dashboard/devtools-tab.ts";
+import { SimulatedWatch } from "./dashboard-watch.ts";
 import { UnableToRun } from "./errors.ts";
-import { SimulatedCluster } from "./live/crowd.ts";
-import { SimulatedWatch } from "./page-watch.ts";
 import {
   type Bench,
   type BenchOptions,
@@ -27,6 +26,7 @@ import {
   compareWithLimit,
   describeLoad,
 } from "./report.ts";
+import { SimulatedCluster } from "./watch/simulated-cluster.ts";
 
 type Testbed = {
   readonly cluster: SimulatedCluster;

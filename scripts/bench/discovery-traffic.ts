@@ -1,9 +1,9 @@
 // Measures the connection rate, latency and throughput between services.
 
 import { cpus } from "node:os";
-import { type Path, type Paths, setUpPaths } from "./names-paths.ts";
-import { type ClusterTestbed, runOn } from "./names-rig.ts";
-import { retryUntilSuccess } from "./orchestrate-sides.ts";
+import { type ClusterTestbed, runOn } from "./cluster-testbed.ts";
+import { type Path, type Paths, setUpPaths } from "./discovery-paths.ts";
+import { retryUntilSuccess } from "./orchestrate-testbed.ts";
 import { cpuSeconds } from "./processes.ts";
 import { type Case, toCase, warmUpSeconds } from "./report.ts";
 

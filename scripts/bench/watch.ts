@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { WatchDocument } from "../../src/api/contract/index.ts";
 import { Cell, whenCell } from "../../src/lib/index.ts";
-import { fullSize, SimulatedCluster } from "./live/crowd.ts";
 import { cpuSeconds } from "./processes.ts";
 import {
   type Bench,
@@ -13,6 +12,7 @@ import {
   compareWithLimit,
   describeLoad,
 } from "./report.ts";
+import { fullSize, SimulatedCluster } from "./watch/simulated-cluster.ts";
 
 type Load = (cluster: SimulatedCluster, options: BenchOptions) => Promise<readonly Case[]>;
 

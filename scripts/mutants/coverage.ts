@@ -2,8 +2,8 @@ import { globSync, mkdtempDisposableSync, readFileSync } from "node:fs";
 import type { Profiler } from "node:inspector";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { runUntilFailure } from "./run-tests.ts";
 import type { Mutant } from "./sample.ts";
-import { runUntilFailure } from "./trial.ts";
 
 /** A test file, its run time without mutants, and the mutants whose code it covers. */
 export type TestCoverage = {

@@ -15,7 +15,7 @@ import {
 import type { NodeWarning } from "../../../src/model/reasons/schemas.ts";
 import type { ClusterStore, Command, CommandLog, Task } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
-import { SimulatedNode } from "./played-machine.ts";
+import { SimulatedNode } from "./simulated-node.ts";
 
 export type SimulatedClusterSize = {
   readonly machines: number;

@@ -7,8 +7,8 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import { DaemonLog } from "../../../src/node/log-output.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 import { root } from "../../run.ts";
-import { type SimulatedClusterSize, SimulatedGossip } from "./players.ts";
 import { computeWatchShare } from "./profile.ts";
+import { type SimulatedClusterSize, SimulatedGossip } from "./simulated-gossip.ts";
 
 /** The child process of `SimulatedCluster`: a real daemon with simulated nodes, driven over IPC. */
 

@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { TestHosts } from "../../test/e2e/machines.ts";
 import { UnableToRun } from "./errors.ts";
-import { retryUntilSuccess } from "./orchestrate-sides.ts";
+import { retryUntilSuccess } from "./orchestrate-testbed.ts";
 import type { BenchOptions } from "./report.ts";
 
 export type ClusterTestbed = BenchOptions & {

@@ -3,9 +3,9 @@
 import { availableParallelism } from "node:os";
 import { basename } from "node:path";
 import { compileCache } from "../run.ts";
-import { measureCoverage, type TestCoverage } from "./reach.ts";
+import { measureCoverage, type TestCoverage } from "./coverage.ts";
+import { type Outcome, runUntilFailure } from "./run-tests.ts";
 import type { Mutant } from "./sample.ts";
-import { type Outcome, runUntilFailure } from "./trial.ts";
 
 export type MutantResult = Outcome | "uncovered";
 

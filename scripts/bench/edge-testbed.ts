@@ -9,8 +9,8 @@ import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../src/api/contract/index.ts";
 import { defaultSocket } from "../../test/e2e/watch.ts";
 import { root } from "../run.ts";
-import { type ClusterTestbed, runOn } from "./names-rig.ts";
-import { retryUntilSuccess } from "./orchestrate-sides.ts";
+import { type ClusterTestbed, runOn } from "./cluster-testbed.ts";
+import { retryUntilSuccess } from "./orchestrate-testbed.ts";
 
 export const hostNumbers = [1, 2, 3] as const;
 

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
 import { buildPackage } from "../package.ts";
+import { buildLoad } from "./cluster-testbed.ts";
+import { measureDiscoveryScale } from "./discovery-scale.ts";
+import { measureTraffic, trafficLoads } from "./discovery-traffic.ts";
 import { UnableToRun } from "./errors.ts";
-import { measureDiscoveryScale } from "./names-crowd.ts";
-import { buildLoad } from "./names-rig.ts";
-import { measureTraffic, trafficLoads } from "./names-traffic.ts";
 import { findPrograms, hasSpareCore } from "./processes.ts";
 import { type Bench, type BenchOptions, type Case, describeLoad } from "./report.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { forkIdleClients } from "./floods-clients.ts";
 import { findPrograms, freePorts, startProcess } from "./processes.ts";
-import { makeCertificate } from "./proxy-rig.ts";
+import { makeCertificate } from "./proxy-testbed.ts";
 import { type BenchOptions, type Case, toCase } from "./report.ts";
 
 type Ports = { readonly plain: number; readonly tls: number };

@@ -12,7 +12,7 @@ import {
   importLoad,
   runOn,
   startCluster,
-} from "./names-rig.ts";
+} from "./cluster-testbed.ts";
 import { moveToCore, onCore } from "./processes.ts";
 
 /** A path from a client container on host 1 to a server container. */

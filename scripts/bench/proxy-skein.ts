@@ -17,7 +17,7 @@ import {
   type Ports,
   type ProxyTestbed,
   proxyCore,
-} from "./proxy-rig.ts";
+} from "./proxy-testbed.ts";
 
 /** Starts and configures Skein's proxy process as a daemon would, with ingress routes. */
 export async function startSkeinProxy(testbed: ProxyTestbed & Ports): Promise<Contender> {

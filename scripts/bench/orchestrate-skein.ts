@@ -11,7 +11,7 @@ import {
   hostNumbers,
   type Orchestrator,
   retryUntilSuccess,
-} from "./orchestrate-sides.ts";
+} from "./orchestrate-testbed.ts";
 
 /** Swarm uses 7946, and that is not configurable. */
 const port = 7950;
