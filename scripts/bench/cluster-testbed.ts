@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { TestHosts } from "../../test/e2e/machines.ts";
+import type { TestHosts } from "../../test/e2e/test-hosts.ts";
 import { UnableToRun } from "./errors.ts";
 import { retryUntilSuccess } from "./orchestrate-testbed.ts";
 import type { BenchOptions } from "./report.ts";

@@ -7,7 +7,7 @@ import {
   listRetryableFailures,
   loadDuring,
 } from "../../test/e2e/edge/load.ts";
-import { neighbour } from "../../test/e2e/machines.ts";
+import { neighbour } from "../../test/e2e/test-hosts.ts";
 import { type ClusterTestbed, image, runOn } from "./cluster-testbed.ts";
 import { hostNumbers, up, waitForService } from "./edge-testbed.ts";
 import { UnableToRun } from "./errors.ts";

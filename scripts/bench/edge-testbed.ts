@@ -7,7 +7,7 @@ import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../src/api/contract/index.ts";
-import { defaultSocket } from "../../test/e2e/watch.ts";
+import { defaultSocket } from "../../test/e2e/cluster-observer.ts";
 import { root } from "../run.ts";
 import { type ClusterTestbed, runOn } from "./cluster-testbed.ts";
 import { retryUntilSuccess } from "./orchestrate-testbed.ts";

@@ -3,7 +3,7 @@
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/test-hosts.ts";
 import { buildPackage } from "../package.ts";
 import { importLoad, startCluster } from "./cluster-testbed.ts";
 import { measurePowerLoss, measureUpdates } from "./edge-faults.ts";

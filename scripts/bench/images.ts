@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
-import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/test-hosts.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { findPrograms } from "./processes.ts";

@@ -1,7 +1,7 @@
 // Tracks running containers through the Docker engines' event streams.
 
 import { type IncomingMessage, request } from "node:http";
-import type { TestHosts } from "../../test/e2e/machines.ts";
+import type { TestHosts } from "../../test/e2e/test-hosts.ts";
 import { UnableToRun } from "./errors.ts";
 
 const filters = encodeURIComponent(

@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
-import type { TestHosts } from "../../test/e2e/machines.ts";
+import type { TestHosts } from "../../test/e2e/test-hosts.ts";
 import { UnableToRun } from "./errors.ts";
 import {
   type BenchService,

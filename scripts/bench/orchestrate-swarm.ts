@@ -1,4 +1,4 @@
-import type { CommandResult, TestHosts } from "../../test/e2e/machines.ts";
+import type { CommandResult, TestHosts } from "../../test/e2e/test-hosts.ts";
 import { UnableToRun } from "./errors.ts";
 import { callEngine } from "./orchestrate-engines.ts";
 import {

@@ -1,7 +1,7 @@
 // The interface and helpers that Skein and Swarm share in the `orchestrate` benchmark.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TestHosts } from "../../test/e2e/machines.ts";
+import type { TestHosts } from "../../test/e2e/test-hosts.ts";
 import { UnableToRun } from "./errors.ts";
 import { callEngine, type EngineWatch } from "./orchestrate-engines.ts";
 

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { TestHosts, testHostsUnavailable } from "../../test/e2e/machines.ts";
+import { TestHosts, testHostsUnavailable } from "../../test/e2e/test-hosts.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
 import { measureBadUpdate } from "./orchestrate-bad-update.ts";

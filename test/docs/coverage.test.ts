@@ -3,7 +3,7 @@ import { basename, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
 import { tierOf } from "../../scripts/test-plan.ts";
-import { requirementGroups } from "./rows.ts";
+import { requirementGroups } from "./requirements.ts";
 
 const root = new URL("../../", import.meta.url);
 const page = new URL("docs/contributing/coverage.md", root);

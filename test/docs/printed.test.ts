@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
-import { findCommandsInTest, hasFlagsOf } from "../printed/elsewhere.ts";
+import { findCommandsInTest, hasFlagsOf } from "../printed/commands-in-test.ts";
 import { exceptions } from "../printed/exceptions.ts";
 import { findInMessage, findInPage, findInSource, findPrinted } from "../printed/find.ts";
 import { plan } from "../printed/plan.ts";

@@ -1,4 +1,4 @@
-import type { TestHosts } from "./machines.ts";
+import type { TestHosts } from "./test-hosts.ts";
 
 /**
  * Drops all inbound traffic to a test host, except replies, these TCP ports, and traffic from its

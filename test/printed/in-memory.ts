@@ -1,8 +1,8 @@
 import { json } from "node:stream/consumers";
-import { MemoryTestbed } from "./memory-stage.ts";
-import { runCases } from "./perform.ts";
+import { MemoryTestbed } from "./memory-testbed.ts";
 import type { CommandCase } from "./plan.ts";
-import { Operator } from "./stage.ts";
+import { runCases } from "./run-cases.ts";
+import { Operator } from "./testbed.ts";
 
 /** Runs as pid 1 of new namespaces: reads cases from stdin and prints one result per line. */
 

@@ -1,8 +1,8 @@
 import { spawn, spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { collect } from "../e2e/machines.ts";
-import type { Result } from "./perform.ts";
+import { collect } from "../e2e/test-hosts.ts";
 import type { CommandCase } from "./plan.ts";
+import type { Result } from "./run-cases.ts";
 
 const isolate = [
   ...["--pdeathsig", "KILL", "unshare", ...(process.getuid?.() === 0 ? [] : ["--map-root-user"])],

@@ -1,7 +1,7 @@
 import { json } from "node:stream/consumers";
 import { checkKind, type KindCheck } from "./kinds.ts";
-import { MemoryTestbed } from "./memory-stage.ts";
-import { Operator } from "./stage.ts";
+import { MemoryTestbed } from "./memory-testbed.ts";
+import { Operator } from "./testbed.ts";
 
 /**
  * Runs as pid 1 of new namespaces: reads target kinds from stdin and prints one result per line.

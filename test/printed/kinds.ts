@@ -9,7 +9,7 @@ import { makeProgram } from "../../src/cli/program.ts";
 import { resolveCommand } from "../../src/cli/session/command-tree.ts";
 import { findInMessage } from "./find.ts";
 import { speedUp } from "./project.ts";
-import { Operator, type Testbed } from "./stage.ts";
+import { Operator, type Testbed } from "./testbed.ts";
 
 /** Runs every alias that takes a name against every kind of target, and checks its suggestions. */
 

@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import type { ServiceView, StatusView, TaskView } from "../../src/api/contract/index.ts";
-import type { Operator } from "./stage.ts";
+import type { Operator } from "./testbed.ts";
 
 /**
  * A setup or cleanup step: a line to run in the project's folder, or code that may rewrite the

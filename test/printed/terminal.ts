@@ -3,7 +3,7 @@ import { PassThrough, Writable } from "node:stream";
 import tty from "node:tty";
 import type { Command } from "commander";
 import { runProgram } from "../../src/cli/program.ts";
-import type { Outcome, RunOptions } from "./stage.ts";
+import type { Outcome, RunOptions } from "./testbed.ts";
 
 const timeoutMs = 90_000;
 

@@ -5,7 +5,7 @@ import { machine } from "node:os";
 import { join } from "node:path";
 import type { Test } from "tap";
 import { certificateCrypto } from "../../../src/features/certificates/io/certificate-crypto.ts";
-import { type AlertCluster, program, sleepCommand } from "./scene.ts";
+import { type AlertCluster, program, sleepCommand } from "./alert-cluster.ts";
 
 /** Each fault has its own namespace, so that they can run concurrently on three nodes. */
 export type Fault = {

@@ -6,7 +6,7 @@ import { capture, DemoNode, request, skein } from "../../../scripts/demo/cluster
 import type { LogLevelsView } from "../../../src/api/contract/index.ts";
 import { decodeToken } from "../../../src/transport/token.ts";
 import { shortDirectory } from "../directory.ts";
-import { containsSecret, findFilesWithSecret } from "../needles.ts";
+import { containsSecret, findFilesWithSecret } from "../secret-search.ts";
 
 /** `skein debug` on two daemons, with a secret in every field that may hold one. */
 

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { ApiClient } from "../../../src/api/client/client.ts";
-import { collect, neighbour, type TestHosts } from "../machines.ts";
+import { collect, neighbour, type TestHosts } from "../test-hosts.ts";
 import type { ClientResults } from "./clients.ts";
 
 /** Runs `clients.ts` outside the cluster against the given hosts. */

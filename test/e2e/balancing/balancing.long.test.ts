@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { notLong } from "../../tier.ts";
-import { collect, neighbour, type Sample } from "../machines.ts";
-import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
-import { probeImage } from "../names/probe.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
+import { probeImage } from "../discovery/probe.ts";
+import { collect, neighbour, type Sample } from "../test-hosts.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 const timeout = 900_000;

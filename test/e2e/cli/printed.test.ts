@@ -1,15 +1,15 @@
 import t, { type Test } from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { findPrinted } from "../../printed/find.ts";
+import { HostTestbed } from "../../printed/host-testbed.ts";
 import { runCasesIsolated, whyNoTestbed } from "../../printed/isolated.ts";
-import { HostTestbed } from "../../printed/machine-stage.ts";
-import { type Result, runCases } from "../../printed/perform.ts";
 import { type CommandCase, oncePerLine, plan } from "../../printed/plan.ts";
 import { planted } from "../../printed/planted.ts";
-import { Operator } from "../../printed/stage.ts";
+import { type Result, runCases } from "../../printed/run-cases.ts";
+import { Operator } from "../../printed/testbed.ts";
 import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /** Runs every command in the docs and messages. `SKEIN_PRINTED=PATTERN` selects files or lines. */
 

@@ -9,9 +9,9 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { isLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /**
  * Checks that the API is linearizable while three real daemons are killed, frozen and partitioned.

@@ -5,10 +5,10 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { DoctorView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { denyAllBut, dropAllFrom, firewallUnavailable, forgetConnections } from "../firewall.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /** A node that accepts no inbound connections, as behind NAT, works like any other. */
 

@@ -5,10 +5,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { type Random, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import { isLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { EngineWatch, type RunningContainer } from "../engine-watch.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /**
  * Kills random containers on three nodes, sometimes with their daemon. After each kill, the engines

@@ -4,9 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import type { NodeView, ServiceView, TaskView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { allowedMs, ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { type Sample, TestHosts, testHostsUnavailable } from "../machines.ts";
-import { allowedMs, ClusterObserver } from "../watch.ts";
+import { type Sample, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /** The core workflow and its failure cases, on three nodes with a Docker engine each. */
 

@@ -7,10 +7,10 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { DoctorView, TaskView } from "../../../src/api/contract/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { isLong } from "../../tier.ts";
+import { allowedMs, ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { denyAllBut, firewallUnavailable } from "../firewall.ts";
-import { type Sample, TestHosts, testHostsUnavailable } from "../machines.ts";
-import { allowedMs, ClusterObserver } from "../watch.ts";
+import { type Sample, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /**
  * Nodes join and are drained, partitioned and firewalled while a service is under load. With

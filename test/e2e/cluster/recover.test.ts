@@ -2,9 +2,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { matchWhole } from "../../match-whole.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /**
  * Two of three nodes are permanently lost. The third recovers the cluster without a split brain.

@@ -5,9 +5,9 @@ import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { makeAuthority } from "../../proxy/fixtures/certificates.ts";
 import { notLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { neighbour, TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { neighbour, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip = notLong ?? testHostsUnavailable() ?? longPackagesMissing() ?? false;
 const timeout = 240_000;

@@ -12,9 +12,9 @@ import {
   unmaskedLog,
 } from "../../features/certificates/outside.ts";
 import { notLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { neighbour, TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { neighbour, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /**
  * Several nodes share one host name, with Pebble on a neighbouring host issuing six-day

@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import t from "tap";
 import { notLong } from "../../tier.ts";
-import { neighbour } from "../machines.ts";
-import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
-import { probeImage } from "../names/probe.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
+import { probeImage } from "../discovery/probe.ts";
+import { neighbour } from "../test-hosts.ts";
 import { echoService, failureKinds, listRetryableFailures, loadDuring } from "./load.ts";
 
 const hasClients = ["/usr/bin/chromium", "/usr/bin/h2load", "/usr/bin/curl"].every(existsSync);

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { collect, neighbour, type TestHosts } from "../machines.ts";
+import { collect, neighbour, type TestHosts } from "../test-hosts.ts";
 
 const here = import.meta.dirname;
 const shared = ["/lib", "/lib64", process.execPath, join(here, "../../..")];

@@ -6,7 +6,7 @@ import { buildDebianPackage } from "../../../scripts/debian-package.ts";
 import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianHost, DebianHosts } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { ownVersion, pack } from "../upgrade/packages.ts";
 

@@ -6,7 +6,7 @@ import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianHost, DebianHosts } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { build, faults, ownVersion, pack } from "../upgrade/packages.ts";
 import { errorProgram, errorProgramOutput } from "./library-user.ts";

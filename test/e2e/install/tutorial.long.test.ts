@@ -7,7 +7,7 @@ import { root } from "../../../scripts/run.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { shellQuote } from "../../../src/lib/index.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianHost, DebianHosts } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { buildImage } from "../images/build.ts";
 import { ownVersion } from "../upgrade/packages.ts";

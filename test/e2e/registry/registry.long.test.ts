@@ -5,9 +5,9 @@ import t from "tap";
 import { skein } from "../../../scripts/demo/cluster.ts";
 import { whyNoRegistry } from "../../agent/runtime/docker-fixture.ts";
 import { notLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /** A registry with TLS and a password on the first of four nodes, three of which are voters. */
 

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import t from "tap";
 import { DemoNode } from "../../../scripts/demo/cluster.ts";
 import type { TaskView } from "../../../src/api/contract/index.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../process-cluster.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const timeout = 330_000;
 

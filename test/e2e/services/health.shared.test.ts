@@ -4,9 +4,9 @@ import { request } from "../../../scripts/demo/cluster.ts";
 import type { EventView, TaskView } from "../../../src/api/contract/index.ts";
 import { buildBareImage, docker } from "../../agent/runtime/docker-fixture.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { allowedMs } from "../cluster-observer.ts";
 import { shell, whyNoNode } from "../one-node.ts";
 import { sharedAddress as address, useSharedNode } from "../shared-node.ts";
-import { allowedMs } from "../watch.ts";
 
 /** The effect of health checks on routing and restarts, on the real engine. */
 

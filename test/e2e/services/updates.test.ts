@@ -3,9 +3,9 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
 import type { ServiceView, TaskView } from "../../../src/api/contract/index.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { type Sample, TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { type Sample, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /** Update strategies and rollbacks on three nodes under load. */
 

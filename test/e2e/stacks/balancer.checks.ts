@@ -1,4 +1,4 @@
-import { neighbour } from "../machines.ts";
+import { neighbour } from "../test-hosts.ts";
 import { type Check, m1, m2, m3 } from "./stack.ts";
 
 export const balancer: Check = async (t, stack) => {

@@ -1,4 +1,4 @@
-import { numbers } from "../names/cluster.ts";
+import { numbers } from "../discovery/cluster.ts";
 import { type Check, m1, m2, m3 } from "./stack.ts";
 
 export const database: Check = async (t, stack) => {

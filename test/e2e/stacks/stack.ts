@@ -4,9 +4,9 @@ import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
-import { type CommandResult, neighbour } from "../machines.ts";
-import { numbers, type ProbeCluster } from "../names/cluster.ts";
-import { allowedMs } from "../watch.ts";
+import { allowedMs } from "../cluster-observer.ts";
+import { numbers, type ProbeCluster } from "../discovery/cluster.ts";
+import { type CommandResult, neighbour } from "../test-hosts.ts";
 
 export const m1 = "10.98.0.1";
 export const m2 = "10.98.0.2";

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import t from "tap";
 import { skein } from "../../../scripts/run.ts";
 import { notLong } from "../../tier.ts";
+import { clusterUnavailable, ProbeCluster } from "../discovery/cluster.ts";
 import { buildImage } from "../images/build.ts";
-import { clusterUnavailable, ProbeCluster } from "../names/cluster.ts";
 
 /** `SKEIN_COMPOSE` names another Compose program than Debian's. */
 const compose = process.env["SKEIN_COMPOSE"] ?? "/usr/bin/docker-compose";

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import t from "tap";
 import type { TaskView, VolumeView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
 import { shortTimeouts } from "../one-node.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip = notLong ?? testHostsUnavailable() ?? false;
 const socketPath = "/var/lib/skein/data/skein.sock";

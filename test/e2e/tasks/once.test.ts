@@ -4,12 +4,12 @@ import t from "tap";
 import { capture, skein } from "../../../scripts/demo/cluster.ts";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
-import { HostTestbed } from "../../printed/machine-stage.ts";
-import { Operator } from "../../printed/stage.ts";
+import { HostTestbed } from "../../printed/host-testbed.ts";
+import { Operator } from "../../printed/testbed.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
 import { OneNode, shell, shortTimeouts, whyNoNode } from "../one-node.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 /** `skein once`, `compose run` and addressing sidecars by name, on a real engine. */
 

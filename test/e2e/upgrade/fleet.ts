@@ -5,9 +5,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { collect, TestHosts } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { collect, TestHosts } from "../test-hosts.ts";
 import { install } from "./packages.ts";
 
 export const numbers = [1, 2, 3, 4, 5] as const;

@@ -1,5 +1,5 @@
 import type { Test } from "tap";
-import { neighbour } from "../machines.ts";
+import { neighbour } from "../test-hosts.ts";
 import type { ProbeCluster } from "./cluster.ts";
 import { outsidePort } from "./outside.ts";
 import { failures, type Probe } from "./probe.ts";

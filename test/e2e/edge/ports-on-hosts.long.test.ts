@@ -4,9 +4,9 @@ import { join } from "node:path";
 import t from "tap";
 import { listSharedLibraries } from "../../../scripts/demo/image.ts";
 import { notLong } from "../../tier.ts";
-import { neighbour } from "../machines.ts";
-import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
-import { failures, probeService } from "../names/probe.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
+import { failures, probeService } from "../discovery/probe.ts";
+import { neighbour } from "../test-hosts.ts";
 
 const programs = ["/usr/sbin/nginx", "/usr/sbin/haproxy"];
 const skip =

@@ -3,9 +3,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Test } from "tap";
 import type { TaskView } from "../../../src/api/contract/index.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { type CommandResult, neighbour, TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { type CommandResult, neighbour, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 import { outsidePort, resolvConf } from "./outside.ts";
 import { buildProbes, compilers, Probe, probeImage } from "./probe.ts";
 

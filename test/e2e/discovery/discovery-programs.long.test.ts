@@ -1,7 +1,7 @@
 import t from "tap";
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import { notLong } from "../../tier.ts";
-import { neighbour } from "../machines.ts";
+import { neighbour } from "../test-hosts.ts";
 import { clusterUnavailable, numbers, ProbeCluster } from "./cluster.ts";
 import { manyAddresses } from "./outside.ts";
 import { probeService } from "./probe.ts";

@@ -7,7 +7,7 @@ import t from "tap";
 import type { EventView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
 import { isLong, notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { AlertCluster, program, sleepCommand } from "./scene.ts";
+import { AlertCluster, program, sleepCommand } from "./alert-cluster.ts";
 import { serviceFaults } from "./service-faults.ts";
 
 /**

@@ -8,10 +8,10 @@ import { decodeProposal } from "../../../src/raft/proposal.ts";
 import { clusterKeySeed, loadClusterKey } from "../../../src/transport/io/pki/cluster-key.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
 import { notLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
-import { containsSecret, findFilesWithSecret, logEntries } from "../needles.ts";
-import { ClusterObserver } from "../watch.ts";
+import { containsSecret, findFilesWithSecret, logEntries } from "../secret-search.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip =
   notLong ??

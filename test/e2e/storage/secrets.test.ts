@@ -5,8 +5,8 @@ import { capture } from "../../../scripts/demo/cluster.ts";
 import type { NodeView, StoredValueView, TaskView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { containsSecret, findFilesWithSecret, logEntries } from "../needles.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
+import { containsSecret, findFilesWithSecret, logEntries } from "../secret-search.ts";
 
 const [first, second] = ["first-password-4711", "second-password-0815"] as const;
 const manifest = `name: kinds

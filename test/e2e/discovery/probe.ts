@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { collect } from "../machines.ts";
+import { collect } from "../test-hosts.ts";
 
 export const probeImage = "skein-test/probe:1";
 

@@ -5,8 +5,8 @@ import { messageOf } from "../../src/lib/index.ts";
 import type { CommandCase } from "./plan.ts";
 import { read, shop, speedUp, writeFixtures } from "./project.ts";
 import { type Situation, situations } from "./situations.ts";
-import { Operator, type Testbed } from "./stage.ts";
 import { settle } from "./steps.ts";
+import { Operator, type Testbed } from "./testbed.ts";
 
 export type Result = {
   readonly testCase: CommandCase;

@@ -8,10 +8,10 @@ import { type Daemon, startDaemon } from "../../src/daemon/start-daemon.ts";
 import { silentLogger } from "../../src/lib/index.ts";
 import { DaemonLog } from "../../src/node/log-output.ts";
 import { type DaemonFlags, readSettings } from "../../src/node/settings.ts";
-import { collect } from "../e2e/machines.ts";
+import { collect } from "../e2e/test-hosts.ts";
 import { memoryEngine } from "./memory-engine.ts";
-import { Operator, type Outcome, type RunOptions, type Testbed } from "./stage.ts";
 import { runInProcess } from "./terminal.ts";
+import { Operator, type Outcome, type RunOptions, type Testbed } from "./testbed.ts";
 
 const launch = {
   version: "0.2.0",

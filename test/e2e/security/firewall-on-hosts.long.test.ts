@@ -4,10 +4,10 @@ import t from "tap";
 import type { FirewallView, OpenPort } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { neighbour } from "../machines.ts";
-import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
-import { outsidePort } from "../names/outside.ts";
-import { probeImage, probeService } from "../names/probe.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
+import { outsidePort } from "../discovery/outside.ts";
+import { probeImage, probeService } from "../discovery/probe.ts";
+import { neighbour } from "../test-hosts.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? (!existsSync("/usr/sbin/ufw") && "needs ufw");
 const timeout = 600_000;

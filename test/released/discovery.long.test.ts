@@ -3,8 +3,8 @@ import { join } from "node:path";
 import t from "tap";
 import { root } from "../../scripts/run.ts";
 import { shortDirectory } from "../e2e/directory.ts";
-import { clusterUnavailable, numbers, ProbeCluster } from "../e2e/names/cluster.ts";
-import { probeService } from "../e2e/names/probe.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../e2e/discovery/cluster.ts";
+import { probeService } from "../e2e/discovery/probe.ts";
 import { notLong } from "../tier.ts";
 import { checkOutRelease, release } from "./release.ts";
 

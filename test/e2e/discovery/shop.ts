@@ -1,7 +1,7 @@
 import type { Test } from "tap";
 import { listSharedLibraries } from "../../../scripts/demo/image.ts";
-import { neighbour } from "../machines.ts";
-import { allowedMs } from "../watch.ts";
+import { allowedMs } from "../cluster-observer.ts";
+import { neighbour } from "../test-hosts.ts";
 import { numbers, type ProbeCluster } from "./cluster.ts";
 import { outsidePort } from "./outside.ts";
 import { failures, libraries, type Probe, probeService } from "./probe.ts";

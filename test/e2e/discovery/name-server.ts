@@ -2,7 +2,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import dns, { type Packet } from "dns-packet";
-import { neighbour } from "../machines.ts";
+import { neighbour } from "../test-hosts.ts";
 import { outsideNames, wildcard } from "./outside.ts";
 
 /** The upstream DNS server of the test hosts. It never forwards, and prints each queried name. */

@@ -13,7 +13,7 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { testImage } from "../../agent/runtime/docker-fixture.ts";
 import { shortDirectory } from "../directory.ts";
-import { eventually } from "../figures/pair.ts";
+import { eventually } from "../metrics/pair.ts";
 import { shell, whyNoNode } from "../one-node.ts";
 import { Tab } from "./tab.ts";
 

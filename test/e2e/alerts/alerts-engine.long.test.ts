@@ -15,7 +15,7 @@ import {
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { shell } from "../one-node.ts";
-import { AlertCluster, sleepCommand } from "./scene.ts";
+import { AlertCluster, sleepCommand } from "./alert-cluster.ts";
 
 /** Injected faults that need a container engine. See `alerts.test.ts`. */
 

@@ -1,7 +1,7 @@
 import t from "tap";
 import { notLong } from "../../tier.ts";
-import { clusterUnavailable, ProbeCluster } from "../names/cluster.ts";
-import { probeImage } from "../names/probe.ts";
+import { clusterUnavailable, ProbeCluster } from "../discovery/cluster.ts";
+import { probeImage } from "../discovery/probe.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;
 

@@ -3,9 +3,9 @@ import t from "tap";
 import { skein as program } from "../../../scripts/demo/cluster.ts";
 import { writeFiles } from "../../features/file-sync/files.ts";
 import { notLong } from "../../tier.ts";
+import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
-import { ClusterObserver } from "../watch.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip = notLong ?? testHostsUnavailable() ?? false;
 const numbers = [1, 2, 3];

@@ -7,10 +7,10 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
-import { neighbour } from "../machines.ts";
-import { clusterUnavailable, numbers, ProbeCluster } from "../names/cluster.ts";
-import { compilers, failures, probeService } from "../names/probe.ts";
-import { defaultSocket } from "../watch.ts";
+import { defaultSocket } from "../cluster-observer.ts";
+import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
+import { compilers, failures, probeService } from "../discovery/probe.ts";
+import { neighbour } from "../test-hosts.ts";
 import { listScalingEvents, startClients } from "./load.ts";
 
 const skip = notLong ?? clusterUnavailable() ?? false;

@@ -1,5 +1,5 @@
 import type { Test } from "tap";
-import { neighbour } from "../machines.ts";
+import { neighbour } from "../test-hosts.ts";
 import type { ProbeCluster } from "./cluster.ts";
 import { manyAddresses, outsidePort, wildcard } from "./outside.ts";
 import { libraries, parseExchanges, probeImage, probeService } from "./probe.ts";

@@ -1,4 +1,4 @@
-import { neighbour } from "../machines.ts";
+import { neighbour } from "../test-hosts.ts";
 
 /** The external network of the test cluster, which one neighbouring host simulates. */
 

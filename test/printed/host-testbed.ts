@@ -2,8 +2,8 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { skein } from "../../scripts/run.ts";
-import { collect, type TestHosts } from "../e2e/machines.ts";
-import type { Outcome, RunOptions, Testbed } from "./stage.ts";
+import { collect, type TestHosts } from "../e2e/test-hosts.ts";
+import type { Outcome, RunOptions, Testbed } from "./testbed.ts";
 
 /** Every image named in the docs is replaced by busybox, serving HTTP on their ports. */
 const images = [

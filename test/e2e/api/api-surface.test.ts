@@ -10,9 +10,9 @@ import { makeDirectories } from "../../../scripts/demo/image.ts";
 import { root } from "../../../scripts/run.ts";
 import { listListeningSockets } from "../../../src/lib/io/inherited-sockets.ts";
 import { shortDirectory } from "../directory.ts";
-import { type OpenApi, OpenApiValidator } from "../documented.ts";
-import { eventually } from "../figures/pair.ts";
 import { startLoggingRelay } from "../logging-relay.ts";
+import { eventually } from "../metrics/pair.ts";
+import { type OpenApi, OpenApiValidator } from "../openapi-validator.ts";
 
 /** Runs CLI commands against two default daemons, through a relay that records every request. */
 

@@ -2,9 +2,9 @@ import { join } from "node:path";
 import t from "tap";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
-import { testHostsUnavailable } from "../machines.ts";
-import { clusterUnavailable, ProbeCluster } from "../names/cluster.ts";
-import { failures, probeService } from "../names/probe.ts";
+import { clusterUnavailable, ProbeCluster } from "../discovery/cluster.ts";
+import { failures, probeService } from "../discovery/probe.ts";
+import { testHostsUnavailable } from "../test-hosts.ts";
 import { Fleet, numbers } from "./fleet.ts";
 import { build, buildOlder, faults, install, olderCommit, ownVersion, pack } from "./packages.ts";
 

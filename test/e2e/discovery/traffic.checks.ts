@@ -1,5 +1,5 @@
 import type { Test } from "tap";
-import { collect, neighbour } from "../machines.ts";
+import { collect, neighbour } from "../test-hosts.ts";
 import { numbers, type ProbeCluster } from "./cluster.ts";
 import { outsidePort } from "./outside.ts";
 import { failures, probeImage } from "./probe.ts";

@@ -4,7 +4,7 @@ import manifest from "../../../package.json" with { type: "json" };
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
 import type { Alert, StatusView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
-import { type DebianHost, DebianHosts } from "../debian-machine.ts";
+import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
 import { build, pack } from "../upgrade/packages.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import t from "tap";
-import { TestHosts, testHostsUnavailable } from "../machines.ts";
+import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
 const skip = testHostsUnavailable() ?? false;
 const limitMs = 10_000;
@@ -122,7 +122,7 @@ t.test(
   "a test run leaves nothing behind, however it ends",
   { skip, timeout: 60_000 },
   async (t) => {
-    const module = JSON.stringify(new URL("../machines.ts", import.meta.url));
+    const module = JSON.stringify(new URL("../test-hosts.ts", import.meta.url));
     const start = `const { Machines } = await import(${module}); await Machines.start(1); console.log("started"); setInterval(() => {}, 1000);`;
     const run = spawn(process.execPath, ["--input-type=module", "-e", start], {
       stdio: ["ignore", "pipe", 2],

@@ -5,7 +5,7 @@ import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
-import type { CommandResult, TestHosts } from "./machines.ts";
+import type { CommandResult, TestHosts } from "./test-hosts.ts";
 
 const pollMs = 100;
 const requestTimeoutMs = 5_000;

@@ -3,8 +3,8 @@ import { clusterUnavailable, ProbeCluster } from "./cluster.ts";
 import { examples } from "./examples.checks.ts";
 import { fallbacks } from "./fallbacks.checks.ts";
 import { faults } from "./faults.checks.ts";
+import { isolation, startupIsolation } from "./isolation.checks.ts";
 import { resolving } from "./resolving.checks.ts";
-import { isolation, startupIsolation } from "./separation.checks.ts";
 import { blog, shop } from "./shop.ts";
 import { traffic } from "./traffic.checks.ts";
 
