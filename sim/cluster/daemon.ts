@@ -65,7 +65,7 @@ type DaemonHost = {
 };
 
 /** A user's decision about a rejected queued change. */
-export type Decision = "cancel" | "release";
+export type Decision = "cancel" | "retry";
 
 export type SimDaemon = {
   readonly store: ClusterStore;

@@ -75,7 +75,7 @@ export class Users {
     for (const { id, daemon, process } of this.#cluster.awake) {
       const refused = daemon?.queuedChanges.get().find(({ refusal }) => refusal !== undefined);
       if (daemon === undefined || refused === undefined) continue;
-      const decision = this.#isOver || this.#random.next() < 0.5 ? "cancel" : "release";
+      const decision = this.#isOver || this.#random.next() < 0.5 ? "cancel" : "retry";
       this.#cluster.context.trace(() => `user: ${decision} of queued ${refused.number} at ${id}`);
       this.#onDecided(refused, decision);
       // This fails without a quorum, or while the change is being committed.

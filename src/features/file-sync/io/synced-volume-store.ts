@@ -33,7 +33,7 @@ import { isReadOnlyCopy, requireInsideVolume, type SyncTarget } from "./sync-tar
 type OpenVolume = { readonly folder: VolumeFolder; readonly syncState: VolumeSyncState };
 type Subpath = Pick<SyncTarget, "volume" | "within">;
 
-/** The paths that a sync leaves unchanged; see `obstaclesSchema`. */
+/** The paths that a sync leaves unchanged; see `syncFindingsSchema`. */
 type SkippedPaths = Pick<SyncPreview, "conflicts" | "stuck" | "withheld">;
 type SyncPreview = Readonly<Record<keyof SyncFindings, readonly string[]>>;
 

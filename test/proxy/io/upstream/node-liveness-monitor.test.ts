@@ -103,7 +103,7 @@ t.test("probeNode fails on timeout", async (t) => {
 });
 
 t.test("the route table's isUpgrading suspends the monitor", async (t) => {
-  const watch = t.capture(NodeLivenessMonitor.prototype, "asked");
+  const watch = t.capture(NodeLivenessMonitor.prototype, "watch");
   const [n1, n2] = [
     await startProxyHarness(t, "n1", { machinePatienceMs: 1_000 }),
     await startProxyHarness(t, "n2"),
@@ -119,7 +119,7 @@ t.test("the route table's isUpgrading suspends the monitor", async (t) => {
 });
 
 t.test("when a node becomes unreachable, a GET is retried and a POST fails", async (t) => {
-  const watch = t.capture(NodeLivenessMonitor.prototype, "asked");
+  const watch = t.capture(NodeLivenessMonitor.prototype, "watch");
   const [n1, n2] = [
     await startProxyHarness(t, "n1", { machinePatienceMs: 1_000 }),
     await startProxyHarness(t, "n2"),
