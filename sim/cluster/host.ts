@@ -1,15 +1,18 @@
 // A simulated host that can start, crash, pause and lose power.
 
-import { type NodeId, nodeId } from "../../src/lib/index.ts";
+import { Cell, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
-import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
+import {
+  type Deadlines,
+  startWatchdog,
+  type WatchdogClient,
+} from "../../src/node/fencing/watchdog.ts";
 import { SimProcess } from "../gossip/process.ts";
 import { MemoryDisk } from "../memory-disk.ts";
 import type { SimClusterContext } from "./context.ts";
 import { clusterId, type SimDaemon, startSimDaemon } from "./daemon.ts";
 import { noEngineFaults, SimEngine } from "./engine.ts";
 import { SimProxy } from "./sim-proxy.ts";
-import { startSimWatchdog } from "./sim-watchdog.ts";
 
 export type HostOptions = {
   readonly name: string;
@@ -180,4 +183,26 @@ export class SimHost {
     const { queue, random } = this.#context;
     return new SimProxy({ random, now: () => queue.now, busyRate: this.#options.busyRate });
   }
+}
+
+/** Runs the fence watchdog on the host's clock. It outlives the daemon, but not a power loss. */
+function startSimWatchdog(engine: SimEngine): WatchdogClient {
+  const deadlines = new Cell<Deadlines>(new Map());
+  startWatchdog({
+    deadlines,
+    listRunning: async () => {
+      if (!engine.memory.isReachable) throw new Error("the engine is unreachable");
+      return engine
+        .running()
+        .map(({ id, taskId }) => ({ taskId, kill: async () => engine.memory.crash(id, 137) }));
+    },
+    clock: engine.host.clock,
+    logger: silentLogger,
+  });
+  return {
+    get found() {
+      return deadlines.get();
+    },
+    hold: async (next) => deadlines.set(next),
+  };
 }

@@ -18,7 +18,6 @@ import { FencedStopTracker } from "./fenced-stop-tracker.ts";
 import { ClockSkewCorrector } from "./jobs/clock-skew.ts";
 import { OutageTracker } from "./outage-tracker.ts";
 import { plan } from "./plan.ts";
-import { PassThrottle } from "./rollout/pass-throttle.ts";
 import { defaultSchedulerSettings, type SchedulerSettings } from "./scheduler-view.ts";
 import { areReportsEquivalent } from "./scheduling-report.ts";
 
@@ -204,4 +203,31 @@ function hasAllReports(state: ClusterState, { members, reports }: Observations):
     if (status === "alive" && !reports.has(node)) return false;
   }
   return true;
+}
+
+/** Limits report-triggered planning to a tenth of the leader's time. */
+const waitFactor = 9;
+const maxWaitMs = 1_000;
+/**
+ * The fastest of this many passes sets the cost, since one may be slow only because the host was
+ * busy.
+ */
+const sampleSize = 3;
+
+/**
+ * Computes the wait after a pass from the cost of recent passes. It is negligible in a small
+ * cluster, but with thousands of tasks some report is always new. Times are monotonic.
+ */
+class PassThrottle {
+  #costsMs: readonly number[] = Array.from({ length: sampleSize }, () => 0);
+  #endedAtMs = Number.NEGATIVE_INFINITY;
+
+  recordPass(fromMs: number, untilMs: number): void {
+    this.#costsMs = [...this.#costsMs.slice(1), untilMs - fromMs];
+    this.#endedAtMs = untilMs;
+  }
+
+  get nextPassAtMs(): number {
+    return this.#endedAtMs + Math.min(waitFactor * Math.min(...this.#costsMs), maxWaitMs);
+  }
 }
