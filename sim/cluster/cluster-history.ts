@@ -53,7 +53,7 @@ export class ClusterHistory {
   /** Upgrades each old daemon at a random time, regardless of other events. */
   upgradeWithin(ms: number): void {
     for (const host of this.#cluster.hosts.filter(
-      ({ maxClusterVersion: rules }) => rules < maxClusterVersion,
+      (host) => host.maxClusterVersion < maxClusterVersion,
     )) {
       this.#cluster.queue.after(randomBelow(this.#random, ms), () => this.#upgrade(host));
     }

@@ -24,10 +24,10 @@ export function createUpdateMonitor(
   slots: readonly SlotState[],
 ): UpdateMonitor {
   const { monitorMs } = activeRolloutSpec(service);
-  let isMonitoringDone: boolean | undefined;
+  let hasPassed: boolean | undefined;
   return (task) => {
-    isMonitoringDone ??= hasFirstBatchPassed(draft, service, slots);
-    return isMonitoringDone && !hasRestarted(draft, service, task) ? 0 : monitorMs;
+    hasPassed ??= hasFirstBatchPassed(draft, service, slots);
+    return hasPassed && !hasRestarted(draft, service, task) ? 0 : monitorMs;
   };
 }
 
