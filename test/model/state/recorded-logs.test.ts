@@ -3,7 +3,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import t from "tap";
-import { decodeCommand } from "../../../src/model/state/fsm/command-codec.ts";
+import { emptyClusterState } from "../../../src/model/state/cluster-state.ts";
+import { applyAuthorized, applyUnreadable } from "../../../src/model/state/fsm/apply.ts";
+import { decodeCommand, decodeEntry } from "../../../src/model/state/fsm/command-codec.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { ClusterStore } from "../../../src/model/state/index.ts";
 import { commandKinds } from "./every-command.ts";
@@ -53,4 +55,73 @@ for (const file of readdirSync(directory)) {
       t.end();
     },
   );
+}
+
+/**
+ * The indexes of each log's rejected entries, by error code. Clients act on the code, so it must
+ * not change. The message is not part of the state and may.
+ */
+const expectedRejections = {
+  "0.1.gz": {
+    token_invalid: [6],
+    not_found: [9],
+    quota_exceeded: [15],
+    conflict: [16, 29, 84],
+    invalid: [89, 90, 91],
+  },
+  "0.2-rules-2.gz": {
+    token_invalid: [6],
+    not_found: [9],
+    quota_exceeded: [15],
+    conflict: [16, 29, 85],
+    invalid: [90, 91, 92],
+  },
+  "0.2-rules-4.gz": {
+    token_invalid: [6],
+    not_found: [9],
+    quota_exceeded: [15],
+    conflict: [16, 29, 85],
+    invalid: [90, 91, 92],
+  },
+  "0.2-rules-5.gz": {
+    token_invalid: [6],
+    not_found: [9],
+    quota_exceeded: [15],
+    conflict: [16, 29, 78],
+    invalid: [83, 84, 85],
+  },
+  "0.2-rules-6.gz": {
+    token_invalid: [6],
+    not_found: [9],
+    quota_exceeded: [15],
+    conflict: [16, 29, 73, 74, 113],
+    invalid: [118, 119, 120],
+  },
+  "0.3.gz": {
+    token_invalid: [6],
+    not_found: [9],
+    quota_exceeded: [15],
+    conflict: [16, 29, 73, 74, 122],
+    stale: [97],
+    invalid: [127, 128, 129],
+  },
+};
+
+for (const [file, expected] of Object.entries(expectedRejections)) {
+  t.test(`replaying ${file} rejects the same entries with the same codes`, async (t) => {
+    const rejections: Record<string, number[]> = {};
+    let state = emptyClusterState;
+    for (const line of readLines(file)) {
+      const index = state.index + 1;
+      const entry = decodeEntry(Buffer.from(line.split(" ")[1] ?? "", "base64"));
+      const { state: next, outcome } =
+        entry === undefined
+          ? applyUnreadable(state, index)
+          : applyAuthorized(entry.authority, state, index, entry.command);
+      state = next;
+      if (outcome.kind === "accepted") continue;
+      rejections[outcome.code] = [...(rejections[outcome.code] ?? []), index];
+    }
+    t.strictSame(rejections, expected);
+  });
 }
