@@ -52,9 +52,8 @@ export class ClusterHistory {
 
   /** Upgrades each old daemon at a random time, regardless of other events. */
   upgradeWithin(ms: number): void {
-    for (const host of this.#cluster.hosts.filter(
-      (host) => host.maxClusterVersion < maxClusterVersion,
-    )) {
+    for (const host of this.#cluster.hosts) {
+      if (host.maxClusterVersion >= maxClusterVersion) continue;
       this.#cluster.queue.after(randomBelow(this.#random, ms), () => this.#upgrade(host));
     }
   }

@@ -65,12 +65,12 @@ export async function runClusterSimulation({
   const refs: { cluster?: SimCluster; checker?: ClusterChecker } = {};
   const now = () => refs.cluster?.queue.now ?? 0;
   const trace = new Trace({ now, ...(print === undefined ? {} : { print }) });
-  const note = (text: () => string) => trace.line(text);
-  note(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
+  const traceLine = (text: () => string) => trace.line(text);
+  traceLine(() => `seed ${seed}: ${JSON.stringify(swarm)}`);
   const cluster = new SimCluster({
     swarm,
     random,
-    trace: note,
+    trace: traceLine,
     onDaemon: (host, daemon) => refs.checker?.watch(host, daemon),
     onRequest: (_, command, author) => refs.checker?.queuedChanges.onRequested(command, author),
     onResponse: ({ id }, command, { kind }) => {
@@ -89,7 +89,7 @@ export async function runClusterSimulation({
     revokedClient,
     onDecided: (change, decision) => checker.queuedChanges.onDecided(change, decision),
   });
-  const nemesis = new ClusterNemesis({ cluster, checker, swarm, random, trace: note });
+  const nemesis = new ClusterNemesis({ cluster, checker, swarm, random, trace: traceLine });
 
   // Start at a random second, so that a schedule is due in most runs.
   await cluster.advanceTo(Math.round(random.next() * 60_000));
@@ -111,7 +111,7 @@ export async function runClusterSimulation({
   nemesis.end();
   users.end();
   const healedMs = await awaitConvergence(cluster, users);
-  note(() => `converged ${healedMs} ms after healing`);
+  traceLine(() => `converged ${healedMs} ms after healing`);
   await checkStability(cluster, checker);
   return {
     nodes: cluster.hosts.length,

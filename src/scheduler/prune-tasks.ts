@@ -98,14 +98,14 @@ function findRolloutMarker(
 /** Whether all tasks have been serving for the rollout's monitor period. */
 function isStable(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
   const running = draft.runningTasks(key);
-  let isStable = running.length > 0;
+  let areAllStable = running.length > 0;
   for (const task of running) {
     const sinceMs = draft.view.readySinceMs(task);
     const stableAtMs = (sinceMs ?? draft.view.now) + activeRolloutSpec(service).monitorMs;
     if (sinceMs !== undefined) draft.wakeAt(stableAtMs);
-    if (sinceMs === undefined || stableAtMs > draft.view.now) isStable = false;
+    if (sinceMs === undefined || stableAtMs > draft.view.now) areAllStable = false;
   }
-  return isStable;
+  return areAllStable;
 }
 
 /**

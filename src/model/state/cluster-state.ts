@@ -93,7 +93,7 @@ export type Service = {
   readonly spec: ServiceSpec;
   /** Increments when the template changes, but not on scaling. */
   readonly revision: number;
-  /** Log index of the last change to this service. Compared with `expectedVersion`. */
+  /** Log index of the last change to this service. Used for optimistic concurrency. */
   readonly version: number;
   readonly createdAtMs: number;
   readonly updatedAtMs: number;

@@ -78,6 +78,13 @@ export type {
   TrafficSwitch,
 } from "./fsm/command.ts";
 export { decodeCommand, encodeCommand } from "./fsm/command-codec.ts";
+export type {
+  CommandLog,
+  LogStatus,
+  LogStatusCell,
+  StateMachine,
+  SubmitOptions,
+} from "./fsm/log-interfaces.ts";
 export type { StateDigest } from "./fsm/state-digest.ts";
 export {
   findPortHolders,
@@ -118,13 +125,6 @@ export {
   taskAddress,
 } from "./network/address-table.ts";
 export { allocatePorts, checkPortsAllocated } from "./network/allocate-ports.ts";
-export type {
-  CommandLog,
-  LogStatus,
-  LogStatusCell,
-  StateMachine,
-  SubmitOptions,
-} from "./network/log-interfaces.ts";
 export { substituteClusterAddresses } from "./network/substitute-addresses.ts";
 export { getsTraffic, hadTraffic, hasSwitchedTraffic } from "./network/traffic.ts";
 export {

@@ -2,7 +2,6 @@
 
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
-import type { CommandLog, StateMachine, SubmitOptions } from "../network/log-interfaces.ts";
 import { applyAuthorized, applyUnreadable } from "./apply.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { Command, Outcome } from "./command.ts";
@@ -13,6 +12,7 @@ import {
   validateProposal,
 } from "./command-codec.ts";
 import { inferOutcome } from "./infer-outcome.ts";
+import type { CommandLog, StateMachine, SubmitOptions } from "./log-interfaces.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
 import { DigestChain, type StateDigest } from "./state-digest.ts";
 
