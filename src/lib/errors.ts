@@ -49,7 +49,7 @@ export function messageOf(error: unknown): string {
 
 /** Explanations and remedies for filesystem error codes. */
 const fileProblems: Readonly<Record<string, string>> = {
-  EACCES: "permission denied (run it as the user who owns the file)",
+  EACCES: "access is denied (run it as the user who owns the file)",
   EDQUOT: "the disk quota is exceeded (free some space)",
   EEXIST: "it already exists",
   EIO: "the disk reports an I/O error (check the disk)",
@@ -59,7 +59,7 @@ const fileProblems: Readonly<Record<string, string>> = {
   ENOENT: "it does not exist",
   ENOSPC: "the disk is full (free some space)",
   ENOTDIR: "a component of its path is not a directory",
-  EPERM: "the operation is not permitted",
+  EPERM: "the operation is not allowed",
   EROFS: "the filesystem is read-only (remount it read-write)",
 };
 
