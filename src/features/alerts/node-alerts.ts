@@ -3,6 +3,7 @@ import { pluralize } from "../../lib/index.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import { redactWarning } from "../../model/reasons/redact.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
+import { nodePlaceholder } from "../../model/reasons/warning.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
 import {
   type ClusterNode,
@@ -22,11 +23,10 @@ import {
   removeNodeAction,
   startDaemonAction,
 } from "./actions.ts";
-import { type AlertCandidate, nodeSubject } from "./alert.ts";
+import { type AlertCandidate, type AlertReason, nodeSubject } from "./alert.ts";
 import { type AlertContext, findOnset, unreachableSinceMs } from "./context.ts";
 import { byCount, toClause, toSentence } from "./grammar.ts";
 import { isCoveredByQuorumAlert } from "./quorum-alerts.ts";
-import { nodeWarningAlert } from "./warning-alerts.ts";
 
 /**
  * Detects the problems of one node. The report of an unreachable node is ignored, since it may be
@@ -170,5 +170,40 @@ function portClosedAlert(
     cause: `On ${name}, ${toClause(summary)}.`,
     remedy: toSentence(remedy ?? `free the port on ${name}, or publish a different one`),
     actions: [...(reason === "port_taken" ? [holder] : []), doctorAction(name)],
+  };
+}
+
+/** The warnings that have an alert reason of their own. */
+const dedicatedReasons = [
+  "clock_wrong",
+  "node_copied",
+  "proxy_old",
+  "proxy_down",
+  "link_broken",
+] as const;
+const brokenReasons: ReadonlySet<AlertReason> = new Set(["proxy_down", "link_broken"]);
+
+/** Turns a warning that a node reports about itself into an alert. */
+function nodeWarningAlert(
+  context: AlertContext,
+  { id, name }: ClusterNode,
+  reported: NodeWarning,
+): AlertCandidate {
+  const warning = context.audience ? redactWarning(reported) : reported;
+  const {
+    summary = warning.message,
+    remedy = `run diagnostics on ${name}`,
+    command,
+  } = warning.details;
+  const reason = dedicatedReasons.find((each) => each === warning.reason) ?? "node_warning";
+  return {
+    // The key derives from the message, so the id must use the redacted warning.
+    ...nodeSubject(name, reason, onsetKeys.warning(warning)),
+    severity: brokenReasons.has(reason) ? "broken" : "warning",
+    tasks: 0,
+    sinceMs: findOnset(context, id, onsetKeys.warning(reported))?.sinceMs,
+    cause: toSentence(toClause(summary)).replaceAll(nodePlaceholder, name),
+    remedy: toSentence(remedy).replaceAll(nodePlaceholder, name),
+    actions: [command ? nodeCommandAction(name, "Fix", command) : doctorAction(name)],
   };
 }

@@ -1,10 +1,9 @@
 // Derives events from committed Raft entries, by comparing the state before and after.
 
-import { certificateEvents } from "./committed-certificate-events.ts";
+import { pluralize } from "../../lib/index.ts";
+import { describeLoss, getStoredHost, locationNodeName } from "../../model/state/index.ts";
 import { nodeEvents } from "./committed-node-events.ts";
 import { serviceEvents } from "./committed-service-events.ts";
-import { storageEvents } from "./committed-storage-events.ts";
-import { storedValueEvents } from "./committed-stored-value-events.ts";
 import { taskEvents } from "./committed-task-events.ts";
 import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "./event.ts";
 import type { StateTransition } from "./state-transition.ts";
@@ -55,4 +54,76 @@ function clusterEvents({ before, after }: StateTransition): readonly EventDraft[
     if (!before.tokens.has(id)) emit("TokenCreated", `Token ${id} was created with role ${role}.`);
   }
   return drafts;
+}
+
+/**
+ * Derives events for secrets, configs and registry credentials. They hold only names and versions.
+ */
+function storedValueEvents({ before, after }: StateTransition): readonly EventDraft[] {
+  if (before.values === after.values) return [];
+  const drafts: EventDraft[] = [];
+  for (const [key, { current }] of after.values ?? []) {
+    if (current === (before.values?.get(key)?.current ?? 0)) continue;
+    const message = `The ${key} is at version ${current}.`;
+    drafts.push({ reason: "ValueSet", object: clusterObject, message });
+  }
+  for (const key of before.values?.keys() ?? []) {
+    if (after.values?.has(key)) continue;
+    drafts.push({
+      reason: "ValueRemoved",
+      object: clusterObject,
+      message: `The ${key} was removed.`,
+    });
+  }
+  return drafts;
+}
+
+const dayMs = 86_400_000;
+
+/** Derives the certificate events of a committed entry. A persistent problem is reported once. */
+function certificateEvents({ before, after }: StateTransition): readonly EventDraft[] {
+  if (before.https?.hosts === after.https?.hosts) return [];
+  const drafts: EventDraft[] = [];
+  const emit = (reason: EventDraft["reason"], message: string) =>
+    drafts.push({ reason, object: clusterObject, message });
+  for (const [host, { record }] of after.https?.hosts ?? []) {
+    const { certificate, order, problem } = record;
+    const previous = getStoredHost(before, host).record;
+    if (order?.url !== undefined && order.url !== previous.order?.url) {
+      emit("CertificateOrdered", `A certificate for ${host} was ordered: ${order.url}`);
+    }
+    if (certificate !== undefined && certificate.chainPem !== previous.certificate?.chainPem) {
+      const days = Math.round((certificate.untilMs - certificate.sinceMs) / dayMs);
+      emit(
+        "CertificateIssued",
+        `${host} has a new certificate, valid for ${pluralize(days, "day")}.`,
+      );
+    }
+    if (problem !== undefined && problem.cause !== previous.problem?.cause) {
+      emit(
+        "CertificateFailed",
+        `Cannot obtain a certificate for ${host}. ${problem.cause} ${problem.remedy}`,
+      );
+    }
+  }
+  return drafts;
+}
+
+/** Derives an event for each node on which a committed entry marks data as lost. */
+function storageEvents({ before, after }: StateTransition): readonly EventDraft[] {
+  if (before.storage === after.storage) return [];
+  return [...(after.storage ?? [])].flatMap(([name, record]) => {
+    const earlier = before.storage?.get(name);
+    if (earlier === undefined || earlier === record) return [];
+    const losses = record.locations.filter(
+      ({ lost, nodeId }) =>
+        lost && earlier.locations.some((each) => each.nodeId === nodeId && !each.lost),
+    );
+    return [...new Map(losses.map((each) => [each.nodeId, each])).values()].map((location) => ({
+      reason: "VolumeLost" as const,
+      object: { kind: "volume" as const, name, namespace: record.namespace },
+      node: locationNodeName(after, location),
+      message: `Tasks that use it cannot start: ${describeLoss(after, name, location)}.`,
+    }));
+  });
 }

@@ -13,9 +13,8 @@ import {
 } from "../../lib/index.ts";
 import { compareText } from "../../model/state/index.ts";
 import type { EventsBackend } from "../events/event-handlers.ts";
-import { groupVisibleChanges } from "./documents.ts";
-import type { WatchSubscriber } from "./subscriber.ts";
-import type { TableContents, WatchTables } from "./tables.ts";
+import { isRowVisible, type WatchSubscriber } from "./subscriber.ts";
+import type { RowChange, TableContents, WatchTables } from "./tables.ts";
 
 export const watchHeartbeatMs = 10_000;
 /** Some rows change with time alone, and some inputs send no notification. */
@@ -183,4 +182,27 @@ export class WatchFeed {
     void this.#eventFollower?.first.then(() => arrived.wake());
     await arrived.wait(this.#options.clock, { atMostMs: firstEventsMs, signal });
   }
+}
+
+type TopicChanges = Omit<WatchDocument, "kind" | "index" | "time">;
+
+/**
+ * Groups by topic the changes that a subscriber may see. A snapshot also includes the empty topics.
+ */
+function groupVisibleChanges(
+  subscriber: WatchSubscriber,
+  changes: readonly RowChange[],
+  { isSnapshot }: { readonly isSnapshot: boolean },
+): TopicChanges {
+  const visible = Map.groupBy(
+    changes.filter(({ topic, row }) => isRowVisible(subscriber, topic, row)),
+    ({ topic }) => topic,
+  );
+  const parts = [...(isSnapshot ? subscriber.topics : visible.keys())].map((topic) => {
+    const own = visible.get(topic) ?? [];
+    const put = own.flatMap(({ row, isGone }) => (isGone ? [] : [row]));
+    const gone = own.flatMap(({ row, isGone }) => (isGone ? [row.id] : []));
+    return [topic, topic === "cluster" ? put[0] : { put, gone }];
+  });
+  return Object.fromEntries(parts);
 }
