@@ -1,5 +1,5 @@
 import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
-import type { AuditRecorder } from "../features/audit/io/audit-recorder.ts";
+import type { AuditJournalWriter } from "../features/audit/io/audit-recorder.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
 import { startDebugging } from "../features/diagnostics/debug/io/start-debugging.ts";
 import { startDiagnostics } from "../features/diagnostics/io/start-diagnostics.ts";
@@ -19,7 +19,7 @@ import { serveApi } from "../node/serve-api.ts";
 import { BrowserAuth } from "../ui/server/io/browser-auth.ts";
 import type { Features } from "./start-features.ts";
 
-type Started = Features & { readonly events: EventRecorder; readonly audit: AuditRecorder };
+type Started = Features & { readonly events: EventRecorder; readonly audit: AuditJournalWriter };
 
 /** Starts the features that serve requests, then the API servers. */
 export async function startApi(context: NodeContext, started: Started): Promise<void> {
@@ -42,7 +42,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     warnings: () => [...started.warnings(), ...started.statusWarnings(), ...queue.statusWarnings()],
   });
   const live = startWatch(context, {
-    backend: { ...eventQueries.history, facts, intents: queue },
+    backend: { ...eventQueries.history, facts, queue },
     warnings: () => [...started.warnings(), ...queue.losses()],
   });
   const metrics = startPrometheus(context, { facts, sampling: collectors });
@@ -53,7 +53,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     queue,
     live,
     metrics,
-    startNodes(context, { facts, attention: live.attention }),
+    startNodes(context, { facts, listAlerts: live.listAlerts }),
     startServices(context, { ...queue, facts, pending, pinImage }),
     startDiagnostics(context, { ...started, facts, recentEvents: eventQueries.recentEvents }),
     startLogs(context),

@@ -66,7 +66,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     handlers: all.handlers,
     warnings: combineFeatures([digests, report]).warnings,
     statusWarnings: all.statusWarnings,
-    troubles: report.componentWarnings,
+    componentWarnings: report.componentWarnings,
     pending,
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,

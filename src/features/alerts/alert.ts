@@ -40,7 +40,7 @@ export const alertReasons = {
 export type AlertReason = keyof typeof alertReasons;
 
 /** A problem that needs an operator, with its cause and remedy. */
-export type Alert = {
+export type ActiveAlert = {
   /** Stable for as long as the problem lasts. */
   readonly id: string;
   readonly severity: "broken" | "warning";
@@ -59,7 +59,7 @@ export type Alert = {
 /**
  * A problem detected in one evaluation. `AlertEvaluator` turns it into an alert after its delay.
  */
-export type AlertCandidate = Omit<Alert, "sinceMs"> & {
+export type AlertCandidate = Omit<ActiveAlert, "sinceMs"> & {
   /** Undefined if the inputs do not record a start time. */
   readonly sinceMs: number | undefined;
   /** How long the problem must last before it raises an alert. */

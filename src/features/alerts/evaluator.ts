@@ -3,7 +3,7 @@
 import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { compareText, onsetKeys } from "../../model/state/index.ts";
 import { type Explanations, explainPending } from "../../scheduler/index.ts";
-import { type Alert, type AlertCandidate, serviceSubject } from "./alert.ts";
+import { type ActiveAlert, type AlertCandidate, serviceSubject } from "./alert.ts";
 import { detectCertificateAlerts } from "./certificate-alerts.ts";
 import {
   type AlertContext,
@@ -46,7 +46,7 @@ const exactlyTimedReasons: ReadonlySet<AlertCandidate["reason"]> = new Set([
 
 export type AlertEvaluation = {
   /** Sorted by severity, worst first. */
-  readonly alerts: readonly Alert[];
+  readonly alerts: readonly ActiveAlert[];
   readonly taskObservations: TaskObservations;
   /** Per service, the number of slots that have no task and fit on no node. */
   readonly unplaced: ReadonlyMap<ServiceKey, number>;
@@ -77,7 +77,7 @@ export class AlertEvaluator {
    * @param options.isPeriodic another evaluation follows soon, so a task that was just lost gets
    * time to be replaced
    */
-  evaluate(inputs: AlertInputs, { looksAgain: isPeriodic = false } = {}): AlertEvaluation {
+  evaluate(inputs: AlertInputs, { isPeriodic = false } = {}): AlertEvaluation {
     const { state, observations, nowMs } = inputs;
     const taskObservations = this.#taskObserver.update(state, observations, nowMs);
     const rollbackTarget = (subject: EvaluatedService) =>
@@ -184,8 +184,8 @@ export class AlertEvaluator {
    * Returns the distinct candidates whose delay has passed. An active alert stays until it is
    * resolved.
    */
-  #promote(candidates: readonly AlertCandidate[], nowMs: number): Alert[] {
-    const alerts = new Map<string, Alert>();
+  #promote(candidates: readonly AlertCandidate[], nowMs: number): ActiveAlert[] {
+    const alerts = new Map<string, ActiveAlert>();
     for (const each of candidates) {
       const { delayMs = 0, ...fields } = each;
       const sinceMs = this.#resolveSince(each, nowMs);
@@ -221,6 +221,6 @@ function measureEngineDowntime(context: AlertContext): ReadonlyMap<NodeId, numbe
 }
 
 /** Within a severity, ids sort as cluster, node, service, which puts likely causes first. */
-function worstFirst(a: Alert, b: Alert): number {
+function worstFirst(a: ActiveAlert, b: ActiveAlert): number {
   return compareText(a.severity, b.severity) || compareText(a.id, b.id);
 }

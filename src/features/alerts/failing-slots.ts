@@ -32,7 +32,7 @@ export function findFailingSlots(
   { service, taskObservations: tasks, slotCount: slots }: EvaluatedService,
   unplaced: readonly PendingReplica[],
 ): readonly FailingSlot[] {
-  if (allHealthyCache.getOrInsertComputed(tasks, () => tasks.every(({ isWell }) => isWell)))
+  if (allHealthyCache.getOrInsertComputed(tasks, () => tasks.every(({ isHealthy }) => isHealthy)))
     return [];
   const failures = findReplicaFailures(context, { service, tasks, slots, unplaced });
   return failures.map((each) => ({ ...each, failure: describeSlotFailure(context, each) }));

@@ -2,7 +2,7 @@
  * Derives alerts from the replicated and observed state, each with a cause, a remedy and suggested
  * commands. `skein status`, the dashboard and the terminal UI show the same text.
  */
-export { type Alert, type AlertReason, alertReasons } from "./alert.ts";
+export { type ActiveAlert, type AlertReason, alertReasons } from "./alert.ts";
 export type { AlertInputs } from "./context.ts";
 export { type AlertEvaluation, AlertEvaluator } from "./evaluator.ts";
 export type { TaskObservation } from "./task-observer.ts";

@@ -42,10 +42,10 @@ export function mayBePending(
   if (isJobMode(service.spec.mode))
     return (service.runs ?? []).some(({ state }) => state === "active");
   let settled = 0;
-  for (const { task, isHeard: isReachable, isWell } of taskObservations) {
+  for (const { task, isReachable, isHealthy } of taskObservations) {
     if (task.desired !== "running") continue;
     const canStay =
-      isWell || (isReachable && context.state.nodes.get(task.nodeId)?.eligibility === "active");
+      isHealthy || (isReachable && context.state.nodes.get(task.nodeId)?.eligibility === "active");
     if (!canStay || !areRevisionsEquivalent(service, task.revision, service.revision)) return true;
     settled += 1;
   }
@@ -75,9 +75,7 @@ export function detectPendingAlerts(
       ? findVacantSlots(context, subject, pending)
       : pending.filter(({ cause }) => cause === "unplaceable"),
     (each) => {
-      const occupant = findSlotTasks(context, subject, each).find(
-        ({ isHeard: isReachable }) => isReachable,
-      );
+      const occupant = findSlotTasks(context, subject, each).find(({ isReachable }) => isReachable);
       const node = occupant && context.state.nodes.get(occupant.task.nodeId);
       return node === undefined ? "empty" : node.eligibility === "drain" ? node : "held";
     },

@@ -30,7 +30,7 @@ export class RollbackChecker {
     const revision = after.state.services.get(key)?.revisions?.at(-1)?.source;
     if (after.outcome.kind !== "accepted" || revision === undefined) return undefined;
     const isRunning = taskObservations.some(
-      ({ task, isHeard: isReachable }) =>
+      ({ task, isReachable }) =>
         isReachable && shouldRun(task) && areRevisionsEquivalent(service, task.revision, revision),
     );
     if (isRunning) return revision;

@@ -168,7 +168,7 @@ function describeFailedUpdate(
   { what, isFailing, rollbackActions }: RolloutFailure,
 ): AlertText {
   const old = taskObservations.filter(
-    ({ task, status, isHeard: isReachable }) =>
+    ({ task, status, isReachable }) =>
       shouldRun(task) &&
       isReachable &&
       status !== undefined &&
@@ -265,8 +265,10 @@ function suggestUsefulRollback(
   const revision = context.rollbackTarget(subject);
   if (revision === undefined) return [];
   const serves = subject.taskObservations.some(
-    ({ task, isWell }) =>
-      isWell && shouldRun(task) && areRevisionsEquivalent(subject.service, task.revision, revision),
+    ({ task, isHealthy }) =>
+      isHealthy &&
+      shouldRun(task) &&
+      areRevisionsEquivalent(subject.service, task.revision, revision),
   );
   const before = serves ? undefined : describeRevisionFailure(context, subject, revision);
   return before !== undefined && before.reason === failure?.reason
@@ -305,7 +307,7 @@ function formatPastFailure(failure: FailureDescription | undefined): string {
 function detectPrefetchFailure(context: AlertContext, subject: EvaluatedService): AlertCandidate[] {
   const { state, observations } = context;
   const { key, service } = subject;
-  for (const { task, status, isHeard: isReachable } of subject.taskObservations) {
+  for (const { task, status, isReachable } of subject.taskObservations) {
     if (task.revision === service.revision || !isReachable || !templateOf(state, task)) continue;
     const prefetched = imagesToPrefetch(state, task, status);
     const missing = observations.reports

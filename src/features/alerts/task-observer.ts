@@ -13,7 +13,7 @@ import {
 /** A task joined with its observed status. The object keeps its identity until either changes. */
 export type TaskObservation = ObservedTask & {
   /** The task is desired and serving, has had no failure, and is on an active node. */
-  readonly isWell: boolean;
+  readonly isHealthy: boolean;
 };
 
 /** Tasks by service. A list keeps its identity until one of its tasks changes. */
@@ -21,8 +21,8 @@ export type TaskObservations = ReadonlyMap<ServiceKey, readonly TaskObservation[
 
 type NodeSnapshot = {
   /** Encodes the node properties that affect how its tasks are shown. */
-  readonly standing: string;
-  readonly isHeard: boolean;
+  readonly fingerprint: string;
+  readonly isReachable: boolean;
   readonly isActive: boolean;
   readonly reported: readonly TaskStatus[] | undefined;
   readonly statuses: ReadonlyMap<TaskId, TaskStatus>;
@@ -88,18 +88,14 @@ export class TaskObserver {
 
   #observe(task: Task): TaskObservation {
     const node = this.#nodes.get(task.nodeId);
-    const {
-      standing: fingerprint = "",
-      isHeard: isReachable = false,
-      isActive = false,
-    } = node ?? {};
+    const { fingerprint = "", isReachable = false, isActive = false } = node ?? {};
     const status = node?.statuses.get(task.id);
     const cached = this.#cache.get(task.id);
     if (cached?.observation.task === task && cached.observation.status === status) {
       if (cached.fingerprint === fingerprint) return cached.observation;
     }
-    const isHealthy = isActive && runsCleanly({ task, status, isHeard: isReachable });
-    const observation = { task, status, isHeard: isReachable, isWell: isHealthy };
+    const isHealthy = isActive && runsCleanly({ task, status, isReachable });
+    const observation = { task, status, isReachable, isHealthy };
     this.#cache.set(task.id, { observation, fingerprint });
     return observation;
   }
@@ -118,13 +114,14 @@ function snapshotNodes(
     const isReachable = hasCurrentReport(observations, id, nowMs);
     const fingerprint = `${name} ${eligibility} ${memberStatus(observations, id)} ${isReachable}`;
     const reported = observations.reports.get(id)?.tasks;
-    if (before?.standing === fingerprint && before.reported === reported) snapshots.set(id, before);
+    if (before?.fingerprint === fingerprint && before.reported === reported)
+      snapshots.set(id, before);
     else {
       const statuses = indexStatuses(reported ?? [], before?.statuses);
       const isActive = eligibility === "active";
       snapshots.set(id, {
-        standing: fingerprint,
-        isHeard: isReachable,
+        fingerprint,
+        isReachable,
         isActive,
         reported,
         statuses,

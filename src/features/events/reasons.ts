@@ -127,12 +127,12 @@ export const eventReasons = {
 
 export type EventReason = keyof typeof eventReasons;
 
-type ReasonInfo = { readonly type: EventType; readonly says: string };
+type ReasonInfo = { readonly type: EventType; readonly description: string };
 
 function normal(description: string): ReasonInfo {
-  return { type: "Normal", says: description };
+  return { type: "Normal", description };
 }
 
 function warning(description: string): ReasonInfo {
-  return { type: "Warning", says: description };
+  return { type: "Warning", description };
 }

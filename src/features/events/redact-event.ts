@@ -108,7 +108,7 @@ export function redactEvent(event: EventView, audience: Audience): EventView {
   }
   if (!Object.hasOwn(eventReasons, event.reason)) return { ...event, message: mask };
   const reason = event.reason as EventReason;
-  return isMessagePublic[reason] ? event : { ...event, message: eventReasons[reason].says };
+  return isMessagePublic[reason] ? event : { ...event, message: eventReasons[reason].description };
 }
 
 export function redactEvents<View extends { readonly events: EventView[] }>(

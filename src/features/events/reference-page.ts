@@ -3,7 +3,7 @@ import { eventReasons } from "./reasons.ts";
 /** Renders `docs/reference/events.md` from the table of event reasons. */
 export function renderEventReference(): string {
   const rows = Object.entries(eventReasons).map(
-    ([reason, { type, says }]) => `| \`${reason}\` | ${type} | ${says} |\n`,
+    ([reason, { type, description }]) => `| \`${reason}\` | ${type} | ${description} |\n`,
   );
   return `# Events
 

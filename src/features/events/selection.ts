@@ -96,7 +96,7 @@ export class NewestEvents {
   #compact(): void {
     const seen = new Set<string>();
     const unique: ClusterEvent[] = [];
-    // Of duplicates from several nodes, the earliest is kept.
+    // If several nodes report an event, the earliest report is kept.
     for (const event of this.#events.sort(compareEvents)) {
       const identity = eventIdOf(event);
       if (seen.has(identity)) continue;

@@ -20,7 +20,7 @@ export type ListAlerts = (
   request: Pick<RouteRequest<"status">, "within" | "audience" | "signal">,
 ) => Promise<Alert[]>;
 
-type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly attention: ListAlerts };
+type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly listAlerts: ListAlerts };
 
 export const clusterHandlers: Handlers<"cluster", Deps> = {
   status: {
@@ -30,8 +30,8 @@ export const clusterHandlers: Handlers<"cluster", Deps> = {
       filter: filterStatus,
       redact: keepMessages,
     },
-    handle: async (request, { attention, facts }) => ({
-      attention: await attention(request),
+    handle: async (request, { listAlerts, facts }) => ({
+      attention: await listAlerts(request),
       ...statusView(facts(), request.audience),
     }),
   },

@@ -40,7 +40,7 @@ export type WatchFeedOptions = {
    * Returns the current rows, except events. `isPeriodic` means that another read follows within a
    * second.
    */
-  readonly read: (options?: { readonly looksAgain: boolean }) => TableContents;
+  readonly read: (options?: { readonly isPeriodic: boolean }) => TableContents;
   /** A change in any of these triggers a refresh. */
   readonly cells: readonly ReadableCell<unknown>[];
   readonly history: Pick<EventsBackend, "followEvents">;
@@ -139,7 +139,7 @@ export class WatchFeed {
     let nextAtMs = clock.monotonic() + pauseMinMs;
     const reconcile = async () => {
       const fromMs = clock.monotonic();
-      this.#update(read({ looksAgain: true }));
+      this.#update(read({ isPeriodic: true }));
       const pauseMs = pauseFactor * (clock.monotonic() - fromMs);
       nextAtMs = clock.monotonic() + Math.min(Math.max(pauseMs, pauseMinMs), pauseMaxMs);
     };

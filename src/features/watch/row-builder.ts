@@ -12,7 +12,7 @@ import { quorumView } from "../../api/views/status-view.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import { nodeName, rollbackTargets, type Service } from "../../model/state/index.ts";
-import type { AlertEvaluation, Alert as Concern, TaskObservation } from "../alerts/index.ts";
+import type { ActiveAlert, AlertEvaluation, TaskObservation } from "../alerts/index.ts";
 import type { TableContents } from "./tables.ts";
 
 const none: readonly TaskObservation[] = [];
@@ -86,7 +86,7 @@ export class WatchRowBuilder {
   }
 }
 
-export function toAlertRow({ sinceMs, actions, ...fields }: Concern): Alert {
+export function toAlertRow({ sinceMs, actions, ...fields }: ActiveAlert): Alert {
   return { ...fields, since: formatIsoTime(sinceMs), actions: [...actions] };
 }
 

@@ -30,7 +30,7 @@ const failureLookupMs = 500;
 export type WatchServiceOptions = {
   readonly backend: FactsSource &
     Pick<EventsBackend, "events" | "followEvents"> & {
-      readonly intents: { views(): readonly QueuedChangeView[] };
+      readonly queue: { views(): readonly QueuedChangeView[] };
     };
   /** A change in any of these may change the facts. */
   readonly cells: readonly ReadableCell<unknown>[];
@@ -96,11 +96,11 @@ export class WatchService {
     }
   }
 
-  #evaluate(facts: ClusterFacts, options?: { readonly looksAgain: boolean }): AlertEvaluation {
+  #evaluate(facts: ClusterFacts, options?: { readonly isPeriodic: boolean }): AlertEvaluation {
     const { backend, localInputs, clock } = this.#options;
     const { self, state, observations, log, nowMs = clock.now() } = facts;
     const { findPastFailure } = this.#failureCache;
-    const queuedChanges = backend.intents.views();
+    const queuedChanges = backend.queue.views();
     const inputs = {
       self,
       state,
@@ -119,7 +119,7 @@ export class WatchService {
     const builder = new WatchRowBuilder();
     const read: WatchFeedOptions["read"] = (options) => {
       const facts = backend.facts();
-      const queuedChanges = backend.intents
+      const queuedChanges = backend.queue
         .views()
         .map((view) => ({ id: String(view.number), ...view }));
       return { ...builder.rows(facts, this.#evaluate(facts, options)), intents: queuedChanges };

@@ -98,7 +98,7 @@ export class TuiApp {
       const commands = listKeyCommands(current, screen, selected).filter(
         (each) => !checkKeyCommand(each, this.#permissions),
       );
-      const state = { isLogs: current.stop.kind === "logs", isList: !!screen.count, canGoBack };
+      const state = { isLogs: current.route.kind === "logs", isList: !!screen.count, canGoBack };
       footer.splice(-1, 1, keysLine(listKeyHints(commands, state), width));
       const rest = footer.length === 1 && available > 10 ? selected?.overflow?.() : undefined;
       if (rest !== undefined) {
@@ -126,8 +126,8 @@ export class TuiApp {
     if (key === "ctrl-c" || (key === "q" && this.#prompt === undefined)) this.#options.onQuit();
     else if (this.#prompt !== undefined) this.#prompt.press(input);
     else if (key !== undefined) {
-      const { stop } = this.#navigation.current;
-      const action = findKeyAction(key, stop.kind === "logs" ? stop : { kind: "overview" });
+      const { route } = this.#navigation.current;
+      const action = findKeyAction(key, route.kind === "logs" ? route : { kind: "overview" });
       if (action !== undefined && !this.#navigate(action)) this.#perform(action, key);
     }
   }
@@ -171,7 +171,7 @@ export class TuiApp {
   /** Handles the navigation keys that work on every screen. Returns false for other keys. */
   #navigate(action: KeyAction): boolean {
     const { route } = keyBindings[action];
-    const isAtKeys = this.#navigation.current.stop.kind === "keys";
+    const isAtKeys = this.#navigation.current.route.kind === "keys";
     if (route !== undefined) this.#navigation.goTo(route);
     else if (action === "back" || (action === "help" && isAtKeys)) this.#navigation.back();
     else if (action === "help") this.#navigation.open({ kind: "keys" });
@@ -187,7 +187,7 @@ export class TuiApp {
     const selected = this.#selected(screen);
     const move = (by: KeyAction) => current.cursor.move(by, screen.rows, this.#viewport.height);
     if (move(action) || (screen.count && current.arrange(action))) return;
-    if (action === "filter" && (screen.count || current.stop.kind === "logs")) {
+    if (action === "filter" && (screen.count || current.route.kind === "logs")) {
       this.#prompt = filterPrompt(current, this.#close);
     } else if (action === "mark" && selected?.logs !== undefined) {
       if (!current.marked.delete(selected.logs)) current.marked.add(selected.logs);
@@ -204,7 +204,7 @@ export class TuiApp {
   #run(command: KeyCommand): void {
     const refusal = checkKeyCommand(command, this.#permissions);
     if (refusal !== undefined) this.notify({ text: refusal, tone: "warning" });
-    else if ("stop" in command) this.#navigation.open(command.stop);
+    else if ("route" in command) this.#navigation.open(command.route);
     else if ("shell" in command) this.#options.onShell(command.shell);
     else if ("change" in command) this.#confirm(command.change);
   }
@@ -219,7 +219,7 @@ export class TuiApp {
         if (outcome !== undefined) this.notify(outcome);
       },
       onChange,
-      typedHere: qualifyCommands,
+      qualifyCommands,
     });
   }
 

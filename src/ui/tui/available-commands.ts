@@ -16,7 +16,7 @@ export function checkKeyCommand(
   command: KeyCommand,
   permissions: TuiPermissions,
 ): string | undefined {
-  if ("stop" in command) return undefined;
+  if ("route" in command) return undefined;
   if (permissions.isReadOnly) return "This view is read-only.";
   const isAllowed =
     "change" in command ? mayChange(permissions, command.change) : permissions.role !== "viewer";

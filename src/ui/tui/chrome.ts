@@ -73,15 +73,15 @@ export function breadcrumbLine(
   count: ScreenContent["count"],
   width: number,
 ): Line {
-  const { stop, filter, isProblemsOnly, order, marked } = screenState;
-  const crumbs = breadcrumbsFor(stop);
+  const { route, filter, isProblemsOnly, order, marked } = screenState;
+  const crumbs = breadcrumbsFor(route);
   const states = [
     count && count.shown < count.all && quiet(`${count.shown} of ${count.all}`),
     filter !== "" && span(`/${filter}`, "warning"),
     isProblemsOnly && span("problems only", "warning"),
     order !== "byName" && quiet(order === "byCpu" ? "by CPU" : "by memory"),
     marked.size > 0 && span(`${marked.size} marked`),
-    stop.kind === "logs" &&
+    route.kind === "logs" &&
       (screenState.pane.isFollowing ? quiet("following") : span("paused", "warning")),
   ];
   const left = [
@@ -111,7 +111,7 @@ export function horizontalRule(width: number): Line {
   return [quiet("─".repeat(width))];
 }
 
-function breadcrumbsFor(stop: TuiRoute): readonly string[] {
-  if (stop.kind === "details") return ["details", stop.object];
-  return stop.kind === "keys" ? ["keys"] : listBreadcrumbs(stop);
+function breadcrumbsFor(route: TuiRoute): readonly string[] {
+  if (route.kind === "details") return ["details", route.object];
+  return route.kind === "keys" ? ["keys"] : listBreadcrumbs(route);
 }

@@ -9,7 +9,7 @@ import type { Prompt } from "./prompts.ts";
 type DialogOptions = {
   readonly prepare: (change: UiChange, signal: AbortSignal) => Promise<Confirmation>;
   readonly onChange: () => void;
-  readonly typedHere: (text: string) => string;
+  readonly qualifyCommands: (text: string) => string;
   /** Called with the result message, or with nothing if the dialog was cancelled. */
   readonly onEnd: (outcome?: Phrase) => void;
 };
@@ -61,20 +61,22 @@ export class ConfirmPrompt implements Prompt {
 
   /** Truncates a long effect to fit `height`, and notes the omitted lines. */
   draw(width: number, height: number): readonly Line[] {
-    const { typedHere } = this.#options;
+    const { qualifyCommands } = this.#options;
     const state = this.#state;
     this.#drawn = state;
     const flow = (text: Line[number], lead = "") => wrapHanging([quiet(lead)], text, width);
     const count = this.#change.kind === "scale" ? [this.#field("Replicas: ")] : [];
     if (!("confirmation" in state)) {
       const text =
-        state.kind === "loading" ? quiet("Loading preview…") : span(typedHere(state.why), "broken");
+        state.kind === "loading"
+          ? quiet("Loading preview…")
+          : span(qualifyCommands(state.why), "broken");
       return [...flow(text), [], ...count, [bold("esc"), quiet(" cancel")]];
     }
     const { title, effect, command, nameToType } = state.confirmation;
     const header = flow(bold(title));
     const footer = [
-      ...flow(quiet(typedHere(`Command: ${command}`))),
+      ...flow(quiet(qualifyCommands(`Command: ${command}`))),
       [],
       ...(nameToType === undefined ? count : [this.#field(`Type ${nameToType} to confirm: `)]),
       state.kind === "submitting" ? [quiet("Submitting…")] : this.#keys(state.confirmation),

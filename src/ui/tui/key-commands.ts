@@ -18,7 +18,7 @@ import type { KeyCommand, TuiRoute } from "./screen-content.ts";
 /** The key commands for services, tasks, nodes and alerts. If two share a key, the first wins. */
 
 export function navigateCommand(action: KeyAction, route: TuiRoute): KeyCommand {
-  return { action, label: keyBindings[action].label, stop: route };
+  return { action, label: keyBindings[action].label, route };
 }
 
 export function changeCommand(change: UiChange): KeyCommand {
@@ -107,5 +107,5 @@ export function alertKeyCommand(action: AlertAction): KeyCommand | undefined {
   if (route === undefined) return undefined;
   const verb =
     ({ logs: "logs", doctor: "details" } as Record<string, KeyAction>)[route.kind] ?? "why";
-  return { action: verb, label, stop: route };
+  return { action: verb, label, route };
 }

@@ -23,7 +23,7 @@ function isCancel(input: Input, text: string): boolean {
 
 /** The `/` prompt. Lists are filtered on each key; logs are searched on their nodes after Enter. */
 export function filterPrompt(screenState: ScreenState, onEnd: () => void): Prompt {
-  const isSearch = screenState.stop.kind === "logs";
+  const isSearch = screenState.route.kind === "logs";
   let text = screenState.filter;
   return {
     press(input) {

@@ -19,7 +19,7 @@ export type ShellTarget = {
 
 /** A key's effect on a row or screen. */
 export type KeyCommand = { readonly action: KeyAction; readonly label: string } & (
-  | { readonly stop: TuiRoute }
+  | { readonly route: TuiRoute }
   | { readonly change: UiChange }
   | { readonly shell: ShellTarget }
   /** Explains why the key does not work here. */

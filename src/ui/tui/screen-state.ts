@@ -9,7 +9,7 @@ import type { KeyCommand, TuiRoute } from "./screen-content.ts";
  * returns.
  */
 export class ScreenState {
-  readonly stop: TuiRoute;
+  readonly route: TuiRoute;
   readonly feeds: Feeds;
   readonly cursor: Cursor = new Cursor();
   readonly pane: LogPane = new LogPane();
@@ -20,8 +20,8 @@ export class ScreenState {
   order: "byName" | "byCpu" | "byMemory" = "byName";
   readonly #widths = new Map<string, Map<string, number>>();
 
-  constructor(stop: TuiRoute, options: FeedsOptions) {
-    this.stop = stop;
+  constructor(route: TuiRoute, options: FeedsOptions) {
+    this.route = route;
     this.feeds = new Feeds(options);
   }
 
@@ -35,7 +35,7 @@ export class ScreenState {
 
   /** Handles the sort and "problems only" actions. Returns false for others. */
   arrange(action: KeyAction): boolean {
-    const hasMetrics = this.stop.kind !== "events" && this.stop.kind !== "namespaces";
+    const hasMetrics = this.route.kind !== "events" && this.route.kind !== "namespaces";
     if (action === "problems") this.isProblemsOnly = !this.isProblemsOnly;
     else if (hasMetrics && (action === "byCpu" || action === "byMemory" || action === "byName")) {
       this.order = action;
@@ -46,7 +46,7 @@ export class ScreenState {
 
   /** Whether the command would navigate to this screen. */
   isAt(command: KeyCommand): boolean {
-    return "stop" in command && JSON.stringify(command.stop) === JSON.stringify(this.stop);
+    return "route" in command && JSON.stringify(command.route) === JSON.stringify(this.route);
   }
 
   widthsOf(table: string): Map<string, number> {

@@ -137,7 +137,7 @@ async function callAs(
     resources,
   };
   const live = startWatch(context as unknown as NodeContext, {
-    backend: { ...history, facts, intents: { views: () => [] } },
+    backend: { ...history, facts, queue: { views: () => [] } },
     warnings: () => [],
   });
   const { signal } = resources.adopt(new AbortController(), (controller) => controller.abort());

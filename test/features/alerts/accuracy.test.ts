@@ -207,7 +207,7 @@ t.test(
     const countAlerts = (isReportedByLeader: boolean) => {
       const { world, looking: harness } = cluster();
       const evaluator = new AlertEvaluator();
-      const evaluate = () => evaluator.evaluate(harness.inputs, { looksAgain: true }).alerts.length;
+      const evaluate = () => evaluator.evaluate(harness.inputs, { isPeriodic: true }).alerts.length;
       world.put(version("web:1", { cpuMillis: 9_000 }));
       if (isReportedByLeader) world.plan();
       return [evaluate(), evaluate()];

@@ -1,5 +1,5 @@
 import {
-  type Alert,
+  type ActiveAlert,
   AlertEvaluator,
   type AlertInputs,
 } from "../../../src/features/alerts/index.ts";
@@ -48,7 +48,7 @@ export class AlertHarness {
     };
   }
 
-  alerts(): readonly Alert[] {
+  alerts(): readonly ActiveAlert[] {
     return this.#evaluator.evaluate(this.inputs).alerts;
   }
 

@@ -29,6 +29,7 @@ function describe(message: string, audience?: Audience): readonly string[] {
   return [reason, predicate(2), remedy, ...actions.map(({ command }) => command)];
 }
 
+// The literal messages are in the wording of 0.2, which the legacy parser reads.
 t.test("a task's failure message becomes a cause and a remedy", async (t) => {
   const cases: readonly (readonly [message: string, ...start: string[]])[] = [
     [

@@ -39,7 +39,7 @@ t.test(
       host: "db",
       searchDomain: "asker",
       resolver: `${host}:${port}`,
-      patienceMs: 20_000,
+      timeoutMs: 20_000,
       holdMs: 20_000,
     };
     const runProbe = async (probe: Partial<ConnectionProbe>) =>

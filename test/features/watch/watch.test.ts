@@ -54,7 +54,7 @@ class WatchHarness {
           this.refreshes += 1;
           return this.facts;
         },
-        intents: { views: () => [] },
+        queue: { views: () => [] },
         events: async () => ({ events: [], unreachable: [], isCut: false }),
         followEvents: (_, { signal }) => this.#follow(signal),
       },

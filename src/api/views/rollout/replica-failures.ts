@@ -56,7 +56,7 @@ export type ObservedTask = {
   /** The last status that its node reported. */
   readonly status: TaskStatus | undefined;
   /** Whether its node has reported recently enough for the status to count. */
-  readonly isHeard: boolean;
+  readonly isReachable: boolean;
 };
 
 export type ClusterSnapshot = {
@@ -129,8 +129,8 @@ export function hasCurrentProblem(status: TaskStatus, nowMs: number): boolean {
   return phase !== "running" || health === "unhealthy" || isLooping;
 }
 
-export function runsCleanly({ task, status, isHeard }: ObservedTask): boolean {
-  return isHeard && task.desired === "running" && status?.message === "" && isServing(status);
+export function runsCleanly({ task, status, isReachable }: ObservedTask): boolean {
+  return isReachable && task.desired === "running" && status?.message === "" && isServing(status);
 }
 
 /** Returns a key that is equal for tasks that replace each other. */
@@ -164,8 +164,8 @@ function diagnoseSlot(
     return diagnoseTask(cluster, each, diagnosePredecessors(cluster, predecessors));
   });
   const isServed = desired.some(
-    ({ status, isHeard }, i) =>
-      isHeard &&
+    ({ status, isReachable }, i) =>
+      isReachable &&
       status !== undefined &&
       isServing(status) &&
       (diagnoses[i]?.isMild ?? !diagnoses[i]),
@@ -188,10 +188,10 @@ function diagnoseSlot(
 /** A task inherits the failure of its predecessors until it has got past the point where they failed. */
 function diagnoseTask(
   cluster: ClusterSnapshot,
-  { task, status, isHeard }: ObservedTask,
+  { task, status, isReachable }: ObservedTask,
   inherited: Diagnosis | undefined,
 ): Diagnosis | undefined {
-  if (!isHeard || status?.phase === "completed") return undefined;
+  if (!isReachable || status?.phase === "completed") return undefined;
   if (status === undefined) return inherited ?? diagnoseSlowStart(cluster, task, status);
   const own = diagnoseStatus(cluster, task, status, inherited !== undefined);
   if (own !== undefined) return { ...own, sinceMs: inherited?.sinceMs ?? own.sinceMs };

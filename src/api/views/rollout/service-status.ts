@@ -53,7 +53,7 @@ export function serviceStatus(
   const tasks = all.map((task) => ({
     task,
     status: statusOf(observations, task),
-    isHeard: hasCurrentReport(observations, task.nodeId, nowMs),
+    isReachable: hasCurrentReport(observations, task.nodeId, nowMs),
   }));
   const desired = tasks.filter(({ task }) => shouldRun(task));
   const failures = findReplicaFailures(cluster, {
@@ -91,8 +91,8 @@ function unstableTasks(failure: ReplicaFailure, nowMs: number): readonly Task[] 
 }
 
 /** False on an unreachable node, and until a restarted daemon has probed its containers again. */
-function hasKnownState({ status, isHeard }: ObservedTask): boolean {
-  if (!isHeard || status === undefined) return false;
+function hasKnownState({ status, isReachable }: ObservedTask): boolean {
+  if (!isReachable || status === undefined) return false;
   return status.phase !== "running" || isServing(status) || status.message !== "";
 }
 

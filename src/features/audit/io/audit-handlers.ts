@@ -7,13 +7,13 @@ import { isOwnRecord } from "../../../api/server/rbac/filters.ts";
 import type { Scope } from "../../../api/server/rbac/scope.ts";
 import { type Clock, deadline, raceAbort } from "../../../lib/index.ts";
 import type { AuditBackfill } from "./audit-backfill.ts";
-import type { AuditRecorder } from "./audit-recorder.ts";
+import type { AuditJournalWriter } from "./audit-recorder.ts";
 import { queryAuditLog } from "./audit-view.ts";
 
 /** How long a request waits for the backfill, which continues afterwards. */
 const backfillWaitMs = 10_000;
 
-type Deps = Pick<AuditRecorder, "journal"> & {
+type Deps = Pick<AuditJournalWriter, "journal"> & {
   readonly backfill: AuditBackfill;
   readonly clock: Clock;
 };

@@ -4,7 +4,7 @@ import type { EventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits, deriveAuditEvents } from "../index.ts";
 
 /** Writes user commands to the audit journal as this node applies them. */
-export class AuditRecorder implements StoreObserver {
+export class AuditJournalWriter implements StoreObserver {
   readonly journal: EventJournal;
   readonly #clock: Clock;
   /** Called when there is a new gap. */

@@ -11,7 +11,7 @@ import { auditLimits } from "../index.ts";
 import { AuditBackfill } from "./audit-backfill.ts";
 import { auditHandlers } from "./audit-handlers.ts";
 import { AuditOutbox } from "./audit-outbox.ts";
-import { AuditRecorder as AuditWitness } from "./audit-recorder.ts";
+import { AuditJournalWriter } from "./audit-recorder.ts";
 
 /** The storage format version, used as the directory name. */
 const format = "1";
@@ -19,7 +19,7 @@ const resyncMs = 3_600_000;
 const retryMaxMs = 300_000;
 
 /** Opens the audit journal and returns its store listener. Must be called before Raft starts. */
-export async function openAudit(context: LocalContext): Promise<AuditWitness> {
+export async function openAudit(context: LocalContext): Promise<AuditJournalWriter> {
   const { self, paths, state, clock, logger, resources } = context;
   const journal = resources.use(
     await openEventJournal({
@@ -32,13 +32,13 @@ export async function openAudit(context: LocalContext): Promise<AuditWitness> {
     }),
   );
   resources.defer(() => journal.mark(state.get().index));
-  return new AuditWitness(journal, clock);
+  return new AuditJournalWriter(journal, clock);
 }
 
 /** Serves audit queries, and records actions that do not go through the Raft log. */
 export function startAudit(
   context: NodeContext,
-  audit: AuditWitness,
+  audit: AuditJournalWriter,
 ): { readonly handlers: Handlers<"audit">; readonly note: AuditRecorder } {
   const { self, paths, state, raft, clock, resources } = context;
   const { journal } = audit;
@@ -60,7 +60,7 @@ export function startAudit(
 }
 
 /** Voters backfill eagerly. The other nodes, which may be many, do so only when queried. */
-function startBackfill(context: NodeContext, audit: AuditWitness): AuditBackfill {
+function startBackfill(context: NodeContext, audit: AuditJournalWriter): AuditBackfill {
   const { self, raft, clock, logger, resources } = context;
   const { journal } = audit;
   const voters = () => raft.status.get().voters;

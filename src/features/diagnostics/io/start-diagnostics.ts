@@ -17,7 +17,7 @@ export function startDiagnostics(
     readonly events: EventRecorder;
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     /** The node's warnings that the doctor does not detect by itself. */
-    readonly troubles: Warnings;
+    readonly componentWarnings: Warnings;
   },
 ) {
   const discovery = startNetworkDiagnostics(context, sources.events);
@@ -25,7 +25,7 @@ export function startDiagnostics(
     ...context,
     dataDirectory: context.paths.data,
     portProblems: () => sources.portProblems.get().map(({ message }) => message),
-    warnings: sources.troubles,
+    warnings: sources.componentWarnings,
     checkDiscovery: discovery.checkDiscovery,
     credentials: () => context.trust.credentials.get(),
   });

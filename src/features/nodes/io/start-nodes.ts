@@ -11,7 +11,7 @@ import { tokenHandlers } from "../token-handlers.ts";
 /** Serves the routes that administer the cluster, its nodes and its tokens. */
 export function startNodes(
   context: NodeContext,
-  sources: FactsSource & { readonly attention: ListAlerts },
+  sources: FactsSource & { readonly listAlerts: ListAlerts },
 ) {
   const deps = { ...context, ...sources };
   return {

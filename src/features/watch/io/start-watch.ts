@@ -47,7 +47,7 @@ export function startWatch(
   const serviceFor = (audience: Audience | undefined) =>
     instances.getOrInsertComputed(audience, create);
   return {
-    attention: async (request: Pick<RouteRequest<"status">, "within" | "audience" | "signal">) =>
+    listAlerts: async (request: Pick<RouteRequest<"status">, "within" | "audience" | "signal">) =>
       (await serviceFor(request.audience)).listAlerts({ ...request, query: {} }),
     handlers: bindHandlers(watchHandlers, { serviceFor }),
   };

@@ -20,7 +20,7 @@ import { filterAndSortRows, Table, usageColumns } from "./table.tsx";
 type TaskTableProps = {
   readonly tasks: readonly LiveTask[];
   /** What all the tasks share, and the rows therefore omit. */
-  readonly of?: "service" | "machine";
+  readonly of?: "service" | "node";
 };
 
 export function TaskTable({ tasks, of }: TaskTableProps) {
@@ -50,7 +50,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
           ),
         },
         { title: "State", class: "short", cell: (task) => <StatusText phrase={stateOf(task)} /> },
-        of !== "machine" && {
+        of !== "node" && {
           ...{ title: "Node", class: "short" },
           cell: ({ node }) => <Link to={{ kind: "machine", name: node }}>{node}</Link>,
         },

@@ -18,8 +18,8 @@ export function fetchTransport(
     const entry = prefetched.get(path);
     if (method !== "GET" || entry === undefined || signal.aborted) return undefined;
     prefetched.delete(path);
-    signal.addEventListener("abort", () => entry.over.abort(), { once: true });
-    return entry.answer;
+    signal.addEventListener("abort", () => entry.controller.abort(), { once: true });
+    return entry.response;
   };
   return {
     send: async (request) => {

@@ -4,8 +4,8 @@ import type { SignInMethod } from "../../../api/contract/index.ts";
 
 /** A request that was started before the main bundle loaded. */
 export type PrefetchedRequest = {
-  readonly answer: Promise<Response>;
-  readonly over: AbortController;
+  readonly response: Promise<Response>;
+  readonly controller: AbortController;
 };
 
 /** Passed through a global, because `bootstrap.ts` and the main bundle share no module. */

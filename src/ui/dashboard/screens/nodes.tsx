@@ -140,7 +140,7 @@ export function NodeScreen({
               </ListTools>
             }
           >
-            <TaskTable tasks={tasks} of="machine" />
+            <TaskTable tasks={tasks} of="node" />
           </Section>
         </div>
         <div class="column">

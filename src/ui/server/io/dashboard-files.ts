@@ -88,7 +88,7 @@ export async function sendDashboardFile(
 }
 
 async function load(): Promise<Loaded> {
-  const { files, digests } = await (await import("./bundle-page.ts")).bundlePage();
+  const { files, digests } = await (await import("./bundle-dashboard.ts")).bundleDashboard();
   const byPath = new Map(
     files.map(({ path, type, digest, gzipped }) => [
       path,

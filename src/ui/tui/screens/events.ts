@@ -45,7 +45,7 @@ function eventCommands({ object, time }: EventView): readonly KeyCommand[] {
     {
       action: "why",
       label: "state at that time",
-      stop: { kind: "why", service, ...task, at: time },
+      route: { kind: "why", service, ...task, at: time },
     },
     navigateCommand("logs", { kind: "logs", objects: [service] }),
   ];

@@ -82,7 +82,7 @@ export function briefHistory(service: LiveService, context: RenderContext): read
         context.width,
       ),
     commands: () => [
-      { action: "open", label: "history", stop: { kind: "history", service: service.id } },
+      { action: "open", label: "history", route: { kind: "history", service: service.id } },
     ],
   }));
 }

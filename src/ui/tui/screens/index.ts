@@ -22,11 +22,11 @@ export function buildScreen(
   { connection }: Pick<WatchClient, "connection">,
 ): ScreenContent {
   const { mirror, width, screenState } = context;
-  const { stop } = screenState;
+  const { route } = screenState;
   const notFound = (what: string): ScreenContent => ({
     rows: paragraph(quiet(`The ${what} does not exist.`), width),
   });
-  if (stop.kind === "keys") return keysScreen(context);
+  if (route.kind === "keys") return keysScreen(context);
   if (mirror.cluster === undefined) {
     return {
       rows:
@@ -35,45 +35,45 @@ export function buildScreen(
           : [],
     };
   }
-  switch (stop.kind) {
+  switch (route.kind) {
     case "overview":
       return overviewScreen(context);
     case "namespaces":
       return namespacesScreen(context);
     case "services":
-      return servicesScreen(stop.namespace, context);
+      return servicesScreen(route.namespace, context);
     case "tasks":
-      return tasksScreen(stop.namespace, context);
+      return tasksScreen(route.namespace, context);
     case "machines":
       return nodesScreen(context);
     case "events":
-      return eventsScreen(stop.object, context);
+      return eventsScreen(route.object, context);
     case "logs":
-      return logsScreen(stop, context);
+      return logsScreen(route, context);
     case "waiting":
       return queueScreen(context);
     case "details":
     case "doctor":
-      return reportScreen(stop, context);
+      return reportScreen(route, context);
     case "machine": {
-      const node = mirror.nodeNamed(stop.name);
-      return node ? nodeScreen(node, context) : notFound(`node ${stop.name}`);
+      const node = mirror.nodeNamed(route.name);
+      return node ? nodeScreen(node, context) : notFound(`node ${route.name}`);
     }
     case "task": {
-      const task = resolveTaskRoute(stop, mirror.tasksOf(stop.service));
-      return task ? taskScreen(task, context) : notFound(`task ${stop.name}`);
+      const task = resolveTaskRoute(route, mirror.tasksOf(route.service));
+      return task ? taskScreen(task, context) : notFound(`task ${route.name}`);
     }
     default: {
-      if (stop.kind === "why" && stop.at !== undefined) {
-        const object = stop.task
-          ? `${toServiceParams(stop.service).namespace}/${stop.task}`
-          : stop.service;
-        return reportScreen({ kind: "then", object, at: stop.at }, context);
+      if (route.kind === "why" && route.at !== undefined) {
+        const object = route.task
+          ? `${toServiceParams(route.service).namespace}/${route.task}`
+          : route.service;
+        return reportScreen({ kind: "then", object, at: route.at }, context);
       }
-      const service = mirror.services.get(stop.service);
-      if (service === undefined) return notFound(`service ${stop.service}`);
-      if (stop.kind === "why") return whyScreen(service, stop.task, context);
-      return stop.kind === "history"
+      const service = mirror.services.get(route.service);
+      if (service === undefined) return notFound(`service ${route.service}`);
+      if (route.kind === "why") return whyScreen(service, route.task, context);
+      return route.kind === "history"
         ? historyScreen(service, context)
         : serviceScreen(service, context);
     }

@@ -63,9 +63,9 @@ export function logsScreen(route: LogsRoute, context: RenderContext): ScreenCont
 
 /** Returns false if the log pane does not handle the action. */
 export function moveInLogs(action: KeyAction, context: RenderContext): boolean {
-  const { stop, pane } = context.screenState;
-  if (stop.kind !== "logs") return false;
-  const { lines, layout } = openLogs(stop, context);
+  const { route, pane } = context.screenState;
+  if (route.kind !== "logs") return false;
+  const { lines, layout } = openLogs(route, context);
   return pane.press(action, lines, layout);
 }
 

@@ -75,7 +75,7 @@ export function taskScreen(task: LiveTask, outer: RenderContext): ScreenContent 
       ),
     ],
     commands: [
-      { action: "open", label: "node", stop: { kind: "machine", name: node } },
+      { action: "open", label: "node", route: { kind: "machine", name: node } },
       ...taskKeyCommands(task, mirror),
     ],
   });

@@ -68,7 +68,7 @@ function taskColumns(
   metrics: MetricsIndex,
   { mirror, nowMs, screenState }: RenderContext,
 ): readonly Column<Entry>[] {
-  const { kind } = screenState.stop;
+  const { kind } = screenState.route;
   const stateOf = (task: LiveTask) => describeTaskWithAlerts(task, mirror);
   const taskCell = (text: (task: LiveTask) => string) => (entry: Entry) =>
     isTask(entry) ? [span(text(entry), entry.desired === "stopped" ? "quiet" : "plain")] : [];

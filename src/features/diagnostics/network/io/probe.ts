@@ -9,7 +9,7 @@ export type ConnectionProbe = ReachTarget & {
   /** Appended to the name for the first lookup, as in a task on the host network. */
   readonly searchDomain?: string | undefined;
   /** Applies to the DNS lookup and to connecting. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /**
    * How long a connection must stay open to count. The proxy accepts before it reaches the backend.
    */
@@ -88,7 +88,7 @@ async function resolveName({
   host,
   resolver,
   searchDomain,
-  patienceMs: timeoutMs,
+  timeoutMs,
 }: ConnectionProbe): Promise<ProbeResult> {
   if (process.getBuiltinModule("node:net").isIPv4(host))
     return { address: host, outcome: "resolved" };
@@ -107,11 +107,7 @@ async function resolveName({
   return { outcome: "no_name" };
 }
 
-function connectTo(
-  { protocol, patienceMs: timeoutMs, holdMs }: ConnectionProbe,
-  host: string,
-  port: number,
-) {
+function connectTo({ protocol, timeoutMs, holdMs }: ConnectionProbe, host: string, port: number) {
   const { promise, resolve } = Promise.withResolvers<ProbeResult["outcome"]>();
   const after = (ms: number, outcome: ProbeResult["outcome"]) =>
     setTimeout(resolve, Math.min(ms, 60_000), outcome);

@@ -82,11 +82,7 @@ export class TaskProber {
     return await this.#runFrom(status?.network, async (origin) => {
       const { pid, address, resolver } = origin;
       const searchDomain = address === undefined ? taskSearchDomain(task) : undefined;
-      const probed = await probeFrom(
-        pid,
-        { ...call, resolver, searchDomain, patienceMs: timeoutMs },
-        signal,
-      );
+      const probed = await probeFrom(pid, { ...call, resolver, searchDomain, timeoutMs }, signal);
       const mayBeBlocked = ["no_resolver", "timed_out", "unreachable", "refused"].includes(
         probed.outcome,
       );
@@ -151,7 +147,7 @@ async function isResolverReachable(
   resolver: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const probe = { resolver, protocol: "tcp", patienceMs: timeoutMs, holdMs: 0 } as const;
+  const probe = { resolver, protocol: "tcp", timeoutMs, holdMs: 0 } as const;
   const [udp, tcp] = await Promise.all([
     probeFrom(pid, { ...probe, host: `_doctor.${serviceZone}` }, signal),
     probeFrom(pid, { ...probe, host: resolver, port: 53 }, signal),

@@ -32,13 +32,13 @@ function prefetch(key: string): Map<string, PrefetchedRequest> {
     const response = markHandled(
       fetchWithKey(key, { method: "GET", path, signal: controller.signal }),
     );
-    prefetched.set(path, { answer: response, over: controller });
+    prefetched.set(path, { response, controller });
   };
   // A hidden tab opens no watch.
   const watch = "/v1/watch";
   if (!document.hidden) start(watch);
   const cancelWatch = () => {
-    prefetched.get(watch)?.over.abort();
+    prefetched.get(watch)?.controller.abort();
     prefetched.delete(watch);
   };
   document.addEventListener("visibilitychange", cancelWatch, { once: true });

@@ -25,13 +25,13 @@ const sources = join(import.meta.dirname, "..", "..", "dashboard");
 const compileHint = "//# allFunctionsCalledOnLoad\n";
 
 /** Returns the dashboard's gzipped files, and the modules in them. */
-export async function bundlePage(): Promise<{
+export async function bundleDashboard(): Promise<{
   readonly files: readonly BuiltFile[];
   /** Content Security Policy hashes of the inline script and style. */
   readonly digests: { readonly script: string; readonly style: string };
   readonly modules: readonly string[];
 }> {
-  const [bootstrap] = await buildChunks("opening.ts", "iife");
+  const [bootstrap] = await buildChunks("bootstrap.ts", "iife");
   const chunks = await buildChunks("main.tsx", "esm");
   const scripts = chunks.map(({ fileName, code, isEntry }) =>
     toBuiltFile(
