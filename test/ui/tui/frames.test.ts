@@ -75,22 +75,22 @@ t.test("the overview starts with the alerts", async (t) => {
   const tui = await startTui(t);
   t.equal(
     await tui.render(),
-    `prod  1 thing needs you   3 of 5 tasks run                          live from n1
-overview           1 overview  2 services  3 tasks  4 machines  5 events  6 logs
+    `prod  1 alert   3 of 5 tasks running   2 of 2 nodes ready           live from n1
+overview              1 overview  2 services  3 tasks  4 nodes  5 events  6 logs
 
 ✗ shop/search  for 5m   w why   = scale to 1…
-  2 of 3 tasks are pending: each reserves 4 CPUs, and the most available is
-  1 CPU on n2.
+  2 of 3 tasks are pending: each reserves 4 CPUs, and the most available is 1
+  CPU on n2.
   Reserve less, or add a node.
   Add one: skein token create
 
-  SERVICE      TASKS       STATE            IMAGE     REQ/S   CPU  MEMORY
-✗ shop/search  ■◌◌ 1 of 3  2 have no place  search:1            -       -
-  shop/web     ■✗ 2                         web:1       182  0.42    286M
+  SERVICE      TASKS       STATE      IMAGE     ENDPOINTS  REQ/S   CPU  MEMORY
+✗ shop/search  ■◌◌ 1 of 3  2 pending  search:1                       -       -
+  shop/web     ■✗ 2                   web:1     :8080        182  0.42    286M
 
-  MACHINE   STATE  TASKS  CPU USED     RESERVED  MEMORY USED   RESERVED  ROLE
-  n1 leads  ready      2  ██▒▒▒· 1.30    3 of 4  ███···   4G   1G of 8G  leader
-  n2        ready      1  ▒▒▒▒▒·    -    3 of 4  ▒·····    -   1G of 8G  voter
+  NODE       STATE  TASKS  CPU USED     RESERVED  MEMORY USED   RESERVED  ROLE
+  n1 leader  ready      2  ██▒▒▒· 1.30    3 of 4  ███···   4G   1G of 8G  leader
+  n2         ready      1  ▒▒▒▒▒·    -    3 of 4  ▒·····    -   1G of 8G  voter
 
 w why  = scale to 1…  enter open  l logs  s shell  h history  r restart…  ? keys`,
   );
@@ -102,14 +102,14 @@ t.test(
     const tui = await startTui(t);
     t.equal(
       await tui.type(":po\rG"),
-      `prod  1 thing needs you   3 of 5 tasks run                          live from n1
-tasks              1 overview  2 services  3 tasks  4 machines  5 events  6 logs
+      `prod  1 alert   3 of 5 tasks running   2 of 2 nodes ready           live from n1
+tasks                 1 overview  2 services  3 tasks  4 nodes  5 events  6 logs
 
-  TASK             STATE      MACHINE  AGE  RESTARTS   CPU  WHY
-◌ shop/search (2)  no place                                 2 of 3 tasks have n…
-■ shop/search.1    running    n1       10m               -
-■ shop/web.1       running    n1       10m               -
-✗ shop/web.2       unhealthy  n2       10m         2  0.40  GET /health answere…
+  TASK             STATE      NODE  AGE  RESTARTS   CPU  WHY
+◌ shop/search (2)  pending                               2 of 3 tasks are pendi…
+■ shop/search.1    running    n1    10m               -
+■ shop/web.1       running    n1    10m               -
+✗ shop/web.2       unhealthy  n2    10m         2  0.40  GET /health answered 5…
 
 ${"─".repeat(80)}
 GET /health answered 500, three times in a row

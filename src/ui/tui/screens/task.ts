@@ -61,7 +61,7 @@ export function taskScreen(task: LiveTask, outer: RenderContext): ScreenContent 
             "started",
             `${formatAgeCell(task.createdAt, nowMs)} ago${detail?.reason ? `: ${detail.reason}` : ""}`,
           ],
-          ["placement", detail?.placement ?? ""],
+          ["placed", detail?.placement ?? ""],
           ["address", [detail?.address ?? "", ...(detail?.listens ?? [])].join("  ").trim()],
           ["host ports", detail?.ports.join(", ") ?? ""],
         ],

@@ -111,7 +111,7 @@ function placedRows(task: WhyView["tasks"][number], context: RenderContext): rea
       [
         ["message", task.message === task.stopReason ? "" : task.message],
         ["started", task.reason],
-        ["placement", task.placement],
+        ["placed", task.placement],
         ["restarts", restarts === 0 ? "" : String(restarts)],
         ["throttled", throttled === undefined ? "" : `${throttled}% of the time, by its CPU limit`],
         ["stopped", task.stopReason],
