@@ -133,7 +133,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     raft: { barrier },
     clock: { ...systemClock, now: () => 1_000 },
     subscribe: (listener: () => void) => state.subscribe(listener),
-    attention: async () => [],
+    listAlerts: async () => [],
     hasQueuedChanges: () => false,
     recentEvents: async () => ({ events: [], unreachable: [] }),
     explainScaling: async () => ({}),

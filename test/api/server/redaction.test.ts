@@ -147,7 +147,7 @@ async function callAs(
     ...context,
     ...history,
     facts,
-    attention: live.attention,
+    listAlerts: live.listAlerts,
     recentEvents,
     explainScaling: async () => ({}),
   };
