@@ -1,8 +1,10 @@
 // A daemon in the storage simulation.
 
+import { hash } from "node:crypto";
 import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
+import type { Bytes } from "../../src/lib/blob-ref.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
 import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
@@ -10,10 +12,11 @@ import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { combineFeatures } from "../../src/node/feature.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
+import type { BlobStore } from "../../src/transport/blobs/blob-store.ts";
+import { ContentError } from "../../src/transport/blobs/errors.ts";
 import { ContentService } from "../../src/transport/blobs/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
-import { createMemoryBlobStore } from "./blob-store.ts";
 import type { StorageContext } from "./context.ts";
 import type { StorageEngine } from "./engine.ts";
 
@@ -178,4 +181,29 @@ export class StorageDaemon {
       warnings: () => [],
     });
   }
+}
+
+/** Creates an in-memory blob store for the archives of copies and imports. */
+function createMemoryBlobStore(): BlobStore {
+  const blobs = new Map<string, Buffer>();
+  async function put(bytes: Bytes) {
+    const all = Buffer.concat(await Array.fromAsync(bytes));
+    const digest = `sha256:${hash("sha256", all)}`;
+    blobs.set(digest, all);
+    return { digest, size: all.length };
+  }
+  async function* read(digest: string, offset = 0) {
+    const bytes = blobs.get(digest);
+    if (bytes === undefined) throw new ContentError("not_found", `There is no blob ${digest}.`);
+    yield bytes.subarray(offset);
+  }
+  return {
+    put,
+    read,
+    readFrom: read,
+    has: (digest) => blobs.has(digest),
+    digests: () => [...blobs.keys()],
+    resume: async (_blob, rest) => void (await put(rest(0))),
+    remove: async (digest) => void blobs.delete(digest),
+  };
 }

@@ -18,7 +18,7 @@ import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/l
 import { toMultiaddr } from "../../src/transport/io/peer-address.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { sendUnaryRequest } from "../../src/transport/io/unary-request.ts";
-import { unauthenticatedQuotaBytes } from "../../src/transport/io/unauthenticated-quota.ts";
+import { unauthenticatedQuotaBytes } from "../../src/transport/io/unauthenticated-peers.ts";
 import { newIdentity, startJoinService, startNodes } from "./real-nodes.ts";
 
 const hello = "/skein/hello/1";

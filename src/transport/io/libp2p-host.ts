@@ -9,8 +9,7 @@ import { restrictGossipToMembers } from "./gossip-gate.ts";
 import { optimizedNoise } from "./optimized-noise.ts";
 import { patchedYamux } from "./patched-yamux.ts";
 import type { Identity } from "./pki/identity.ts";
-import { createProtocolGate } from "./protocol-gate.ts";
-import { withUnauthenticatedQuota } from "./unauthenticated-quota.ts";
+import { createProtocolGate, withUnauthenticatedQuota } from "./unauthenticated-peers.ts";
 
 /**
  * Timeout of one dial, including the certificate exchange. It allows for a host under startup load.
