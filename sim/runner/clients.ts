@@ -258,8 +258,8 @@ export class RunnerClients {
   }
 
   #pick(): RunnerHost | undefined {
-    const awake = this.#hosts.filter((host) => host.active !== undefined);
-    return awake[randomBelow(this.#context.random, awake.length)];
+    const active = this.#hosts.filter((host) => host.active !== undefined);
+    return active[randomBelow(this.#context.random, active.length)];
   }
 
   #reportViolation(text: string): void {

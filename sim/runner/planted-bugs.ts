@@ -18,7 +18,7 @@ const reads = "raft/runner/read-rounds.ts";
 const whenWritten = `this.#enqueueWrite(write, () => {
       if (this.#stop.signal.aborted) return;
       if (snapshot !== undefined) this.#restore(snapshot);
-      this.#raft.persisted();
+      this.#raft.markPersisted();
       this.#send(sendAfterPersist);`;
 
 const writes: readonly Draft[] = [
@@ -54,7 +54,7 @@ const writes: readonly Draft[] = [
     seeds: 30,
     file: runner,
     find: whenWritten,
-    replace: `this.#raft.persisted();
+    replace: `this.#raft.markPersisted();
     this.#enqueueWrite(write, () => {
       if (this.#stop.signal.aborted) return;
       if (snapshot !== undefined) this.#restore(snapshot);
@@ -122,8 +122,8 @@ const snapshots: readonly Draft[] = [
     name: "retains no entries before its snapshot",
     seeds: 30,
     file: runner,
-    find: "const usual = Math.max(0, index - retainedEntries);",
-    replace: "const usual = index;",
+    find: "const defaultIndex = Math.max(0, index - retainedEntries);",
+    replace: "const defaultIndex = index;",
   },
   {
     name: "never compacts",
@@ -161,8 +161,8 @@ const files: readonly Draft[] = [
     name: "treats every snapshot record as replacing the log",
     seeds: 150,
     file: "raft/io/log-state.ts",
-    find: 'records.push({ kind: "snapshot", id: mark, replacesLog: false });',
-    replace: 'records.push({ kind: "snapshot", id: mark, replacesLog: true });',
+    find: 'records.push({ kind: "snapshot", id: snapshotId, replacesLog: false });',
+    replace: 'records.push({ kind: "snapshot", id: snapshotId, replacesLog: true });',
   },
 ];
 
@@ -182,7 +182,7 @@ const restoring: readonly Draft[] = [
     replace: `if (snapshot !== undefined) this.#restore(snapshot);
     this.#enqueueWrite(write, () => {
       if (this.#stop.signal.aborted) return;
-      this.#raft.persisted();
+      this.#raft.markPersisted();
       this.#send(sendAfterPersist);`,
   },
   {
@@ -225,9 +225,9 @@ const restoring: readonly Draft[] = [
     name: "resumes a transfer with a different snapshot",
     seeds: 2_000,
     file: transfer,
-    find: `present.offer.meta.index === offer.meta.index &&
-      present.offer.meta.term === offer.meta.term &&
-      present.offer.bytes === offer.bytes;`,
+    find: `current.offer.meta.index === offer.meta.index &&
+      current.offer.meta.term === offer.meta.term &&
+      current.offer.bytes === offer.bytes;`,
     replace: "true;",
   },
 ];
@@ -246,7 +246,7 @@ const clients: readonly Draft[] = [
     file: "raft/runner/pending-proposals.ts",
     find: 'if (result.kind === "dropped") this.#retry(batch);',
     replace: `if (result.kind === "dropped") this.#retry(batch);
-    else for (const { id } of batch) this.applied(id, result.lastIndex);`,
+    else for (const { id } of batch) this.markApplied(id, result.lastIndex);`,
   },
   {
     name: "leaves proposals pending when it stops",
@@ -273,8 +273,8 @@ const clients: readonly Draft[] = [
     name: "serves forwarded reads without confirmation by a quorum",
     seeds: 30,
     file: reads,
-    find: "else this.#add({ isRemote: true, resolve: answer, reject: () => answer(null) });",
-    replace: "else answer(this.#options.appliedIndex());",
+    find: "else this.#add({ isRemote: true, resolve: respond, reject: () => respond(null) });",
+    replace: "else respond(this.#options.appliedIndex());",
   },
   {
     name: "resolves a membership change that is still in progress",

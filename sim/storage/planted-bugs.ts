@@ -57,15 +57,15 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     file: "features/volumes/io/prepare-mounts.ts",
     find: "const missing: string[] = [];",
     replace:
-      "const missing = []; for (const use of volumes) await prepareVolume(desk, own, use, wanted);",
+      "const missing = []; for (const use of volumes) await prepareVolume(context, local, use, options);",
   },
   {
     name: "prunes a copy that may be the last one",
     section: "invariant 5",
     seeds: 300,
     file: "features/volumes/deletion.ts",
-    find: "const doubt = whyMayBeLastCopy(view, volumes);",
-    replace: "const doubt = undefined;",
+    find: "const risk = whyMayBeLastCopy(view, volumes);",
+    replace: "const risk = undefined;",
   },
   {
     name: "rotates out the archives of replaced data",
