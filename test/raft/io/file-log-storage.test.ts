@@ -135,7 +135,7 @@ t.test("compaction recycles segments, and a restart recovers the rest", async (t
     }
     t.equal(storage.firstIndex(), 1_901);
     const names = readdirSync(directory);
-    t.ok(names.filter((name) => name.endsWith(".segment")).length <= 4, "old segments are gone");
+    t.ok(names.filter((name) => name.endsWith(".log")).length <= 4, "old segments are gone");
     t.ok(names.filter((name) => name.endsWith(".blank")).length <= 2, "few are kept for reuse");
     t.equal(names.filter((name) => name.endsWith(".snapshot")).length, 2);
   }
