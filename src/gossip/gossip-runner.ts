@@ -83,7 +83,7 @@ class RunningGossip implements Gossip {
   #unsubscribers: readonly (() => void)[] = [];
   readonly #view: MemberView;
   readonly #prober: Prober;
-  readonly #exchange: AntiEntropy;
+  readonly #antiEntropy: AntiEntropy;
 
   constructor(options: GossipOptions, incarnation: number) {
     const { network, clock, timing } = options;
@@ -110,7 +110,7 @@ class RunningGossip implements Gossip {
       onBroken: (node) => this.#detector.onStreamBroken(node),
       signal,
     });
-    this.#exchange = new AntiEntropy({
+    this.#antiEntropy = new AntiEntropy({
       ...options,
       offer: (digest) => this.#buildSync(digest),
       merge: (remote, from) => this.#mergeSync(remote, from),
@@ -150,11 +150,11 @@ class RunningGossip implements Gossip {
     this.#isStarted = true;
     this.#unsubscribers = [
       options.admitted.subscribe(() => this.#updateAdmitted()),
-      network.connected.subscribe(() => this.#exchange.syncNewPeers(network.connected.get())),
+      network.connected.subscribe(() => this.#antiEntropy.syncNewPeers(network.connected.get())),
     ];
-    this.#exchange.syncNewPeers(network.connected.get());
+    this.#antiEntropy.syncNewPeers(network.connected.get());
     this.#broadcastClaim({ nodeId: network.self, status: "alive", incarnation });
-    this.#loops = [this.#detector.run(signal), this.#exchange.run()];
+    this.#loops = [this.#detector.run(signal), this.#antiEntropy.run()];
   }
 
   get members(): ReadableCell<ReadonlyMap<NodeId, KnownMember>> {
@@ -235,7 +235,7 @@ class RunningGossip implements Gossip {
 
   #fetch(from: NodeId, id: RecordId): void {
     if (id.owner !== from || !isNewerRecord(id, this.#recordTable.records.get(from))) return;
-    this.#exchange.syncWith(from);
+    this.#antiEntropy.syncWith(from);
   }
 
   #recordContact(node: NodeId, incarnation: number): void {
@@ -323,7 +323,7 @@ class RunningGossip implements Gossip {
     this.#update();
     if (!this.#isStarted) return;
     // Messages that a new member sent before this node admitted it were dropped.
-    for (const node of newMembers.slice(0, maxInitialSyncs)) this.#exchange.syncWith(node);
+    for (const node of newMembers.slice(0, maxInitialSyncs)) this.#antiEntropy.syncWith(node);
   }
 
   #buildSync(digest: readonly RecordId[]): GossipSync {

@@ -62,7 +62,7 @@ t.test("a copied node detects the running one and reports its own location to it
     await t.rejects(assertNoDuplicate(data, { identity, signal }), { message: /change its flags/ });
     t.strictSame(reported, [], "the running daemon's own directory is not reported as a copy");
   }
-  await t.rejects(assertNoDuplicate(data, { identity, signal }), { message: /was copied/ });
+  await t.rejects(assertNoDuplicate(data, { identity, signal }), { message: /or is a copy/ });
   t.strictSame(reported, [{ directory: data, host: hostname() }]);
 
   await network[Symbol.asyncDispose]();

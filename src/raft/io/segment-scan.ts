@@ -90,7 +90,7 @@ export async function scanSegment(
   }
   const nonZeroAt = await window.findNonZero(cursor.offset);
   if (nonZeroAt !== undefined) await assertTorn(disk, cursor);
-  if (isLast) await repairTail(disk, { last, end: cursor, window, usedAt: nonZeroAt });
+  if (isLast) await repairTail(disk, { last, end: cursor, window, nonZeroAt });
   return cursor;
 }
 
@@ -188,12 +188,12 @@ async function repairTail(
     last,
     end,
     window,
-    usedAt: nonZeroAt,
+    nonZeroAt,
   }: {
     readonly last: SegmentCursor | undefined;
     readonly end: SegmentCursor;
     readonly window: SegmentWindow;
-    readonly usedAt: number | undefined;
+    readonly nonZeroAt: number | undefined;
   },
 ): Promise<void> {
   const { segment } = end;

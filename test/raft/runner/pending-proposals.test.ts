@@ -22,7 +22,7 @@ const [leading, following] = [
 const respondWith = (kind: "accepted" | "refused") => async () => encodeLeaderRpc({ kind });
 
 /** Creates the pending proposals of node `a`. */
-function start({ answer: respond = respondWith("accepted"), isDropped = false } = {}) {
+function start({ respond = respondWith("accepted"), isDropped = false } = {}) {
   const clock = new VirtualClock();
   const sent: string[] = [];
   const requests: AbortSignal[] = [];
@@ -93,8 +93,8 @@ t.test(
 
 for (const [name, script, leadership] of [
   ["the local log drops", { isDropped: true }, leading],
-  ["the leader refuses", { answer: respondWith("refused") }, following],
-  ["does not reach the leader", { answer: () => Promise.reject(new Error("lost")) }, following],
+  ["the leader refuses", { respond: respondWith("refused") }, following],
+  ["does not reach the leader", { respond: () => Promise.reject(new Error("lost")) }, following],
 ] as const) {
   t.test(`a proposal that ${name} is sent again with the next tick`, async (t) => {
     const { propose, flush, tick } = start(script);
@@ -108,7 +108,7 @@ for (const [name, script, leadership] of [
 
 t.test("a request is aborted on timeout, on a leader change, and when the log stops", async (t) => {
   const { pending, propose, flush, tick, abortedRequests } = start({
-    answer: () => new Promise(() => undefined),
+    respond: () => new Promise(() => undefined),
   });
   const outcome = propose();
   for (const isAborted of [false, false, false, true]) {
