@@ -7,13 +7,20 @@ import { checkUnique } from "./compile/check-unique.ts";
 import { compileRelations } from "./compile/compile-relations.ts";
 import { type CompiledService, compileService } from "./compile/compile-service.ts";
 import { compileBuilds } from "./compile/container/compile-build.ts";
+import { reportEngineSocket } from "./compile/container/engine-socket.ts";
+import { reportHostPrivileges } from "./compile/container/host-privileges.ts";
 import { checkNetworkKeys } from "./compile/network/check-network-keys.ts";
 import { compileMemberships, compileNetworks } from "./compile/network/compile-networks.ts";
 import { connectServices } from "./compile/network/connect-services.ts";
-import { containerNamesInPods, groupPods } from "./compile/pods/pod-groups.ts";
+import {
+  containerNamesInPods,
+  groupPods,
+  type PodGroup,
+  type RelatedService,
+} from "./compile/pods/pod-groups.ts";
 import { compileFiles } from "./compile/storage/compile-files.ts";
 import { compileVolumes } from "./compile/storage/compile-volumes.ts";
-import { compileMembers } from "./compile-members.ts";
+import { resolveVolumesFrom } from "./compile/storage/volumes-from.ts";
 import { Diagnostics } from "./load/diagnostics.ts";
 import { interpolate } from "./load/interpolate.ts";
 import { loadManifest } from "./load/load-manifest.ts";
@@ -22,6 +29,9 @@ import { openSection, type Section } from "./load/section.ts";
 import type { ManifestFile } from "./load/tree-builder.ts";
 import { maxFileLength } from "./load/yaml-tree.ts";
 import { excerpt, type Tree } from "./schema/tree.ts";
+import type { ProjectFiles } from "./traefik/mounted-files.ts";
+import { routeByLabels } from "./traefik/route-by-labels.ts";
+import { reportRoutingLabels } from "./traefik/routing-labels.ts";
 
 /** The most that the API accepts in one request. */
 const maxServices = 1_000;
@@ -307,4 +317,33 @@ function normalise(name: string): string {
     .replace(/[^a-z0-9_-]/g, "")
     .replace(/^[_-]+/, "")
     .slice(0, maxNamespaceLength);
+}
+
+/** Compiles the services of a file, with the routes and mounts that they get from each other. */
+function compileMembers<Service extends RelatedService & { readonly section: Section }>(
+  services: readonly Service[],
+  compile: (service: Service) => CompiledService,
+  file: {
+    readonly top: Section;
+    readonly groups: readonly PodGroup[];
+    readonly project: ProjectFiles & { readonly withoutLabelRoutes?: boolean };
+  },
+) {
+  const { top, groups, project } = file;
+  const asWritten = services.map((service) => ({ ...service, compiled: compile(service) }));
+  const all = asWritten.map(({ compiled }) => compiled);
+  const usesTraefikLabels =
+    top.choice("x-ingress-from", ["traefik"]) !== undefined && !project.withoutLabelRoutes;
+  reportRoutingLabels(all, { project, usesTraefikLabels });
+  const sections = usesTraefikLabels ? routeByLabels(top, all, file) : undefined;
+  const routed = asWritten.map((service) => {
+    const section = sections?.get(service.name);
+    return section ? { ...service, section, compiled: compile({ ...service, section }) } : service;
+  });
+  const members = resolveVolumesFrom(groups, routed);
+  for (const { compiled, diagnostics } of members) {
+    reportHostPrivileges(compiled, diagnostics);
+    reportEngineSocket(compiled);
+  }
+  return members;
 }

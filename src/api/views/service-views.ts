@@ -5,7 +5,12 @@ import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.t
 import { reportedFailure } from "../../model/reasons/failure.ts";
 import { decodeStoredFailure, wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
-import { formatPortMapping, isJobMode } from "../../model/spec/index.ts";
+import {
+  containersOf,
+  formatPortMapping,
+  isJobMode,
+  type TaskTemplate,
+} from "../../model/spec/index.ts";
 import {
   areRevisionsEquivalent,
   type ClusterNode,
@@ -39,7 +44,6 @@ import { listIngressUrls } from "./ingress-urls.ts";
 import { jobView } from "./job-view.ts";
 import { shouldRun } from "./rollout/replica-failures.ts";
 import { serviceStatus } from "./rollout/service-status.ts";
-import { containerViews } from "./task-containers.ts";
 import { taskNetworkView } from "./task-network.ts";
 
 /** The snapshot of the cluster that all views are built from. */
@@ -310,4 +314,25 @@ function hasContainer(observations: Observations, task: Task): boolean {
     status.phase !== "failed" &&
     memberStatus(observations, task.nodeId) !== "failed"
   );
+}
+
+/** Builds the views of a pod's containers. Those that its node has not reported are `waiting`. */
+function containerViews(
+  template: TaskTemplate | undefined,
+  status: TaskStatus | undefined,
+): TaskView["containers"] {
+  if (template?.pod === undefined) return [];
+  const known = new Map((status?.containers ?? []).map((each) => [each.name, each]));
+  return containersOf(template).map(({ name, role, template: { image } }) => {
+    const { state = "waiting", health = "none", containerId, exitCode } = known.get(name) ?? {};
+    return {
+      name,
+      role,
+      status: state,
+      health,
+      image,
+      containerId: containerId ?? null,
+      exitCode: exitCode ?? null,
+    };
+  });
 }

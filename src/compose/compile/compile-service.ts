@@ -2,11 +2,17 @@
 
 import { builtImageName } from "../../model/spec/images/build-spec.ts";
 import { isImageName, lowerCaseImageName } from "../../model/spec/images/image-name.ts";
+import { neverPulls, refreshAfterMs } from "../../model/spec/images/pull-policy.ts";
 import { serviceNameRule, servicePattern } from "../../model/spec/service-name.ts";
 import { forwardsToReplicas } from "../../model/spec/service-queries.ts";
-import type { Position, ServiceSpec, TaskTemplate } from "../../model/spec/service-spec.ts";
+import type {
+  HookSpec,
+  Position,
+  ServiceSpec,
+  TaskTemplate,
+} from "../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../load/diagnostics.ts";
-import type { Section } from "../load/section.ts";
+import { Section } from "../load/section.ts";
 import { excerpt } from "../schema/tree.ts";
 import { checkTemplates } from "./check-templates.ts";
 import { compileArgv } from "./container/compile-argv.ts";
@@ -15,11 +21,10 @@ import {
   compileEnvironment,
   compileLabelFiles,
   compileLabels,
+  compileVariables,
   type EnvironmentContext,
 } from "./container/compile-environment.ts";
 import { compileHealthCheck } from "./container/compile-health.ts";
-import { compileHooks } from "./container/compile-hooks.ts";
-import { compilePullPolicy } from "./container/compile-pull-policy.ts";
 import { compileAutoscale } from "./deploy/autoscale.ts";
 import {
   compileMode,
@@ -270,4 +275,50 @@ function compileCapabilities(
 
 function sortedNumbers(numbers: readonly number[]): number[] {
   return [...new Set(numbers)].sort((left, right) => left - right);
+}
+
+/** Compiles the `post_start` and `pre_stop` lifecycle hooks. */
+function compileHooks(
+  service: Section,
+  context: EnvironmentContext,
+): Pick<TaskTemplate, "postStart" | "preStop"> {
+  const hooksAt = (key: string) =>
+    service.items(key).flatMap((item) => {
+      const hook = item instanceof Section ? compileHook(item, context) : undefined;
+      if (hook !== undefined) return [hook];
+      const message = `an entry of \`${key}\` has no \`command\``;
+      context.diagnostics.problem(item.position, message, "write `- command: PROGRAM ARGUMENTS`");
+      return [];
+    });
+  const [postStart, preStop] = [hooksAt("post_start"), hooksAt("pre_stop")];
+  return { ...(postStart.length > 0 && { postStart }), ...(preStop.length > 0 && { preStop }) };
+}
+
+function compileHook(hook: Section, context: EnvironmentContext): HookSpec | undefined {
+  const command = compileArgv(hook, "command", context.diagnostics) ?? [];
+  const user = hook.text("user");
+  const workingDirectory = hook.text("working_dir");
+  if (command.length === 0) return undefined;
+  return {
+    command: [...command],
+    environment: compileVariables(hook, context),
+    ...(user !== undefined && { user }),
+    ...(workingDirectory !== undefined && { workingDirectory }),
+    ...(hook.boolean("privileged") && { privileged: true }),
+  };
+}
+
+/** Compiles `pull_policy` and `pull_refresh_after`. Omits the default policy. */
+function compilePullPolicy(service: Section): { readonly pullPolicy?: string } {
+  const afterMs = service.durationMs("pull_refresh_after");
+  const policy = service.text("pull_policy") ?? (afterMs === undefined ? "missing" : "refresh");
+  if (policy === "missing" || policy === "if_not_present") return {};
+  if (policy === "refresh") return { pullPolicy: `every_${Math.ceil((afterMs ?? 0) / 1_000)}s` };
+  if (!neverPulls(policy) && refreshAfterMs(policy) === undefined) {
+    service.reject(
+      "pull_policy",
+      "`missing`, `always`, `never`, `build`, `daily`, `weekly` or an interval such as `every_12h`",
+    );
+  }
+  return { pullPolicy: policy };
 }

@@ -15,6 +15,7 @@ import { formatPortSpec, formatRequestedPorts } from "../../model/spec/network/p
 import { mountSourcesOf } from "../../model/spec/pod.ts";
 import { forwardsToReplicas, isJobMode } from "../../model/spec/service-queries.ts";
 import type {
+  HookSpec,
   Json,
   PortSpec,
   ResourceAmounts,
@@ -22,13 +23,11 @@ import type {
   TaskTemplate,
 } from "../../model/spec/service-spec.ts";
 import { renderAutoscale } from "../compile/deploy/autoscale.ts";
+import { defaultRetries } from "../compile/deploy/compile-job.ts";
 import type { DeclaredFiles } from "../compile/storage/compile-files.ts";
 import { withExtensions } from "../load/extensions.ts";
-import { renderDeviceRequests } from "./render-device-requests.ts";
 import { renderEngine } from "./render-engine.ts";
 import { renderFileReferences } from "./render-files.ts";
-import { renderHooks } from "./render-hooks.ts";
-import { renderJob, renderMode, renderRetries } from "./render-job.ts";
 import type { VolumeRenderer } from "./render-mounts.ts";
 
 type Keys = Readonly<Record<string, Json>>;
@@ -228,4 +227,62 @@ function renderImageTiming(timing: NonNullable<TaskTemplate["imageHealthTiming"]
 function renderNodeNames({ placement }: ServiceSpec): readonly string[] {
   const any = placement.constraints.find(({ operator }) => operator === "in");
   return any?.value.split(",") ?? [];
+}
+
+/** Renders device requests and generic resources as keys of `deploy.resources.reservations`. */
+function renderDeviceRequests(template: TaskTemplate): Record<string, Json> {
+  return omitEmpty({
+    devices: template.deviceRequests?.map(({ capabilities, driver, count, ids, options }) =>
+      omitEmpty({ capabilities, driver, count, device_ids: ids, options }),
+    ),
+    generic_resources: template.genericResources?.map(({ kind, count }) => ({
+      discrete_resource_spec: { kind, value: count },
+    })),
+  });
+}
+
+/** Renders the `post_start` and `pre_stop` lifecycle hooks. */
+function renderHooks({ postStart, preStop }: TaskTemplate): Record<string, Json> {
+  return omitEmpty({ post_start: postStart?.map(renderHook), pre_stop: preStop?.map(renderHook) });
+}
+
+function renderHook({ command, user, privileged, workingDirectory, environment }: HookSpec): Json {
+  return omitEmpty({ command, user, privileged, working_dir: workingDirectory, environment });
+}
+
+/** Renders `deploy.mode` and `deploy.replicas`. */
+function renderMode(mode: ServiceSpec["mode"]): Keys {
+  switch (mode.kind) {
+    case "replicated":
+      return mode.replicas === 1 ? {} : { replicas: mode.replicas };
+    case "replicated-job":
+      return omitEmpty({ mode: mode.kind, replicas: omitDefault(mode.completions, 1) });
+    default:
+      return { mode: mode.kind };
+  }
+}
+
+/** Renders `x-job` and `x-schedule`. */
+function renderJob({ mode, schedule }: ServiceSpec): Keys {
+  const parallelism =
+    mode.kind === "replicated-job" ? omitDefault(mode.parallelism, mode.completions) : undefined;
+  return {
+    ...(parallelism !== undefined && { "x-job": { parallelism } }),
+    ...(schedule !== undefined && {
+      "x-schedule": omitEmpty({
+        cron: schedule.cron,
+        timezone: omitDefault(schedule.timezone, "UTC"),
+        overlap: omitDefault(schedule.overlap, "forbid"),
+        suspend: schedule.isSuspended || undefined,
+      }),
+    }),
+  };
+}
+
+/** Renders a job's retries as `deploy.restart_policy`, although each creates a new task. */
+function renderRetries({ mode, template }: ServiceSpec): Keys | undefined {
+  if (!isJobMode(mode)) return undefined;
+  const delay = omitDefault(template.restart.delayMs, 0, durationLiteral);
+  if (mode.retries === 0) return omitEmpty({ condition: "none", delay });
+  return omitEmpty({ delay, max_attempts: omitDefault(mode.retries, defaultRetries) });
 }

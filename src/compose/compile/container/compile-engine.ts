@@ -1,7 +1,7 @@
 import type { EngineOptions } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
-import type { FileContext } from "../../load/referenced-file.ts";
-import type { Section } from "../../load/section.ts";
+import { type FileContext, readReferencedFile } from "../../load/referenced-file.ts";
+import type { PositionedText, Section } from "../../load/section.ts";
 import { cgroupModes, ipcModes } from "../../schema/container-keys.ts";
 import { excerpt } from "../../schema/tree.ts";
 import {
@@ -14,7 +14,6 @@ import {
   compileSwap,
   compileUlimits,
 } from "./compile-engine-parts.ts";
-import { compileSecurityOptions } from "./compile-security.ts";
 
 /** Compiles the keys that are passed through to the container engine. Undefined if none is set. */
 export function compileEngine(
@@ -113,4 +112,31 @@ function readMap(service: Section, key: string): Record<string, string> | undefi
 
 function byName(left: readonly [string, string], right: readonly [string, string]): number {
   return left[0] < right[0] ? -1 : 1;
+}
+
+/** Compiles `security_opt`, sorted so that its order does not change the spec. */
+function compileSecurityOptions(service: Section, context: FileContext): string[] | undefined {
+  const options = service
+    .texts("security_opt")
+    .flatMap((item) => inlineSeccompProfile(item, context) ?? []);
+  return options.length === 0 ? undefined : [...new Set(options)].sort();
+}
+
+/** The engine expects the content of a seccomp profile, not its path. */
+function inlineSeccompProfile(
+  { text, position }: PositionedText,
+  context: FileContext,
+): string | undefined {
+  const path = /^seccomp[=:](?!(?:unconfined|builtin)$|\{)(.*)/.exec(text)?.[1];
+  if (path === undefined) return text;
+  const file = readReferencedFile({ path, position }, context);
+  try {
+    return file && `seccomp=${JSON.stringify(JSON.parse(file.text.trim()))}`;
+  } catch {
+    context.diagnostics.problem(
+      position,
+      `the seccomp profile \`${file?.name}\` is not valid JSON`,
+    );
+    return undefined;
+  }
 }

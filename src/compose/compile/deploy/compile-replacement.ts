@@ -1,8 +1,9 @@
 import { defaultsToStopFirst } from "../../../model/spec/default-update-order.ts";
+import { omitEmpty } from "../../../model/spec/diff/omit-defaults.ts";
+import { balanceStrategies } from "../../../model/spec/limits.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
-import { compileBalance } from "../ingress/balance.ts";
 import { compileUpdate } from "./compile-deploy.ts";
 import { compileFailover } from "./compile-failover.ts";
 import { compileRollback, compileStrategy } from "./compile-rollout.ts";
@@ -49,4 +50,19 @@ export function compileReplacement(
     ...(failover && { failover }),
     ...compileBalance(section),
   };
+}
+
+/** Compiles `x-balance`, a service's load balancing options. */
+function compileBalance(service: Section): Pick<ServiceSpec, "balance"> {
+  const section = service.child("x-balance");
+  if (section === undefined) return {};
+  const balance = omitEmpty({
+    strategy: section.choice("strategy", balanceStrategies),
+    preferLocal: section.number("prefer_local"),
+    slowStartMs: section.durationMs("slow_start"),
+    maxFails: section.integer("max_fails"),
+    retryBudget: section.number("retry_budget"),
+    isPerRequest: section.boolean("per_request"),
+  });
+  return Object.keys(balance).length === 0 ? {} : { balance };
 }
