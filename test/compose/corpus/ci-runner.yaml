@@ -5,5 +5,5 @@ services:
     restart: always
     volumes: [/var/run/docker.sock:/var/run/docker.sock, runner:/etc/gitlab-runner]
     extra_hosts: ["gitlab.internal:10.1.2.3"]
-    labels: { team: platform }
-volumes: { runner: {} }
+    labels: {team: platform}
+volumes: {runner: {}}

@@ -6,5 +6,5 @@ services:
     depends_on: [db]
     volumes: [sonarqube_data:/opt/sonarqube/data]
     tmpfs: [/tmp]
-  db: { image: "postgres:16" }
-volumes: { sonarqube_data }
+  db: {image: "postgres:16"}
+volumes: {sonarqube_data: }

@@ -7,4 +7,4 @@ services:
     expose: [6333, 6334, 6335]
     volumes: [q:/qdrant/storage]
     oom_score_adj: -200
-volumes: { q: {} }
+volumes: {q: {}}

@@ -7,4 +7,4 @@ services:
     network_mode: host
     devices: [/dev/dri/renderD128:/dev/dri/renderD128]
     volumes: [/srv/media:/media:ro, config:/config]
-volumes: { config }
+volumes: {config: }

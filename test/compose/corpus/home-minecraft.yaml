@@ -5,7 +5,7 @@ services:
     tty: true
     stdin_open: true
     ports: ["25565:25565"]
-    environment: { EULA: "TRUE", MEMORY: 2G }
+    environment: {EULA: "TRUE", MEMORY: 2G}
     volumes: [mc:/data]
-    deploy: { resources: { limits: { memory: 3G } } }
-volumes: { mc: {} }
+    deploy: {resources: {limits: {memory: 3G}}}
+volumes: {mc: {}}

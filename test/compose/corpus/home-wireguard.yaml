@@ -7,4 +7,4 @@ services:
     volumes: [/lib/modules:/lib/modules, wg:/config]
     ports: [51820:51820/udp]
     sysctls: [net.ipv4.conf.all.src_valid_mark=1]
-volumes: { wg: {} }
+volumes: {wg: {}}

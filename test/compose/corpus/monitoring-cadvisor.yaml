@@ -12,4 +12,4 @@ services:
     deploy:
       mode: global
       resources:
-        limits: { memory: 128M }
+        limits: {memory: 128M}

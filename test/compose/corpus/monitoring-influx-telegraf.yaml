@@ -6,8 +6,8 @@ services:
     ports: ["8086:8086"]
   telegraf:
     image: telegraf:1.31
-    configs: [{ source: telegraf, target: /etc/telegraf/telegraf.conf }]
-volumes: { influx: {} }
+    configs: [{source: telegraf, target: /etc/telegraf/telegraf.conf}]
+volumes: {influx: {}}
 configs:
   telegraf:
     file: ./telegraf.conf

@@ -9,4 +9,4 @@ services:
     image: grafana/promtail:3.1.0
     volumes: [/var/log:/var/log]
     networks: [loki]
-networks: { loki: {} }
+networks: {loki: {}}

@@ -13,4 +13,4 @@ services:
     environment: [GF_SECURITY_ADMIN_USER=admin, "GF_USERS_ALLOW_SIGN_UP=false"]
     volumes: [grafana:/var/lib/grafana]
     ports: ["3000:3000"]
-volumes: { prometheus: {}, grafana: {} }
+volumes: {prometheus: {}, grafana: {}}

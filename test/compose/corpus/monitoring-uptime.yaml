@@ -6,4 +6,4 @@ services:
     ports: [3001:3001]
     restart: unless-stopped
     dns: [1.1.1.1]
-volumes: { uptime: {} }
+volumes: {uptime: {}}

@@ -1,2 +1,2 @@
 # verdict: accepted
-{ "services": { "a": { "image": "example/a:1", "ports": ["80:80"], "environment": { "A": "1" } } } }
+{"services": {"a": {"image": "example/a:1", "ports": ["80:80"], "environment": {"A": "1"}}}}

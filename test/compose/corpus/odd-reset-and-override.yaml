@@ -3,4 +3,4 @@ services:
   a:
     image: example/a:1
     ports: !reset []
-    environment: !override { A: "1" }
+    environment: !override {A: "1"}

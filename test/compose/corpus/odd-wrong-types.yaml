@@ -5,5 +5,5 @@ services:
     image: [example/a]
     ports: 8080:80
     deploy: []
-    healthcheck: { interval: 10 }
-    command: { a: b }
+    healthcheck: {interval: 10}
+    command: {a: b}

@@ -4,4 +4,4 @@ services:
   queue:
     image: example/beanstalkd:1.13
     port: ["11300:11300"]
-    enviroment: { A: 1 }
+    enviroment: {A: 1}

@@ -6,7 +6,7 @@ x-celery: &celery
   stop_signal: SIGINT
   stop_grace_period: 2m
 services:
-  redis: { image: "redis:7" }
-  worker: { <<: *celery, command: celery -A app worker -c 4, deploy: { replicas: 2 } }
-  beat: { <<: *celery, command: celery -A app beat }
-  flower: { <<: *celery, command: celery -A app flower, ports: ["5555:5555"], profiles: [debug] }
+  redis: {image: "redis:7"}
+  worker: {<<: *celery, command: celery -A app worker -c 4, deploy: {replicas: 2}}
+  beat: {<<: *celery, command: celery -A app beat}
+  flower: {<<: *celery, command: celery -A app flower, ports: ["5555:5555"], profiles: [debug]}

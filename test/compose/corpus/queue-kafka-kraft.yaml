@@ -10,4 +10,4 @@ services:
       KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
       KAFKA_LOG_RETENTION_HOURS: 24
     volumes: [kafka:/var/lib/kafka/data]
-volumes: { kafka: {} }
+volumes: {kafka: {}}

@@ -1,5 +1,5 @@
 # verdict: accepted
-version: "2"
+version: '2'
 services:
   zookeeper:
     image: confluentinc/cp-zookeeper:7.4.4

@@ -8,5 +8,5 @@ services:
   sentinel:
     image: redis:7
     command: ["sh", "-c", "redis-sentinel /etc/sentinel.conf"]
-    deploy: { replicas: 3, placement: { max_replicas_per_node: 1 } }
-volumes: { data }
+    deploy: {replicas: 3, placement: {max_replicas_per_node: 1}}
+volumes: {data: }

@@ -2,7 +2,7 @@
 services:
   postgresql:
     image: postgres:16
-    environment: { POSTGRES_PASSWORD: temporal, POSTGRES_USER: temporal }
+    environment: {POSTGRES_PASSWORD: temporal, POSTGRES_USER: temporal}
   temporal:
     image: temporalio/auto-setup:1.24
     environment:
@@ -11,4 +11,4 @@ services:
     ports: ["7233:7233"]
     networks: [temporal-network]
 networks:
-  temporal-network: { driver: bridge, name: temporal-network }
+  temporal-network: {driver: bridge, name: temporal-network}

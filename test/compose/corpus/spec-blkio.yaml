@@ -9,13 +9,13 @@ services:
           weight: 400
       device_read_bps:
         - path: /dev/sdb
-          rate: "12mb"
+          rate: '12mb'
       device_read_iops:
         - path: /dev/sdb
           rate: 120
       device_write_bps:
         - path: /dev/sdb
-          rate: "1024k"
+          rate: '1024k'
       device_write_iops:
         - path: /dev/sdb
           rate: 30

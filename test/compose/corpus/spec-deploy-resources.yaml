@@ -5,9 +5,9 @@ services:
     deploy:
       resources:
         limits:
-          cpus: "0.50"
+          cpus: '0.50'
           memory: 50M
           pids: 1
         reservations:
-          cpus: "0.25"
+          cpus: '0.25'
           memory: 20M

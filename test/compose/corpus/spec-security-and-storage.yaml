@@ -6,6 +6,6 @@ services:
       - label=user:USER
       - label=role:ROLE
     storage_opt:
-      size: "1G"
+      size: '1G'
     stop_grace_period: 1m30s
     stop_signal: SIGUSR1

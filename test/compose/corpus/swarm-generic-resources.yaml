@@ -7,4 +7,4 @@ services:
       resources:
         reservations:
           generic_resources:
-            - discrete_resource_spec: { kind: gpu, value: 2 }
+            - discrete_resource_spec: {kind: gpu, value: 2}

@@ -2,4 +2,4 @@
 # values: 3:44
 version: "3.8"
 services:
-  a: { image: "example/a:1", deploy: { mode: global, replicas: 3 } }
+  a: {image: "example/a:1", deploy: {mode: global, replicas: 3}}

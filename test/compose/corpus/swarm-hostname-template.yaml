@@ -4,4 +4,4 @@ services:
   agent:
     image: example/agent:1
     hostname: "{{.Node.Hostname}}"
-    deploy: { mode: global }
+    deploy: {mode: global}

@@ -6,5 +6,5 @@ services:
     image: example/a:1
     deploy:
       resources:
-        limits: { cpus: "0.5", memory: 64M }
-        reservations: { cpus: "1", memory: 128M }
+        limits: {cpus: "0.5", memory: 64M}
+        reservations: {cpus: "1", memory: 128M}

@@ -1,5 +1,5 @@
 # verdict: accepted
-version: "3.2"
+version: '3.2'
 services:
   agent:
     image: portainer/agent:2.21.0
@@ -7,7 +7,7 @@ services:
       - /var/run/docker.sock:/var/run/docker.sock
       - /var/lib/docker/volumes:/var/lib/docker/volumes
     networks: [agent_network]
-    deploy: { mode: global, placement: { constraints: [node.platform.os == linux] } }
+    deploy: {mode: global, placement: {constraints: [node.platform.os == linux]}}
   portainer:
     image: portainer/portainer-ce:2.21.0
     command: -H tcp://tasks.agent:9001 --tlsskipverify
@@ -15,5 +15,5 @@ services:
     volumes: [portainer_data:/data]
     networks: [agent_network]
 networks:
-  agent_network: { driver: overlay, attachable: true }
-volumes: { portainer_data: {} }
+  agent_network: {driver: overlay, attachable: true}
+volumes: {portainer_data: {}}

@@ -5,5 +5,5 @@ services:
     image: example/api:7
     deploy:
       replicas: 4
-      update_config: { parallelism: 2, failure_action: rollback, order: start-first }
-      rollback_config: { parallelism: 2, order: stop-first }
+      update_config: {parallelism: 2, failure_action: rollback, order: start-first}
+      rollback_config: {parallelism: 2, order: stop-first}

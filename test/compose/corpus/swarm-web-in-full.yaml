@@ -4,7 +4,7 @@ services:
   web:
     image: registry.example.com/web:1.4.2
     ports: ["8080"]
-    environment: { MESSAGE: hello }
+    environment: {MESSAGE: hello}
     healthcheck:
       test: ["CMD", "wget", "-qO-", "http://localhost:8080/healthz"]
       interval: 5s
@@ -13,8 +13,8 @@ services:
       start_period: 10s
     deploy:
       replicas: 3
-      update_config: { parallelism: 1, order: start-first, monitor: 10s, failure_action: rollback }
-      restart_policy: { condition: any }
+      update_config: {parallelism: 1, order: start-first, monitor: 10s, failure_action: rollback}
+      restart_policy: {condition: any}
       resources:
-        reservations: { cpus: "0.25", memory: 128M }
-        limits: { cpus: "1.0", memory: 256M }
+        reservations: {cpus: "0.25", memory: 128M}
+        limits: {cpus: "1.0", memory: 256M}

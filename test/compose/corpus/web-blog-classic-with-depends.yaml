@@ -1,5 +1,5 @@
 # verdict: accepted
-version: "3.3"
+version: '3.3'
 services:
   db:
     image: mysql:5.7

@@ -1,7 +1,7 @@
 # verdict: accepted
 services:
   web:
-    build: { context: ., dockerfile: Dockerfile.dev, args: [A=1] }
+    build: {context: ., dockerfile: Dockerfile.dev, args: [A=1]}
     ports: ["8000:5000"]
   redis:
     image: "redis:alpine"

@@ -7,4 +7,4 @@ services:
       KEYCLOAK_ADMIN: admin
       KC_DB: postgres
     ports: [8080:8080]
-    x-healthcheck: { http: ":9000/health/ready", interval: 10s }
+    x-healthcheck: {http: ":9000/health/ready", interval: 10s}

@@ -8,8 +8,7 @@ services:
     command: bundle exec puma -C config/puma.rb
     ports: ["3000:3000"]
     healthcheck:
-      test:
-        ["CMD-SHELL", "curl -s --noproxy localhost localhost:3000/health | grep -q OK || exit 1"]
+      test: ["CMD-SHELL", "curl -s --noproxy localhost localhost:3000/health | grep -q OK || exit 1"]
   streaming:
     <<: *env
     image: example/social-streaming:4.3

@@ -10,4 +10,4 @@ services:
     image: php:8.3-fpm
     volumes: ["code:/var/www"]
     user: "33:33"
-volumes: { code: {} }
+volumes: {code: {}}

@@ -6,13 +6,13 @@ x-app: &app
     DATABASE_URL: postgres://app@db/app
   logging:
     driver: json-file
-    options: { max-size: 10m, max-file: "3" }
+    options: {max-size: 10m, max-file: "3"}
 services:
   web:
     <<: *app
     command: bundle exec puma
     ports: ["3000:3000"]
-    deploy: { replicas: 2 }
+    deploy: {replicas: 2}
   worker:
     <<: *app
     command: bundle exec sidekiq
@@ -23,4 +23,4 @@ services:
     image: postgres:16
     volumes: ["pg:/var/lib/postgresql/data"]
     shm_size: 128mb
-volumes: { pg: {} }
+volumes: {pg: {}}

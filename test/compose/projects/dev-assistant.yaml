@@ -4,4 +4,4 @@ services:
     build: .
     models: [small]
 models:
-  small: { model: example/small }
+  small: {model: example/small}

@@ -3,4 +3,4 @@ services:
   site:
     build: .
     develop:
-      watch: [{ path: ./src, action: sync, target: /app/src }]
+      watch: [{path: ./src, action: sync, target: /app/src}]

@@ -3,8 +3,8 @@ services:
   printer:
     image: example/printer:1
     networks:
-      lan: { ipv4_address: 192.0.2.40 }
+      lan: {ipv4_address: 192.0.2.40}
 networks:
   lan:
     driver: macvlan
-    driver_opts: { parent: eth0 }
+    driver_opts: {parent: eth0}

@@ -5,4 +5,4 @@ services:
     deploy:
       resources:
         reservations:
-          devices: [{ driver: nvidia, count: 1, capabilities: [gpu] }]
+          devices: [{driver: nvidia, count: 1, capabilities: [gpu]}]
