@@ -40,8 +40,8 @@ function classify(name: string, text: string) {
         message,
       )?.[1];
     const isKey = /^unknown key |^`[^`:]+` is not supported yet$/.test(message);
-    const place = `${position.line}:${position.column}`;
-    return { position: place, key: isKey ? key : undefined };
+    const lineColumn = `${position.line}:${position.column}`;
+    return { position: lineColumn, key: isKey ? key : undefined };
   });
   const keys = problems.flatMap(({ position, key }) =>
     key === undefined ? [] : [`${position} ${key}`],

@@ -385,7 +385,7 @@ t.test("A node.role constraint matches every node, with a notice", async (t) => 
     const { services, notices } = parseValid(text);
     t.strictSame(services[0]?.placement.constraints, []);
     t.strictSame(notices, [
-      `c.yaml:4:40: \`node.role == ${role}\` matches every node, because Skein has no node roles; to choose machines, label them and write \`node.labels.NAME == value\``,
+      `c.yaml:4:40: \`node.role == ${role}\` matches every node, because Skein has no node roles; to select nodes, label them and write \`node.labels.NAME == value\``,
     ]);
   }
 });

@@ -197,7 +197,7 @@ const cases: readonly {
       "c.yaml:4:20: `80:` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
       "c.yaml:4:27: `70000` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
       "c.yaml:4:36: `80:80:80` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
-      "c.yaml:4:48: `80/icmp` has no valid protocol; after the `/` stands `tcp` or `udp`",
+      "c.yaml:4:48: `80/icmp` has no valid protocol; write `tcp` or `udp` after the `/`",
       "c.yaml:4:59: `8.5` is not a valid port; write `PUBLISHED:TARGET` or `TARGET`, with numbers from 1 to 65535",
     ],
   },
@@ -244,7 +244,7 @@ const cases: readonly {
     name: "more ports than a service may have",
     lines: 'ports: ["1000-30000:1000-30000"]',
     expected: [
-      "c.yaml:4:12: the ranges of `ports` name 29001 ports; at most 20000 are allowed; use `network_mode: host`, which gives it all ports of its host",
+      "c.yaml:4:12: the ranges in `ports` contain 29001 ports; at most 20000 are allowed; use `network_mode: host`, which gives it all ports of its host",
     ],
   },
   {
@@ -341,7 +341,7 @@ const cases: readonly {
     lines: 'volumes: ["data:/data", "~ab:/x", "/a:/b:Z", "/a:/d:or", "/a:b"]',
     expected: [
       "c.yaml:4:15: the volume `data` is not declared; add `data:` under the top-level `volumes:`",
-      "c.yaml:4:29: the source `~ab` is in another user's home; write `~/`, or use the absolute path of a directory on the nodes",
+      "c.yaml:4:29: the source `~ab` is in another user's home directory; write `~/`, or use the absolute path of a directory on the nodes",
       "c.yaml:4:50: unknown mount option `or`; write for example `ro`, or remove it",
       "c.yaml:4:62: the mount point `b` is not an absolute path; write a container path that starts with `/`",
     ],
@@ -419,7 +419,7 @@ const files: readonly {
     name: "no services",
     text: "name: a",
     expected: [
-      "c.yaml:1:1: the manifest has no services; write `services:` and under it a name and an `image`",
+      "c.yaml:1:1: the manifest has no services; add `services:` with at least one service and its `image`",
     ],
   },
   {

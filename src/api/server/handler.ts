@@ -76,7 +76,7 @@ type Handler<Name extends RouteName, Deps> = {
 
 /**
  * One handler for every route of a resource. A feature declares them as a constant, so that the
- * permissions can be read without a running node, and supplies `Deps` with {@link bindHandlers}.
+ * permissions can be read without a running node, and provides `Deps` with {@link bindHandlers}.
  */
 export type Handlers<Resource extends ResourceName = ResourceName, Deps = void> = {
   readonly [Name in RouteName<Resource>]: Handler<Name, Deps>;
@@ -101,7 +101,7 @@ export function handlerEntries(handlers: object): readonly (readonly [RouteName,
   return Object.entries(handlers) as [RouteName, AnyHandler][];
 }
 
-/** Supplies the dependencies of a resource's handlers. */
+/** Provides the dependencies of a resource's handlers. */
 export function bindHandlers<Resource extends ResourceName, Deps>(
   handlers: Handlers<Resource, Deps>,
   deps: NoInfer<Deps>,

@@ -25,7 +25,7 @@ export function selectRouters(
     }
   };
   routers.forEach(refuseOverlapping);
-  // Each refusal leaves requests to broader routers. The loop also visits the keys that it adds.
+  // Each refusal leaves requests to broader routers. The loop also covers the keys that it adds.
   for (const router of reasons.keys()) refuseOverlapping(router);
 
   const accepted = routers.filter((router) => !reasons.has(router));

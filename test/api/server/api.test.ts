@@ -287,7 +287,7 @@ t.test(
     t.strictSame(left(), ["shop/api", "shop2/web"]);
     await t.rejects(client.call("removeServices", { query, body: { services: several }, signal }), {
       code: "not_found",
-      message: /None of these services is deployed/,
+      message: /None of these services exists/,
     });
     await put();
     await client.call("removeService", { params: one, query, signal });
@@ -714,8 +714,8 @@ t.test("logs selects by namespace, service or task, and defaults to all", async 
   t.strictSame(await printed({ object: "shop/web/2,shop/agent/n2" }), ["t2", "a1"]);
   t.strictSame(await printed({ object: "shop/web/t1" }), ["t1"], "by its id");
   const refused = { code: "not_found" };
-  await t.rejects(printed({ object: "shop/nope" }), { ...refused, message: /service shop\/nope/ });
-  await t.rejects(printed({ object: "shop/web/9" }), { ...refused, message: /task shop\/web\.9/ });
+  await t.rejects(printed({ object: "shop/nope" }), { ...refused, message: /Service shop\/nope/ });
+  await t.rejects(printed({ object: "shop/web/9" }), { ...refused, message: /Task shop\/web\.9/ });
 });
 
 t.test("events can be filtered by object, reason, type and time, and followed", async (t) => {
@@ -831,7 +831,7 @@ t.test("why and plan reflect the scheduler; history and rollback reflect revisio
     {
       node: "n1",
       fits: true,
-      message: "0 of this service, 0 tasks in all, 2 CPUs and 1 GiB unreserved",
+      message: "0 of this service, 0 tasks in total, 2 CPUs and 1 GiB unreserved",
     },
     { node: "n2", fits: false, message: "the node has not been seen yet" },
   ]);
@@ -1001,7 +1001,10 @@ t.test("a change with a stale expected version fails with a conflict", async (t)
     () => client.call("removeServices", { body: { services: [params], versions }, signal }),
   ];
   for (const change of stale) {
-    await t.rejects(change, { code: "conflict", message: /since.* New: image web:1 -> web:2\./ });
+    await t.rejects(change, {
+      code: "conflict",
+      message: /meantime.* Changes: image web:1 -> web:2\./,
+    });
   }
   t.equal(state.get().services, services, "nothing has changed");
   const both = [4, 5].map((replicas) =>

@@ -37,7 +37,7 @@ t.test(
 
 t.test("keys that contradict each other are refused", async (t) => {
   matchWhole(t, findProblems(withRule("certificate: chian")), [/did you mean `chain`/]);
-  matchWhole(t, findProblems(withRule("key: key")), [/no `certificate`/]);
+  matchWhole(t, findProblems(withRule("key: key")), [/without `certificate`/]);
   matchWhole(t, findProblems(withRule("certificate: chain, tls: local")), [
     /cannot be combined with/,
   ]);

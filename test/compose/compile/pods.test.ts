@@ -285,17 +285,16 @@ t.test("An invalid pod is rejected with its position", async (t) => {
     },
     {
       services: "a: {image: w, volumes_from: [^'container:b']}",
-      problem: "`container:b` names no service of this file; write `NAME` or `NAME:ro`",
+      problem: "`container:b` does not refer to a service in this file; write `NAME` or `NAME:ro`",
     },
     {
       services: "a: {image: w, x-pod: ^p}\n p: {image: w}",
-      problem:
-        "`p` is the name of a pod and of a service that is not in it; name the pod otherwise",
+      problem: "`p` is the name of a pod and of a service that is not in it; rename the pod",
     },
     {
       services: "a: {image: w, x-pod: ^'A B'}",
       problem:
-        "`A B` cannot be the name of a pod; a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit",
+        "`A B` is not a valid pod name; a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit",
     },
     {
       services: "a: {image: w, x-pod: p}\n b: {image: w, x-pod: ^q, network_mode: 'service:a'}",

@@ -49,12 +49,12 @@ t.test("an invalid template reports its line and cause, and expansion is bounded
     "{{if 1}}\n{{1}}": /line 1 .* `if` has no `end`/,
     "{{end}}": /unexpected `end`/,
     "{{}}": /a value is missing/,
-    "\n\n{{.Node.Name}}": /line 3 .* no field `Name` \(only ID, Hostname, Platform\)/,
-    "{{.constructor}}": /no field/,
-    "{{toString 1}}": /no function `toString`/,
+    "\n\n{{.Node.Name}}": /line 3 .* unknown field `Name` \(available: ID, Hostname, Platform\)/,
+    "{{.constructor}}": /unknown field/,
+    "{{toString 1}}": /unknown function `toString`/,
     "{{.Service.Labels.x}}": /`deploy.labels` has no `x`/,
     "{{eq .Task.Slot 1}}": /a slot is a string/,
-    [`{{${"(".repeat(50_000)}}}`]: /nested/,
+    [`{{${"(".repeat(50_000)}}}`]: /nesting exceeds/,
     [`{{$a := "a"}}${"{{$a = print $a $a}}".repeat(40)}`]: /16 MiB/,
     ["{{range $.Service.Labels}}".repeat(30) + "{{end}}".repeat(30)]: /steps/,
   };
@@ -93,7 +93,7 @@ t.test("templates of other programs are left unchanged", async (t) => {
   t.strictSame(expandTaskTemplate(web(lines).template, () => facts).environment, environment);
   t.match(
     parseValid(webFile(lines)).notices.join("\n"),
-    /^.*`MIXED` is passed to the container unchanged.*no field `Status`.*$/,
+    /^.*`MIXED` is passed to the container unchanged.*unknown field `Status`.*$/,
   );
 });
 

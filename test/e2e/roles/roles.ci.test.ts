@@ -325,7 +325,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       link.abort(new Error("seen enough"));
       return first?.kind === "error" ? first.code : first?.kind;
     };
-    const bytes = Buffer.from("a piece");
+    const bytes = Buffer.from("a blob");
     const blobPath = `/v1/content/pieces/sha256:${hash("sha256", bytes)}?size=${bytes.length}`;
     for (const holder of holders) {
       const { role, isScoped, name } = holder;

@@ -41,7 +41,7 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
   copyFileSync(join(probes, "musl"), join(directory, "sshd"));
   start(1, join(directory, "sshd"), "serve", "ssh", "2222");
   for (const number of numbers) start(number, join(probes, "musl"), "serve", "own", "9000", "9100");
-  await sh(1, `docker run -d -p 9200:7000 ${probeImage} /musl serve stranger 7000`);
+  await sh(1, `docker run -d -p 9200:7000 ${probeImage} /musl serve unmanaged 7000`);
   for (const port of [2222, 9000, 9200]) await cluster.untilReachable(outside, at(1, port));
   using earlier = outside.hold(at(1, 9000), "tcp");
   await earlier.send("before");

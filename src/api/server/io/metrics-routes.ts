@@ -6,7 +6,7 @@ import { metricsPaths } from "../../contract/http.ts";
 import { rawEndpoints } from "../rbac/checks.ts";
 import type { RequestSignalFactory } from "./exec-endpoint.ts";
 
-/** Supplies metrics and scrape targets in the formats of Prometheus. */
+/** Provides metrics and scrape targets in the formats of Prometheus. */
 export interface PrometheusSource {
   scrape(options: Abortable): Promise<{ readonly type: string; readonly text: string }>;
   /** Lists all nodes for `http_sd_configs`. */

@@ -15,7 +15,7 @@ const hostName =
 
 export type PositionedRule = { readonly rule: IngressRule; readonly position: Position };
 
-/** Compiles `x-ingress` and `x-ports` into ingress rules. `ports` supplies the default port. */
+/** Compiles `x-ingress` and `x-ports` into ingress rules. `ports` provides the default port. */
 export function compileIngress(
   service: Section,
   options: { readonly ports: readonly number[]; readonly diagnostics: Diagnostics },
