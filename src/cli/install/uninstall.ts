@@ -3,11 +3,23 @@ import { readlink, rm, rmdir } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
+import { firewallTableName } from "../../features/firewall/firewall-rules.ts";
 import { messageOf } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
+import { isInRange, parseCidr } from "../../model/state/index.ts";
 import { isRemoved, markRemoved } from "../../node/identity/removal.ts";
+import type { Paths } from "../../node/paths.ts";
 import { resolveNodePaths, sharedMemoryPath, systemDataDirectory } from "../../node/paths.ts";
 import { readSettings, type Settings } from "../../node/settings.ts";
+import { formatTableRemoval } from "../../proxy/discovery/index.ts";
+import { unrouteRange } from "../../proxy/discovery/io/local-range.ts";
+import {
+  listResolversWithRules,
+  removeOtherBackendRules,
+} from "../../proxy/discovery/io/netfilter/choose-backend.ts";
+import { permitInput } from "../../proxy/discovery/io/netfilter/input-permit.ts";
+import { nft } from "../../proxy/discovery/io/netfilter/nftables.ts";
+import { readStoredResolver } from "../../proxy/discovery/io/resolver-lock.ts";
 import { stopProxyAt } from "../../proxy/io/control/proxy-client.ts";
 import { dropClusterKey } from "../../transport/io/pki/cluster-key.ts";
 import { loadCredentials } from "../../transport/io/pki/credentials.ts";
@@ -16,7 +28,6 @@ import { twoNodeNotice } from "../output/two-node-notice.ts";
 import { CliError } from "../session/cli-error.ts";
 import { confirm, type YesFlag } from "../session/confirm.ts";
 import type { Session } from "../session/session.ts";
-import { clearNetwork } from "./clear-network.ts";
 import type { RunningPackage } from "./install.ts";
 import { forceHint, formatRemovalHint, leaveCluster } from "./leave-cluster.ts";
 import { planGroupRemoval } from "./operator-group.ts";
@@ -277,4 +288,33 @@ async function planServiceRemoval(): Promise<readonly InstallStep[]> {
     });
   }
   return steps;
+}
+
+/** Removes the firewall rules and the route that outlive this daemon and its proxy. */
+async function clearNetwork(paths: Paths): Promise<void> {
+  // The table may be left over from a former data directory.
+  const hasTable = await succeeds("nft", "list", "table", ...firewallTableName.split(" "));
+  if (hasTable || existsSync(paths.firewall)) await nft(formatTableRemoval(firewallTableName));
+  const resolver = await readStoredResolver(paths.resolver);
+  if (resolver === undefined) return;
+  await removeOtherBackendRules("off", resolver);
+  const routes = await run(
+    "ip",
+    "-4",
+    "route",
+    "show",
+    "table",
+    "local",
+    "dev",
+    "lo",
+    "proto",
+    "boot",
+  );
+  const range = routes.match(/[\d.]+\/\d+/g)?.find((each) => isInRange(parseCidr(each), resolver));
+  if (range === undefined) return;
+  if ((await listResolversWithRules(resolver)).some((other) => isInRange(parseCidr(range), other)))
+    return;
+  // A host without iptables has no such rule.
+  await permitInput(range, []).catch(() => undefined);
+  await unrouteRange(range);
 }

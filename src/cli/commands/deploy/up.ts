@@ -1,7 +1,10 @@
 // Implements `skein up`, which deploys a Compose project.
 
+import type { ServiceView } from "../../../api/contract/index.ts";
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
+import { formatCause } from "../../../features/services/io/rollout/rollout-failures.ts";
 import { codeOf } from "../../../lib/index.ts";
+import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
 import { describeAddresses, formatPortWarnings } from "../../output/format-addresses.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
@@ -15,17 +18,17 @@ import { withRenameHint } from "../../project/rename-hint.ts";
 import { selectServices, withDependencies } from "../../project/select-services.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { awaitCertificates } from "../../rollout/await-certificates.ts";
-import { findFailedStarts } from "../../rollout/failed-starts.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
+import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import type { Session } from "../../session/session.ts";
 import { withWaitTimeout } from "../../session/wait-timeout.ts";
 import type { QueueFlags } from "../cluster/queue.ts";
-import { withScales } from "./up-flags.ts";
+import { parseScaleArgument } from "./lifecycle.ts";
 
 type UpOptions = ManifestFlags &
   Pick<DeployOptions, "onConflict" | "registryAuth" | "removeOrphans" | "build" | "pull"> &
@@ -142,4 +145,58 @@ async function warnOfMissingDiscovery(
   // Best effort: an older daemon lacks the route, and the deployment does not depend on it.
   const notices = await client.call("nameless", { params: { namespace }, signal }).catch(() => []);
   for (const notice of notices) note(`warning: ${notice}\n`);
+}
+
+/** Overrides the manifest's replica counts with `--scale web=3`. */
+function withScales(manifest: Manifest, pairs: readonly string[]): Manifest {
+  const scaled = new Map<ServiceSpec, ServiceSpec>();
+  for (const { name, replicas } of pairs.map(parseScaleArgument)) {
+    for (const spec of selectServices(manifest, [name])) {
+      const isJobOff = spec.mode.kind === "replicated-job" && replicas === 0;
+      if ((spec.mode.kind !== "replicated" && !isJobOff) || spec.autoscale !== undefined) {
+        throw new CliError(
+          "usage",
+          `"${name}" has no fixed number of replicas: remove its --scale.`,
+        );
+      }
+      const { schedule: _schedule, ...rest } = spec;
+      scaled.set(spec, { ...rest, mode: { kind: "replicated", replicas } });
+    }
+  }
+  return { ...manifest, services: manifest.services.map((spec) => scaled.get(spec) ?? spec) };
+}
+
+/** A node that could not start a service, with the error of its last attempt. */
+type FailedStart = {
+  readonly node: string;
+  readonly service: string;
+  readonly message: string;
+};
+
+/**
+ * Finds nodes that failed to start these services and run none of their tasks. Other nodes took
+ * over, so a full disk or a missing driver would otherwise go unnoticed.
+ */
+async function findFailedStarts(
+  { client, signal }: Session,
+  services: readonly ServiceView[],
+  since: Date,
+): Promise<readonly FailedStart[]> {
+  const failed = new Map<string, FailedStart>();
+  for (const { namespace, name: service } of services) {
+    const filter = { type: "Warning", reason: "StartFailed" } as const;
+    const query = { namespace, object: service, ...filter, since: since.toISOString(), limit: 100 };
+    const { events } = await client.call("listEvents", { query, signal });
+    if (events.length === 0) continue;
+    const tasks = await client.call("listTasks", { query: { namespace, service }, signal });
+    const running = new Set(
+      tasks.flatMap(({ status, node }) => (status === "running" && node !== null ? [node] : [])),
+    );
+    for (const event of events) {
+      const { node } = event;
+      if (node === null || running.has(node)) continue;
+      failed.set(`${service} ${node}`, { node, service, message: formatCause(event) });
+    }
+  }
+  return [...failed.values()];
 }

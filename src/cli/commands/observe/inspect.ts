@@ -1,10 +1,11 @@
 // Implements `skein inspect`, which describes a service, task or node.
 
 import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/index.ts";
+import { renderManifest } from "../../../compose/render/render-manifest.ts";
 import { listUnreadyReasons } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
+import type { ServiceSpec } from "../../../model/spec/index.ts";
 import { formatEndpoints } from "../../output/format-addresses.ts";
-import { summarizeSpec } from "../../output/format-spec.ts";
 import { type DetailRows, formatDetails, formatTable, shortImage } from "../../output/table.ts";
 import { fetchAwaitedTransfers, formatTaskStatus } from "../../output/task-table.ts";
 import { formatTransfer } from "../../output/transfer-watch.ts";
@@ -182,4 +183,35 @@ function networkRows(network: NetworkView | null): DetailRows {
 
 function formatRows(facts: DetailRows): string {
   return formatDetails(facts, 13);
+}
+
+/** Keys for which `inspect` shows the live state instead. */
+const liveKeys = new Set(["image", "replicas", "networks", "depends_on"]);
+
+/** Returns one row per key that differs from its default. */
+function summarizeSpec(spec: ServiceSpec): DetailRows {
+  const { services } = renderManifest({ namespace: spec.namespace, services: [spec] });
+  return entriesOf(services).flatMap(([name, keys]): DetailRows => {
+    if (name !== spec.name) return [["in its pod", `${name}: ${formatValue(name, keys)}`]];
+    return entriesOf(keys)
+      .flatMap((entry) => (entry[0] === "deploy" ? entriesOf(entry[1]) : [entry]))
+      .filter(([key]) => !liveKeys.has(key))
+      .map(([key, value]) => [key, formatValue(key, value)]);
+  });
+}
+
+function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {
+  return typeof value === "object" && value !== null ? Object.entries(value) : [];
+}
+
+/** Omits the values of environment variables, which may be secret. */
+function formatValue(key: string, value: unknown): string {
+  if (typeof value !== "object") return String(value).replaceAll("$$", "$");
+  const parts = entriesOf(value).map(([name, part]) => {
+    if (key === "environment") return name;
+    const text =
+      typeof part === "object" ? `(${formatValue(name, part)})` : formatValue(name, part);
+    return Array.isArray(value) ? text : `${name}: ${text}`;
+  });
+  return parts.join(", ");
 }

@@ -1,11 +1,10 @@
 // Implements `skein status`, which prints the cluster's health and its alerts.
 
 import { describeMissingLeader } from "../../../api/client/format-quorum.ts";
-import type { StatusView } from "../../../api/contract/index.ts";
+import type { Alert, StatusView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
-import { formatAlerts } from "../../output/format-alerts.ts";
-import { type DetailRows, formatDetails } from "../../output/table.ts";
+import { type DetailRows, formatAge, formatDetails } from "../../output/table.ts";
 import { fetchTransfers, formatTransfer } from "../../output/transfer-watch.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -127,4 +126,22 @@ function certificateRows({ certificateExpiresAt }: StatusView, nowMs: number): D
   const leftMs = Date.parse(certificateExpiresAt) - nowMs;
   const days = pluralize(Math.floor(leftMs / 86_400_000), "day");
   return [["certificate", leftMs <= 0 ? "expired" : `expires in ${days}`]];
+}
+
+/** Formats alerts with the daemon's text, which the dashboard and the terminal UI also show. */
+function formatAlerts(alerts: readonly Alert[], nowMs: number): string {
+  const count = alerts.length;
+  if (count === 0) return "No alerts.\n";
+  const blocks = alerts.map(({ severity, object, since, cause, remedy, actions }) =>
+    formatDetails(
+      [
+        [severity, `${object.replace(/^(?:service|node)\//, "")}, for ${formatAge(since, nowMs)}`],
+        ["", cause],
+        ["", remedy],
+        ...actions.map(({ label, command }) => ["", `${label}: ${command}`] as const),
+      ],
+      12,
+    ),
+  );
+  return [`${count === 1 ? "1 alert" : `${count} alerts`}:\n`, ...blocks].join("\n");
 }
