@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { startDashboardRelay as startOwnRelay } from "../../src/ui/server/io/relay.ts";
+import { startDashboardRelay } from "../../src/ui/server/io/relay.ts";
 import {
   launchBrowser,
   navigateTo,
@@ -107,7 +107,7 @@ async function measureColdViews(relay: Relay, rounds: number, between?: () => Pr
 
 async function first({ rounds }: BenchOptions): Promise<readonly Case[]> {
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-dashboard-"));
-  const size = { machines: 5, tasks: 100, services: 20 };
+  const size = { nodes: 5, tasks: 100, services: 20 };
   await using cluster = await SimulatedCluster.start({
     directory: directory.path,
     address: "127.0.223.2",
@@ -252,7 +252,7 @@ async function hour({ cluster }: Testbed, { log, signal }: BenchOptions) {
   const simulated = await SimulatedWatch.open(cluster.client, signal);
   const address = Promise.withResolvers<string>();
   const options = { transport: simulated, port: 0, isReadOnly: true, onAddress: address.resolve };
-  await using _ = await startOwnRelay(options);
+  await using _ = await startDashboardRelay(options);
   await using browser = await launchBrowser();
   const page = await browser.newPage({ viewport });
   await page.goto(await address.promise);

@@ -64,15 +64,15 @@ static int dial(void) {
 }
 
 static void exchange(int fd) {
-  char answer[REQUEST];
+  char response[REQUEST];
   if (write(fd, request, REQUEST) != REQUEST) err(1, "write");
-  if (recv(fd, answer, REQUEST, MSG_WAITALL) != REQUEST) err(1, "no answer");
-  if (memcmp(request, answer, REQUEST) != 0) errx(1, "a wrong answer");
+  if (recv(fd, response, REQUEST, MSG_WAITALL) != REQUEST) err(1, "no response");
+  if (memcmp(request, response, REQUEST) != 0) errx(1, "a wrong response");
 }
 
 static void record(double began) {
-  long place = sampled++;
-  if (place < SAMPLES_MAX) samples[place] = (now() - began) * 1e6;
+  long index = sampled++;
+  if (index < SAMPLES_MAX) samples[index] = (now() - began) * 1e6;
   count++;
 }
 

@@ -97,10 +97,10 @@ async function startBare(testbed: OrchestrateTestbed, count: number): Promise<nu
 
 /** Measures from the death of a killed container until all replicas run again. */
 export async function measureHeal(testbed: OrchestrateTestbed): Promise<readonly Case[]> {
-  const samples: { ours: number[]; peer: number[]; patient: number[] } = {
+  const samples: { ours: number[]; peer: number[]; swarmDefaults: number[] } = {
     ours: [],
     peer: [],
-    patient: [],
+    swarmDefaults: [],
   };
   const spec: BenchService = { replicas: healReplicas, version: "1" };
   const heal = () => killOne(testbed);
@@ -109,14 +109,14 @@ export async function measureHeal(testbed: OrchestrateTestbed): Promise<readonly
     const withoutDelay: BenchService = { ...spec, restartDelay: "none" };
     samples.peer.push(await withService(testbed, { side: swarm, spec: withoutDelay }, heal));
     samples.ours.push(await withService(testbed, { side: ours, spec }, heal));
-    samples.patient.push(await withService(testbed, { side: swarm, spec }, heal));
+    samples.swarmDefaults.push(await withService(testbed, { side: swarm, spec }, heal));
     testbed.log(`heal, round ${round}: ${formatLatest(samples)}`);
   }
   const common = { unit: "ms", better: "less", ours: samples.ours, peerName: "swarm" } as const;
   const name = "container killed to all running again";
   return [
     toCase({ ...common, name: `${name}, no restart delay`, peer: samples.peer, bar: target }),
-    toCase({ ...common, name: `${name}, defaults`, peer: samples.patient, bar: null }),
+    toCase({ ...common, name: `${name}, defaults`, peer: samples.swarmDefaults, bar: null }),
   ];
 }
 

@@ -23,7 +23,7 @@ import { loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
 export type RaftNodeConfig = {
   readonly directory: string;
   /** This member's index. Member 0 bootstraps the cluster and adds the others. */
-  readonly place: number;
+  readonly index: number;
   readonly members: readonly { readonly nodeId: string; readonly port: number }[];
   readonly httpPort: number;
 };
@@ -120,10 +120,7 @@ await run(config, stop.signal);
 // Do not wait for handles that are still open.
 process.exit(0);
 
-async function run(
-  { directory, place: index, members, httpPort }: RaftNodeConfig,
-  signal: AbortSignal,
-) {
+async function run({ directory, index, members, httpPort }: RaftNodeConfig, signal: AbortSignal) {
   await using started = new AsyncDisposableStack();
   const onFatal = (error: unknown): never => {
     console.error(error);

@@ -46,7 +46,7 @@ export async function startSkeinCluster({
     const httpPort = httpPorts[index] ?? 0;
     const config: RaftNodeConfig = {
       directory: dataDirectory,
-      place: index,
+      index,
       members: nodes,
       httpPort,
     };

@@ -4,7 +4,7 @@ import type { Profiler } from "node:inspector";
 
 /** Code that runs only for a watcher: rows, alerts, event queries and HTTP writes. */
 const watchCode =
-  /\/src\/(?:api\/|features\/(?:watch\/|alerts\/|events\/io\/(?:cluster-events|event-exchange|events-backend)))|^node:_http_/;
+  /\/src\/(?:api\/|features\/(?:watch\/|alerts\/|events\/io\/(?:cluster-events|events-protocol|events-backend)))|^node:_http_/;
 
 /** Returns the fraction of JavaScript samples with watch code on their stack. */
 export function computeWatchShare({ nodes, samples = [] }: Profiler.Profile): number {

@@ -60,7 +60,7 @@ const commands = {
   /** Starts periodic reports, and this many container restarts per second. */
   pace: async (restartsPerSecond: number) => {
     for (const timer of timers) clearInterval(timer);
-    timers = [setInterval(() => gossip.reportNext(), reportMs / size.machines)];
+    timers = [setInterval(() => gossip.reportNext(), reportMs / size.nodes)];
     if (restartsPerSecond === 0) return;
     timers = [...timers, setInterval(() => gossip.restartOne(), 1_000 / restartsPerSecond)];
   },
@@ -72,7 +72,7 @@ const commands = {
   fastForward: async (seconds: number) => {
     for (let second = 0; second < seconds; second += 10) {
       gossip.batch(() => {
-        for (let i = 0; i < size.machines; i += 1) gossip.reportNext();
+        for (let i = 0; i < size.nodes; i += 1) gossip.reportNext();
         for (let i = 0; i < 10; i += 1) gossip.restartOne();
       });
       await gossip.replaceOne();

@@ -11,7 +11,7 @@ import type {
 } from "./simulated-cluster-process.ts";
 import type { SimulatedClusterSize } from "./simulated-gossip.ts";
 
-export const fullSize: SimulatedClusterSize = { machines: 100, tasks: 5_000, services: 100 };
+export const fullSize: SimulatedClusterSize = { nodes: 100, tasks: 5_000, services: 100 };
 
 /**
  * A real daemon in a child process that leads a cluster of simulated nodes. Its log, scheduler,

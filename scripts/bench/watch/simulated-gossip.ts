@@ -18,7 +18,7 @@ import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { SimulatedNode } from "./simulated-node.ts";
 
 export type SimulatedClusterSize = {
-  readonly machines: number;
+  readonly nodes: number;
   readonly tasks: number;
   readonly services: number;
 };
@@ -73,10 +73,7 @@ export class SimulatedGossip implements Gossip {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /** Resolves when all nodes are members and all tasks are placed. */
-  async populate(
-    { machines: nodes, tasks, services }: SimulatedClusterSize,
-    host: string,
-  ): Promise<void> {
+  async populate({ nodes, tasks, services }: SimulatedClusterSize, host: string): Promise<void> {
     const { state } = this.#store;
     await whenCell(state, ({ nodes }) => nodes.size > 0, { signal });
     const nowMs = Date.now();

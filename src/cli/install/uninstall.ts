@@ -72,7 +72,7 @@ export async function uninstall(
   for (const { apiSocket } of [paths, resolveNodePaths(systemDataDirectory)])
     await rejectUnmanagedDaemon(apiSocket, session.signal);
   const member = await loadMember(paths.data);
-  const { holdings: resources, volumes = [] } = member
+  const { resources, volumes = [] } = member
     ? await inspectResources(session, new RuntimeResources(settings, member, session.signal), flags)
     : {};
   const steps: InstallStep[] = [];
@@ -151,9 +151,9 @@ async function inspectResources(
   { note }: Session,
   resources: RuntimeResources,
   { force }: UninstallFlags,
-): Promise<{ readonly holdings?: RuntimeResources; readonly volumes?: readonly string[] }> {
+): Promise<{ readonly resources?: RuntimeResources; readonly volumes?: readonly string[] }> {
   try {
-    return { holdings: resources, volumes: await resources.volumes() };
+    return { resources, volumes: await resources.volumes() };
   } catch (error) {
     if (!force) throw new CliError("unreachable", `${messageOf(error)}\n${forceHint}`);
     note(`${messageOf(error)}\nIts containers, volumes and images are kept.\n`);

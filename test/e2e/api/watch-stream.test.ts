@@ -68,7 +68,7 @@ t.test("a stalled reader is disconnected exactly at the timeout", async (t) => {
 const long = { skip: notLong ?? false, timeout: 300_000 };
 
 t.test("a disconnected reader resumes from its last index without a gap", long, async (t) => {
-  const size = { machines: 10, tasks: 300, services: 10 };
+  const size = { nodes: 10, tasks: 300, services: 10 };
   const directory = shortDirectory(t);
   await using cluster = await SimulatedCluster.start({ directory, address: "127.0.206.1", size });
   const first = async (after?: string) => {

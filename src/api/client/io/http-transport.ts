@@ -36,7 +36,7 @@ export function socketTransport(socketPath: string, remedy = defaultRemedy): Htt
 
 export function describeSocketError(socketPath: string, error: Error, remedy: string): string {
   return codeOf(error) === "EACCES"
-    ? `No access to ${socketPath}. Ask root to add you to the group skein and log in again, run as the daemon's user (root), or select a node with --host. After a daemon starts, group access takes a few seconds.`
+    ? `No access to ${socketPath}. Ask root to add you to the group skein, then log in again. Or run as the daemon's user (root), or select a node with --host. After a daemon starts, group access takes a few seconds.`
     : `Cannot reach the daemon at ${socketPath} (${codeOf(error) ?? error.message}). ${remedy}`;
 }
 
