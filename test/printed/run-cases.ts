@@ -91,7 +91,7 @@ async function runCase(
     before = [],
     after = [],
     on = "n1",
-    answer: reply = "y",
+    reply = "y",
     isEndless,
     status = 0,
     shows,

@@ -20,7 +20,7 @@ export type Situation = {
   readonly before?: readonly steps.Step[];
   readonly after?: readonly steps.Step[];
   readonly on?: string;
-  readonly answer?: string;
+  readonly reply?: string;
   readonly isEndless?: true;
   /** The expected exit code, if not 0. */
   readonly status?: number;
@@ -41,7 +41,7 @@ const engineSituations: readonly Situation[] = (
   [
     { pattern: /^skein why .*--to db:(?:80|5433)$/, status: 1, shows: /does not reach/ },
     { pattern: /^skein why .*--to /, shows: /reaches/ },
-    { pattern: /^skein (?:doctor|exec .* (?:sh|wget|dd|cat|kill|ps)|image)\b/, answer: "exit" },
+    { pattern: /^skein (?:doctor|exec .* (?:sh|wget|dd|cat|kill|ps)|image)\b/, reply: "exit" },
     {
       pattern: /^skein run (?:--name \S+ )?\S+$/,
       before: [async (_, line) => line.replace("example/web:1", "example/once:1")],
@@ -52,9 +52,9 @@ const engineSituations: readonly Situation[] = (
       pattern: /^skein once (?!-d )/,
       manifest: oneShot,
       readsFile: true,
-      answer: "exit",
+      reply: "exit",
     },
-    { pattern: /^skein run (?!-d)/, answer: "exit" },
+    { pattern: /^skein run (?!-d)/, reply: "exit" },
     { pattern: /^skein (?:build|up .*--(?:no-)?build)\b/, manifest: built, readsFile: true },
     {
       pattern: /^skein (?:up|plan)$/,
@@ -97,7 +97,7 @@ const quorumSituations: readonly Situation[] = [
     pattern: /^skein recover\b/,
     ...quorum,
     before: [steps.loseQuorum],
-    answer: "recover",
+    reply: "recover",
     shows: /has a quorum again/,
   },
 ];

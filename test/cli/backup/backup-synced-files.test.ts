@@ -72,7 +72,7 @@ await t.test(
     );
     const file = join(old.root, "all.json");
     await backup(old.session, file);
-    t.match(old.notes.join(""), /shop\/lost .* No machine.*\n.*shop\/huge .* 160 MiB/);
+    t.match(old.notes.join(""), /shop\/lost .* No reachable node.*\n.*shop\/huge .* 160 MiB/);
     await restore(fresh.session, file, { detach: true });
     t.same(fresh.services, [web]);
     t.ok([fresh.a, fresh.b, fresh.c].filter(({ store }) => store.has(blob.digest)).length >= 2);

@@ -60,7 +60,7 @@ t.test("settings round-trip through the environment file, or are rejected", asyn
   t.strictSame(flagsToVariables(options, { dataDir: "d" }, { SKEIN_DATA_DIR: "/e", PATH: "/" }), {
     SKEIN_DATA_DIR: join(process.cwd(), "d"),
   });
-  t.throws(() => flagsToVariables(options, { name: "a\nB=c" }, {}), /--name: .* one line/);
+  t.throws(() => flagsToVariables(options, { name: "a\nB=c" }, {}), /--name: .* a single line/);
   t.throws(() => flagsToVariables(options, { label: ["a=b,c=d"] }, {}), /contains a comma/);
 });
 

@@ -4,7 +4,7 @@ import { formatTable } from "../../../src/cli/output/table.ts";
 import { seededRandom } from "../../../src/lib/index.ts";
 import { displayWidth, wordWrap } from "../../../src/ui/tui/text-width.ts";
 
-const reason = "It finds no place on any machine (skein why shop/web)";
+const reason = "It is pending on all three nodes (skein why shop/web)";
 const headings = ["TASK", "ADDRESS", "NODE", "MESSAGE"];
 const row = ["web.1", "198.18.1.3", "東京", reason];
 const at = (width: number) =>
@@ -30,8 +30,8 @@ t.test(
     t.strictSame(at(22), [
       "TASK   NODE",
       "web.1  東京",
-      "  It finds no place on",
-      "  any machine",
+      "  It is pending on all",
+      "  three nodes",
       "  (skein why shop/web)",
     ]);
   },

@@ -212,11 +212,7 @@ t.test("scale does not wait for a paused rollout", async (t) => {
   };
   const [seen] = await followRollout(session, web, { namespace: "shop", isUpdate: false });
   t.equal(seen?.running, 3);
-  t.match(
-    notes.at(-1),
-    /has failed, and is paused.*skein status\n/,
-    "it does not suggest resuming",
-  );
+  t.match(notes.at(-1), /failed and is paused.*skein status\n/, "it does not suggest resuming");
 });
 
 t.test("replicas that were scaled away are not reported as pending", async (t) => {
@@ -508,14 +504,15 @@ t.test("a restart backoff is reported as a failure, not as a lack of capacity", 
   const session = sessionWith({ ...failing, "/v1/events": [failures] });
   await t.rejects(followRollout(session, web, update), {
     code: "failed",
-    message: /tasks of web do not start, or.*\n {2}The image web:2 is not on this machine\.$/,
+    message: /tasks of web fail to start or.*\n {2}The image web:2 is not on this machine\.$/,
   });
 
   const full = whyWaiting("unplaceable", "shop/web.1 is pending: n1: no room.");
   const fullCluster = sessionWith({ ...failing, [why]: [full] });
   await t.rejects(followRollout(fullCluster, web, update), {
     code: "not_placeable",
-    message: /not all of web.*when there is room\.\n {2}shop\/web\.1 is pending: n1: no room\.$/,
+    message:
+      /web has pending tasks.*when capacity is available\.\n {2}shop\/web\.1 is pending: n1: no room\.$/,
   });
 
   const held = whyWaiting(
