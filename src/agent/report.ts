@@ -1,7 +1,7 @@
 // Builds the task statuses that a node gossips, from its containers and task records.
 
 import type { TaskId } from "../lib/index.ts";
-import { truncateTexts } from "../model/reasons/failure.ts";
+import { reportedFailure, truncateTexts } from "../model/reasons/failure.ts";
 import { decodeStoredFailure } from "../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
@@ -16,7 +16,6 @@ import {
   type TaskStatus,
 } from "../model/state/index.ts";
 import type { ContainerHealth } from "./health/health.ts";
-import { describeHealthFailure } from "./health/health-failure.ts";
 import { aggregatePodHealth, buildContainerStatuses, isPodUp } from "./pod-status.ts";
 import { type Container, formatEngineName } from "./runtime/index.ts";
 import {
@@ -347,4 +346,28 @@ function keepMonotonic(next: TaskStatus, previous: TaskStatus | undefined): Task
 
 function isRunning({ state }: Container): boolean {
   return state.kind === "running";
+}
+
+const maxListedPorts = 5;
+
+/**
+ * Returns why a container is not ready. If it listens on ports other than the expected ones, the
+ * message lists them.
+ */
+function describeHealthFailure(
+  health: ContainerHealth | undefined,
+  { endpoints }: Container,
+  network: TaskNetwork | undefined,
+): TaskFailure | undefined {
+  const failure = reportedFailure(health);
+  if (failure?.details.ports === undefined) return failure;
+  const open = network?.tcp ?? [];
+  // If its sockets cannot be inspected, `open` holds only its declared ports.
+  if (failure.details.ports.some((port) => open.includes(port))) return failure;
+  const otherPorts = open
+    .filter((port) => !endpoints.some(({ target }) => target === port))
+    .slice(0, maxListedPorts);
+  if (otherPorts.length === 0) return failure;
+  const message = `${failure.message} It listens on port ${otherPorts.join(", ")}: if that is the right port, set it in the Compose file.`;
+  return { ...failure, message, details: { ...failure.details, otherPorts } };
 }

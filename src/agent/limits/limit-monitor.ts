@@ -7,13 +7,13 @@ import {
   OomKillCounter,
   ThrottlingMeter,
 } from "../../lib/stats/index.ts";
+import { formatBytes, formatCpus } from "../../lib/units.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import type { ContainerHealth } from "../health/health.ts";
 import type { TaskIncident } from "../incident.ts";
 import { containerRunKey, pruneRunCounters, type RunCounters } from "../run-counters.ts";
 import type { Container, ContainerRequest, OomEvent } from "../runtime/index.ts";
-import { containerNameOf } from "../task-record.ts";
-import { formatOomKill, formatThrottling } from "./limit-messages.ts";
+import { containerNameOf, formatContainerSubject } from "../task-record.ts";
 
 const measureIntervalMs = 5_000;
 /**
@@ -282,4 +282,31 @@ function hasCpuLimit({ template }: ContainerRun): boolean {
 
 function isLimited(run: ContainerRun): boolean {
   return hasCpuLimit(run) || run.template?.limits.memoryBytes !== undefined;
+}
+
+/**
+ * `number` counts kills since the container started. `exitCode` is set if this kill terminated it.
+ */
+function formatOomKill(kill: {
+  readonly container: string;
+  readonly template: TaskTemplate | undefined;
+  readonly number: number;
+  readonly exitCode: number | undefined;
+}): string {
+  const { container, template, number, exitCode } = kill;
+  const summary =
+    exitCode === undefined
+      ? `${formatContainerSubject(container)} ran out of memory and lost a process (OOM kill ${number} since it started).`
+      : `${formatContainerSubject(container)} ran out of memory and was killed (exit code ${exitCode}).`;
+  if (template === undefined) return summary;
+  const { memoryBytes } = template.limits;
+  if (memoryBytes === undefined)
+    return `${summary} It has no memory limit, so its node ran out. Set deploy.resources for the services on that node.`;
+  return `${summary} Its limit is ${formatBytes(memoryBytes)}; to raise it, set deploy.resources.limits.memory.`;
+}
+
+function formatThrottling(template: TaskTemplate | undefined, percent: number): string {
+  const cpuMillis = template?.limits.cpuMillis;
+  const limit = cpuMillis === undefined ? "cpu_quota" : `limit of ${formatCpus(cpuMillis)}`;
+  return `It was throttled ${percent} % of the time by its ${limit}: raise the limit or the health check timeout.`;
 }

@@ -1,11 +1,13 @@
 // Starts gossip, and derives the observed state from it.
 
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { gossipTimings, startGossip } from "../../gossip/index.ts";
 import { Cell, type NodeId, nodeId, type ReadableCell } from "../../lib/index.ts";
+import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
 import type { Observations } from "../../model/state/index.ts";
 import { createNodeSigner } from "../../transport/io/pki/node-signer.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
-import { createIncarnationStore } from "./incarnation.ts";
 import { decodeObservations } from "./observe.ts";
 
 export async function startObserving(
@@ -54,4 +56,20 @@ export function trackLogHead(
   };
   update();
   return observations.subscribe(update);
+}
+
+/** Persists this node's gossip incarnation across restarts, since peers ignore a lower one. */
+function createIncarnationStore(directory: string): {
+  load(): number;
+  save(value: number): void;
+} {
+  const file = join(directory, "incarnation");
+  return {
+    load: () => {
+      if (!existsSync(file)) return 0;
+      const value = Number(readFileSync(file, "utf8"));
+      return Number.isSafeInteger(value) && value >= 0 ? value : 0;
+    },
+    save: (value) => writeFileAtomicSync(file, String(value)),
+  };
 }
