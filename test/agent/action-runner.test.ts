@@ -115,7 +115,7 @@ t.test("start pulls the image, removes leftovers and passes on the volume owner"
   const volumeOwner = "shop/web.1/log";
   t.strictSame(calls, [
     ["pull", "web:1", {}],
-    ["remove", "old", { isEnded: true, volumeOwner }],
+    ["remove", "old", { onlyIfStopped: true, volumeOwner }],
     ["run", "shop-web-1-t1-log", { ...shared, volumeOwner }],
   ]);
   t.strictSame(outcomes, [{ kind: "started", taskId: t1, containerId: "new", isMain: false }]);
@@ -127,7 +127,7 @@ t.test("start of a single-container job passes no network, volumes or owner", as
     const { perform, calls, outcomes } = createRunner();
     await perform(start({ task: task({ run: 1 }), leftovers: ["old"], volumesFrom }));
     t.strictSame(calls.slice(1), [
-      ["remove", "old", { isEnded: true }],
+      ["remove", "old", { onlyIfStopped: true }],
       ["run", "shop-web-1-t1", {}],
     ]);
     t.strictSame(outcomes, [{ kind: "started", taskId: t1, containerId: "new", isMain: true }]);
@@ -147,9 +147,9 @@ t.test(
     );
     t.strictSame(calls, [
       ["stop", "log", { graceMs: 5_000, stopSignal: "SIGINT" }],
-      ["remove", "setup", { isEnded: true }],
+      ["remove", "setup", { onlyIfStopped: true }],
       ["stop", "web", { graceMs: 5_000 }],
-      ["remove", "web", { isEnded: true, volumeOwner: "me" }],
+      ["remove", "web", { onlyIfStopped: true, volumeOwner: "me" }],
     ]);
   },
 );

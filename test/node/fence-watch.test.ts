@@ -3,7 +3,7 @@ import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
 import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
 import { storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
-import { settleTimeoutMs as settlingMs, watchSettled } from "../../src/node/consensus/settled.ts";
+import { settleTimeoutMs, watchSettled } from "../../src/node/consensus/settled.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import { type Deadlines, startWatchdog } from "../../src/node/fencing/watchdog.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
@@ -142,14 +142,14 @@ t.test("A fenced task", async (t) => {
         signal: new AbortController().signal,
       });
       const tookMs = await harness.untilFencedOff(300_000);
-      t.ok(tookMs >= 0.8 * settlingMs && !settled.get(), `after ${tookMs} ms`);
-      await harness.clock.advance(settlingMs);
+      t.ok(tookMs >= 0.8 * settleTimeoutMs && !settled.get(), `after ${tookMs} ms`);
+      await harness.clock.advance(settleTimeoutMs);
       t.ok(settled.get() && harness.isFencedOff, "it stays fenced off once the agent acts");
     },
   );
 
   t.test("is fenced off immediately if the daemon has long been without a leader", async (t) => {
-    await using harness = new FenceHarness({ hasQuorum: false, sinceMs: -settlingMs });
+    await using harness = new FenceHarness({ hasQuorum: false, sinceMs: -settleTimeoutMs });
     t.equal(harness.isFencedOff, true);
   });
 

@@ -16,7 +16,7 @@ import { fenceMarginMs, leaseMs, stopTimeMs } from "../../model/spec/index.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import type { ClusterState, Task } from "../../model/state/index.ts";
 import { templateOf } from "../../model/state/index.ts";
-import { settleTimeoutMs as settlingMs } from "../consensus/settled.ts";
+import { settleTimeoutMs } from "../consensus/settled.ts";
 import type { NodeContext } from "../context.ts";
 import type { WatchdogClient } from "./watchdog.ts";
 
@@ -45,7 +45,7 @@ const renewTimeoutMs = 2_000;
  * How long a new daemon waits for its first lease. It must end before the agent falls back to the
  * last committed state, or the agent would start tasks without a lease.
  */
-const firstLeaseTimeoutMs = settlingMs - 1_000;
+const firstLeaseTimeoutMs = settleTimeoutMs - 1_000;
 const defaultGraceMs = 10_000;
 /** The deadline of a forgotten task is enforced for as long as a start may be in flight. */
 const retentionMs = 120_000;

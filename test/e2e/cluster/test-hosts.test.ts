@@ -123,7 +123,7 @@ t.test(
   { skip, timeout: 60_000 },
   async (t) => {
     const module = JSON.stringify(new URL("../test-hosts.ts", import.meta.url));
-    const start = `const { Machines } = await import(${module}); await Machines.start(1); console.log("started"); setInterval(() => {}, 1000);`;
+    const start = `const { TestHosts } = await import(${module}); await TestHosts.start(1); console.log("started"); setInterval(() => {}, 1000);`;
     const run = spawn(process.execPath, ["--input-type=module", "-e", start], {
       stdio: ["ignore", "pipe", 2],
     });

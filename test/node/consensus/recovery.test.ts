@@ -114,6 +114,6 @@ t.test("recovery lists the volumes whose data is on lost nodes", async (t) => {
   };
   const client = { call: async (route: string) => (route === "recovery" ? view : { index: 10 }) };
   await recover(quietSession(client as unknown as Session["client"], { print }), { yes: true });
-  t.match(text, /data +of volume shop_db goes with them: shop\/db will start without it/);
+  t.match(text, /data +of volume shop_db is lost with them: shop\/db will start without it/);
   t.notMatch(text, /shop_files/);
 });

@@ -72,9 +72,9 @@ t.test(
   async (t) => {
     const script = `
     import { execSync } from "node:child_process";
-    import { linkStates } from "${source}";
+    import { readLinkFingerprint } from "${source}";
     const steps = ["mount -t sysfs none /sys; ip link add eth0 up type veth peer name veth0", "ip link add veth1 type veth peer name veth2", "ip link set veth0 up"];
-    console.log(JSON.stringify(steps.map((step) => (execSync(step), linkStates().match(/\\d+/g).join()))));`;
+    console.log(JSON.stringify(steps.map((step) => (execSync(step), readLinkFingerprint().match(/\\d+/g).join()))));`;
     const argv = ["--net", "--mount", process.execPath, "--input-type=module", "-e", script];
     const [pulled, withContainers, plugged] = JSON.parse(`${spawnSync("unshare", argv).stdout}`);
     t.equal(withContainers, pulled);
@@ -88,8 +88,8 @@ t.test(
   async (t) => {
     const script = `
       import { execSync } from "node:child_process";
-      import { addressTables } from "${source}";
-      const after = (input) => (execSync("ip -batch -", { input }), addressTables() ?? null);
+      import { readRouteFingerprint } from "${source}";
+      const after = (input) => (execSync("ip -batch -", { input }), readRouteFingerprint() ?? null);
       const routes = Array.from({ length: 2000 }, (_, i) => "route add 10.9." + (i >> 8) + "." + (i & 255) + " dev lo\\n");
       const steps = ["link set lo up", "", "addr add 10.0.0.1/24 dev lo", "addr add 10.0.0.2/24 dev lo", "addr del 10.0.0.2/24 dev lo", "addr add fd00::1/64 dev lo", "addr del fd00::1/64 dev lo\\naddr add fd00::2/64 dev lo"];
       console.log(JSON.stringify([...steps.map((step) => step + "\\n"), routes.join("")].map(after)));`;

@@ -76,7 +76,7 @@ t.test("rejects a directory that another user owns or has written to", asRoot, a
 t.test("fails rather than hangs on a directory under /proc", async (t) => {
   const module = new URL("../../../src/node/identity/secure-directory.ts", import.meta.url);
   // A separate process, because only a kill would end a hang.
-  const script = `(await import("${module}")).ownDirectory("/proc/x/y")`;
+  const script = `(await import("${module}")).ensureSecureDirectory("/proc/x/y")`;
   const limit = { timeout: 60_000, killSignal: "SIGKILL", encoding: "utf8" } as const;
   t.match(spawnSync(process.execPath, ["-e", script], limit).stderr, /mkdir '\/proc\/x'/);
 });

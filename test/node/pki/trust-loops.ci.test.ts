@@ -43,7 +43,7 @@ function startKeyLoop(options: {
     clusterKey,
     joinService: {
       fetchClusterKey: async () => {
-        if (!others.isKeyAvailable) throw new CodedError("no_quorum", "Nobody has it.");
+        if (!others.isKeyAvailable) throw new CodedError("no_quorum", "No voter has the key.");
         return key;
       },
       findKeyHolders: async (nodes) => others.holders.filter((node) => nodes.includes(node)),
