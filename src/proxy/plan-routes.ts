@@ -8,6 +8,8 @@ import {
   type ServiceSpec,
 } from "../model/spec/index.ts";
 import {
+  activeRolloutSpec,
+  areRevisionsEquivalent,
   availabilityOf,
   type ClusterState,
   compareText,
@@ -23,7 +25,6 @@ import {
   templateOf,
 } from "../model/state/index.ts";
 import { planDiscovery } from "./discovery/index.ts";
-import { withBalancing } from "./plan-balancing.ts";
 import { createNoTlsPredicate, findHttpsPortHolder } from "./plan-https.ts";
 import { planMetering } from "./plan-metering.ts";
 import { isRelayedPort, isRoutedPort } from "./route-names.ts";
@@ -36,7 +37,6 @@ import {
   type RoutePlan,
   type ScopedPort,
 } from "./route-table.ts";
-import { inheritBasicAuth } from "./shared-passwords.ts";
 
 export type RoutingInputs = {
   readonly state: ClusterState;
@@ -299,4 +299,53 @@ function selectSortedTasks(
   predicate: (task: Task) => boolean,
 ): readonly Task[] {
   return [...tasks.values()].filter(predicate).sort((a, b) => compareText(a.id, b.id));
+}
+
+/** Adds the service's load balancing settings, affinity and canary share to a backend. */
+function withBalancing(
+  backend: Backend,
+  state: ClusterState,
+  affinity: Balancing["affinity"],
+): Backend {
+  const canary = planCanary(backend, state);
+  const balancing = {
+    ...state.services.get(backend.service)?.spec.balance,
+    ...(affinity && { affinity }),
+    ...(canary && { canary }),
+  };
+  return Object.keys(balancing).length === 0 ? backend : { ...backend, balancing };
+}
+
+/** The share is fixed even without a weight, since least-load favours a canary that fails fast. */
+function planCanary(
+  { service: key, endpoints }: Backend,
+  state: ClusterState,
+): Balancing["canary"] {
+  const service = state.services.get(key);
+  if (service === undefined || service.promotedRevision === service.revision) return undefined;
+  const { strategy } = activeRolloutSpec(service);
+  if (strategy?.kind !== "canary") return undefined;
+  const taskIds = endpoints
+    .map(({ taskId }) => taskId)
+    .filter((id) =>
+      areRevisionsEquivalent(service, state.tasks.get(id)?.revision ?? 0, service.revision),
+    );
+  if (taskIds.length === 0 || taskIds.length === endpoints.length) return undefined;
+  const { weightPercent } = strategy;
+  const share =
+    weightPercent === undefined ? taskIds.length / endpoints.length : weightPercent / 100;
+  return { taskIds, share };
+}
+
+/** On a shared route, a service without basic auth users inherits those of the first with any. */
+function inheritBasicAuth(routes: readonly HostRoute[]): readonly HostRoute[] {
+  const protectedRoutes = Map.groupBy(
+    routes.filter(({ options }) => options?.users !== undefined),
+    ({ host, path }) => host + path,
+  );
+  return routes.map((route) => {
+    const users = protectedRoutes.get(route.host + route.path)?.[0]?.options?.users;
+    if (users === undefined || route.options?.users !== undefined) return route;
+    return { ...route, options: { ...route.options, users } };
+  });
 }

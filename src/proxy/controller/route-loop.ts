@@ -11,12 +11,13 @@ import {
   startController,
   type TaskId,
 } from "../../lib/index.ts";
+import { ingressRules } from "../../model/state/certificates/desired-certificates.ts";
+import { redirectsToHttps } from "../../model/state/certificates/views.ts";
 import type { ClusterState, Observations, PortProblem } from "../../model/state/index.ts";
 import { sameValue } from "../../model/state/index.ts";
 import { planStartupIsolation } from "../discovery/index.ts";
 import { planRoutes, type RoutePlan, type RoutingInputs } from "../index.ts";
 import { listAwaitedTasks } from "./awaited-tasks.ts";
-import { listRedirectInputs, withRedirects } from "./https-redirects.ts";
 import type { StartGate } from "./start-gate.ts";
 
 /** The daemon's client of the proxy process. */
@@ -161,4 +162,24 @@ function listRouteInputs({
 
 function areIdentical(left: readonly unknown[], right: readonly unknown[]): boolean {
   return left.length === right.length && left.every((each, i) => each === right[i]);
+}
+
+/** Marks the routes that redirect HTTP requests to HTTPS. */
+function withRedirects(plan: RoutePlan, state: ClusterState, nowMs: number): RoutePlan {
+  const rules = ingressRules(state).filter((rule) => redirectsToHttps(state, rule, nowMs));
+  if (rules.length === 0) return plan;
+  const locations = new Set(rules.map(({ host, path }) => host + path));
+  const hostRoutes = plan.hostRoutes.map((route) =>
+    locations.has(route.host + route.path) ? { ...route, redirectsToHttps: true } : route,
+  );
+  return { ...plan, hostRoutes };
+}
+
+/** Returns the inputs of redirects other than services. A redirect expires with its certificate. */
+function listRedirectInputs({ https }: ClusterState, nowMs: number): readonly unknown[] {
+  let valid = 0;
+  for (const { record } of https?.hosts.values() ?? []) {
+    if ((record.certificate?.untilMs ?? 0) > nowMs) valid += 1;
+  }
+  return [https, valid];
 }

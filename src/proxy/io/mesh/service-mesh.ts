@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
+import type { DiscoveryTable } from "../../discovery/index.ts";
 import { ServiceNetworkManager } from "../../discovery/io/service-network-manager.ts";
 import type { RouteTable } from "../../route-table.ts";
 import type { ServedConnection, ServeSocket } from "../listeners/tcp-listener.ts";
-import { TableGcScheduler } from "../table-gc.ts";
 import type { Dialer } from "../upstream/dialer.ts";
 import { LinkTransport } from "./link-transport.ts";
 
@@ -75,4 +75,32 @@ function createPassiveConnection(socket: Socket): ServedConnection {
     checkDeadline: noop,
     destroy: () => socket.destroy(),
   };
+}
+
+/** Tables with this many tasks in total leave about 10 MB of garbage. */
+const gcThresholdTasks = 3_000;
+const quietMs = 4_000;
+/** A collection pauses all traffic for about 50 ms. */
+const minIntervalMs = 60_000;
+
+/**
+ * Forces a garbage collection after a burst of large route tables, to return memory to the OS.
+ * Each table turns the previous one into garbage, and V8 keeps the heap that a burst made it grow.
+ * Lower heap limits would also prevent that, but would slow down every request.
+ */
+class TableGcScheduler {
+  #tasks = 0;
+  #dueAtMs = 0;
+
+  add({ services }: DiscoveryTable, nowMs: number): void {
+    for (const { tasks } of services) this.#tasks += tasks.length;
+    this.#dueAtMs = Math.max(this.#dueAtMs, nowMs + quietMs);
+  }
+
+  sweep(nowMs: number): void {
+    if (this.#tasks < gcThresholdTasks || nowMs < this.#dueAtMs) return;
+    this.#tasks = 0;
+    this.#dueAtMs = nowMs + minIntervalMs;
+    globalThis.gc?.({ type: "major", flavor: "last-resort" });
+  }
 }
