@@ -7,8 +7,8 @@ import type { ClusterState, Observations } from "../../model/state/index.ts";
 const maxWaitMs = 3_000;
 
 /**
- * Becomes true once the local agent and every other member have reported, or after {@link
- * maxWaitMs}. A proxy that outlived the previous daemon keeps its table until then, and also while
+ * Becomes true once the local agent and every other member have reported, or after a short
+ * timeout. A proxy that outlived the previous daemon keeps its table until then, and also while
  * that table is newer than this node's committed state.
  */
 export function watchRoutingReadiness(options: {

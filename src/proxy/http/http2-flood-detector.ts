@@ -21,7 +21,7 @@ const framingBytes = 128;
 const frameHeadBytes = 9;
 
 /**
- * Distinguishes a busy client from a flood. Streams count whoever ended them, since a client can
+ * Distinguishes a busy client from a flood. Resets from both sides count, since a client can
  * provoke server resets. Pings, priorities and unknown frames count by size.
  */
 export class Http2FloodDetector {

@@ -88,7 +88,7 @@ export class ProxyEngine implements AsyncDisposable {
 
   constructor(options: ProxyEngineOptions) {
     this.#options = options;
-    this.#limit = new ConnectionLimit(options.workerRole?.census, options.connectionsMax);
+    this.#limit = new ConnectionLimit(options.workerRole?.connectionCounts, options.connectionsMax);
     this.#listeners = new ListenerSet(
       this.#limit,
       options.inherited ?? new Map(),

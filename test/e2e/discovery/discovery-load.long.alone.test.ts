@@ -17,7 +17,7 @@ const timeout = 3 * totalMs;
 t.setTimeout(timeout);
 
 /** Only connections that start within the first `graceMs` may fail. */
-type Event = readonly [what: string, happen: () => Promise<unknown>, graceMs?: number];
+type Event = readonly [what: string, trigger: () => Promise<unknown>, graceMs?: number];
 
 function describe(connections: readonly Exchange[], since: number): string {
   const times = connections.map(({ tookMs }) => tookMs).sort((a, b) => a - b);

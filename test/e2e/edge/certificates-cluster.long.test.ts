@@ -30,14 +30,14 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   const directory = shortDirectory(t);
   const file = (name: string) => join(directory, name);
   const resolvConf = `nameserver ${neighbour.address}\n`;
-  const machines = stack.use(await TestHosts.start(numbers.length, { resolvConf }));
+  const hosts = stack.use(await TestHosts.start(numbers.length, { resolvConf }));
   const setup = { address: neighbour.address, directory, ports: { dns: 53, http: 80, https: 443 } };
-  const outside = stack.use(new Outside(setup, (argv) => machines.open(neighbour.number, argv)));
+  const outside = stack.use(new Outside(setup, (argv) => hosts.open(neighbour.number, argv)));
   const point = (host: string, to: readonly number[]) =>
     outside.call(
       "point",
       host,
-      to.map((number) => machines.address(number)),
+      to.map((number) => hosts.address(number)),
     );
   await point("shop.test", numbers);
   writeFileSync(file("ahead"), "0");
@@ -48,19 +48,19 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   stack.defer(() => {
     for (const name of ["NODE_OPTIONS", "NODE_EXTRA_CA_CERTS"]) delete process.env[name];
   });
-  const watch = new ClusterObserver(t, machines, numbers);
+  const watch = new ClusterObserver(t, hosts, numbers);
   const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 60_000, test);
   const start = (number: number, ...flags: readonly string[]) =>
-    machines.startDaemon(number, `--issuer=${outside.issuer}`, ...flags);
+    hosts.startDaemon(number, `--issuer=${outside.issuer}`, ...flags);
   start(1);
   await until("the first daemon", async () => (await watch.nodes(1)).length > 0);
   for (const number of numbers.slice(1)) {
-    const { token } = await machines.skeinJson<{ token: string }>(1, "token", "create");
-    start(number, `--join=${machines.address(1)}`, `--token=${token}`);
+    const { token } = await hosts.skeinJson<{ token: string }>(1, "token", "create");
+    start(number, `--join=${hosts.address(1)}`, `--token=${token}`);
   }
   await until("all have joined", () => watch.seesAllReady(1));
   const fetchHttps = (number: number, host = "shop.test", session = "") =>
-    outside.call("https", { address: machines.address(number), host, session });
+    outside.call("https", { address: hosts.address(number), host, session });
   /** Resolves with the serial number once all nodes serve the host with the same certificate. */
   const untilServed = async (host: string, { on = numbers, not = "" } = {}) => {
     let serial = "";
@@ -73,11 +73,11 @@ async function startCluster(t: Test, numbers: readonly number[]) {
     });
     return serial;
   };
-  const up = (from: number, ...hosts: readonly string[]) => {
-    const routes = ["shop.test", ...hosts].map((host) => `${host}:80`);
+  const up = (from: number, ...names: readonly string[]) => {
+    const routes = ["shop.test", ...names].map((host) => `${host}:80`);
     const web = { image: "skein-test/web:1", "x-ingress": routes, deploy: { mode: "global" } };
     writeFileSync(file("compose.yaml"), JSON.stringify({ name: "shop", services: { web } }));
-    return machines.skein(from, "up", "-d", "-f", file("compose.yaml"));
+    return hosts.skein(from, "up", "-d", "-f", file("compose.yaml"));
   };
   const untilWarning = (from: number, pattern: RegExp) =>
     until(`status matches ${pattern}`, async () =>
@@ -85,7 +85,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
     );
   const seen = () => outside.call("seen");
   return {
-    machines,
+    hosts,
     outside,
     watch,
     file,
@@ -102,7 +102,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
 
 t.test("[A12] two fresh hosts serve HTTPS after four commands", options, async (t) => {
   const {
-    machines: hosts,
+    hosts,
     outside,
     up,
     served: untilServed,
@@ -130,17 +130,7 @@ t.test("[A12] two fresh hosts serve HTTPS after four commands", options, async (
 t.test("an ACME order survives leader failure, and no private key leaks", options, async (t) => {
   const numbers = [1, 2, 3];
   const cluster = await startCluster(t, numbers);
-  const {
-    machines: hosts,
-    outside,
-    watch,
-    file,
-    point,
-    until,
-    up,
-    served: untilServed,
-    seen,
-  } = cluster;
+  const { hosts, outside, watch, file, point, until, up, served: untilServed, seen } = cluster;
   await until("there are three voters", async () => (await watch.voters(1)) === 3);
   const capture = ["tcpdump", "-i", "lan", "-U", "-Z", "root", "-w", file("wire")];
   const tcpdump = hosts.open(neighbour.number, capture);
@@ -152,10 +142,10 @@ t.test("an ACME order survives leader failure, and no private key leaks", option
   const leader = await watch.leader(1);
   const others = numbers.filter((number) => number !== leader);
   const [other = 0] = others;
-  const holdAt = async (path: `/${string}`, hosts: readonly string[]) => {
+  const holdAt = async (path: `/${string}`, names: readonly string[]) => {
     await outside.call("fail", path);
-    await up(other, ...hosts);
-    await until(`the request to ${path} is held`, async () => (await seen()).held === hosts.length);
+    await up(other, ...names);
+    await until(`the request to ${path} is held`, async () => (await seen()).held === names.length);
   };
   // Pebble validates only the first address.
   await point("*.mid.test", [...others, leader]);
@@ -194,7 +184,7 @@ t.test(
     const numbers = [1, 2, 3];
     const cluster = await startCluster(t, numbers);
     const {
-      machines: hosts,
+      hosts,
       outside,
       watch,
       file,

@@ -42,6 +42,7 @@ const shutdownGraceMs = 1_000;
 export type ServiceNetworkSettings = HostEnvironment & {
   /** The most capable backend to try. */
   readonly way: DiscoveryBackend;
+  /** The file that stores the resolver address. The key comes from the control protocol. */
   readonly seatPath: string;
   /** The bind address of published ports. Undefined means all addresses. */
   readonly host: string | undefined;

@@ -122,7 +122,7 @@ function respondLocally(
   input: DispatchInput,
 ): ClientExchange {
   const { head, bytes, downstream, client } = input;
-  backend.tally.count(response.status);
+  backend.histogram.count(response.status);
   return new LocalExchange(response, { head, bytes, context: downstream.context, client });
 }
 

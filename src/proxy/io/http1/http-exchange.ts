@@ -303,7 +303,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   #record(status: number): void {
     if (this.#status !== 0) return;
     this.#status = status;
-    const { tally: histogram } = this.#backend;
+    const { histogram } = this.#backend;
     if (this.#startTick < 0) histogram.count(status);
     else histogram.observe(status, ticksBetween(this.#startTick, tickAt(this.#context.nowMs())));
   }
@@ -314,7 +314,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     // Every tunnel ends this way, so it is not an error.
     const isTunnel = this.asksUpgrade && failure.hasResponded;
     if (this.#status === 0) this.#record(failure.status ?? 502);
-    else if (!isTunnel && this.#status < 500) this.#backend.tally.countAborted();
+    else if (!isTunnel && this.#status < 500) this.#backend.histogram.countAborted();
     if (!isTunnel) failures.record(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
     this.#client.exchangeFailed({ ...failure, fields: this.#localFields?.() });
   }

@@ -13,7 +13,7 @@ export interface CountedConnection {
 }
 
 /** The open connections of each worker, in shared memory, and this worker's index. */
-export type ConnectionCounts = { readonly counts: Int32Array; readonly place: number };
+export type ConnectionCounts = { readonly counts: Int32Array; readonly workerIndex: number };
 
 export class ConnectionLimit {
   readonly #shared: ConnectionCounts;
@@ -21,7 +21,7 @@ export class ConnectionLimit {
   readonly #open = new Slab<CountedConnection>();
 
   constructor(
-    connectionCounts: ConnectionCounts = { counts: new Int32Array(1), place: 0 },
+    connectionCounts: ConnectionCounts = { counts: new Int32Array(1), workerIndex: 0 },
     max = computeConnectionsMax(),
   ) {
     this.#shared = connectionCounts;
@@ -49,13 +49,13 @@ export class ConnectionLimit {
 
   /** Returns the index to pass to `remove`. */
   add(connection: CountedConnection): number {
-    this.#shared.counts[this.#shared.place] = this.open + 1;
+    this.#shared.counts[this.#shared.workerIndex] = this.open + 1;
     return this.#open.add(connection);
   }
 
   remove(connection: CountedConnection, index: number): void {
     this.#open.remove(connection, index);
-    this.#shared.counts[this.#shared.place] = this.open;
+    this.#shared.counts[this.#shared.workerIndex] = this.open;
   }
 }
 

@@ -231,7 +231,7 @@ export class ProtocolSniffer implements ServedConnection {
   async #watchReplica(): Promise<void> {
     const backend = this.#backend();
     if (backend === undefined) return;
-    const sniffBackend = { ...backend, balancer: backend.listenBalancer };
+    const sniffBackend = { ...backend, balancer: backend.sniffBalancer };
     const hasLeft = () => !this.#isSilent;
     const found = await findEndpoint(sniffBackend, this.#context, {
       ...createRelaySearch(this.#socket, backend),

@@ -26,9 +26,9 @@ export type LiveBackend = {
    * A separate rotation for connections that are being sniffed. With a shared one, a client that
    * connects early would advance it twice, and one of two replicas would get no requests.
    */
-  readonly listenBalancer: Balancer<UpstreamEndpoint>;
+  readonly sniffBalancer: Balancer<UpstreamEndpoint>;
   /** Counts requests that enter the cluster on this node. The replica's node sees only a tunnel. */
-  readonly tally: RequestHistogram;
+  readonly histogram: RequestHistogram;
   /** Set for a service that autoscales on requests. */
   readonly demand?: ServiceDemand | undefined;
 };

@@ -69,7 +69,7 @@ export class LiveBackends implements Disposable {
 
   /** Returns and resets the per-route request metrics. */
   takeTraffic(): TrafficCounts["routes"] {
-    return [...this.#backends.values()].flatMap(({ service, route, tally: histogram }) => {
+    return [...this.#backends.values()].flatMap(({ service, route, histogram }) => {
       const row = histogram.take();
       return row === undefined ? [] : { service, name: route, row };
     });
@@ -107,18 +107,18 @@ export class LiveBackends implements Disposable {
     // Use a wide range, since a backend starts with few endpoints and gains more later.
     const start = randomBelow(this.#random, cursorRange);
     const balancer = known?.balancer ?? new Balancer(endpoints, start);
-    const sniffBalancer = known?.listenBalancer ?? new Balancer(endpoints, start);
+    const sniffBalancer = known?.sniffBalancer ?? new Balancer(endpoints, start);
     balancer.replace(endpoints, backend);
     sniffBalancer.replace(endpoints, backend);
     const live = {
       service: backend.service,
       isH2c: backend.isH2c,
       balancer,
-      listenBalancer: sniffBalancer,
+      sniffBalancer,
       demand,
       route,
       // A port may pass from one service to another.
-      tally: known?.service === backend.service ? known.tally : new RequestHistogram(),
+      histogram: known?.service === backend.service ? known.histogram : new RequestHistogram(),
     };
     this.#backends.set(key, live);
     return live;

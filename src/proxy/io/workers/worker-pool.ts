@@ -24,9 +24,9 @@ import type { WorkerCommands } from "./worker-thread.ts";
  */
 export class WorkerPool implements WorkerRole, AsyncDisposable {
   readonly engine: ProxyEngine;
-  readonly census = {
+  readonly connectionCounts = {
     counts: new Int32Array(new SharedArrayBuffer(proxyWorkersMax * Int32Array.BYTES_PER_ELEMENT)),
-    place: 0,
+    workerIndex: 0,
   };
   buckets: SharedBuckets | undefined;
   readonly #logger: Logger;
@@ -190,11 +190,11 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
   async #start(count: number): Promise<void> {
     const { startWorker } = await import("./worker-thread.ts");
     if (this.#isClosed || !this.buckets || !this.#configuration || !this.#table) return;
-    const { counts } = this.census;
+    const { counts } = this.connectionCounts;
     for (let workerIndex = 1; workerIndex < count; workerIndex += 1) {
       if (this.#workers.has(workerIndex)) continue;
       const thread = startWorker({
-        census: { counts, place: workerIndex },
+        connectionCounts: { counts, workerIndex },
         buckets: this.buckets.memory,
       });
       const worker = new WorkerClient(thread, this.#logger, () => {

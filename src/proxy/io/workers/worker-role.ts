@@ -7,7 +7,7 @@ import type { DesiredListener, PortSharer } from "../listeners/listener-set.ts";
 export interface WorkerRole extends PortSharer {
   /** Undefined if there is only one worker. */
   readonly buckets: Buckets | undefined;
-  readonly census: ConnectionCounts;
+  readonly connectionCounts: ConnectionCounts;
   /** Selects the listeners that this worker opens, and their sharing mode. */
   selectListeners(
     cluster: DesiredListener,

@@ -14,7 +14,7 @@ import type { WorkerRole } from "./worker-role.ts";
 
 const role = "proxy worker";
 
-type WorkerData = Pick<WorkerRole, "census"> & { readonly buckets: SharedArrayBuffer };
+type WorkerData = Pick<WorkerRole, "connectionCounts"> & { readonly buckets: SharedArrayBuffer };
 export type WorkerCommands = ReturnType<typeof createCommands>;
 export type WorkerMessage =
   | { readonly id: number; readonly result: unknown }
@@ -28,10 +28,7 @@ export function startWorker(data: WorkerData): Worker {
 /**
  * Creates an engine that serves only clients. The main thread handles discovery and other nodes.
  */
-function createCommands(
-  { census: connectionCounts, buckets }: WorkerData,
-  mainThread: MessagePort,
-) {
+function createCommands({ connectionCounts, buckets }: WorkerData, mainThread: MessagePort) {
   let ports: SharedPorts = new Map();
   let ended: Promise<unknown> | undefined;
   const warn = (fields: object, warning: string) => mainThread.postMessage({ fields, warning });
@@ -40,7 +37,7 @@ function createCommands(
     isDaemonAttached: () => false,
     logger: { ...silentLogger, warn, error: warn },
     workerRole: {
-      census: connectionCounts,
+      connectionCounts,
       buckets: new SharedBuckets(buckets),
       selectListeners: (_cluster, frontends) =>
         frontends.flatMap((listener) => {

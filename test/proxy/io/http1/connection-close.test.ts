@@ -125,8 +125,8 @@ async function serveSlowly(t: Test, endpoints: readonly Endpoint[], nowMs: () =>
   const backend = {
     service: web,
     balancer,
-    listenBalancer: balancer,
-    tally: new RequestHistogram(),
+    sniffBalancer: balancer,
+    histogram: new RequestHistogram(),
   };
   const context = createProxyContext({ nowMs, usage });
   return { client, socket, connection: serveHttp(socket, () => ({ backend }), context) };

@@ -57,8 +57,8 @@ async function serveUndecided(
   const backend = {
     service: web,
     balancer,
-    listenBalancer: balancer,
-    tally: new RequestHistogram(),
+    sniffBalancer: balancer,
+    histogram: new RequestHistogram(),
   };
   const context = createProxyContext({ nowMs, usage });
   return { client, socket, connection: new ProtocolSniffer(socket, () => backend, context) };

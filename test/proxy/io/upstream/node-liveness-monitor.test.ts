@@ -114,7 +114,7 @@ t.test("the route table's isUpgrading suspends the monitor", async (t) => {
     const endpoint = { ...far, via: { ...far.via, isUpgrading } };
     await n1.route({ publishedPorts: [published(port, [endpoint], "http")] });
     await sendRequest(port);
-    t.match(watch.calls.at(-1)?.args[0], { monitor: { isExcused: isUpgrading } });
+    t.match(watch.calls.at(-1)?.args[0], { monitor: { isSuspended: isUpgrading } });
   }
 });
 

@@ -10,7 +10,7 @@ import {
 import { diffNftTables, formatTableRemoval, type NftTable } from "../../nft-script.ts";
 import type { DiscoveryFirewall, RefusedPackets } from "./firewall.ts";
 
-type Capabilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasShortcuts", boolean>>;
+type Capabilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasFastPath", boolean>>;
 
 /**
  * Opens the nftables backend of service discovery. Rejects if `nft` or the kernel lacks a feature.
@@ -30,7 +30,7 @@ export async function openNftables(resolver: string): Promise<DiscoveryFirewall>
     allowsInterContainerTraffic(),
   ]);
   if (!hasTimeouts) await check(buildIpTable(sample, { hasTimeouts }));
-  return new Nftables(resolver, { hasTimeouts, hasBridges, hasShortcuts: hasFastPath });
+  return new Nftables(resolver, { hasTimeouts, hasBridges, hasFastPath });
 }
 
 /** Returns a plan with one rule of each kind, for feature detection. */
@@ -69,7 +69,7 @@ class Nftables implements DiscoveryFirewall {
   constructor(resolver: string, capabilities: Capabilities) {
     this.#table = formatTableName(resolver);
     this.#capabilities = capabilities;
-    this.hasFastPath = capabilities.hasShortcuts;
+    this.hasFastPath = capabilities.hasFastPath;
     this.problems = capabilities.hasBridges
       ? []
       : [
