@@ -1,7 +1,9 @@
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { rolldown } from "rolldown";
+import { inlineRouteIndex } from "../src/api/contract/io/inline-route-index.ts";
 import { bundle, collectLicences } from "./bundle.ts";
-import { buildLibrary } from "./library.ts";
+import { generateLibraryTypes } from "./library-types.ts";
 import { programs } from "./package.ts";
 import { root } from "./run.ts";
 
@@ -15,3 +17,32 @@ const { packages } = await bundle({ programs, directory });
 await buildLibrary(directory);
 await writeFile(join(directory, "THIRD-PARTY-LICENCES"), await collectLicences(packages));
 console.error(`skein: built dist/ with the code of ${packages.length} packages`);
+
+/**
+ * Builds the client library (`import { connect } from "skein"`): one standalone file and its types.
+ */
+async function buildLibrary(directory: string): Promise<void> {
+  const source = join(root, "src", "cli", "library");
+  const olderNode = join(source, "older-node.ts");
+  await using build = await rolldown({
+    input: join(source, "index.ts"),
+    cwd: root,
+    platform: "node",
+    plugins: [inlineRouteIndex],
+    transform: {
+      target: "node18",
+      inject: {
+        "Array.fromAsync": [olderNode, "fromAsync"],
+        "process.getBuiltinModule": [olderNode, "getBuiltinModule"],
+        "Promise.withResolvers": [olderNode, "withResolvers"],
+        "Uint8Array.fromBase64": [olderNode, "fromBase64"],
+      },
+    },
+    logLevel: "warn",
+  });
+  await build.write({ file: join(directory, "client.mjs"), codeSplitting: false, comments: false });
+  await writeFile(
+    join(directory, "client.d.mts"),
+    await generateLibraryTypes(join(source, "types.ts")),
+  );
+}

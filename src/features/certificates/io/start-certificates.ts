@@ -1,16 +1,20 @@
+import { randomUUID } from "node:crypto";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { Cell } from "../../../lib/index.ts";
+import { isLoopback } from "../../../model/spec/index.ts";
+import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import { chooseIssuer, issuerWarnings } from "../../../model/state/certificates/issuer-choice.ts";
 import { certificateWarnings } from "../../../model/state/certificates/views.ts";
 import { clusterVersionOf, httpsMinVersion } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { KeyService } from "../../secrets/io/key-service.ts";
-import { type IssuingDeps, startIssuing } from "../index.ts";
+import { type IssuingDeps, selectChallengeTypes, startIssuing } from "../index.ts";
 import { certificateBackupHandlers } from "./backup-handlers.ts";
 import { certificateCrypto } from "./certificate-crypto.ts";
 import { certificateHandlers } from "./certificate-handlers.ts";
+import { probeChallenge, resolveHostAddresses } from "./challenge-probe.ts";
 import { ChallengePublisher } from "./challenge-publisher.ts";
-import { createChallengeSolver } from "./challenge-solver.ts";
+import { presentDnsChallenge } from "./dns-hook.ts";
 import { ProxyKeySync } from "./proxy-key-sync.ts";
 
 /**
@@ -82,5 +86,42 @@ function lazyConnector(email: string | undefined): IssuingDeps["connect"] {
     const { createAcmeConnector } = await import("./acme.ts");
     connect ??= createAcmeConnector(email);
     return await connect(account, options);
+  };
+}
+
+/** Proves control of a host name: first in a self-check, then to the ACME issuer. */
+function createChallengeSolver(
+  { settings, logger }: Pick<NodeContext, "settings" | "logger">,
+  publisher: ChallengePublisher,
+): Pick<IssuingDeps, "findChallengeTypes" | "present"> {
+  const { dnsHook, issuerResolver, httpPort, httpsPort = 443 } = settings;
+  /**
+   * Issuers connect to ports 80 and 443, however these are forwarded, unless they run on this host.
+   */
+  const probeTarget = (address: string) =>
+    isLoopback(address)
+      ? { address, httpPort, httpsPort }
+      : { address, httpPort: 80, httpsPort: 443 };
+  return {
+    findChallengeTypes: async (host, options) => {
+      const name = host.replace("*", "skein-check");
+      const addresses = await resolveHostAddresses(name, issuerResolver, options);
+      const testChallenge = { host: name, token: randomUUID(), answer: randomUUID() };
+      await using _presented =
+        addresses.length > 0 ? await publisher.present(testChallenge, options) : undefined;
+      const probes = addresses.map((address) =>
+        probeChallenge(probeTarget(address), testChallenge, options),
+      );
+      return selectChallengeTypes(host, await Promise.all(probes), dnsHook !== undefined);
+    },
+    present: async (challenge, { signal }) => {
+      if (challenge.type !== "dns-01") return await publisher.present(challenge, { signal });
+      if (dnsHook !== undefined)
+        return await presentDnsChallenge(dnsHook, challenge, { signal, logger });
+      throw new CertificateError("setup", {
+        cause: "The order was started with a DNS hook, but the current leader has none",
+        remedy: "Start all daemons with --dns-hook PROGRAM.",
+      });
+    },
   };
 }

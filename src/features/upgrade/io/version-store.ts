@@ -1,6 +1,6 @@
 // Stores the Skein versions in a data directory, and which of them is selected to run.
 
-import { existsSync, readdirSync, readFileSync, realpathSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
 import { type Version, versionSchema } from "../../../api/contract/cluster/upgrade.ts";
@@ -11,7 +11,6 @@ import {
 } from "../../../lib/io/atomic-file.ts";
 import { UpgradeError } from "../index.ts";
 import { computeBuildStamp, readPackageManifest } from "./package.ts";
-import { findInsecurePath } from "./path-permissions.ts";
 
 /** The cluster version supported by every upgradable package that declares none. */
 const defaultClusterVersion = 2;
@@ -153,4 +152,31 @@ export function redirectCli(
   const path = join(directory, "command");
   if (redirect === undefined) removeFileSync(path);
   else writeFileAtomicSync(path, `${redirect.to} ${redirect.from}\n`, { isShared: true });
+}
+
+const writableByOthers = 0o022;
+/** The sticky bit, as on /tmp, keeps users from renaming each other's entries. */
+const sticky = 0o1000;
+
+/**
+ * Describes how a user other than this one or root could modify one of `paths`, or returns
+ * undefined. For root, ancestors are checked too, since write access to one allows replacing the
+ * whole tree.
+ */
+function findInsecurePath(paths: readonly string[]): string | undefined {
+  const user = process.getuid?.() ?? 0;
+  const own = paths.flatMap((path) => (existsSync(path) ? [path, realpathSync(path)] : []));
+  const ancestors = user === 0 ? own.flatMap(listAncestors) : [];
+  for (const path of new Set([...own, ...ancestors])) {
+    const found = lstatSync(path);
+    if (found.uid !== 0 && found.uid !== user) return `${path} belongs to user ${found.uid}`;
+    const isHarmless = found.isSymbolicLink() || (!own.includes(path) && found.mode & sticky);
+    if (found.mode & writableByOthers && !isHarmless) return `${path} is writable by other users`;
+  }
+  return undefined;
+}
+
+function listAncestors(path: string): readonly string[] {
+  const parent = dirname(path);
+  return parent === path ? [] : [parent, ...listAncestors(parent)];
 }

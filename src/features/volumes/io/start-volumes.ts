@@ -2,11 +2,13 @@
 
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { type Abortable, filterChanges, startController } from "../../../lib/index.ts";
+import { volumeOwnership } from "../../../model/state/admission/owners.ts";
+import type { Ownership } from "../../../model/state/admission/resource.ts";
 import { nodeName, usesOfVolume } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { startStorageControllers } from "../storage-controllers.ts";
-import { discoverOwners } from "./discover-owners.ts";
+import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
 import { LocalVolumes } from "./local-volumes.ts";
 import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
@@ -110,4 +112,19 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     discoverOwners: (options: Abortable) => discoverOwners(context, options),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+const ownerLabels = ["skein.namespace", "com.docker.compose.project", "com.docker.stack.namespace"];
+
+/** The owners of volumes according to the labels that Skein, Compose or Swarm created them with. */
+async function discoverOwners(
+  context: VolumeContext,
+  options: Abortable,
+): Promise<readonly Ownership[]> {
+  const { volumes } = await listClusterVolumes(context, {}, options);
+  return volumes.flatMap(({ name, kind, labels }): Ownership | [] => {
+    if (kind === "directory") return { kind: "volume", name, namespace: null };
+    const namespace = ownerLabels.map((label) => labels[label]).find(Boolean);
+    return namespace === undefined ? [] : volumeOwnership(name, namespace);
+  });
 }
