@@ -13,11 +13,11 @@ import { runsIn } from "./test-plan.ts";
 const seedsByFolder = new Map<string, Readonly<Record<string, number>>>([
   ["raft", { raft: 40, runner: 15 }],
   ["gossip", { gossip: 10 }],
-  ["model/state", { ring: 4 }],
-  ["scheduler", { ring: 4 }],
-  ["agent", { ring: 4 }],
-  ["proxy/discovery", { ring: 2 }],
-  ["proxy", { ring: 2 }],
+  ["model/state", { cluster: 4 }],
+  ["scheduler", { cluster: 4 }],
+  ["agent", { cluster: 4 }],
+  ["proxy/discovery", { cluster: 2 }],
+  ["proxy", { cluster: 2 }],
 ]);
 
 function exitWithUsage(message: string): never {

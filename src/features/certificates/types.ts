@@ -13,6 +13,7 @@ export type Challenge = {
   readonly host: string;
   readonly type: ChallengeType;
   readonly token: string;
+  /** The key authorization. */
   readonly answer: string;
 };
 

@@ -6,10 +6,10 @@ export { hasOnlyPlaceholders, isDatabaseFile, isMassDeletion } from "./data-file
 export { FileSyncError } from "./errors.ts";
 export {
   findSharers,
-  type LocalPath,
   type LocalPathUse,
   listMountPoints,
   pathInVolume,
+  type ResolvedPath,
   SyncLayout,
 } from "./layout.ts";
 export {

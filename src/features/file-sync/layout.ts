@@ -4,7 +4,7 @@ import { isLocalMount, type MountSpec, type TaskTemplate } from "../../model/spe
 import { ancestorsOf, baseName, joinPath, relativeWithin } from "./paths.ts";
 
 /** A mount source, resolved on the host that runs the CLI. */
-export type LocalPath = {
+export type ResolvedPath = {
   readonly path: string;
   /** The absolute path, with symlinks resolved. */
   readonly real: string;
@@ -13,12 +13,12 @@ export type LocalPath = {
 
 /** One mount of a local path in one container. */
 export type LocalPathUse = {
-  readonly local: LocalPath;
+  readonly local: ResolvedPath;
   readonly target: string;
   readonly readOnly: boolean;
   readonly isImplied: boolean;
   /** The path whose volume contains this one. Undefined if no container writes to it. */
-  readonly root: LocalPath | undefined;
+  readonly root: ResolvedPath | undefined;
   /** The container's other mounts inside this one, by real path. */
   readonly covered: ReadonlyMap<string, "file" | "directory">;
 };
@@ -35,7 +35,7 @@ export type MountPoint = {
 };
 
 type LayoutOptions = {
-  readonly resolvePath: (path: string) => LocalPath;
+  readonly resolvePath: (path: string) => ResolvedPath;
   /** The paths that any service of the namespace may write to. */
   readonly writable: readonly string[];
   /** Whether the cluster has a volume for exactly this path. */
@@ -50,9 +50,9 @@ type LayoutOptions = {
 export class SyncLayout {
   readonly #resolvePath: LayoutOptions["resolvePath"];
   /** Innermost first. */
-  readonly #roots: readonly LocalPath[];
+  readonly #roots: readonly ResolvedPath[];
   /** The outermost writable paths of each volume. */
-  readonly #outermost: readonly LocalPath[];
+  readonly #outermost: readonly ResolvedPath[];
 
   constructor({ resolvePath, writable, hasVolume }: LayoutOptions) {
     this.#resolvePath = resolvePath;
@@ -113,11 +113,11 @@ export class SyncLayout {
     });
   }
 
-  #findVolumeRoot(local: LocalPath): LocalPath | undefined {
+  #findVolumeRoot(local: ResolvedPath): ResolvedPath | undefined {
     return this.#outermost.some((top) => contains(top, local)) ? this.#findRoot(local) : undefined;
   }
 
-  #findRoot(local: LocalPath): LocalPath | undefined {
+  #findRoot(local: ResolvedPath): ResolvedPath | undefined {
     return this.#roots.find((root) => contains(root, local));
   }
 }
@@ -151,14 +151,14 @@ export function listMountPoints(
 /**
  * Returns a path relative to the volume of `root`. A volume is a directory even for a single file.
  */
-export function pathInVolume(root: LocalPath, local: LocalPath): string {
+export function pathInVolume(root: ResolvedPath, local: ResolvedPath): string {
   return root.kind === "file" ? baseName(root.path) : (relativeWithin(root.real, local.real) ?? "");
 }
 
-function contains(outer: LocalPath, inner: LocalPath): boolean {
+function contains(outer: ResolvedPath, inner: ResolvedPath): boolean {
   return relativeWithin(outer.real, inner.real) !== undefined;
 }
 
-function outermostFirst(left: LocalPath, right: LocalPath): number {
+function outermostFirst(left: ResolvedPath, right: ResolvedPath): number {
   return left.real.length - right.real.length;
 }

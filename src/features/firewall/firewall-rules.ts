@@ -13,7 +13,7 @@ export type FirewallRules = {
   readonly bridges: readonly string[];
   /** If undefined, all traffic is accepted once the confirmation period ends. */
   readonly confirmed: FirewallExceptions | undefined;
-  readonly tried: FirewallExceptions | undefined;
+  readonly unconfirmed: FirewallExceptions | undefined;
 };
 
 const baseAcceptRules = [
@@ -33,7 +33,7 @@ const baseAcceptRules = [
  * rules are reverted even if no process is alive.
  */
 export function buildFirewallTable(rules: FirewallRules, confirmWithinMs: number): NftTable {
-  const { ports, bridges, confirmed, tried } = rules;
+  const { ports, bridges, confirmed, unconfirmed } = rules;
   const portSet = (protocol: string): NftSet => ({
     type: "inet_service; flags interval; auto-merge",
     elements: ports.filter((port) => port.protocol === protocol && !port.address).map(formatRange),
@@ -46,7 +46,7 @@ export function buildFirewallTable(rules: FirewallRules, confirmWithinMs: number
     bridges: { type: "ifname", elements: bridges.map((name) => `"${name}"`) },
     trial: {
       type: "nf_proto; flags timeout",
-      elements: tried ? [`ipv4 ${timeout}`, `ipv6 ${timeout}`] : [],
+      elements: unconfirmed ? [`ipv4 ${timeout}`, `ipv6 ${timeout}`] : [],
     },
   };
   const chains: Record<string, NftChain> = {
@@ -70,7 +70,7 @@ export function buildFirewallTable(rules: FirewallRules, confirmWithinMs: number
         "goto confirmed",
       ],
     },
-    tried: defaultDenyChain(tried),
+    tried: defaultDenyChain(unconfirmed),
     confirmed: defaultDenyChain(confirmed),
   };
   return {

@@ -130,7 +130,7 @@ t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout
     web: app(8001, sleeps),
     db,
     caller: probeService("serve caller 7000", [1, 2], { environment: longTimeout }),
-    stranger: probeService("serve stranger 7000", [1], { networks: ["apart"] }),
+    outsider: probeService("serve outsider 7000", [1], { networks: ["apart"] }),
   };
   const up = (more: object = {}) =>
     cluster.up("zero", { services: { ...services, ...more }, networks: { apart: {} } });
@@ -172,7 +172,7 @@ t.test("[I2] a service scales to zero and wakes on three nodes", { skip, timeout
     { timeout },
     async (t) => {
       await untilAsleep("db");
-      const outsider = await cluster.inside("zero/stranger");
+      const outsider = await cluster.inside("zero/outsider");
       t.ok((await outsider.connect(`${await far.address("db")}:7000`)).error);
       t.equal((await steps("db")).length, 1);
       const [outside, published] = [

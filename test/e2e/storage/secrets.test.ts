@@ -120,7 +120,7 @@ t.test("Configs and secrets on Docker", { skip, timeout: 240_000 }, async (t) =>
 
   await t.test("[J3] a shared secret can be removed only when unused", async (t) => {
     const refused = await node.skein("secret", "rm", "kinds_db");
-    t.match(refused.stderr, "is used by kinds/web, kinds/worker");
+    t.match(refused.stderr, "is in use by kinds/web, kinds/worker");
     await skein("down", "-n", "kinds");
     await one.until("the files are gone", 30_000, async () => !existsSync(memory));
     await skein("secret", "rm", "kinds_db");

@@ -34,13 +34,13 @@ const bugs = [
   ["use does not keep it awake", "scaler", " || isUsed", ""],
   ["only the last window counts", "scaler", "this.#peaks[0]?.load ?? mean", "mean"],
   ["a peak never expires", "scaler", "peak.atMs >= atMs - policy.cooldownMs", "true"],
-  ["a cooldown begins a window early", "scaler", "Peak({ atMs, ", "Peak({ atMs: fromMs, "],
-  ["a surge waits for the mean", "scaler", "times: 2", "times: 99"],
+  ["a cooldown begins a window early", "scaler", "Peak({\n      atMs,", "Peak({ atMs: fromMs,"],
+  ["a surge waits for the mean", "scaler", "factor: 2", "factor: 99"],
   ["the rest of a surge waits for the mean", "scaler", "isRising || ", ""],
   ["a spike is taken for a surge", "scaler", "windowFraction: 1 / 3", "windowFraction: 1 / 30"],
-  ["there is no tolerance", "need", "tolerance = 1.1", "tolerance = 1"],
-  ["a rollout is ignored", "reading", "return isOver", "return true"],
-  ["a leader remembers its last term", "scaling-loop", "this.#watched.clear()", "undefined"],
+  ["there is no tolerance", "policy", "tolerance = 1.1", "tolerance = 1"],
+  ["a rollout is ignored", "sample", "return isComplete", "return true"],
+  ["a leader remembers its last term", "scaling-loop", "this.#tracked.clear()", "undefined"],
   ["a user's change is ignored", "scaling-loop", "service?.version !== version", "false"],
 ] as const;
 

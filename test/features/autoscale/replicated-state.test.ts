@@ -71,7 +71,9 @@ t.test("a stale autoscale command is rejected, and none overrides a user's chang
 
 t.test("manual scaling must stay within the bounds, and a quota counts the maximum", async (t) => {
   t.equal(after(scaledTo(0), scale(4), up()), 4);
-  t.match(outcome(scaledTo(2), scale(13)), { message: /from 0 to 12. For 13, change/ });
+  t.match(outcome(scaledTo(2), scale(13)), {
+    message: /between 0 and 12 replicas. To run 13, change/,
+  });
   t.match(outcome(scaledTo(2), scale(0)), { message: /skein stop shop.web/ });
   const limited = clusterWith({ kind: "set_quota", namespace: "shop", quota: { tasks: 11 } });
   t.match(outcome(limited, up()), { code: "quota_exceeded" });

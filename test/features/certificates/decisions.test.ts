@@ -54,7 +54,7 @@ t.test(
     t.match(chooseIssuer(facts(committed, {}, {})), /letsencrypt/);
     const split = facts(committed, { issuer: "local" }, { issuer });
     t.equal(chooseIssuer(split), issuer);
-    matchWhole(t, issuerWarnings(split), [{ message: /not that of n1\./ }]);
+    matchWhole(t, issuerWarnings(split), [{ message: /a different one is configured on n1\./ }]);
     t.equal(
       chooseIssuer(facts(committed, { httpsPort: undefined }, { httpsPort: undefined })),
       "off",
@@ -206,13 +206,13 @@ t.test(
       goesWithUsers: true,
       nowMs: 1,
     });
-    t.match(describeOutcome(stored, { kind: "remove_value", value }), /used by shop\/web/);
+    t.match(describeOutcome(stored, { kind: "remove_value", value }), /in use by shop\/web/);
     t.equal(applyAll([put()], stored).values, undefined, "the secret is removed with the rule");
     const own = certificate(desiredCertificates(stored).get(host)?.source, 40 * dayMs);
     const state = applyAll([putHost(host, { certificate: own })], stored);
     t.strictSame(certificateWarnings(state, 9 * dayMs), []);
     matchWhole(t, certificateWarnings(state, 11 * dayMs), [
-      { message: /ends on 1970-02-10.*skein secret set pem/ },
+      { message: /expires on 1970-02-10.*skein secret set pem/ },
     ]);
     t.match(certificateViews(state, 41 * dayMs).get(host), { state: "expired", issuer: "own" });
   },

@@ -22,17 +22,17 @@ t.test(
 const bugs: Readonly<Record<string, SourceEdit>> = {
   "a former leader may still write": {
     file: "model/state/fsm/apply-https.ts",
-    find: "storedHost(state, host).version !== seen",
+    find: "getStoredHost(state, host).version !== seen",
     replace: "false",
   },
   "an in-flight order is not awaited": {
     file: "features/certificates/order.ts",
-    find: "2 * issuerCallMs",
+    find: "2 * issuerTimeoutMs",
     replace: "0",
   },
   "a leader orders however late the commit returned": {
     file: "features/certificates/order.ts",
-    find: "clock.monotonic() - askedAtMs >= issuerCallMs",
+    find: "clock.monotonic() - startedAtMs >= issuerTimeoutMs",
     replace: "false",
   },
   "an order is forgotten when the issuer is unreachable": {

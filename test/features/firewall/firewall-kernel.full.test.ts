@@ -67,7 +67,10 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
     tcpPort(80, "shop/web"),
     { ...tcpPort(81, "shop/db"), address: "10.9.0.1" },
   ];
-  function passing(rules: Pick<FirewallRules, "confirmed" | "tried">, confirmWithinMs: number) {
+  function passing(
+    rules: Pick<FirewallRules, "confirmed" | "unconfirmed">,
+    confirmWithinMs: number,
+  ) {
     nft(
       diffNftTables(
         undefined,
@@ -91,18 +94,18 @@ t.test("the kernel enforces the generated rules", { skip }, async (t) => {
   const unconfirmed = parseFirewallExceptions({ allow: ["91-95"], trust: [] });
   const always = "546/udp6 68/udp4 80/tcp4 80/tcp6 81/tcp4";
   t.equal(
-    passing({ confirmed, tried: unconfirmed }, 600_000),
+    passing({ confirmed, unconfirmed }, 600_000),
     `${always} 91/tcp4 91/tcp6`,
     "pending rules apply, and DHCP passes",
   );
   t.equal(
-    passing({ confirmed, tried: unconfirmed }, 0),
+    passing({ confirmed, unconfirmed }, 0),
     `${always} 90/tcp4 90/tcp6`,
     "expired rules revert to the confirmed ones",
   );
   t.match(outside.sh("busybox ping -c1 10.9.0.1"), "1 packets received");
   t.equal(
-    passing({ confirmed: undefined, tried: unconfirmed }, 0).split(" ").length,
+    passing({ confirmed: undefined, unconfirmed }, 0).split(" ").length,
     12,
     "without confirmed rules, expiry opens all ports",
   );

@@ -126,7 +126,7 @@ t.test(
     const [first, second] = node.queue.changes.get();
     t.match(first?.refusal, {
       code: "conflict",
-      message: /shop\/web was changed since.*revision 2/,
+      message: /shop\/web was changed in the meantime.*revision 2/,
     });
     t.equal(second?.refusal, undefined, "later changes to its namespace wait behind it");
 

@@ -5,7 +5,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { codeOf } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { FileSyncError } from "../errors.ts";
-import type { LocalPath, MountPoint } from "../layout.ts";
+import type { MountPoint, ResolvedPath } from "../layout.ts";
 import { defaultDirectory, type FileEntry, maxSyncBytes, maxSyncEntries } from "../listing.ts";
 import { ancestorsOf, isInnerPath, joinPath, relativeWithin } from "../paths.ts";
 
@@ -25,7 +25,7 @@ export type BaseDirectories = { readonly project: string; readonly home: string 
 const hostPathHint = "mount it by its absolute path, and select its node with `x-machines`";
 
 /** Resolves a mount source. If it is a symlink, it is followed, as an engine would. */
-export function resolveLocalPath(path: string, { project, home }: BaseDirectories): LocalPath {
+export function resolveLocalPath(path: string, { project, home }: BaseDirectories): ResolvedPath {
   // An absolute path refers to the nodes, and may be inaccessible to this user.
   if (path.startsWith("/") && !existsSync(path)) return { path, real: path, kind: "missing" };
   const real = realPath(path.startsWith("~") ? join(home, path.slice(1)) : resolve(project, path));
@@ -45,7 +45,7 @@ function realPath(path: string): string {
 
 /** Lists files without reading them. Throws as soon as a size or count limit is exceeded. */
 export function listLocalFiles(
-  local: LocalPath,
+  local: ResolvedPath,
   {
     mountPoints,
     project,

@@ -133,7 +133,7 @@ export class HostFirewall {
     const rules = {
       ...(await requirements()),
       confirmed: this.#confirmed,
-      tried: pending?.exceptions,
+      unconfirmed: pending?.exceptions,
     };
     if (sameValue(rules, this.#written)) return;
     const leftMs = (pending?.untilMs ?? 0) - clock.monotonic();

@@ -17,10 +17,10 @@ import {
   findSharers,
   hasOnlyPlaceholders,
   isDatabaseFile,
-  type LocalPath,
   type LocalPathUse,
   listMountPoints,
   pathInVolume,
+  type ResolvedPath,
   SyncLayout,
 } from "../../index.ts";
 import { syncedVolumeName } from "../digest.ts";
@@ -39,7 +39,7 @@ type FileBundle = LocalFiles & { readonly blobs: readonly LoadedBlob[] };
 export type SyncMount = {
   readonly spec: ServiceSpec;
   readonly container: string;
-  readonly local: LocalPath;
+  readonly local: ResolvedPath;
   readonly mount: MountSpec & { readonly source: string; readonly delivery: SyncSpec };
   /** The files to upload. Undefined if there are none. */
   readonly bundle: FileBundle | undefined;
@@ -135,7 +135,7 @@ function buildLayout(
     ...known.volumes.map(({ name }) => name),
     ...known.mounts.filter((each) => !isConfig(each)).map(({ mount }) => mount.source),
   ]);
-  const cache = new Map<string, LocalPath>();
+  const cache = new Map<string, ResolvedPath>();
   return new SyncLayout({
     resolvePath: (path) =>
       cache.getOrInsertComputed(path, () =>
@@ -192,7 +192,7 @@ function buildMount(
  * Whether a path may hold configuration. One that is empty apart from Git placeholders is meant for
  * data.
  */
-function mayBeConfig(local: LocalPath, { entries }: LocalFiles): boolean {
+function mayBeConfig(local: ResolvedPath, { entries }: LocalFiles): boolean {
   return (
     entries.some(({ path, size }) => size > 0 && !/(?:^|\/)\.git\w+$/.test(path)) &&
     !entries.some(({ path }) => isDatabaseFile(path || local.path))

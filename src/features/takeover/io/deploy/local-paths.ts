@@ -16,7 +16,7 @@ import {
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
 import { isDatabaseFile, placeholderFilePattern } from "../../../file-sync/data-files.ts";
-import { type LocalPath as Place, relativeWithin } from "../../../file-sync/index.ts";
+import { type ResolvedPath, relativeWithin } from "../../../file-sync/index.ts";
 import { listLocalFiles, resolveLocalPath } from "../../../file-sync/io/local-files.ts";
 import { isWithin } from "../../../file-sync/paths.ts";
 
@@ -69,7 +69,7 @@ export async function inspectLocalPaths(
 function parseChoices(
   { inPlace = [], sync = [] }: PathChoices,
   project: string,
-  locals: readonly Place[],
+  locals: readonly ResolvedPath[],
 ) {
   const parse = (choice: "in-place" | "sync") => (text: string) => {
     const path = normalizeLocalPath("", isAbsolute(text) ? relative(project, text) : text);
@@ -94,7 +94,7 @@ function parseChoices(
 
 async function classify(
   { environment, signal }: DeployContext,
-  { kind, real }: Place,
+  { kind, real }: ResolvedPath,
 ): Promise<LocalPath["content"]> {
   if (kind === "missing") return "untracked";
   if (kind === "file" && !isDatabaseFile(real)) return "file";
@@ -116,7 +116,7 @@ async function classify(
 }
 
 function canSync(
-  local: Place,
+  local: ResolvedPath,
   mountsByService: readonly (readonly MountSpec[])[],
   project: string,
 ): boolean {
