@@ -104,7 +104,7 @@ t.test("namespaces on the real engine", { skip, timeout: 380_000 }, async (t) =>
       file("limited", { web: { deploy: { replicas, ...memory } } }, { name: "kinds" });
     const refused = await node.skein("up", "-f", path(3));
     t.equal(refused.status, 8);
-    t.match(refused.stderr, /quota of namespace kinds is 2 tasks; it has 0 tasks.*3 tasks/);
+    t.match(refused.stderr, /in namespace kinds: the limit is 2 tasks.*from 0 tasks to 3 tasks/);
     await up(path(2));
     t.match((await node.skein("ns", "ls")).stdout, /kinds +1 +2\/2 +0 +32M\/64M/);
     t.equal((await node.skein("ns", "rm", "kinds")).status, 0);
