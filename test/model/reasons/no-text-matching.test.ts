@@ -8,12 +8,15 @@ const legacyParser = "src/model/reasons/legacy/**";
 
 /** Files that match the text of other programs and formats: the number of patterns, and whose text. */
 const foreignText: Readonly<Record<string, readonly [patterns: number, source: string]>> = {
+  "src/agent/runtime/io/docker/containers/docker-lifecycle.ts": [1, "Docker"],
   "src/agent/runtime/io/docker/docker-engine.ts": [2, "runc"],
-  "src/agent/runtime/io/docker/docker-failures.ts": [2, "Docker and the kernel"],
+  "src/agent/runtime/io/docker/docker-failures.ts": [3, "Docker and the kernel"],
+  "src/agent/runtime/io/docker/images/docker-images.ts": [1, "Docker"],
   "src/agent/runtime/io/docker/volumes/docker-volume-store.ts": [1, "Docker"],
   "src/cli/parse.ts": [2, "commander, and a command line"],
   "src/compose/load/syntax-problems.ts": [3, "the YAML parser"],
   "src/features/certificates/io/key-pair.ts": [1, "PEM"],
+  "src/features/diagnostics/network/io/probe.ts": [1, "nsenter"],
   "src/features/diagnostics/network/suggest-firewall-rule.ts": [1, "nft"],
   "src/features/firewall/io/host-firewall.ts": [1, "nft"],
   "src/features/upgrade/io/exit-cause.ts": [1, "Node and the dynamic linker"],
