@@ -3,7 +3,7 @@
 
 import {
   type Agent,
-  type ProbeResult,
+  type HealthProbeResult,
   startAgent,
   startImagePrefetch,
 } from "../../src/agent/index.ts";
@@ -185,7 +185,7 @@ export async function startSimDaemon(
   const draining = startDrainWatch({ self, state, observations, inUse, clock, logger });
   const runtime = host.engine.clientFor(process);
   host.onEnd(() => void runtime[Symbol.asyncDispose]());
-  const tcp = async ({ port }: { readonly port: number }): Promise<ProbeResult> =>
+  const tcp = async ({ port }: { readonly port: number }): Promise<HealthProbeResult> =>
     host.engine.isListening(port)
       ? { kind: "passed" }
       : { kind: "failed", message: "The port is not open yet." };

@@ -88,9 +88,9 @@ class RunningAgent implements Agent {
     this.#controller = this.#startController();
     this.#actions = new ActionRunner({
       runtime,
-      run: withHostResources(runtime, (request, wanted) => {
+      run: withHostResources(runtime, (request, runOptions) => {
         this.#monitor.limits.beforeStart(request);
-        return options.run?.(request, wanted) ?? runtime.run(request, wanted);
+        return options.run?.(request, runOptions) ?? runtime.run(request, runOptions);
       }),
       onIncident,
       ensureImage: options.ensureImage,
@@ -140,8 +140,8 @@ class RunningAgent implements Agent {
     });
     const containers: Watchable = {
       subscribe: (wake) =>
-        runtime.subscribe((alarm) => {
-          if (alarm !== undefined) this.#monitor.limits.handleOomEvent(alarm);
+        runtime.subscribe((oomEvent) => {
+          if (oomEvent !== undefined) this.#monitor.limits.handleOomEvent(oomEvent);
           // An event means that the engine is back. Skip the backoff, during which its tasks could
           // be rescheduled.
           if (this.#isEngineUnreachable.get()) this.#controller.retryNow();
@@ -256,8 +256,11 @@ class RunningAgent implements Agent {
       }
       case "start_failed": {
         const { template, failure } = outcome;
-        const end = { cause: "start_failed", failure, uptimeMs: 0 } as const;
-        records.set(outcome.taskId, recordTermination(record, template, end, clock.monotonic()));
+        const termination = { cause: "start_failed", failure, uptimeMs: 0 } as const;
+        records.set(
+          outcome.taskId,
+          recordTermination(record, template, termination, clock.monotonic()),
+        );
         break;
       }
       case "ended":

@@ -33,7 +33,7 @@ export class ContainerMonitor implements AsyncDisposable {
     this.#localTasks = localTasks;
     this.networks = new NetworkMonitor({
       createSocketScanner: options.createSocketScanner,
-      expectationOf: (each) =>
+      findExpectedPorts: (each) =>
         findExpectedPorts(each, options.state.get(), options.observations?.get()),
       clock,
       onChange: onDetail,

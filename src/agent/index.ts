@@ -4,8 +4,12 @@
  */
 export type { Agent, AgentOptions } from "./agent.ts";
 export { startAgent } from "./agent-loop.ts";
-export type { ProbeResult, Probes } from "./health/health.ts";
+export type { HealthProbeResult, Probes } from "./health/health.ts";
 export type { ListeningSocket, SocketOwner, SocketScanner } from "./health/sockets.ts";
 export { type ImagePrefetcher, startImagePrefetch } from "./image-prefetch.ts";
 export type { TaskIncident } from "./incident.ts";
-export { findNetworkHolder, findSocketOwner, firstEphemeralPort } from "./network/task-network.ts";
+export {
+  findNetworkHolder,
+  findTaskSocketOwner,
+  firstEphemeralPort,
+} from "./network/task-network.ts";

@@ -371,7 +371,7 @@ function checkPresentContainer(
   // It therefore never stops a container that would not be restarted.
   const isKept =
     healthCheck === undefined ? restart.condition === "none" : healthCheck.keepUnhealthy === true;
-  if (health?.health !== "unhealthy" || (isKept && !health.isForGood)) return undefined;
+  if (health?.health !== "unhealthy" || (isKept && !health.isPermanent)) return undefined;
   return hasStartGrace(record, health) ? undefined : describeUnhealthyStop(container.name, health);
 }
 

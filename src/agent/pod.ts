@@ -91,11 +91,11 @@ export type ServiceExposure = Pick<ServiceSpec, "ports" | "ingress" | "autoscale
 export function buildHealthTargets(
   template: TaskTemplate,
   containers: readonly Container[],
-  { ports, ingress: rules, autoscale }: ServiceExposure = { ports: [], ingress: [] },
+  { ports, ingress: ingressRules, autoscale }: ServiceExposure = { ports: [], ingress: [] },
 ): readonly HealthTarget[] {
   const known = containersByName(template);
-  const ingress = rules.filter(forwardsToReplicas);
-  const awaited = autoscale?.min === 0 && { holdMs: autoscale.holdMs };
+  const ingress = ingressRules.filter(forwardsToReplicas);
+  const hold = autoscale?.min === 0 && { holdMs: autoscale.holdMs };
   return containers.flatMap((each): HealthTarget[] => {
     const container = known.get(containerNameOf(each));
     if (container === undefined || container.role === "init" || each.state.kind !== "running")
@@ -112,7 +112,7 @@ export function buildHealthTargets(
       const isServer = container.role === "main" && own.length > 0;
       const published = [...ports, ...template.hostPorts];
       const hasUdp = published.some(({ protocol }) => protocol === "udp");
-      return isServer ? [{ containerId, startedAtMs, ports: own, hasUdp, ...awaited }] : [];
+      return isServer ? [{ containerId, startedAtMs, ports: own, hasUdp, ...hold }] : [];
     }
     const main = containers.find(
       (other) =>
@@ -120,7 +120,7 @@ export function buildHealthTargets(
     );
     const endpoints = main?.endpoints ?? [];
     const host = chooseHostHeader(spec, ingress);
-    return [{ containerId, spec, startedAtMs, endpoints, host, ...awaited }];
+    return [{ containerId, spec, startedAtMs, endpoints, host, ...hold }];
   });
 }
 

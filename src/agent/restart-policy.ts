@@ -22,8 +22,8 @@ export type RestartHistory = {
   /** The total number of restarts. Never decreases. */
   readonly restarts: number;
   readonly quickFailures: number;
-  readonly backOffSteps: number;
-  readonly killsInARow: number;
+  readonly backoffSteps: number;
+  readonly consecutiveKills: number;
   /** Restarts that count against the policy's `maxAttempts`. */
   readonly attempts: number;
   /** Restarts caused by neither the application nor its operator. */
@@ -33,8 +33,8 @@ export type RestartHistory = {
 export const emptyRestartHistory: RestartHistory = {
   restarts: 0,
   quickFailures: 0,
-  backOffSteps: 0,
-  killsInARow: 0,
+  backoffSteps: 0,
+  consecutiveKills: 0,
   attempts: 0,
   interruptions: 0,
 };
@@ -81,7 +81,7 @@ export function decideRestart(
   }
   const incremented = { ...before, restarts: history.restarts + 1, attempts: before.attempts + 1 };
   if (isKillWithoutBackoff(before, termination)) {
-    const next = { ...incremented, killsInARow: before.killsInARow + 1 };
+    const next = { ...incremented, consecutiveKills: before.consecutiveKills + 1 };
     return { kind: "restart", delayMs: policy.delayMs, history: next };
   }
   const isQuick = termination.uptimeMs < quickRunMs && termination.cause !== "killed";
@@ -89,11 +89,11 @@ export function decideRestart(
   if (quickFailures > maxQuickFailures) return { kind: "failed", history };
   // Never retry a failed start immediately: it would fail the same way.
   const step =
-    termination.cause === "start_failed" ? Math.max(1, before.backOffSteps) : before.backOffSteps;
+    termination.cause === "start_failed" ? Math.max(1, before.backoffSteps) : before.backoffSteps;
   return {
     kind: "restart",
     delayMs: Math.max(policy.delayMs, restartDelayMs(step)),
-    history: { ...incremented, quickFailures, backOffSteps: step + 1 },
+    history: { ...incremented, quickFailures, backoffSteps: step + 1 },
   };
 }
 
@@ -120,17 +120,19 @@ function resetAfterStableRun(
   return {
     ...history,
     quickFailures: isQuick ? history.quickFailures : 0,
-    backOffSteps: isStable ? 0 : history.backOffSteps,
+    backoffSteps: isStable ? 0 : history.backoffSteps,
     // A working container is restarted after every external kill, since it is not at fault.
-    killsInARow: isQuick ? history.killsInARow : 0,
+    consecutiveKills: isQuick ? history.consecutiveKills : 0,
     // Without a window, attempts accumulate over the task's lifetime.
     attempts: isStable && policy.windowMs > 0 ? 0 : history.attempts,
   };
 }
 
 function isKillWithoutBackoff(history: RestartHistory, termination: ContainerTermination): boolean {
-  const wasUp = termination.uptimeMs >= minUptimeMs || history.killsInARow === 0;
-  return termination.cause === "killed" && wasUp && history.killsInARow < maxKillsWithoutBackoff;
+  const wasUp = termination.uptimeMs >= minUptimeMs || history.consecutiveKills === 0;
+  return (
+    termination.cause === "killed" && wasUp && history.consecutiveKills < maxKillsWithoutBackoff
+  );
 }
 
 function restartDelayMs(step: number): number {

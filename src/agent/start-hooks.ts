@@ -109,5 +109,5 @@ function toHookHealth(details: FailureDetails, attempt: Attempt | undefined): Co
   }
   const { error } = attempt.failure;
   const failure = toHookFailure(details, error, `Its ${hook} failed: ${messageOf(error)}`);
-  return { ...startingHealth, ...failure, health: "unhealthy", isForGood: true };
+  return { ...startingHealth, ...failure, health: "unhealthy", isPermanent: true };
 }

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ProbeResult } from "../../src/agent/health/health.ts";
+import type { HealthProbeResult } from "../../src/agent/health/health.ts";
 import {
   containerLabels,
   type MemoryHostOptions,
@@ -559,7 +559,7 @@ t.test("a fenced-off task", async (t) => {
 });
 
 t.test("health", async (t) => {
-  const failing: ProbeResult = {
+  const failing: HealthProbeResult = {
     kind: "failed",
     message: "GET /healthz answered with status 500.",
   };

@@ -1,4 +1,4 @@
-import type { ProbeResult } from "../../src/agent/health/health.ts";
+import type { HealthProbeResult } from "../../src/agent/health/health.ts";
 import { type AgentOptions, startAgent } from "../../src/agent/index.ts";
 import {
   type Container,
@@ -68,7 +68,7 @@ export class AgentHarness implements AsyncDisposable {
   pullMs = 0;
   /** Gives containers pids, numbered from 1 in creation order. */
   hasProcesses = false;
-  probeResult: ProbeResult = { kind: "passed" };
+  probeResult: HealthProbeResult = { kind: "passed" };
   readonly #open: AsyncDisposable[] = [];
 
   constructor(options: HarnessOptions = {}) {

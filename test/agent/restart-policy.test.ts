@@ -129,7 +129,7 @@ t.test("applyProbeResult", async (t) => {
   const pass = { kind: "passed" } as const;
 
   t.test("tolerates failures for the start period plus all retry intervals", async (t) => {
-    const before = { ...startingHealth, failuresInARow: 9, excusedFailures: 7 };
+    const before = { ...startingHealth, consecutiveFailures: 9, startPeriodFailures: 7 };
     const at = (now: number) => applyProbeResult(spec, before, fail, { now, startedAtMs: 0 });
     t.equal(at(7_900).health, "starting");
     t.equal(at(8_000).health, "unhealthy");

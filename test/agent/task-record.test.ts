@@ -107,7 +107,7 @@ t.test("recordTermination", async (t) => {
       after(before, { cause: "start_failed" }),
       record(
         { startFailures: 3, failure: uncoded("why"), startAtMs: 1_050 },
-        { restarts: 1, attempts: 1, quickFailures: 1, backOffSteps: 2 },
+        { restarts: 1, attempts: 1, quickFailures: 1, backoffSteps: 2 },
       ),
     );
     t.equal(after(before, {}).startFailures, 0);
@@ -148,7 +148,7 @@ t.test("recordTermination", async (t) => {
     "skips the backoff for the first kill within a second, and never fails on kills",
     async (t) => {
       const startOf = (killsInARow: number, uptimeMs: number) =>
-        after(record({}, { killsInARow, backOffSteps: 1, quickFailures: 5 }), {
+        after(record({}, { consecutiveKills: killsInARow, backoffSteps: 1, quickFailures: 5 }), {
           cause: "killed",
           uptimeMs,
         }).startAtMs;

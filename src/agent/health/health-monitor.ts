@@ -7,8 +7,8 @@ import {
   applyImageHealth,
   applyProbeResult,
   type ContainerHealth,
+  type HealthProbeResult,
   maxProbeDelayMs,
-  type ProbeResult,
   type Probes,
   probeDelayMs,
   type StartTiming,
@@ -152,7 +152,7 @@ export class HealthMonitor implements AsyncDisposable {
   /**
    * Returns undefined if the engine is unreachable, because the container's health is then unknown.
    */
-  async #probe(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult | undefined> {
+  async #probe(target: ProbeTarget, signal: AbortSignal): Promise<HealthProbeResult | undefined> {
     const { timeoutMs } = target.spec;
     try {
       return await withTimeout(this.#options.clock, { timeoutMs, signal }, (deadlineSignal) =>
@@ -164,7 +164,7 @@ export class HealthMonitor implements AsyncDisposable {
     }
   }
 
-  async #runCheck(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
+  async #runCheck(target: ProbeTarget, signal: AbortSignal): Promise<HealthProbeResult> {
     const { test } = target.spec;
     if (test.kind === "command") {
       const { exitCode, output } = await this.#options.runtime.exec(target.containerId, test.argv, {
@@ -195,7 +195,7 @@ export class HealthMonitor implements AsyncDisposable {
   }
 }
 
-function toFailedProbe(message: string): ProbeResult {
+function toFailedProbe(message: string): HealthProbeResult {
   return { kind: "failed", message: toSingleLine(message) };
 }
 

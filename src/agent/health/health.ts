@@ -14,19 +14,21 @@ export type ContainerHealth = FailureFields & {
   /** The message of the last probe if it failed, otherwise empty. */
   readonly message: string;
 
-  readonly failuresInARow: number;
+  readonly consecutiveFailures: number;
   /** The consecutive failures that fell within the start period and do not count. */
-  readonly excusedFailures: number;
+  readonly startPeriodFailures: number;
   readonly healthySinceMs?: number;
   /** How long it was healthy before it became unhealthy, or 0 if it never was. */
   readonly wasHealthyForMs: number;
   /** It is unhealthy and cannot recover. */
-  readonly isForGood?: true;
+  readonly isPermanent?: true;
   /** It has never been healthy, and its start deadline has not passed. */
   readonly isInStartGrace?: true;
 };
 
-export type ProbeResult = { readonly kind: "passed" } | ({ readonly kind: "failed" } & FailedProbe);
+export type HealthProbeResult =
+  | { readonly kind: "passed" }
+  | ({ readonly kind: "failed" } & FailedProbe);
 
 type FailedProbe = Omit<FailureFields, "reason"> & { readonly message: string };
 
@@ -43,19 +45,19 @@ export interface Probes {
       readonly host: string;
     },
     options: Abortable,
-  ): Promise<ProbeResult>;
+  ): Promise<HealthProbeResult>;
   /** Passes if the port accepts a connection. */
   tcp(
     target: { readonly address: string; readonly port: number },
     options: Abortable,
-  ): Promise<ProbeResult>;
+  ): Promise<HealthProbeResult>;
 }
 
 export const startingHealth: ContainerHealth = {
   health: "starting",
   message: "",
-  failuresInARow: 0,
-  excusedFailures: 0,
+  consecutiveFailures: 0,
+  startPeriodFailures: 0,
   wasHealthyForMs: 0,
 };
 
@@ -70,7 +72,7 @@ const firstProbeIntervalMs = 250;
 export function applyProbeResult(
   spec: HealthCheckSpec,
   before: ContainerHealth,
-  result: ProbeResult,
+  result: HealthProbeResult,
   { now, startedAtMs }: { readonly now: number; readonly startedAtMs: number },
 ): ContainerHealth {
   if (result.kind === "passed") {
@@ -80,18 +82,19 @@ export function applyProbeResult(
   const failed = {
     ...before,
     ...toProbeFailure(result),
-    failuresInARow: before.failuresInARow + 1,
+    consecutiveFailures: before.consecutiveFailures + 1,
   };
   if (before.health === "starting") {
     const ageMs = elapsedMs(startedAtMs, now);
-    if (ageMs < spec.startPeriodMs) return { ...failed, excusedFailures: failed.failuresInARow };
-    const countedFailures = failed.failuresInARow - failed.excusedFailures;
+    if (ageMs < spec.startPeriodMs)
+      return { ...failed, startPeriodFailures: failed.consecutiveFailures };
+    const countedFailures = failed.consecutiveFailures - failed.startPeriodFailures;
     const isPastDeadline = ageMs >= spec.startPeriodMs + spec.retries * spec.intervalMs;
     return isPastDeadline && countedFailures >= spec.retries
       ? { ...failed, health: "unhealthy" }
       : failed;
   }
-  if (before.health === "unhealthy" || failed.failuresInARow < spec.retries) return failed;
+  if (before.health === "unhealthy" || failed.consecutiveFailures < spec.retries) return failed;
   const wasHealthyForMs = now - (before.healthySinceMs ?? now);
   return { ...failed, health: "unhealthy", wasHealthyForMs };
 }
@@ -136,11 +139,11 @@ function toProbeFailure({ message, details = {}, output }: FailedProbe): TaskFai
  */
 export function probeDelayMs(
   spec: HealthCheckSpec,
-  { health, failuresInARow }: ContainerHealth,
+  { health, consecutiveFailures }: ContainerHealth,
 ): number {
   if (health !== "starting") return spec.intervalMs;
   const maxMs = Math.min(spec.startIntervalMs, spec.intervalMs);
-  return backoffMs(Math.min(failuresInARow, 10), { initialMs: firstProbeIntervalMs, maxMs });
+  return backoffMs(Math.min(consecutiveFailures, 10), { initialMs: firstProbeIntervalMs, maxMs });
 }
 
 export type StartTiming = {

@@ -1,9 +1,9 @@
 import { connect } from "node:net";
 import { messageOf, raceAbort } from "../../lib/index.ts";
 import { http } from "../../lib/io/http.ts";
-import type { ProbeResult, Probes } from "../index.ts";
+import type { HealthProbeResult, Probes } from "../index.ts";
 
-const passed: ProbeResult = { kind: "passed" };
+const passed: HealthProbeResult = { kind: "passed" };
 
 /** HTTP and TCP health probes from the host's network. Each opens a new connection. */
 export const networkProbes: Probes = {
@@ -15,7 +15,7 @@ export const networkProbes: Probes = {
 async function probeHttp(
   { address, port, path, host }: Parameters<Probes["http"]>[0],
   signal: AbortSignal,
-): Promise<ProbeResult> {
+): Promise<HealthProbeResult> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   const headers = { host, "user-agent": "skein-health", connection: "close" };
   const target = { host: address, port, path, agent: false, headers, signal };
@@ -42,7 +42,7 @@ async function probeHttp(
 async function probeTcp(
   target: { readonly host: string; readonly port: number },
   signal: AbortSignal,
-): Promise<ProbeResult> {
+): Promise<HealthProbeResult> {
   signal.throwIfAborted();
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const socket = connect(target);
@@ -56,6 +56,6 @@ async function probeTcp(
   }
 }
 
-function toFailedProbe(error: unknown): ProbeResult {
+function toFailedProbe(error: unknown): HealthProbeResult {
   return { kind: "failed", message: messageOf(error) };
 }

@@ -15,7 +15,7 @@ const forcedReadIntervalMs = 30_000;
 
 type NetworkMonitorOptions = {
   readonly createSocketScanner: (() => SocketScanner) | undefined;
-  readonly expectationOf: (container: Container) => PortExpectation;
+  readonly findExpectedPorts: (container: Container) => PortExpectation;
   readonly clock: Clock;
   readonly onChange: () => void;
 };
@@ -56,7 +56,7 @@ export class NetworkMonitor implements AsyncDisposable {
 
   /** Replaces the set of monitored containers. Resolves when all their ports are known. */
   async watch(containers: readonly Container[]): Promise<void> {
-    const { expectationOf, clock } = this.#options;
+    const { findExpectedPorts, clock } = this.#options;
     const watched = new Map<TaskId, WatchedNetwork>();
     const byContainer = new Map<string, WatchedNetwork>();
     const scan = this.#beginScan();
@@ -67,7 +67,7 @@ export class NetworkMonitor implements AsyncDisposable {
       const known = this.#watched.get(taskId);
       const network = known?.belongsTo(holder)
         ? known
-        : new WatchedNetwork(holder, expectationOf(holder), clock);
+        : new WatchedNetwork(holder, findExpectedPorts(holder), clock);
       watched.set(taskId, network);
       for (const { id } of taskContainers) byContainer.set(id, network);
       if (!network.update(taskContainers)) continue;

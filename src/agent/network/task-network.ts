@@ -15,7 +15,7 @@ export type NetworkHolder = Container & {
 };
 
 /** A listening socket and the port that clients use for it. */
-export type OpenPort = ListeningSocket & { readonly target: number };
+export type TaskPort = ListeningSocket & { readonly target: number };
 
 /**
  * Returns the container that owns a task's network. If several have a network, the first to start
@@ -30,7 +30,7 @@ export function findNetworkHolder(containers: readonly Container[]): NetworkHold
 }
 
 /** Returns undefined if the task's processes are not visible. */
-export function findSocketOwner(
+export function findTaskSocketOwner(
   { pid, network }: NetworkHolder,
   containers: readonly Container[],
 ): SocketOwner | undefined {
@@ -43,7 +43,7 @@ export function findSocketOwner(
 export function selectOpenPorts(
   holder: NetworkHolder,
   listeners: readonly ListeningSocket[],
-): readonly OpenPort[] {
+): readonly TaskPort[] {
   const bound = holder.hostPorts.map(({ target, hostPort }) => ({ target, port: hostPort }));
   const assigned = holder.network.address === undefined ? [...holder.endpoints, ...bound] : [];
   return listeners.flatMap(({ protocol, address, port }) => {
@@ -58,7 +58,7 @@ export function selectOpenPorts(
 }
 
 /** Returns the declared ports, as a fallback when sockets cannot be inspected. */
-export function listDeclaredPorts({ network, endpoints }: NetworkHolder): readonly OpenPort[] {
+export function listDeclaredPorts({ network, endpoints }: NetworkHolder): readonly TaskPort[] {
   return (["tcp", "udp"] as const).flatMap((protocol) =>
     network.declared[protocol].map((target) => ({
       protocol,
@@ -72,13 +72,13 @@ export function listDeclaredPorts({ network, endpoints }: NetworkHolder): readon
 
 export function isDeclaredPort(
   { network }: NetworkHolder,
-  { protocol, target }: OpenPort,
+  { protocol, target }: TaskPort,
 ): boolean {
   return network.declared[protocol].includes(target);
 }
 
 /** Builds the network for the task's status. The result does not depend on the order of `ports`. */
-export function describeNetwork(holder: NetworkHolder, ports: readonly OpenPort[]): TaskNetwork {
+export function describeNetwork(holder: NetworkHolder, ports: readonly TaskPort[]): TaskNetwork {
   const { declared: _declared, ...location } = holder.network;
   const [tcp, udp] = [selectSockets(holder, ports, "tcp"), selectSockets(holder, ports, "udp")];
   const sockets = [...tcp, ...udp].map((each) =>
@@ -99,11 +99,11 @@ export function describeNetwork(holder: NetworkHolder, ports: readonly OpenPort[
  */
 function selectSockets(
   holder: NetworkHolder,
-  ports: readonly OpenPort[],
+  ports: readonly TaskPort[],
   protocol: ListeningSocket["protocol"],
-): readonly OpenPort[] {
+): readonly TaskPort[] {
   const declared = new Set(holder.network.declared[protocol]);
-  const rank = ({ target }: OpenPort) => (declared.has(target) ? 0 : 1);
+  const rank = ({ target }: TaskPort) => (declared.has(target) ? 0 : 1);
   return ports
     .filter((each) => each.protocol === protocol)
     .sort((a, b) => rank(a) - rank(b) || a.target - b.target || compareText(a.address, b.address))

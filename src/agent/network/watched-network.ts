@@ -8,12 +8,12 @@ import type { SocketOwner, SocketScanner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";
 import {
   describeNetwork,
-  findSocketOwner,
+  findTaskSocketOwner,
   isDeclaredPort,
   listDeclaredPorts,
   type NetworkHolder,
-  type OpenPort,
   selectOpenPorts,
+  type TaskPort,
 } from "./task-network.ts";
 
 /**
@@ -118,7 +118,7 @@ export class WatchedNetwork {
       all.map(({ pid, imageHealth }) => `${pid} ${imageHealth?.status}`).join();
     const hasChanged = summarize(containers) !== summarize(this.#containers);
     this.#containers = containers;
-    this.#owner = this.#expected.isInit ? undefined : findSocketOwner(this.#holder, containers);
+    this.#owner = this.#expected.isInit ? undefined : findTaskSocketOwner(this.#holder, containers);
     return hasChanged;
   }
 
@@ -151,9 +151,9 @@ export class WatchedNetwork {
     return !sameValue(before, [this.network, this.health]);
   }
 
-  #applyPorts(found: readonly OpenPort[]): void {
-    const keyOf = ({ protocol, target }: OpenPort) => `${target}/${protocol}`;
-    const isStable = (port: OpenPort) =>
+  #applyPorts(found: readonly TaskPort[]): void {
+    const keyOf = ({ protocol, target }: TaskPort) => `${target}/${protocol}`;
+    const isStable = (port: TaskPort) =>
       this.#found.has(keyOf(port)) || isDeclaredPort(this.#holder, port);
     const ports = this.#changes < debounceAfterChanges ? found : found.filter(isStable);
     if (ports.length < found.length) this.#fingerprint = undefined;

@@ -162,21 +162,21 @@ export type LoginCheck = {
 };
 
 /** A line of container output, without its line ending. */
-export type LogLine = {
+export type ContainerLogLine = {
   readonly stream: "stdout" | "stderr";
   /** Wall clock, ms. */
   readonly timeMs: number;
   readonly text: string;
 };
 
-export type LogOptions = {
+export type ContainerLogOptions = {
   readonly follow: boolean;
   /** The number of trailing lines to return. If absent, all are returned. */
   readonly tail?: number;
   readonly signal: AbortSignal;
 };
 
-export type RunOptions = {
+export type ContainerRunOptions = {
   /**
    * The container may be created, but is not started, before this resolves. May be called twice.
    */
@@ -239,7 +239,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * Creates and starts a container, and returns its id. On failure, a new container is removed and
    * a reused one is left as it was.
    */
-  run(request: ContainerRequest, options: RunOptions): Promise<string>;
+  run(request: ContainerRequest, options: ContainerRunOptions): Promise<string>;
   /**
    * Lists the names or pids of orphaned containers, left running by an earlier identity of this
    * host. Each is stopped when a task needs its resources. Absent in runtimes that cannot detect
@@ -282,7 +282,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    */
   attach(taskId: TaskId, options: Abortable): Promise<ContainerSession>;
   /** Streams the container's logs until it exits, it is removed or the signal aborts. */
-  logs(containerId: string, options: LogOptions): AsyncIterable<LogLine>;
+  logs(containerId: string, options: ContainerLogOptions): AsyncIterable<ContainerLogLine>;
   /**
    * Calls `listener` on every engine event that may have changed a container, whatever its cause.
    * OOM events are passed as the argument; one kill may produce several. Returns a function that

@@ -4,10 +4,10 @@ export type { ContainerFiles } from "./container-files.ts";
 export { containerLabels, formatEngineName, makeContainerLabels } from "./container-labels.ts";
 export type {
   Container,
+  ContainerLogLine,
+  ContainerLogOptions,
   ContainerRequest,
   ContainerRuntime,
-  LogLine,
-  LogOptions,
   OomEvent,
   PullOptions,
   RemoveOptions,

@@ -1,7 +1,12 @@
 // A simulated container host with fault injection, for tests and the simulator.
 
 import type { Clock, Wakeup } from "../../lib/index.ts";
-import type { Container, ContainerRequest, LogLine, RuntimeInfo } from "./container-runtime.ts";
+import type {
+  Container,
+  ContainerLogLine,
+  ContainerRequest,
+  RuntimeInfo,
+} from "./container-runtime.ts";
 import type { ExecRequest } from "./container-session.ts";
 import { RuntimeError } from "./errors.ts";
 import { type MemoryCommand, MemorySession } from "./memory-session.ts";
@@ -13,7 +18,7 @@ const maxLogLines = 10_000;
 export type MemoryProcess = {
   readonly containerId: string;
   readonly request: ContainerRequest;
-  print(stream: LogLine["stream"], text: string): void;
+  print(stream: ContainerLogLine["stream"], text: string): void;
   exit(exitCode: number): void;
   /** Without a handler, a signal exits the container with 143. SIGKILL cannot be handled. */
   onSignal(handler: (signal: string) => void): void;
@@ -42,7 +47,7 @@ export type MemoryContainer = {
   readonly id: string;
   readonly address: string;
   request: ContainerRequest;
-  readonly lines: LogLine[];
+  readonly lines: ContainerLogLine[];
   /** The number of old lines dropped from `lines`. */
   droppedLines: number;
   readonly waiters: Set<Wakeup>;
@@ -133,7 +138,7 @@ export class MemoryHost {
     for (const { id } of this.containers) this.crash(id, exitCode, { isInterrupted: true });
   }
 
-  print(containerId: string, stream: LogLine["stream"], text: string): void {
+  print(containerId: string, stream: ContainerLogLine["stream"], text: string): void {
     const container = this.#require(containerId);
     container.lines.push({ stream, timeMs: this.clock.now(), text });
     if (container.lines.length > maxLogLines) {

@@ -4,12 +4,12 @@ import { type Abortable, type NodeId, Wakeup } from "../../lib/index.ts";
 import { containerLabels, mergeContainerLabels } from "./container-labels.ts";
 import type {
   Container,
+  ContainerLogLine,
+  ContainerLogOptions,
   ContainerRequest,
+  ContainerRunOptions,
   ContainerRuntime,
-  LogLine,
-  LogOptions,
   RemoveOptions,
-  RunOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "./container-session.ts";
@@ -52,7 +52,7 @@ export class MemoryRuntime implements ContainerRuntime {
     if (this.#host.missingImages.has(image)) throw missingImageError(image);
   }
 
-  async run(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
+  async run(request: ContainerRequest, { mayStart, signal }: ContainerRunOptions): Promise<string> {
     if (mayStart !== undefined) await mayStart();
     this.#assertReachable(signal);
     const labels = mergeContainerLabels(request.template.labels, {
@@ -145,7 +145,7 @@ export class MemoryRuntime implements ContainerRuntime {
     );
   }
 
-  async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
+  async *logs(containerId: string, options: ContainerLogOptions): AsyncGenerator<ContainerLogLine> {
     const { follow, tail, signal } = options;
     if (signal.aborted) return;
     this.#assertReachable(signal);

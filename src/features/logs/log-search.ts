@@ -1,12 +1,12 @@
 // Filters a container's log by text and time, in bounded memory.
 
-import type { LogLine } from "../../agent/runtime/index.ts";
+import type { ContainerLogLine } from "../../agent/runtime/index.ts";
 import { lineMatcher } from "../../api/contract/index.ts";
 import type { LogOptions } from "./log-handlers.ts";
 
 type Search = Pick<LogOptions, "follow" | "tail" | "match" | "untilMs">;
 /** Reads a container's log from the start. */
-type Read = (options: { readonly follow: boolean }) => AsyncIterable<LogLine>;
+type Read = (options: { readonly follow: boolean }) => AsyncIterable<ContainerLogLine>;
 
 export function isSearch({ match, untilMs }: Search): boolean {
   return match !== undefined || untilMs !== undefined;
@@ -16,10 +16,12 @@ export function isSearch({ match, untilMs }: Search): boolean {
  * Yields the matching lines; `tail` counts matches. With `tail` the log is read twice, since
  * buffering the matches could take unbounded memory.
  */
-export async function* searchLog(read: Read, search: Search): AsyncIterable<LogLine> {
+export async function* searchLog(read: Read, search: Search): AsyncIterable<ContainerLogLine> {
   const { follow, tail, match = "", untilMs = Number.POSITIVE_INFINITY } = search;
   const matches = lineMatcher(match);
-  async function* readMatches(options: { readonly follow: boolean }): AsyncIterable<LogLine> {
+  async function* readMatches(options: {
+    readonly follow: boolean;
+  }): AsyncIterable<ContainerLogLine> {
     for await (const line of read(options)) {
       if (line.timeMs <= untilMs && matches(line.text)) yield line;
     }
@@ -49,7 +51,7 @@ type Position = { readonly timeMs: number; readonly nth: number };
  * Assigns positions to successive lines. A line with an earlier timestamp counts under the previous
  * one.
  */
-function trackPositions(): (line: LogLine) => Position {
+function trackPositions(): (line: ContainerLogLine) => Position {
   let last: Position = { timeMs: Number.NEGATIVE_INFINITY, nth: 0 };
   return ({ timeMs }) => {
     last = timeMs > last.timeMs ? { timeMs, nth: 0 } : { ...last, nth: last.nth + 1 };
@@ -62,7 +64,7 @@ function isAfter(a: Position, b: Position): boolean {
 }
 
 /** Counts the lines, and finds the position just before the last `tail`. */
-async function findTailStart(lines: AsyncIterable<LogLine>, tail: number) {
+async function findTailStart(lines: AsyncIterable<ContainerLogLine>, tail: number) {
   const nextPosition = trackPositions();
   const ring: Position[] = [];
   let count = 0;

@@ -1,7 +1,11 @@
 // Streams task logs between nodes, and resumes them after a container restart or a lost connection.
 
 import { z } from "zod";
-import { type Container, containerLabels, type LogLine } from "../../agent/runtime/index.ts";
+import {
+  type Container,
+  type ContainerLogLine,
+  containerLabels,
+} from "../../agent/runtime/index.ts";
 import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import {
@@ -172,7 +176,7 @@ export class TaskLogs {
   }
 
   /** Reads the task's current container. */
-  async *#readOnce(task: Task, options: LogOptions): AsyncIterable<LogLine> {
+  async *#readOnce(task: Task, options: LogOptions): AsyncIterable<ContainerLogLine> {
     const read = (requested: LogOptions) =>
       unwrapFrames(this.#callRead(task.nodeId, toRequest(task, requested), requested));
     if (!isSearch(options)) return yield* read(options);
@@ -196,7 +200,7 @@ export class TaskLogs {
     }
   }
 
-  async *#readLocal(id: TaskId, options: LogOptions): AsyncIterable<LogLine> {
+  async *#readLocal(id: TaskId, options: LogOptions): AsyncIterable<ContainerLogLine> {
     const { runtime } = this.#options;
     const { follow, tail, sinceMs = 0, signal } = options;
     const all = await runtime.list({ signal });
@@ -233,7 +237,7 @@ export class TaskLogs {
   }
 }
 
-async function* unwrapFrames(frames: AsyncIterable<LogFrame>): AsyncIterable<LogLine> {
+async function* unwrapFrames(frames: AsyncIterable<LogFrame>): AsyncIterable<ContainerLogLine> {
   for await (const frame of frames) {
     if ("failure" in frame) throw new UnreadableLogError(frame.failure);
     yield frame;

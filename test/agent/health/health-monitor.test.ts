@@ -1,5 +1,5 @@
 import t from "tap";
-import type { ProbeResult } from "../../../src/agent/health/health.ts";
+import type { HealthProbeResult } from "../../../src/agent/health/health.ts";
 import { HealthMonitor, type HealthTarget } from "../../../src/agent/health/health-monitor.ts";
 import { endpoint, health, healthCheck } from "../containers.ts";
 import { WatchedClock } from "../watched-clock.ts";
@@ -16,7 +16,7 @@ function createMonitor(...targets: readonly HealthTarget[]) {
   const probe = async (
     probeTarget: { readonly port: number },
     options: { readonly signal: AbortSignal },
-  ): Promise<ProbeResult> => {
+  ): Promise<HealthProbeResult> => {
     probed.push(probeTarget);
     probedAtMs.push(clock.monotonic());
     await clock.sleep(behaviour.takesMs, options);
@@ -168,7 +168,7 @@ for (const [kind, target] of [
 
 t.test("disposal waits for an in-flight probe", async (t) => {
   const clock = new WatchedClock();
-  const probe = async (): Promise<ProbeResult> => {
+  const probe = async (): Promise<HealthProbeResult> => {
     await clock.sleep(70, new AbortController());
     return { kind: "passed" };
   };

@@ -15,8 +15,8 @@ const passedAt = (now: number, before: ContainerHealth) =>
 const healthy = health("healthy", { healthySinceMs: 2_000 });
 
 t.test("failures within the start period do not count", async (t) => {
-  t.equal(failedAt(3_999, health("starting")).excusedFailures, 1);
-  t.equal(failedAt(4_000, health("starting")).excusedFailures, 0);
+  t.equal(failedAt(3_999, health("starting")).startPeriodFailures, 1);
+  t.equal(failedAt(4_000, health("starting")).startPeriodFailures, 0);
 });
 
 const failure = { reason: "probe_failed", message: "no", details: {}, output: undefined } as const;
@@ -30,10 +30,10 @@ t.test(
       ...healthy,
       health: "unhealthy",
       ...failure,
-      failuresInARow: 2,
+      consecutiveFailures: 2,
       wasHealthyForMs: 3_000,
     });
-    t.strictSame(failedAt(6_000, unhealthy), { ...unhealthy, failuresInARow: 3 });
+    t.strictSame(failedAt(6_000, unhealthy), { ...unhealthy, consecutiveFailures: 3 });
     t.strictSame(passedAt(7_000, unhealthy), { ...healthy, healthySinceMs: 7_000 });
   },
 );
@@ -54,7 +54,10 @@ t.test(
   async (t) => {
     const listDelays = (startIntervalMs: number) =>
       [0, 1, 2, 50].map((failuresInARow) =>
-        probeDelayMs({ ...spec, startIntervalMs }, health("starting", { failuresInARow })),
+        probeDelayMs(
+          { ...spec, startIntervalMs },
+          health("starting", { consecutiveFailures: failuresInARow }),
+        ),
       );
     t.strictSame(listDelays(5_000), [250, 500, 1_000, 1_000]);
     t.strictSame(listDelays(600), [250, 500, 600, 600]);

@@ -1,11 +1,11 @@
 import t from "tap";
-import type { ProbeResult } from "../../../src/agent/health/health.ts";
+import type { HealthProbeResult } from "../../../src/agent/health/health.ts";
 import { PortReadinessMonitor } from "../../../src/agent/health/port-readiness.ts";
 import { task } from "../../builders.ts";
 import { AgentHarness, only } from "../harness.ts";
 import { VirtualClock } from "../virtual-clock.ts";
 
-const refused: ProbeResult = { kind: "failed", message: "connect ECONNREFUSED" };
+const refused: HealthProbeResult = { kind: "failed", message: "connect ECONNREFUSED" };
 
 /** Monitors one container, started `ageMs` ago, whose open ports the test controls. */
 function createMonitor(
@@ -15,7 +15,7 @@ function createMonitor(
   const clock = new VirtualClock();
   const open = new Set(listening);
   let probeCount = 0;
-  const tcp = async ({ port }: { readonly port: number }): Promise<ProbeResult> => {
+  const tcp = async ({ port }: { readonly port: number }): Promise<HealthProbeResult> => {
     probeCount += 1;
     return open.has(port) ? { kind: "passed" } : refused;
   };

@@ -2,11 +2,11 @@ import { connect } from "node:net";
 import type { Test } from "tap";
 import {
   type Container,
+  type ContainerLogLine,
   type ContainerRequest,
   type ContainerRuntime,
   containerLabels,
   formatEngineName,
-  type LogLine,
   type MemoryProcess,
   makeContainerLabels,
 } from "../../../src/agent/runtime/index.ts";
@@ -150,8 +150,10 @@ export async function waitForContainer(
   }
 }
 
-export async function collect(lines: AsyncIterable<LogLine>): Promise<readonly LogLine[]> {
-  const collected: LogLine[] = [];
+export async function collect(
+  lines: AsyncIterable<ContainerLogLine>,
+): Promise<readonly ContainerLogLine[]> {
+  const collected: ContainerLogLine[] = [];
   for await (const line of lines) collected.push(line);
   return collected;
 }
@@ -523,7 +525,7 @@ export async function containerRuntimeContract(
     const id = await runtime.run(shell("failing"), { signal });
     await exitCodeOf(id);
     const lines = await collect(runtime.logs(id, { follow: false, signal: shortTimeout() }));
-    const linesOn = (stream: LogLine["stream"]) =>
+    const linesOn = (stream: ContainerLogLine["stream"]) =>
       lines.filter((line) => line.stream === stream).map(({ text }) => text);
     t.same(linesOn("stdout"), ["one", "two", "three"]);
     t.same(linesOn("stderr"), ["oops"]);

@@ -21,7 +21,7 @@ export function createNetworkHarness(t: Test, runtime: ContainerRuntime) {
   const signal = AbortSignal.timeout(80_000);
   const watch = new NetworkMonitor({
     createSocketScanner: () => new ProcSocketScanner(),
-    expectationOf: () => ({ isInit: false, ports: [] }),
+    findExpectedPorts: () => ({ isInit: false, ports: [] }),
     clock: systemClock,
     onChange: () => undefined,
   });

@@ -1,9 +1,9 @@
 import t from "tap";
-import type { LogLine } from "../../../src/agent/runtime/index.ts";
+import type { ContainerLogLine } from "../../../src/agent/runtime/index.ts";
 import { searchLog } from "../../../src/features/logs/log-search.ts";
 import { seededRandom } from "../../../src/lib/index.ts";
 
-async function* each(lines: readonly LogLine[]): AsyncIterable<LogLine> {
+async function* each(lines: readonly ContainerLogLine[]): AsyncIterable<ContainerLogLine> {
   yield* lines;
 }
 
@@ -13,7 +13,7 @@ t.test("searchLog equals filtering all lines and taking the tail", async (t) => 
   const wrong = [];
   for (let round = 0; round < 500; round += 1) {
     // Many lines share a timestamp, and some are out of order.
-    const lines = Array.from({ length: below(30) }, (_, index): LogLine => {
+    const lines = Array.from({ length: below(30) }, (_, index): ContainerLogLine => {
       const text = `${below(2) === 0 ? "Hit" : "miss"} ${index}`;
       return { stream: "stdout", timeMs: Math.floor(index / 4) - below(2), text };
     });
@@ -32,7 +32,7 @@ t.test("searchLog equals filtering all lines and taking the tail", async (t) => 
 
 t.test("log rotation during a search loses none of the tail", async (t) => {
   const lines = [1, 2, 3, 4, 5].map(
-    (n): LogLine => ({ stream: "stdout", timeMs: n, text: `x${n}` }),
+    (n): ContainerLogLine => ({ stream: "stdout", timeMs: n, text: `x${n}` }),
   );
   const readings = [lines.slice(0, 4), lines.slice(2)];
   const read = () => each(readings.shift() ?? []);

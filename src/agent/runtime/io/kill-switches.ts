@@ -9,7 +9,7 @@ import { requestOverSocket } from "../../../lib/io/socket-request.ts";
 import { containerLabels } from "../container-labels.ts";
 import type { KillSwitch } from "../kill-switch.ts";
 import { engineSocketPath } from "./docker/docker-engine.ts";
-import { listContainerIds, readRecord } from "./process/process-record.ts";
+import { listContainerIds, readProcessRecord } from "./process/process-record.ts";
 import { isAlive, readIdentity, signalGroup } from "./process/process-supervisor.ts";
 
 const listingSchema = z.array(
@@ -37,7 +37,7 @@ export function processKillSwitch(dataDir: string): KillSwitch {
     const bootId = (await readFile("/proc/sys/kernel/random/boot_id", "utf8")).trim();
     const running = [];
     for (const id of await listContainerIds(root)) {
-      const record = await readRecord(join(root, id));
+      const record = await readProcessRecord(join(root, id));
       const program = await readIdentity(join(root, id), "program");
       if (record?.bootId !== bootId || program === undefined || !(await isAlive(program))) continue;
       running.push({ taskId: taskId(record.taskId), kill: () => signalGroup(program, "SIGKILL") });

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { finished } from "node:stream/promises";
-import { findNetworkHolder, findSocketOwner } from "../../../agent/index.ts";
+import { findNetworkHolder, findTaskSocketOwner } from "../../../agent/index.ts";
 import { ProcSocketScanner } from "../../../agent/io/proc-socket-scanner.ts";
 import type { Container, ContainerSession } from "../../../agent/runtime/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
@@ -81,7 +81,7 @@ async function findHostEndpoint(
   const endpoint = holder.endpoints.find(({ target }) => target === port);
   if (endpoint !== undefined) return endpoint;
   const bound = holder.hostPorts.find((each) => each.target === port && each.protocol === "tcp");
-  const owner = findSocketOwner(holder, containers);
+  const owner = findTaskSocketOwner(holder, containers);
   const listeners = owner && (await new ProcSocketScanner().listeners(owner));
   if (listeners === undefined) throw new Error("the daemon cannot see the task's processes");
   const own = listeners.find(

@@ -17,7 +17,7 @@ import type { Container, ContainerRuntime } from "../../../../src/agent/runtime/
 import { ProcessContainers } from "../../../../src/agent/runtime/io/process/process-containers.ts";
 import { ProcessMonitor } from "../../../../src/agent/runtime/io/process/process-monitor.ts";
 import { ProcessPortAllocator } from "../../../../src/agent/runtime/io/process/process-ports.ts";
-import { readRecord } from "../../../../src/agent/runtime/io/process/process-record.ts";
+import { readProcessRecord } from "../../../../src/agent/runtime/io/process/process-record.ts";
 import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/process-runtime.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
@@ -357,7 +357,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
     async (t) => {
       const id = await run({ image: "sleep", command: ["66"] });
       const folder = folderOf(dataDir, id);
-      const record = await readRecord(folder);
+      const record = await readProcessRecord(folder);
       if (record === undefined) throw new Error("The container has no record.");
       const monitor = new ProcessMonitor({
         record,
@@ -380,7 +380,7 @@ t.test("the process runtime", { skip, timeout: 90_000 }, async (t) => {
 
   await t.test("a container adopted during a refresh is not treated as removed", async (t) => {
     const id = await run({ image: "sleep", command: ["67"] });
-    const record = await readRecord(folderOf(dataDir, id));
+    const record = await readProcessRecord(folderOf(dataDir, id));
     if (record === undefined) throw new Error("The container has no record.");
     await using containers = new ProcessContainers({
       folder: t.testdir(),

@@ -14,16 +14,16 @@ import { AttachRegistry } from "../../attach-registry.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
   Container,
+  ContainerLogLine,
+  ContainerLogOptions,
   ContainerRequest,
+  ContainerRunOptions,
   ContainerRuntime,
   EngineDns,
   LoginCheck,
-  LogLine,
-  LogOptions,
   OomEvent,
   PullOptions,
   RemoveOptions,
-  RunOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "../../container-session.ts";
@@ -184,7 +184,7 @@ class DockerRuntime implements ContainerRuntime {
       () => this.#engine.docker.info(),
       { signal },
     );
-    const equipment = parseEngineDevices(info);
+    const devices = parseEngineDevices(info);
     return {
       kind: "docker",
       version: String(info.ServerVersion),
@@ -192,7 +192,7 @@ class DockerRuntime implements ContainerRuntime {
       arch: toOciArchitecture(String(info.Architecture)),
       cpuMillis: Number(info.NCPU) * 1000,
       memoryBytes: Number(info.MemTotal),
-      ...(equipment && { equipment }),
+      ...(devices && { equipment: devices }),
     };
   }
 
@@ -222,7 +222,7 @@ class DockerRuntime implements ContainerRuntime {
     await this.#detectShutdown(this.#images.ensure(image, options), options.signal);
   }
 
-  async run(request: ContainerRequest, options: RunOptions): Promise<string> {
+  async run(request: ContainerRequest, options: ContainerRunOptions): Promise<string> {
     using _mutation = this.#lister.trackMutation();
     return await this.#detectShutdown(this.#starter.run(request, options), options.signal);
   }
@@ -288,7 +288,7 @@ class DockerRuntime implements ContainerRuntime {
     });
   }
 
-  async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
+  async *logs(containerId: string, options: ContainerLogOptions): AsyncGenerator<ContainerLogLine> {
     const { signal } = options;
     try {
       await this.#containers.assertOwned(containerId, { signal });

@@ -11,8 +11,8 @@ import {
   clearRun,
   listContainerIds,
   type ProcessRecord,
-  readRecord,
-  writeRecord,
+  readProcessRecord,
+  writeProcessRecord,
 } from "./process-record.ts";
 
 const pollMs = 1_000;
@@ -99,7 +99,7 @@ export class ProcessContainers implements AsyncDisposable {
     changes: Pick<ProcessRecord, "name" | "labels">,
   ): Promise<void> {
     const next = { ...record, ...changes };
-    await writeRecord(folder, next);
+    await writeProcessRecord(folder, next);
     this.#monitors.get(record.id)?.setRecord(next);
   }
 
@@ -129,7 +129,7 @@ export class ProcessContainers implements AsyncDisposable {
     }
     for (const id of ids) {
       if (this.#monitors.has(id)) continue;
-      const record = await readRecord(join(this.folder, id));
+      const record = await readProcessRecord(join(this.folder, id));
       const isOwned =
         record?.id === id &&
         record.labels[containerLabels.nodeId] === this.#owner.nodeId &&

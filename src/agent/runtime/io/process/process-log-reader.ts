@@ -1,6 +1,6 @@
 import { type FileHandle, open } from "node:fs/promises";
 import { codeOf } from "../../../../lib/index.ts";
-import type { LogLine } from "../../container-runtime.ts";
+import type { ContainerLogLine } from "../../container-runtime.ts";
 
 const chunkBytes = 64 * 1024;
 const linePattern = /^(\d+) ([oe]) (.*)$/s;
@@ -36,7 +36,7 @@ export class LineReader {
   }
 
   /** Reads the next chunk and returns its complete lines. */
-  async readLines(): Promise<readonly LogLine[]> {
+  async readLines(): Promise<readonly ContainerLogLine[]> {
     if (this.#file === undefined) await this.#openFile();
     const buffer = Buffer.allocUnsafe(chunkBytes);
     const bytesRead =
@@ -52,8 +52,8 @@ export class LineReader {
     return bytes.toString("utf8", 0, newline).split("\n").flatMap(parseLine);
   }
 
-  async readAll(): Promise<readonly LogLine[]> {
-    const lines: LogLine[] = [];
+  async readAll(): Promise<readonly ContainerLogLine[]> {
+    const lines: ContainerLogLine[] = [];
     do lines.push(...(await this.readLines()));
     while (!this.#isAtEnd);
     return lines;
@@ -73,7 +73,7 @@ export class LineReader {
   }
 }
 
-function parseLine(text: string): readonly LogLine[] {
+function parseLine(text: string): readonly ContainerLogLine[] {
   const [, timeMs, letter, rest] = linePattern.exec(text) ?? [];
   if (timeMs === undefined || rest === undefined) return [];
   return [{ stream: letter === "e" ? "stderr" : "stdout", timeMs: Number(timeMs), text: rest }];

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { type Clock, codeOf, elapsedMs, type Wakeup } from "../../../../lib/index.ts";
 import { writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
-import type { LogLine, LogOptions } from "../../container-runtime.ts";
+import type { ContainerLogLine, ContainerLogOptions } from "../../container-runtime.ts";
 import { LineReader } from "./process-log-reader.ts";
 import { readIfPresent } from "./process-supervisor.ts";
 
@@ -99,9 +99,9 @@ export class ProcessLog {
   }
 
   async *read(
-    { follow, tail, signal }: LogOptions,
+    { follow, tail, signal }: ContainerLogOptions,
     makeWakeup: () => Wakeup,
-  ): AsyncGenerator<LogLine> {
+  ): AsyncGenerator<ContainerLogLine> {
     if (signal.aborted) return;
     await this.collect();
     const wakeup = makeWakeup();
@@ -145,7 +145,10 @@ export class ProcessLog {
   }
 
   /** Returns the existing lines of the rotated and the current file, limited to `tail`. */
-  async #readHistory(reader: LineReader, tail: number | undefined): Promise<readonly LogLine[]> {
+  async #readHistory(
+    reader: LineReader,
+    tail: number | undefined,
+  ): Promise<readonly ContainerLogLine[]> {
     const previous = await LineReader.open(join(this.#folder, "log.1"));
     // They are the same file if a rotation happened between the two opens.
     const older = previous.inode === reader.inode ? [] : await previous.readAll();
@@ -186,7 +189,7 @@ export class ProcessLog {
   }
 
   async #collectStream(
-    stream: LogLine["stream"],
+    stream: ContainerLogLine["stream"],
     file: FileHandle,
     { isLast }: { readonly isLast: boolean },
   ): Promise<void> {
@@ -214,7 +217,7 @@ export class ProcessLog {
     await this.#truncateIfRead(stream, file);
   }
 
-  async #truncateIfRead(stream: LogLine["stream"], file: FileHandle): Promise<void> {
+  async #truncateIfRead(stream: ContainerLogLine["stream"], file: FileHandle): Promise<void> {
     const offset = this.#offsets[stream];
     if (offset < truncateBytes) return;
     // Synchronous, to minimize the window between the check and the truncation.
@@ -226,7 +229,7 @@ export class ProcessLog {
     await this.#saveOffsets();
   }
 
-  async #append(stream: LogLine["stream"], texts: readonly string[]): Promise<void> {
+  async #append(stream: ContainerLogLine["stream"], texts: readonly string[]): Promise<void> {
     const path = join(this.#folder, "log");
     const prefix = `${Math.round(this.#clock.now())} ${stream === "stdout" ? "o" : "e"} `;
     const lines = texts.map((text) => `${prefix}${text}\n`).join("");

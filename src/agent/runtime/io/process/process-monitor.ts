@@ -2,7 +2,7 @@ import { type FSWatcher, watch } from "node:fs";
 import { type Clock, type Logger, messageOf, Wakeup } from "../../../../lib/index.ts";
 import type { Container } from "../../container-runtime.ts";
 import { ProcessLog } from "./process-log.ts";
-import { type ProcessRecord, readState } from "./process-record.ts";
+import { type ProcessRecord, readProcessState } from "./process-record.ts";
 import { type ProcessIdentity, readIdentity, signalGroup } from "./process-supervisor.ts";
 
 /**
@@ -160,7 +160,7 @@ export class ProcessMonitor {
 
   async #read(): Promise<Container["state"]> {
     if (this.#isRetired) return this.#lastState;
-    const state = await readState(this.folder, this.record, this.#bootId);
+    const state = await readProcessState(this.folder, this.record, this.#bootId);
     if (state.kind === "running") this.#program ??= await readIdentity(this.folder, "program");
     if (state.kind === this.#lastState.kind) return state;
     this.#lastState = state;

@@ -6,7 +6,7 @@ import type { Abortable, Clock, Logger } from "../../../../lib/index.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type { ContainerRequest } from "../../container-runtime.ts";
 import { isNodeRunningLocally } from "../data-location.ts";
-import { containerIdPattern, readRecord } from "./process-record.ts";
+import { containerIdPattern, readProcessRecord } from "./process-record.ts";
 import {
   isAlive,
   type ProcessIdentity,
@@ -90,7 +90,9 @@ async function readOrphanedSupervisor(id: string): Promise<readonly [number, str
   const supervised = parseSupervisorArgv(line?.split("\0") ?? []);
   if (supervised === undefined || !containerIdPattern.test(basename(supervised.folder))) return;
   // Use the process's own root, since it may be in a container.
-  const record = await readRecord(`/proc/${id}/root${supervised.folder}`).catch(() => "unknown");
+  const record = await readProcessRecord(`/proc/${id}/root${supervised.folder}`).catch(
+    () => "unknown",
+  );
   return record === undefined ? [Number(id), supervised.service] : undefined;
 }
 
@@ -123,7 +125,7 @@ async function findMovedRecord(id: string) {
     const path = await readlink(`/proc/${id}/${link}`).catch(() => "");
     const folder = dirname(path);
     if (!containerIdPattern.test(basename(folder))) continue;
-    const record = await readRecord(join(`/proc/${id}/root`, folder)).catch(() => undefined);
+    const record = await readProcessRecord(join(`/proc/${id}/root`, folder)).catch(() => undefined);
     if (record !== undefined) return record;
   }
   return undefined;

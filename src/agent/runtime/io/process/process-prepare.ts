@@ -14,7 +14,7 @@ import {
 } from "./process-command.ts";
 import { prepareResolverNamespace } from "./process-dns.ts";
 import type { AssignedPorts, ProcessPortAllocator } from "./process-ports.ts";
-import { type ProcessRecord, writeRecord } from "./process-record.ts";
+import { type ProcessRecord, writeProcessRecord } from "./process-record.ts";
 
 /**
  * Resolves a process's ports, environment and command, and writes them as a record to its
@@ -70,7 +70,7 @@ export async function prepareContainer(
     endpoints: sharesNetwork ? [] : [...assigned.endpoints],
     hostPorts: sharesNetwork ? [] : [...assigned.hostPorts],
   };
-  await writeRecord(options.folder, record);
+  await writeProcessRecord(options.folder, record);
   await syncDirectory(dirname(options.folder));
   return record;
 }

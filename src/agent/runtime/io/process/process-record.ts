@@ -57,12 +57,12 @@ export function toProcessContainer(
   };
 }
 
-export async function writeRecord(folder: string, record: ProcessRecord): Promise<void> {
+export async function writeProcessRecord(folder: string, record: ProcessRecord): Promise<void> {
   await writeFileAtomic(join(folder, recordFile), JSON.stringify(record));
 }
 
 /** Returns undefined if the directory has no valid record. */
-export async function readRecord(folder: string): Promise<ProcessRecord | undefined> {
+export async function readProcessRecord(folder: string): Promise<ProcessRecord | undefined> {
   const text = await readIfPresent(join(folder, recordFile));
   if (text === undefined) return undefined;
   try {
@@ -78,7 +78,7 @@ export async function listContainerIds(containersFolder: string): Promise<readon
 }
 
 /** Derives the state from the container's files and /proc, without any cache. */
-export async function readState(
+export async function readProcessState(
   folder: string,
   record: ProcessRecord,
   bootId: string,

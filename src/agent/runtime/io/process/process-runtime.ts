@@ -17,12 +17,12 @@ import { formatSeconds } from "../../../../lib/units.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
   Container,
+  ContainerLogLine,
+  ContainerLogOptions,
   ContainerRequest,
+  ContainerRunOptions,
   ContainerRuntime,
-  LogLine,
-  LogOptions,
   RemoveOptions,
-  RunOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "../../container-session.ts";
@@ -46,7 +46,7 @@ import {
   listContainerIds,
   markRestartFailed,
   type ProcessRecord,
-  readRecord,
+  readProcessRecord,
   recordFile,
   toProcessContainer,
 } from "./process-record.ts";
@@ -104,7 +104,7 @@ export async function openProcessRuntime(
   for (const id of await listContainerIds(containersFolder)) {
     // Clean up containers that the previous daemon left half-created or half-removed.
     const folder = join(containersFolder, id);
-    if ((await readRecord(folder)) === undefined) await rm(folder, { recursive: true });
+    if ((await readProcessRecord(folder)) === undefined) await rm(folder, { recursive: true });
   }
   const livenessSocket = await openLivenessSocket(options.nodeId);
   const runtime = new ProcessRuntime(options, {
@@ -189,7 +189,7 @@ class ProcessRuntime implements ContainerRuntime {
     await resolveImage(image);
   }
 
-  async run(request: ContainerRequest, options: RunOptions): Promise<string> {
+  async run(request: ContainerRequest, options: ContainerRunOptions): Promise<string> {
     const { mayStart, signal } = options;
     await mayStart?.();
     signal.throwIfAborted();
@@ -214,7 +214,7 @@ class ProcessRuntime implements ContainerRuntime {
   async #restart(
     request: ContainerRequest,
     existing: ProcessMonitor,
-    { mayStart, signal }: RunOptions,
+    { mayStart, signal }: ContainerRunOptions,
   ): Promise<string> {
     const { id } = existing.record;
     if ((await existing.check()).kind === "running") {
@@ -330,7 +330,7 @@ class ProcessRuntime implements ContainerRuntime {
     return Promise.reject(new RuntimeError("invalid_request", attachUnsupportedMessage));
   }
 
-  async *logs(containerId: string, options: LogOptions): AsyncGenerator<LogLine> {
+  async *logs(containerId: string, options: ContainerLogOptions): AsyncGenerator<ContainerLogLine> {
     const monitor = this.#require(containerId);
     const signal = AbortSignal.any([options.signal, this.#containers.closingSignal]);
     yield* monitor.log.read({ ...options, signal }, () => new Wakeup());

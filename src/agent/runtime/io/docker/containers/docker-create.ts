@@ -31,10 +31,10 @@ export function buildCreateOptions(
   request: ContainerRequest,
   settings: DockerNodeSettings,
   {
-    keptVolumes = [],
+    anonymousVolumes = [],
     logLimits = {},
   }: {
-    readonly keptVolumes?: readonly AnonymousVolume[];
+    readonly anonymousVolumes?: readonly AnonymousVolume[];
     /** Rotation settings for logs that would otherwise be unbounded. */
     readonly logLimits?: LogLimits;
   } = {},
@@ -75,7 +75,7 @@ export function buildCreateOptions(
       }),
       [containerLabels.exposedPorts]: template.exposedPorts.join(","),
       ...(dns !== undefined && { [containerLabels.hasNames]: "cluster" }),
-      ...(keptVolumes.length > 0 && { [containerLabels.holdsVolumes]: "kept" }),
+      ...(anonymousVolumes.length > 0 && { [containerLabels.holdsVolumes]: "kept" }),
     },
     HostConfig: {
       NetworkMode: networkOf === undefined ? network : `container:${networkOf}`,
@@ -83,7 +83,7 @@ export function buildCreateOptions(
         template.networkMode === undefined && {
           PortBindings: buildPortBindings(template, settings.hostAddress),
         }),
-      Mounts: buildMountSettings(template.mounts, keptVolumes),
+      Mounts: buildMountSettings(template.mounts, anonymousVolumes),
       ...buildTmpfsSettings(template.mounts),
       ...(volumesFrom.length > 0 && {
         VolumesFrom: volumesFrom.map(

@@ -4,7 +4,7 @@ import type { Container as DockerContainer } from "dockerode";
 import { type Abortable, type Logger, messageOf } from "../../../../../lib/index.ts";
 import type { AttachRegistry } from "../../../attach-registry.ts";
 import { containerLabels } from "../../../container-labels.ts";
-import type { ContainerRequest, RunOptions } from "../../../container-runtime.ts";
+import type { ContainerRequest, ContainerRunOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { isImageMissing, translateRunError } from "../docker-failures.ts";
@@ -63,7 +63,7 @@ export class DockerStarter {
   }
 
   /** Implements {@link ContainerRuntime.run}. */
-  async run(request: ContainerRequest, options: RunOptions): Promise<string> {
+  async run(request: ContainerRequest, options: ContainerRunOptions): Promise<string> {
     const { signal } = options;
     await assertMountsSupported(this.#engine, request.template.mounts, { signal });
     await this.#orphans.stopConflicting(request, { signal });
@@ -74,7 +74,7 @@ export class DockerStarter {
   /** Returns undefined if there is no container to reuse, or it can no longer start. */
   async #restart(
     request: ContainerRequest,
-    { mayStart, signal }: RunOptions,
+    { mayStart, signal }: ContainerRunOptions,
   ): Promise<string | undefined> {
     if (request.reuseId === undefined || request.template.startsAttached !== undefined) return;
     await mayStart?.();
@@ -121,7 +121,10 @@ export class DockerStarter {
     }
   }
 
-  async #startNew(request: ContainerRequest, { mayStart, signal }: RunOptions): Promise<string> {
+  async #startNew(
+    request: ContainerRequest,
+    { mayStart, signal }: ContainerRunOptions,
+  ): Promise<string> {
     const errorPrefix = `The container ${request.name} cannot be started`;
     let isNameTaken = false;
     try {
@@ -156,13 +159,13 @@ export class DockerStarter {
     { signal }: Abortable,
   ): Promise<DockerContainer> {
     const { image, engine } = request.template;
-    const keptVolumes = await this.#resolveAnonymousVolumes(request, signal);
+    const anonymousVolumes = await this.#resolveAnonymousVolumes(request, signal);
     const driver = engine?.logging?.driver;
     // Read once: a concurrent start may set the limits while this container is created without
     // them.
     let logLimits = this.#logLimits.get(driver);
     const create = (abortSignal: AbortSignal) => {
-      const extras = { keptVolumes, logLimits: logLimits ?? {} };
+      const extras = { anonymousVolumes, logLimits: logLimits ?? {} };
       // Pass the body separately, or the client would also encode it in the query string.
       const _body = buildCreateOptions(request, this.#settings, extras);
       const options = { _query: { name: request.name }, _body, abortSignal };

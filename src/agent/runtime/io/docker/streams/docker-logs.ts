@@ -3,7 +3,7 @@
 import type { Readable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
 import { type FrameFormat, FrameReader } from "../../../../../lib/frames.ts";
-import type { LogLine, LogOptions } from "../../../container-runtime.ts";
+import type { ContainerLogLine, ContainerLogOptions } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 
 /** The engine splits long lines into fragments of this size. */
@@ -26,7 +26,11 @@ const format: FrameFormat = {
 export async function openLogStream(
   engine: DockerEngine,
   containerId: string,
-  { follow, tail = "all", signal }: Omit<LogOptions, "tail"> & { readonly tail?: number | "all" },
+  {
+    follow,
+    tail = "all",
+    signal,
+  }: Omit<ContainerLogOptions, "tail"> & { readonly tail?: number | "all" },
 ): Promise<Readable> {
   const request = {
     path: `/containers/${containerId}/logs?`,
@@ -48,7 +52,7 @@ export async function openLogStream(
   );
 }
 
-export type LogFrame = { readonly stream: LogLine["stream"]; readonly payload: Buffer };
+export type LogFrame = { readonly stream: ContainerLogLine["stream"]; readonly payload: Buffer };
 
 /**
  * Demultiplexes the engine's stream. Each frame has an eight-byte header: the first byte is the
@@ -98,8 +102,10 @@ type Line = { readonly timeMs: number; readonly text: string };
  * Reassembles lines from frames. Every frame starts with a timestamp, even a continuation, and a
  * split can fall inside a character.
  */
-export async function* readLogLines(frames: AsyncIterable<LogFrame>): AsyncGenerator<LogLine> {
-  const partial = new Map<LogLine["stream"], Line>();
+export async function* readLogLines(
+  frames: AsyncIterable<LogFrame>,
+): AsyncGenerator<ContainerLogLine> {
+  const partial = new Map<ContainerLogLine["stream"], Line>();
   const decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
   for await (const { stream, payload } of frames) {
     const { timeMs, bytes } = splitTimestamp(payload);
