@@ -1,4 +1,4 @@
-import type { Alert } from "../../src/api/contract/index.ts";
+import type { AlertView } from "../../src/api/contract/index.ts";
 import type { Shop } from "./shop.ts";
 
 /** A screenshot scenario: an incident in the sample shop, and the views that show it. */
@@ -13,7 +13,7 @@ export type Scene = {
   readonly end?: (shop: Shop) => Promise<unknown>;
 };
 
-const hasAlertFor = (object: string) => (all: readonly Alert[]) =>
+const hasAlertFor = (object: string) => (all: readonly AlertView[]) =>
   all.some((each) => each.object === object);
 
 /** Lists all views, using this service and node for those that need one. */

@@ -4,7 +4,7 @@ import { existsSync, globSync, mkdirSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Alert } from "../../src/api/contract/index.ts";
+import type { AlertView } from "../../src/api/contract/index.ts";
 import { DemoNode } from "../demo/cluster.ts";
 
 type Service = {
@@ -94,10 +94,10 @@ export class Shop implements AsyncDisposable {
     await this.nodes[index]?.remove();
   }
 
-  async waitForAlerts(test: (all: readonly Alert[]) => boolean): Promise<void> {
+  async waitForAlerts(test: (all: readonly AlertView[]) => boolean): Promise<void> {
     const signal = AbortSignal.timeout(180_000);
     for (;;) {
-      const all = await this.nodes[0].get<Alert[]>("/v1/attention");
+      const all = await this.nodes[0].get<AlertView[]>("/v1/attention");
       if (all !== undefined && test(all)) return;
       if (signal.aborted)
         throw new Error(`Timed out waiting for alerts; current: ${JSON.stringify(all)}`);

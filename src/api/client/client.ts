@@ -5,7 +5,7 @@ import type { Abortable } from "../../lib/index.ts";
 import type { ExecStream } from "../contract/exec/link.ts";
 import { blobsPath, maxRequestBytes } from "../contract/http.ts";
 import { ApiError, isProblem, parseProblem, problemStatus } from "../contract/problem.ts";
-import type { Endpoint } from "../contract/route-contract.ts";
+import type { RouteEndpoint } from "../contract/route-contract.ts";
 import type {
   PlainRouteName,
   RouteInput,
@@ -52,7 +52,7 @@ type ResponseParser = {
 };
 
 type RouteIndex = {
-  readonly endpoints: Readonly<Record<RouteName, Endpoint>>;
+  readonly endpoints: Readonly<Record<RouteName, RouteEndpoint>>;
   /** Without it, responses are not validated. The dashboard omits it to stay free of zod. */
   readonly loadContract?: (name: RouteName) => Promise<{ readonly response: ResponseParser }>;
 };

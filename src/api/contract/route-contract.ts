@@ -24,4 +24,4 @@ export type RouteContract = {
 /** The routes of one resource, by operation id. */
 export type RouteContracts = Readonly<Record<string, RouteContract>>;
 
-export type Endpoint = Pick<RouteContract, "method" | "path">;
+export type RouteEndpoint = Pick<RouteContract, "method" | "path">;

@@ -3,7 +3,7 @@
 import type { AuditRecord } from "../../model/state/index.ts";
 import { type AnyHandler, type CallerContext, mapResponses } from "./handler.ts";
 
-export type AuditRecorder = (record: AuditRecord, caller: Omit<CallerContext, "signal">) => void;
+export type RecordAudit = (record: AuditRecord, caller: Omit<CallerContext, "signal">) => void;
 
 export const auditedCluster = { kind: "cluster", name: "cluster" } as const;
 
@@ -17,7 +17,7 @@ export function auditEntry(
 }
 
 /** Wraps a handler so that it records the entry that its `audit` function returns. */
-export function withAuditLog(handler: AnyHandler, record: AuditRecorder): AnyHandler {
+export function withAuditLog(handler: AnyHandler, record: RecordAudit): AnyHandler {
   const { audit } = handler;
   if (typeof audit !== "function") return handler;
   return mapResponses(handler, (response, request, index) => {

@@ -12,7 +12,7 @@ import type {
   RouteResponse,
   StreamRouteName,
 } from "../contract/routes.ts";
-import type { Scope } from "./rbac/scope.ts";
+import type { TokenScope } from "./rbac/scope.ts";
 
 /** The validated request that a handler receives. */
 export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
@@ -42,9 +42,9 @@ type Permission<Name extends RouteName, Deps> =
   | {
       readonly role: "viewer" | "deploy";
       /** Throws a `ForbiddenError` if the request refers to anything outside the token's scope. */
-      readonly authorize: (request: RouteRequest<Name>, scope: Scope, deps: Deps) => void;
+      readonly authorize: (request: RouteRequest<Name>, scope: TokenScope, deps: Deps) => void;
       /** Removes what the token may not see. */
-      readonly filter: (response: RouteResponse<Name>, scope: Scope) => RouteResponse<Name>;
+      readonly filter: (response: RouteResponse<Name>, scope: TokenScope) => RouteResponse<Name>;
       /** Reduces messages to their public fields, after `filter`. Default: hides every message. */
       readonly redact?: (response: RouteResponse<Name>, audience: Audience) => RouteResponse<Name>;
     };
@@ -88,8 +88,8 @@ type HandlerResult = Promise<unknown> | AsyncIterable<unknown>;
 export type AnyHandler = {
   readonly permission: {
     readonly role: Grant["role"];
-    readonly authorize?: (request: CallerContext, scope: Scope, deps?: unknown) => void;
-    readonly filter?: (response: unknown, scope: Scope) => unknown;
+    readonly authorize?: (request: CallerContext, scope: TokenScope, deps?: unknown) => void;
+    readonly filter?: (response: unknown, scope: TokenScope) => unknown;
     readonly redact?: (response: unknown, audience: Audience) => unknown;
   };
   readonly audit?: string | ((request: CallerContext, response: unknown) => AuditRecord | false);

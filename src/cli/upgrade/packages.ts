@@ -8,7 +8,11 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
-import type { ReleasePackage, UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
+import type {
+  ReleasePackage,
+  SkeinVersion,
+  UpgradeStatus,
+} from "../../api/contract/cluster/upgrade.ts";
 import type { LoadedBlob } from "../../features/file-sync/io/pack-files.ts";
 import {
   nodePackage,
@@ -33,7 +37,7 @@ export type ReleaseUpload = {
 };
 
 export type LoadedPackage = {
-  readonly version: Version;
+  readonly version: SkeinVersion;
   readonly blob: LoadedBlob;
   /** Includes the pinned Node runtime if the node has a different one. */
   readonly uploadFor: (target: Pick<UpgradeStatus, "node" | "arch">) => Promise<ReleaseUpload>;

@@ -10,7 +10,7 @@ import {
 import type { RouteInput, RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../api/server/rbac/checks.ts";
-import type { Scope } from "../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { redactEach } from "../../api/views/redact.ts";
 import type { Abortable } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
@@ -85,16 +85,16 @@ export const eventHandlers: Handlers<"events", EventsBackend> = {
 
 function filterEvents(
   view: RouteResponse<"listEvents">,
-  scope: Scope,
+  scope: TokenScope,
 ): RouteResponse<"listEvents"> {
   return { ...view, events: view.events.filter((event) => isOwnEvent(event, scope)) };
 }
 
-function filterPast(view: RouteResponse<"whyThen">, scope: Scope): RouteResponse<"whyThen"> {
+function filterPast(view: RouteResponse<"whyThen">, scope: TokenScope): RouteResponse<"whyThen"> {
   return { ...view, service: view.service.filter((event) => isOwnEvent(event, scope)) };
 }
 
-function isOwnEvent({ namespace, reason }: EventView, scope: Scope): boolean {
+function isOwnEvent({ namespace, reason }: EventView, scope: TokenScope): boolean {
   return namespace === null
     ? scope.isWholeCluster || isClusterWideEvent(reason)
     : scope.has(namespace);

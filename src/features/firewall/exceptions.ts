@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { ApiError, type OpenPort } from "../../api/contract/index.ts";
-import { openPortSchema } from "../../api/contract/network/firewall.ts";
+import { ApiError, type FirewallPort } from "../../api/contract/index.ts";
+import { firewallPortSchema } from "../../api/contract/network/firewall.ts";
 import { readPortRange } from "../../model/spec/scalars.ts";
 
 export const interfaceNamePattern = /^[A-Za-z][\w.-]{0,14}$/;
@@ -14,7 +14,7 @@ const source = z.union([
 ]);
 
 export const firewallExceptionsSchema = z.object({
-  allowed: z.array(openPortSchema),
+  allowed: z.array(firewallPortSchema),
   trusted: z.array(source),
 });
 
@@ -41,7 +41,7 @@ export function parseFirewallExceptions(flags: {
   };
 }
 
-function parseAllowedPort(value: string): OpenPort {
+function parseAllowedPort(value: string): FirewallPort {
   const range = readPortRange(value.replace(/\/(?:tcp|udp)$/, ""));
   if (range === undefined) {
     throw new ApiError(

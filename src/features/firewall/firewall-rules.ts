@@ -1,6 +1,6 @@
 // Builds the nftables table of the host firewall.
 
-import type { OpenPort } from "../../api/contract/index.ts";
+import type { FirewallPort } from "../../api/contract/index.ts";
 import { formatPortRange } from "../../model/spec/index.ts";
 import type { NftChain, NftSet, NftTable } from "../../proxy/discovery/index.ts";
 import { type FirewallExceptions, interfaceNamePattern } from "./exceptions.ts";
@@ -8,7 +8,7 @@ import { type FirewallExceptions, interfaceNamePattern } from "./exceptions.ts";
 export const firewallTableName = "inet skein_firewall";
 
 export type FirewallRules = {
-  readonly ports: readonly OpenPort[];
+  readonly ports: readonly FirewallPort[];
   /** Container bridges. Their traffic is filtered by the service discovery rules instead. */
   readonly bridges: readonly string[];
   /** If undefined, all traffic is accepted once the confirmation period ends. */
@@ -86,7 +86,7 @@ function defaultDenyChain(exceptions: FirewallExceptions | undefined): NftChain 
   return { rules: [...allowed.map(acceptPort), ...trusted.map(acceptSource), "counter drop"] };
 }
 
-function acceptPort(port: OpenPort): string {
+function acceptPort(port: FirewallPort): string {
   const at = port.address === undefined ? "" : `${familyOf(port.address)} daddr ${port.address} `;
   return `${at}${port.protocol} dport ${formatRange(port)} accept`;
 }
@@ -97,7 +97,7 @@ function acceptSource(source: string): string {
     : `${familyOf(source)} saddr ${source} accept`;
 }
 
-function formatRange({ first, last }: OpenPort): string {
+function formatRange({ first, last }: FirewallPort): string {
   return formatPortRange(first, last - first + 1);
 }
 

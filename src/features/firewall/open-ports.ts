@@ -1,4 +1,4 @@
-import type { OpenPort } from "../../api/contract/index.ts";
+import type { FirewallPort } from "../../api/contract/index.ts";
 import type { NodeId } from "../../lib/index.ts";
 import { isLoopback, type PortSpec } from "../../model/spec/index.ts";
 import {
@@ -19,12 +19,12 @@ type PortInputs = {
   readonly httpsPort?: number | undefined;
 };
 
-export function tcpPort(port: number, purpose: string): OpenPort {
+export function tcpPort(port: number, purpose: string): FirewallPort {
   return { protocol: "tcp", first: port, last: port, purpose };
 }
 
 /** Returns the ports that the cluster needs open on one node, in a deterministic order. */
-export function planOpenPorts(inputs: PortInputs): readonly OpenPort[] {
+export function planOpenPorts(inputs: PortInputs): readonly FirewallPort[] {
   const services = [...inputs.state.services];
   const hasHosts = services.some(([, { spec }]) => spec.ingress.length > 0);
   return mergeRanges([
@@ -40,7 +40,7 @@ export function planOpenPorts(inputs: PortInputs): readonly OpenPort[] {
  * Returns the ports published in `host` mode. Dynamically assigned ones come from the task's
  * status.
  */
-function listTaskHostPorts({ state, observations, self }: PortInputs): readonly OpenPort[] {
+function listTaskHostPorts({ state, observations, self }: PortInputs): readonly FirewallPort[] {
   return [...state.tasks.values()].flatMap((task) => {
     const status = task.nodeId === self ? statusOf(observations, task) : undefined;
     if (status === undefined || isFinal(status)) return [];
@@ -59,18 +59,18 @@ function listTaskHostPorts({ state, observations, self }: PortInputs): readonly 
   });
 }
 
-function toOpenPorts(port: PortSpec, purpose: string): readonly OpenPort[] {
+function toOpenPorts(port: PortSpec, purpose: string): readonly FirewallPort[] {
   const { protocol, published: first, count = 1, address } = port;
   if (first === undefined || isLoopback(address)) return [];
   return [{ protocol, first, last: first + count - 1, ...(address && { address }), purpose }];
 }
 
 /** Merges adjacent ranges, because cloud firewalls allow only a few rules. */
-function mergeRanges(ports: readonly OpenPort[]): readonly OpenPort[] {
-  const groupKey = ({ protocol, address, purpose }: OpenPort) =>
+function mergeRanges(ports: readonly FirewallPort[]): readonly FirewallPort[] {
+  const groupKey = ({ protocol, address, purpose }: FirewallPort) =>
     `${protocol} ${address} ${purpose}`;
-  const ranges: OpenPort[] = [];
-  const latest = new Map<string, OpenPort>();
+  const ranges: FirewallPort[] = [];
+  const latest = new Map<string, FirewallPort>();
   const sorted = ports.toSorted(
     (a, b) => a.first - b.first || compareText(groupKey(a), groupKey(b)),
   );

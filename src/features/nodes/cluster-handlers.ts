@@ -1,12 +1,12 @@
 // API handlers for the cluster's status, name and voter limit.
 
-import type { Alert } from "../../api/contract/observability/alerts.ts";
+import type { AlertView } from "../../api/contract/observability/alerts.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest } from "../../api/server/rbac/checks.ts";
 import { filterByService } from "../../api/server/rbac/filters.ts";
-import type { Scope } from "../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { keepMessages } from "../../api/views/redact.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { statusView } from "../../api/views/status-view.ts";
@@ -18,7 +18,7 @@ import type { FactsSource } from "../../node/facts.ts";
 /** Lists the alerts of the namespaces that the caller may see. */
 export type ListAlerts = (
   request: Pick<RouteRequest<"status">, "within" | "audience" | "signal">,
-) => Promise<Alert[]>;
+) => Promise<AlertView[]>;
 
 type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly listAlerts: ListAlerts };
 
@@ -51,7 +51,7 @@ export const clusterHandlers: Handlers<"cluster", Deps> = {
   },
 };
 
-function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteResponse<"status"> {
+function filterStatus(view: RouteResponse<"status">, scope: TokenScope): RouteResponse<"status"> {
   if (scope.isWholeCluster) return view;
   const { services, tasks, asleep } = statusView(scopeFacts(scope));
   const { asleep: _all, portAddresses = {}, ...rest } = view;
@@ -74,7 +74,7 @@ function filterStatus(view: RouteResponse<"status">, scope: Scope): RouteRespons
 }
 
 /** Restricts the services and tasks to the caller's namespaces. */
-function scopeFacts(scope: Scope): ClusterFacts {
+function scopeFacts(scope: TokenScope): ClusterFacts {
   const { facts } = scope;
   const state: ClusterState = {
     ...facts.state,

@@ -6,7 +6,7 @@ import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
-import type { Scope } from "../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { nodeDetail, nodeViews } from "../../api/views/node-views.ts";
 import { redactMessage, redactPendingList } from "../../api/views/redact.ts";
 import { type ClusterFacts, pendingFields } from "../../api/views/service-views.ts";
@@ -81,7 +81,7 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
   },
 };
 
-function filterNode(view: RouteResponse<"getNode">, scope: Scope): RouteResponse<"getNode"> {
+function filterNode(view: RouteResponse<"getNode">, scope: TokenScope): RouteResponse<"getNode"> {
   const taskList = filterByNamespace(view.taskList, scope);
   const { pendingReasons = [], ...rest } = view;
   const own = pendingReasons.filter(({ details }) => scope.hasKey(details.task ?? ""));

@@ -5,7 +5,7 @@ import type { RouteResponse } from "../../api/contract/routes.ts";
 import { auditEntry } from "../../api/server/audit.ts";
 import type { CallerContext, Handlers, RouteRequest } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
-import { ForbiddenError, type Scope } from "../../api/server/rbac/scope.ts";
+import { ForbiddenError, type TokenScope } from "../../api/server/rbac/scope.ts";
 import { keepMessages } from "../../api/views/redact.ts";
 import type { AuditRecord } from "../../model/state/index.ts";
 
@@ -53,7 +53,7 @@ export function queuedChangeObject(number: number): AuditRecord["object"] {
 /** Another author may be an admin, whose privileges the change would carry. */
 function checkOwnChange(
   { params, author }: RouteRequest<"cancelIntent" | "applyIntent">,
-  _scope: Scope,
+  _scope: TokenScope,
   queue: OfflineQueue,
 ) {
   const queued = queue.views().find(({ number }) => number === params.number);
@@ -65,7 +65,7 @@ function checkOwnChange(
 
 function filterChanges(
   views: RouteResponse<"listIntents">,
-  scope: Scope,
+  scope: TokenScope,
 ): RouteResponse<"listIntents"> {
   return views.filter(
     (view) =>

@@ -6,7 +6,7 @@ import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
-import type { Scope } from "../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { codeOf } from "../../lib/index.ts";
 import { toLegacySpec } from "../../model/spec/legacy-spec.ts";
@@ -59,7 +59,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
   },
 };
 
-function filterBackup(view: RouteResponse<"backup">, scope: Scope): RouteResponse<"backup"> {
+function filterBackup(view: RouteResponse<"backup">, scope: TokenScope): RouteResponse<"backup"> {
   const quotas = Object.entries(view.quotas).filter(([namespace]) => scope.has(namespace));
   return {
     ...view,

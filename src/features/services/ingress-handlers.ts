@@ -5,7 +5,7 @@ import type { RouteResponse } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
-import type { Scope } from "../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { formatBalancing } from "../../api/views/format-balancing.ts";
 import { withSecretsHidden } from "../../api/views/hide-secrets.ts";
 import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/views/ingress-urls.ts";
@@ -42,7 +42,7 @@ export const ingressHandlers: Handlers<"ingress", FactsSource> = {
   },
 };
 
-function filterRoutes<View extends RouteView>(views: readonly View[], scope: Scope): View[] {
+function filterRoutes<View extends RouteView>(views: readonly View[], scope: TokenScope): View[] {
   return filterByNamespace(views, scope).map((view) => {
     const hidden = privateRouteKeys.filter((key) => !scope.canReadValues && key in view.keys);
     return {
@@ -52,7 +52,7 @@ function filterRoutes<View extends RouteView>(views: readonly View[], scope: Sco
   });
 }
 
-function filterUrl(view: RouteResponse<"whyUrl">, scope: Scope): RouteResponse<"whyUrl"> {
+function filterUrl(view: RouteResponse<"whyUrl">, scope: TokenScope): RouteResponse<"whyUrl"> {
   const shown = filterRoutes(view.routes, scope);
   if (scope.isWholeCluster || shown.length > 0) return { ...view, routes: shown };
   // The notes would reveal similar paths and hosts.

@@ -5,7 +5,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { checkSpec } from "../../api/server/rbac/admission.ts";
 import { checkValueAccess, namespaceDeployer } from "../../api/server/rbac/checks.ts";
 import { filterByService } from "../../api/server/rbac/filters.ts";
-import { ForbiddenError, type Scope } from "../../api/server/rbac/scope.ts";
+import { ForbiddenError, type TokenScope } from "../../api/server/rbac/scope.ts";
 import { diffReplicas, diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import { redactPendingView } from "../../api/views/redact.ts";
 import { serviceKey } from "../../lib/index.ts";
@@ -101,7 +101,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
   },
 };
 
-function filterPlan(view: RouteResponse<"whatIf">, scope: Scope): RouteResponse<"whatIf"> {
+function filterPlan(view: RouteResponse<"whatIf">, scope: TokenScope): RouteResponse<"whatIf"> {
   const { services: moved, pending } = view;
   return {
     ...view,

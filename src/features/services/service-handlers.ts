@@ -6,7 +6,7 @@ import { checkSpec } from "../../api/server/rbac/admission.ts";
 import { checkQueryNamespace, namespaceViewer, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import { maskSpecValues } from "../../api/server/rbac/mask-spec.ts";
-import type { Scope } from "../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { redactEach, redactService } from "../../api/views/redact.ts";
 import { serviceView, serviceViews } from "../../api/views/service-views.ts";
 import { serviceKey } from "../../lib/index.ts";
@@ -89,11 +89,11 @@ async function* watch<T>(
   }
 }
 
-function filterService(view: ServiceView, scope: Scope): ServiceView {
+function filterService(view: ServiceView, scope: TokenScope): ServiceView {
   return scope.canReadValues ? view : { ...view, spec: maskSpecValues(view.spec) };
 }
 
-function filterServices(views: readonly ServiceView[], scope: Scope): ServiceView[] {
+function filterServices(views: readonly ServiceView[], scope: TokenScope): ServiceView[] {
   return filterByNamespace(views, scope).map((view) => filterService(view, scope));
 }
 

@@ -1,7 +1,7 @@
 /** Decides for each relative mount source whether it is used in place or synced. See decision 47. */
 import { ApiError } from "../../api/contract/index.ts";
 import type {
-  LocalPath,
+  TakeoverPath,
   TakeoverPlan,
   TakeoverSteps,
 } from "../../api/contract/storage/takeover.ts";
@@ -31,17 +31,17 @@ type Alias = { readonly path: string; readonly source: string };
 
 /** Nested paths must see each other's writes, so they are decided together. */
 type Group = {
-  readonly root: LocalPath;
-  readonly members: readonly LocalPath[];
-  readonly written: readonly LocalPath[];
+  readonly root: TakeoverPath;
+  readonly members: readonly TakeoverPath[];
+  readonly written: readonly TakeoverPath[];
   readonly users: readonly ServiceSpec[];
-  readonly choice: LocalPath["choice"];
+  readonly choice: TakeoverPath["choice"];
 };
 
 export function planDirectories(project: Project): Directories {
   const aliases = pathAliases(project.state, project.namespace);
   const parts: Partial<Directories>[] = [];
-  const undecided: LocalPath[] = [];
+  const undecided: TakeoverPath[] = [];
   for (const local of project.paths) {
     const alias = aliases.find(({ path }) => isWithin(path, local.path));
     const kept = alias && keepRecorded(project, local, alias);
@@ -71,7 +71,7 @@ export function planDirectories(project: Project): Directories {
 /** Undefined if the path is to be decided again: on request, or after its data was abandoned. */
 function keepRecorded(
   project: Project,
-  local: LocalPath,
+  local: TakeoverPath,
   alias: Alias,
 ): Partial<Directories> | undefined {
   const { state, hosts, clientHost, deployed } = project;
@@ -102,9 +102,9 @@ function keepRecorded(
   return { directories, adoptions: [{ name: source, node, mayCreate }] };
 }
 
-function groupNested({ services }: Project, paths: readonly LocalPath[]): Group[] {
+function groupNested({ services }: Project, paths: readonly TakeoverPath[]): Group[] {
   const outermostFirst = paths.toSorted((a, b) => a.source.length - b.source.length);
-  const rootOf = (local: LocalPath) =>
+  const rootOf = (local: TakeoverPath) =>
     outermostFirst.find(({ source }) => isWithin(source, local.source)) ?? local;
   const mounts = services.flatMap(({ template }) => mountsOf(template));
   return [...Map.groupBy(outermostFirst, rootOf)].map(([root, members]) => ({

@@ -1,11 +1,11 @@
-import type { Version } from "../../api/contract/cluster/upgrade.ts";
+import type { SkeinVersion } from "../../api/contract/cluster/upgrade.ts";
 import { UpgradeError } from "./errors.ts";
 
 /**
  * Rejects a package that does not support the cluster version, which is also the storage format.
  */
 export function requireClusterVersionSupport(
-  { name, rules: maxSupported }: Version,
+  { name, rules: maxSupported }: SkeinVersion,
   clusterVersion = 0,
 ): void {
   if (maxSupported >= clusterVersion) return;

@@ -1,6 +1,6 @@
 // Plans a rolling upgrade or rollback of Skein: which nodes change version, and in what order.
 
-import type { UpgradeStatus, Version } from "../../api/contract/cluster/upgrade.ts";
+import type { SkeinVersion, UpgradeStatus } from "../../api/contract/cluster/upgrade.ts";
 import { requireClusterVersionSupport } from "./check-cluster-version.ts";
 
 /** `status` is undefined for a daemon that predates `skein upgrade`, until its shim is running. */
@@ -8,7 +8,7 @@ export type UpgradeCandidate = {
   readonly name: string;
   readonly status: UpgradeStatus | undefined;
 };
-export type VersionChange<N> = { readonly node: N; readonly to: Version };
+export type VersionChange<N> = { readonly node: N; readonly to: SkeinVersion };
 
 /** In upgrade order: the least critical role first. */
 const roles = ["follower", "learner", "voter", "leader"] as const;
@@ -23,7 +23,7 @@ type Member = {
 /** A resumed upgrade keeps its round number, so that it is rolled back as a whole. */
 export function planUpgrade<N extends UpgradeCandidate>(
   nodes: readonly N[],
-  to: Version,
+  to: SkeinVersion,
 ): { readonly changes: readonly VersionChange<N>[]; readonly round: number } {
   for (const { status } of nodes) requireClusterVersionSupport(to, status?.rulesInForce);
   const isDone = ({ status }: N) => status?.current.name === to.name;

@@ -1,5 +1,5 @@
 import type {
-  Alert,
+  AlertView,
   LiveNode,
   LiveService,
   LiveTask,
@@ -86,7 +86,7 @@ export class WatchRowBuilder {
   }
 }
 
-export function toAlertRow({ sinceMs, actions, ...fields }: ActiveAlert): Alert {
+export function toAlertRow({ sinceMs, actions, ...fields }: ActiveAlert): AlertView {
   return { ...fields, since: formatIsoTime(sinceMs), actions: [...actions] };
 }
 

@@ -1,7 +1,7 @@
 // Holds the current rows of each watch topic, and a numbered backlog of changes.
 
 import type {
-  Alert,
+  AlertView,
   EventView,
   LiveCluster,
   LiveNode,
@@ -15,7 +15,7 @@ import { sameValue } from "../../model/state/index.ts";
 /** The row type of each topic. `attention` holds alerts, and `intents` queued changes. */
 export type TopicRows = {
   readonly cluster: LiveCluster;
-  readonly attention: Alert;
+  readonly attention: AlertView;
   readonly services: LiveService;
   readonly tasks: LiveTask;
   readonly nodes: LiveNode;

@@ -1,7 +1,7 @@
 // Serves the alert list and the watch stream from one alert evaluator.
 
 import type { QueuedChangeView } from "../../api/contract/cluster/offline-queue.ts";
-import type { Alert, WatchDocument } from "../../api/contract/index.ts";
+import type { AlertView, WatchDocument } from "../../api/contract/index.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import {
   type Clock,
@@ -63,7 +63,7 @@ export class WatchService {
     this.#failureCache = new FailureCauseCache({ history: backend, clock, onFound, signal });
   }
 
-  async listAlerts(request: WatchRequest): Promise<Alert[]> {
+  async listAlerts(request: WatchRequest): Promise<AlertView[]> {
     const { backend, clock } = this.#options;
     let evaluation = this.#evaluate(backend.facts());
     const { pendingLookups } = this.#failureCache;

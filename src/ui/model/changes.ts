@@ -1,5 +1,5 @@
 import type {
-  AlertAction,
+  AlertActionView,
   LiveNode,
   LiveQueuedChange,
   LiveService,
@@ -82,7 +82,7 @@ export function listQueueChanges({ number, state }: LiveQueuedChange): readonly 
 }
 
 /** Maps an alert action to a change or a route. With neither, the UI shows its command. */
-export function resolveAlertAction({ kind, target, replicas }: AlertAction): {
+export function resolveAlertAction({ kind, target, replicas }: AlertActionView): {
   readonly change?: UiChange;
   readonly route?: UiRoute;
 } {

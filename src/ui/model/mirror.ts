@@ -1,7 +1,7 @@
 // The client-side copy of the watch rows, sorted and indexed for display.
 
 import type {
-  Alert,
+  AlertView,
   EventView,
   LiveCluster,
   LiveNode,
@@ -23,7 +23,7 @@ const taskOrder: Order<LiveTask> = (a, b) =>
   byName(a.name, b.name) ||
   byText(a.createdAt, b.createdAt);
 
-const alertOrder: Order<Alert> = (a, b) =>
+const alertOrder: Order<AlertView> = (a, b) =>
   byText(a.severity, b.severity) || byName(a.object, b.object);
 
 /**
@@ -49,7 +49,7 @@ export class Mirror {
   readonly #tasksByNode = new GroupedRows(({ node }) => node, taskOrder);
 
   /** Sorted by severity, worst first. */
-  readonly alerts: Rows<Alert> = this.#alerts;
+  readonly alerts: Rows<AlertView> = this.#alerts;
   readonly services: Rows<LiveService> = this.#services;
   readonly tasks: Rows<LiveTask> = this.#tasks;
   readonly nodes: Rows<LiveNode> = this.#nodes;
@@ -68,7 +68,7 @@ export class Mirror {
   }
 
   /** Takes `service/shop/web`, `node/n1` or `cluster`. */
-  alertsOf(object: string): readonly Alert[] {
+  alertsOf(object: string): readonly AlertView[] {
     return this.#alertsByObject.get(object);
   }
 

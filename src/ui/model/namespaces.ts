@@ -1,6 +1,6 @@
 // Aggregates services and alerts into one row per namespace.
 
-import type { Alert, LiveService } from "../../api/contract/index.ts";
+import type { AlertView, LiveService } from "../../api/contract/index.ts";
 import type { Mirror } from "./mirror.ts";
 
 export type NamespaceRow = {
@@ -14,7 +14,7 @@ export type NamespaceRow = {
   readonly running: number;
   readonly desired: number;
   /** Worst first. */
-  readonly alerts: readonly Alert[];
+  readonly alerts: readonly AlertView[];
 };
 
 export function namespaceRows({ services, alerts }: Mirror): readonly NamespaceRow[] {

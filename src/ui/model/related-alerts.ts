@@ -1,6 +1,6 @@
 // Relates alerts to the services and tasks that they affect, and merges repeated doctor findings.
 
-import type { Alert, DoctorView, LiveService, LiveTask } from "../../api/contract/index.ts";
+import type { AlertView, DoctorView, LiveService, LiveTask } from "../../api/contract/index.ts";
 import type { Mirror } from "./mirror.ts";
 import { isTaskUnreachable, serviceOf } from "./objects.ts";
 
@@ -9,7 +9,7 @@ export function findServiceAlerts(
   service: string,
   mirror: Mirror,
   tasks: readonly LiveTask[] = mirror.tasksOf(service),
-): readonly Alert[] {
+): readonly AlertView[] {
   const unreachable = new Set(tasks.filter(isTaskUnreachable).map(({ node }) => node));
   const causes = [...unreachable].flatMap((node) => {
     const own = mirror.alertsOf(`node/${node}`);
@@ -21,7 +21,7 @@ export function findServiceAlerts(
 }
 
 /** Port alerts belong to the nodes that cannot open the port. */
-export function findPortAlerts(service: string, mirror: Mirror): readonly Alert[] {
+export function findPortAlerts(service: string, mirror: Mirror): readonly AlertView[] {
   return mirror.alerts.all.filter(
     ({ id, reason }) => reason === "port_closed" && id.endsWith(`:${service}`),
   );
@@ -44,7 +44,7 @@ export function isNotListening(task: LiveTask, mirror: Mirror): boolean {
   return hasAlert && task.status === "running" && task.message !== "";
 }
 
-function findAlert(reason: string, object: string, mirror: Mirror): Alert | undefined {
+function findAlert(reason: string, object: string, mirror: Mirror): AlertView | undefined {
   return mirror.alertsOf(object).find((each) => each.reason === reason);
 }
 

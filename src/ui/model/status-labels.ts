@@ -1,6 +1,6 @@
 // The status labels and colours that both UIs show for the cluster, services, tasks and nodes.
 
-import type { Alert, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
+import type { AlertView, LiveNode, LiveService, LiveTask } from "../../api/contract/index.ts";
 import { formatLocalTime } from "../../lib/format-time.ts";
 import { pluralize } from "../../lib/index.ts";
 import type { Mirror } from "./mirror.ts";
@@ -216,7 +216,7 @@ const alertLabels: Readonly<Record<string, string>> = {
   job_failed: "last run failed",
 };
 
-function toAlertLabel({ reason, severity }: Alert): Phrase {
+function toAlertLabel({ reason, severity }: AlertView): Phrase {
   return { text: alertLabels[reason] ?? "has an alert", tone: severity };
 }
 

@@ -1,4 +1,4 @@
-import type { AlertAction, LiveNode, LiveTask } from "../../api/contract/index.ts";
+import type { AlertActionView, LiveNode, LiveTask } from "../../api/contract/index.ts";
 import {
   changeKinds,
   type KeyAction,
@@ -100,7 +100,7 @@ export function objectKeyCommands(object: string, mirror: Mirror): readonly KeyC
 }
 
 /** Undefined for an action that needs the CLI. */
-export function alertKeyCommand(action: AlertAction): KeyCommand | undefined {
+export function alertKeyCommand(action: AlertActionView): KeyCommand | undefined {
   const { change, route } = resolveAlertAction(action);
   const label = action.label.toLowerCase();
   if (change !== undefined) return { ...changeCommand(change), label };

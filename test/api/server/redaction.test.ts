@@ -5,7 +5,7 @@ import type { RouteName } from "../../../src/api/contract/routes.ts";
 import { type AnyHandler, bindHandlers } from "../../../src/api/server/handler.ts";
 import { Guard } from "../../../src/api/server/rbac/guard.ts";
 import { redactError, redactResponse } from "../../../src/api/server/rbac/redaction.ts";
-import { Scope } from "../../../src/api/server/rbac/scope.ts";
+import { TokenScope } from "../../../src/api/server/rbac/scope.ts";
 import type { ClusterFacts } from "../../../src/api/views/service-views.ts";
 import { parseEvent } from "../../../src/features/events/index.ts";
 import { createEventsBackend } from "../../../src/features/events/io/events-backend.ts";
@@ -241,7 +241,7 @@ t.test("the fields of a reason name no service of another namespace", async (t) 
   t.notMatch(await callAs(grant, "getNode", probeText), /shop|hunter2/);
   const details = { service: "blog/web", owner: "shop/web", summary: "shop/web has it" };
   const error = new ApiError("port_taken", "Taken.", { reason: "address_taken", details });
-  const redacted = redactError(new Scope(grant, failingCluster(probeText, {})), error);
+  const redacted = redactError(new TokenScope(grant, failingCluster(probeText, {})), error);
   t.equal(
     JSON.stringify(redacted.details),
     '{"service":"blog/web","summary":"(another namespace) has it"}',

@@ -1,6 +1,6 @@
 import t from "tap";
 import type { ServiceView } from "../../../src/api/contract/index.ts";
-import { type Evidence, rolloutVerdict } from "../../../src/api/views/rollout/verdict.ts";
+import { type RolloutEvidence, rolloutVerdict } from "../../../src/api/views/rollout/verdict.ts";
 import { serviceViews } from "../../../src/api/views/service-views.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { serviceView, taskView } from "../../cli/views.ts";
@@ -14,7 +14,7 @@ t.test("rolloutVerdict weighs a service's view against the evidence", async (t) 
   const stalled = (ms: number, restarts: number) => ({
     stall: { tasks: [taskView({ restarts })], stalledMs: ms, inStageMs: ms },
   });
-  const cases: readonly (readonly [Partial<ServiceView>, Evidence, string])[] = [
+  const cases: readonly (readonly [Partial<ServiceView>, RolloutEvidence, string])[] = [
     [ready, { pending }, "Complete"],
     [{ ...ready, stopping: 1 }, { pending }, "InProgress"],
     [{}, { pending }, "Unschedulable"],

@@ -1,6 +1,6 @@
 import t from "tap";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
-import type { Alert } from "../../../src/api/contract/index.ts";
+import type { AlertView } from "../../../src/api/contract/index.ts";
 import { metricValuesSchema } from "../../../src/api/contract/observability/metrics.ts";
 import { status } from "../../../src/cli/commands/observe/status.ts";
 import { quietSession, statusWith } from "../views.ts";
@@ -39,7 +39,7 @@ const older = {
 };
 
 t.test("status prints each alert once, with the daemon's text", async (t) => {
-  const item: Alert = {
+  const item: AlertView = {
     ...{ id: "1", severity: "broken", reason: "no_place", tasks: 1 },
     ...{ object: "service/shop/big", namespace: "shop", since: new Date(-180_000).toISOString() },
     cause: "Its task is pending.",

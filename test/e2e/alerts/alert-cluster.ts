@@ -5,7 +5,7 @@ import type { Test } from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
-import type { Alert, StatusView } from "../../../src/api/contract/index.ts";
+import type { AlertView, StatusView } from "../../../src/api/contract/index.ts";
 import { Mirror } from "../../features/watch/mirror.ts";
 
 const timeoutMs = 150_000;
@@ -14,7 +14,7 @@ const timeoutMs = 150_000;
 export type ExpectedAlert = {
   readonly object: string;
   readonly reason: string;
-  readonly severity?: Alert["severity"];
+  readonly severity?: AlertView["severity"];
   readonly cause: RegExp;
   readonly remedy?: RegExp;
   /**
@@ -37,7 +37,7 @@ export class AlertCluster implements AsyncDisposable {
   readonly directory: string;
   readonly nodes: DemoNode[] = [];
   /** Every alert that the watch has sent. */
-  readonly seenAlerts: Alert[] = [];
+  readonly seenAlerts: AlertView[] = [];
   readonly #mirror = new Mirror();
   readonly #ending = new AbortController();
   readonly #namespaces = new Set<string>();
@@ -104,7 +104,7 @@ export class AlertCluster implements AsyncDisposable {
   }
 
   /** Runs the command of an alert action. With `input`, it runs on a terminal. */
-  async runAction({ actions }: Alert, label: RegExp, input?: string): Promise<void> {
+  async runAction({ actions }: AlertView, label: RegExp, input?: string): Promise<void> {
     const action = actions.find((each) => label.test(each.label));
     if (action === undefined) throw new Error(`no ${label} among ${JSON.stringify(actions)}`);
     // The test user has access to the engine.
@@ -113,7 +113,7 @@ export class AlertCluster implements AsyncDisposable {
   }
 
   /** Runs the alert's doctor action, which must report the same problem. */
-  async expectDoctorFinding(t: Test, { actions }: Alert, finding: RegExp): Promise<void> {
+  async expectDoctorFinding(t: Test, { actions }: AlertView, finding: RegExp): Promise<void> {
     const { command = "false" } = actions.find(({ kind }) => kind === "doctor") ?? {};
     t.match(await this.run(command, { statuses: [0, 1] }), finding);
   }
@@ -127,7 +127,7 @@ export class AlertCluster implements AsyncDisposable {
   }
 
   /** Waits for the alert in the watch and in `skein status`, then runs its read-only actions. */
-  async expectAlert(t: Test, expected: ExpectedAlert): Promise<Alert> {
+  async expectAlert(t: Test, expected: ExpectedAlert): Promise<AlertView> {
     const { object, cause, remedy = /./, statusNode = this.node(this.nodes.length) } = expected;
     const alert = await this.until(
       `the watch and status have an alert for ${object} matching ${cause}`,
@@ -157,7 +157,7 @@ export class AlertCluster implements AsyncDisposable {
     return alert;
   }
 
-  async expectCleared(t: Test, alert: Pick<Alert, "object" | "reason">): Promise<void> {
+  async expectCleared(t: Test, alert: Pick<AlertView, "object" | "reason">): Promise<void> {
     await this.until(`the alert for ${alert.object} clears`, () => this.#find(alert).length === 0);
     t.pass("the alert clears");
   }
@@ -209,7 +209,7 @@ export class AlertCluster implements AsyncDisposable {
     });
   }
 
-  #find({ object, reason }: Pick<Alert, "object" | "reason">): readonly Alert[] {
+  #find({ object, reason }: Pick<AlertView, "object" | "reason">): readonly AlertView[] {
     return this.#mirror
       .rows("attention")
       .filter((each) => each.object === object && each.reason === reason);

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import t, { type Test } from "tap";
 import manifest from "../../../package.json" with { type: "json" };
 import { longPackagesMissing } from "../../../scripts/test-tools.ts";
-import type { Alert, StatusView } from "../../../src/api/contract/index.ts";
+import type { AlertView, StatusView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
 import { type DebianHost, DebianHosts } from "../debian-host.ts";
 import { shortDirectory } from "../directory.ts";
@@ -40,13 +40,13 @@ function buildTarball(): Promise<string> {
 
 const hasAlert = (reason: string) => `skein status --json >status && grep -q '"${reason}"' status`;
 
-async function waitForAlert(host: DebianHost, reason: string): Promise<Alert | undefined> {
+async function waitForAlert(host: DebianHost, reason: string): Promise<AlertView | undefined> {
   await host.eventually(hasAlert(reason));
   const { attention = [] } = JSON.parse(await host.must("cat status")) as StatusView;
   return attention.find((each) => each.reason === reason);
 }
 
-async function applyRemedy(t: Test, host: DebianHost, alert: Alert | undefined): Promise<void> {
+async function applyRemedy(t: Test, host: DebianHost, alert: AlertView | undefined): Promise<void> {
   const { command = "false" } = alert?.actions[0] ?? {};
   t.comment(`${command}: ${await host.must(`script -qec '${command}' /dev/null <<<y`)}`);
   await host.eventually(`skein status --json >status && ! grep -q '"${alert?.reason}"' status`);

@@ -1,7 +1,7 @@
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
-import type { FirewallView, OpenPort } from "../../../src/api/contract/index.ts";
+import type { FirewallPort, FirewallView } from "../../../src/api/contract/index.ts";
 import { notLong } from "../../tier.ts";
 import { shortDirectory } from "../directory.ts";
 import { clusterUnavailable, numbers, ProbeCluster } from "../discovery/cluster.ts";
@@ -12,7 +12,7 @@ import { neighbour } from "../test-hosts.ts";
 const skip = notLong ?? clusterUnavailable() ?? (!existsSync("/usr/sbin/ufw") && "needs ufw");
 const timeout = 600_000;
 
-type HookPayload = Record<"ports" | "open" | "close", OpenPort[]> & {
+type HookPayload = Record<"ports" | "open" | "close", FirewallPort[]> & {
   nodes: { address: string }[];
 };
 

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
 import { capture, DemoNode, skein } from "../../../scripts/demo/cluster.ts";
-import type { Alert } from "../../../src/api/contract/index.ts";
+import type { AlertView } from "../../../src/api/contract/index.ts";
 import { shortDirectory } from "../directory.ts";
 import { OneNode, shell, shortTimeouts, whyNoNode } from "../one-node.ts";
 import { Tmux, whyNoTmux } from "./tmux.ts";
@@ -45,7 +45,7 @@ t.test("the terminal UI on two nodes", { skip, bail: true, timeout: 600_000 }, a
     await tmux.press("1", "/kinds/", "Enter");
     t.equal((await one.up(good, "-d")).status, 0);
     await tmux.shows(/\d alerts?.*✗ kinds\/web +for/s);
-    const all = (await node.get<Alert[]>("/v1/attention")) ?? [];
+    const all = (await node.get<AlertView[]>("/v1/attention")) ?? [];
     const alerts = all.filter(({ object }) => object === "service/kinds/web");
     const status = (await node.skein("status")).stdout.replace(/\s+/g, " ");
     t.not(alerts.length, 0);

@@ -1,5 +1,5 @@
 import t from "tap";
-import type { Alert } from "../../../src/api/contract/index.ts";
+import type { AlertView } from "../../../src/api/contract/index.ts";
 import { scaleAction } from "../../../src/features/alerts/actions.ts";
 import {
   describeTaskWithAlerts,
@@ -16,7 +16,7 @@ t.test("a service's alerts include those of its tasks' unreachable nodes", async
     task("web.3", { node: "n3", status: "unknown" }),
     task("web.4", { node: "n4", status: "unknown", desired: "stopped" }),
   );
-  const relatedObjects = (...all: Alert[]) =>
+  const relatedObjects = (...all: AlertView[]) =>
     findServiceAlerts("shop/web", mirrorOf({ tasks, attention: put(...all) })).map(
       ({ object }) => object,
     );
@@ -58,7 +58,7 @@ t.test("findings that differ only by node are merged", async (t) => {
 t.test("a task that awaits its port is starting, and failing once it has an alert", async (t) => {
   const waiting = task("web.1", { health: "starting", message: "Nothing listens on port 80." });
   const all = [waiting, task("web.2"), { ...waiting, service: "db" }];
-  const marksWith = (...alerts: Alert[]) =>
+  const marksWith = (...alerts: AlertView[]) =>
     all.map((each) => describeTaskWithAlerts(each, mirrorOf({ attention: put(...alerts) })).mark);
   t.strictSame(marksWith(), ["starting", "running", "starting"]);
   const notListening = alertRow("service/shop/web", { reason: "not_listening" });
@@ -67,7 +67,7 @@ t.test("a task that awaits its port is starting, and failing once it has an aler
 
 t.test("scaling presets the count that the service's own alert suggests", async (t) => {
   const change = { kind: "scale", service: "shop/web", replicas: 4 } as const;
-  const proposed = (...actions: Alert["actions"]) =>
+  const proposed = (...actions: AlertView["actions"]) =>
     withSuggestedReplicas(
       change,
       mirrorOf({ attention: put(alertRow("service/shop/web", { actions })) }),

@@ -1,6 +1,6 @@
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import type {
-  Alert,
+  AlertView,
   LiveNode,
   LiveService,
   LiveTask,
@@ -47,7 +47,7 @@ export function node(name: string, more: Partial<LiveNode> = {}): LiveNode {
   };
 }
 
-export function alertRow(object: string, more: Partial<Alert> = {}): Alert {
+export function alertRow(object: string, more: Partial<AlertView> = {}): AlertView {
   return {
     ...{ id: object, object, severity: "broken", reason: "no_place", namespace: "shop", tasks: 1 },
     ...{ since: ago(300), cause: "It is broken.", remedy: "Fix it.", actions: [] },

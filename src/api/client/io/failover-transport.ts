@@ -8,7 +8,7 @@ import { problemStatus } from "../../contract/problem.ts";
 import type { HttpTransport } from "./http-transport.ts";
 import { TransportError } from "./transport-error.ts";
 
-export type Host = {
+export type FailoverHost = {
   /** The name shown in errors. */
   readonly name: string;
   /** Called again after a failure. */
@@ -23,10 +23,10 @@ const defaultProbeTimeoutMs = 5_000;
  * uploaded blobs stay on the node that received them.
  */
 export function failoverTransport(
-  hosts: readonly Host[],
+  hosts: readonly FailoverHost[],
   { timeoutMs = defaultProbeTimeoutMs }: { readonly timeoutMs?: number } = {},
 ): HttpTransport {
-  let chosen: { readonly host: Host; readonly transport: HttpTransport } | undefined;
+  let chosen: { readonly host: FailoverHost; readonly transport: HttpTransport } | undefined;
 
   async function choose({ signal }: Abortable): Promise<HttpTransport> {
     const failures: unknown[] = [];
@@ -83,7 +83,7 @@ export function failoverTransport(
 
 /** Checks that a daemon responds. An unknown route or a rejected token still counts. */
 async function probe(
-  { name }: Host,
+  { name }: FailoverHost,
   transport: HttpTransport,
   { signal, timeoutMs }: Abortable & { readonly timeoutMs: number },
 ): Promise<void> {

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { contextNamePattern, contextNameRule } from "../../../model/spec/service-name.ts";
 import { voterCounts } from "../../../model/state/voter-counts.ts";
 import { committedSchema } from "../common/changes.ts";
-import { alertSchema } from "../observability/alerts.ts";
+import { alertViewSchema } from "../observability/alerts.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 /** API contract for the cluster's status, name and voter count. */
@@ -28,7 +28,7 @@ export const statusViewSchema = z.object({
   /** The replication source of a log follower. */
   feeder: z.string().nullable().default(null),
   /** Alerts, most severe first. Absent from older daemons. */
-  attention: z.array(alertSchema).optional(),
+  attention: z.array(alertViewSchema).optional(),
   /** Warnings for the operator. */
   warnings: z.array(z.string()).default([]),
   /** Ports that a node cannot serve, for example because another process has bound them. */

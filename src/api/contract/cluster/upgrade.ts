@@ -8,7 +8,7 @@ import type { RouteContracts } from "../route-contract.ts";
 export const upgradeClaimTtlMs = 60_000;
 /** Time allowed for a version under verification to start and catch up with the cluster. */
 export const upgradeStartTimeoutMs = 30_000;
-export const watchMaxMs = 3_600_000;
+export const maxUpgradeWatchMs = 3_600_000;
 
 /** Returns the longest verification: the daemon's start, the watch period, the proxy's start. */
 export function maxVerificationMs(watchMs: number): number {
@@ -18,7 +18,7 @@ export function maxVerificationMs(watchMs: number): number {
 /** A version name, which is also used as a directory name. */
 const name = z.string().regex(/^\d[\w.+-]{0,52}$/);
 
-export const versionSchema = z.object({
+export const skeinVersionSchema = z.object({
   name,
   /** The highest cluster version that it supports. */
   rules: z.int(),
@@ -40,7 +40,7 @@ const releasePackageSchema = z.object({
 
 /** Identifies one run of the upgrade command. */
 const run = z.string().min(1).max(64);
-const watchMs = z.number().min(0).max(watchMaxMs);
+const watchMs = z.number().min(0).max(maxUpgradeWatchMs);
 
 /**
  * An upgrade step for one node, sent by peer RPC or through a remote shell. `look` only reads the
@@ -57,9 +57,9 @@ export const upgradeRequestSchema = z.discriminatedUnion("kind", [
 
 /** The response to every upgrade request. `onTrial` is the version under verification. */
 export const upgradeStatusSchema = z.object({
-  current: versionSchema,
+  current: skeinVersionSchema,
   /** Absent if the node was never upgraded, or was rolled back. */
-  previous: versionSchema.optional(),
+  previous: skeinVersionSchema.optional(),
   /** The number, from 1, of the last cluster upgrade that changed this node. */
   round: z.int(),
   onTrial: z.object({ name, watchMs }).optional(),
@@ -73,7 +73,7 @@ export const upgradeStatusSchema = z.object({
   rulesInForce: z.int().optional(),
 });
 
-export type Version = z.infer<typeof versionSchema>;
+export type SkeinVersion = z.infer<typeof skeinVersionSchema>;
 export type ReleasePackage = z.infer<typeof releasePackageSchema>;
 export type UpgradeRequest = z.infer<typeof upgradeRequestSchema>;
 export type UpgradeStatus = z.infer<typeof upgradeStatusSchema>;

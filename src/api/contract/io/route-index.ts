@@ -6,7 +6,7 @@
 
 import { dirname } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Endpoint, RouteContract } from "../route-contract.ts";
+import type { RouteContract, RouteEndpoint } from "../route-contract.ts";
 import type { RouteName } from "../routes.ts";
 import { type ScannedRoute, scanRoutes } from "./scan-routes.ts";
 
@@ -17,7 +17,7 @@ function byName<Value>(select: (route: ScannedRoute) => Value): Readonly<Record<
   return Object.fromEntries(entries);
 }
 
-export const endpoints = byName<Endpoint>(({ method, path }) => ({ method, path }));
+export const endpoints = byName<RouteEndpoint>(({ method, path }) => ({ method, path }));
 
 export const routeNames = Object.keys(endpoints) as readonly RouteName[];
 

@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Endpoint } from "../route-contract.ts";
+import type { RouteEndpoint } from "../route-contract.ts";
 
-export type ScannedRoute = Endpoint & { readonly name: string; readonly file: string };
+export type ScannedRoute = RouteEndpoint & { readonly name: string; readonly file: string };
 
 const routeHead = /^ +(\w+): \{\s*method: "(\w+)",\s*path: "([^"]+)"/gm;
 

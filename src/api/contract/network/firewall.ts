@@ -5,7 +5,7 @@ import type { RouteContracts } from "../route-contract.ts";
 
 const port = z.int().min(1).max(65_535);
 
-export const openPortSchema = z.object({
+export const firewallPortSchema = z.object({
   protocol: z.enum(["tcp", "udp"]),
   first: port,
   last: port,
@@ -15,7 +15,7 @@ export const openPortSchema = z.object({
   purpose: z.string(),
 });
 
-export type OpenPort = z.infer<typeof openPortSchema>;
+export type FirewallPort = z.infer<typeof firewallPortSchema>;
 
 export const firewallViewSchema = z.object({
   node: z.string(),
@@ -23,7 +23,7 @@ export const firewallViewSchema = z.object({
   /** In the confirmation period (state `trial`): the time until the change reverts. */
   secondsLeft: z.number().nullable(),
   /** The open ports. While the firewall is off, the ports that it would open. */
-  ports: z.array(openPortSchema).readonly(),
+  ports: z.array(firewallPortSchema).readonly(),
   /** Networks and interfaces from which all traffic is accepted. */
   trusted: z.array(z.string()).readonly(),
   warnings: z.array(z.string()).readonly(),

@@ -7,7 +7,7 @@ import type { RouteContracts } from "../route-contract.ts";
 const time = z.string();
 
 /** A suggested action that fixes or investigates the problem. */
-export const alertActionSchema = z.object({
+export const alertActionViewSchema = z.object({
   /** The operation that a UI can run itself. For `command`, it only displays the command. */
   kind: z
     .enum([
@@ -35,7 +35,7 @@ export const alertActionSchema = z.object({
   replicas: z.number().optional(),
 });
 
-export const alertSchema = z.object({
+export const alertViewSchema = z.object({
   /** Stable for as long as the problem lasts. */
   id: z.string(),
   /**
@@ -54,11 +54,11 @@ export const alertSchema = z.object({
   /** `cause` and `remedy` are one sentence each. They omit durations, so the text is stable. */
   cause: z.string(),
   remedy: z.string(),
-  actions: z.array(alertActionSchema),
+  actions: z.array(alertActionViewSchema),
 });
 
-export type AlertAction = z.infer<typeof alertActionSchema>;
-export type Alert = z.infer<typeof alertSchema>;
+export type AlertActionView = z.infer<typeof alertActionViewSchema>;
+export type AlertView = z.infer<typeof alertViewSchema>;
 
 export const routes = {
   listAttention: {
@@ -66,6 +66,6 @@ export const routes = {
     path: "/v1/attention",
     summary: "List alerts, most severe first",
     query: z.object({ namespace: namespaceName.optional() }),
-    response: z.array(alertSchema),
+    response: z.array(alertViewSchema),
   },
 } as const satisfies RouteContracts;

@@ -6,7 +6,7 @@ import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 import { serviceViewSchema } from "../workloads/services.ts";
 import { taskViewSchema } from "../workloads/tasks.ts";
-import { alertSchema } from "./alerts.ts";
+import { alertViewSchema } from "./alerts.ts";
 import { eventViewSchema } from "./events.ts";
 
 /**
@@ -115,7 +115,7 @@ export const watchDocumentSchema = z.object({
   /** By the responding node's clock. */
   time,
   cluster: liveClusterSchema.optional(),
-  attention: deltaSchema(alertSchema),
+  attention: deltaSchema(alertViewSchema),
   services: deltaSchema(liveServiceSchema),
   tasks: deltaSchema(liveTaskSchema),
   nodes: deltaSchema(liveNodeSchema),

@@ -10,7 +10,7 @@ const absolutePath = name.startsWith("/");
 const params = z.object({ namespace: namespaceName });
 
 /** A relative mount source, as the client finds it. */
-const localPathSchema = z.object({
+const takeoverPathSchema = z.object({
   /** As in the manifest: `./data`. */
   path: name,
   source: absolutePath,
@@ -33,7 +33,7 @@ const requestSchema = z.object({
   only: z.array(name).max(1_000).optional(),
   /** The project directory. Its share id shows whether the client runs on the daemon's host. */
   directory: z.object({ path: absolutePath, shareId: name.optional() }).optional(),
-  paths: z.array(localPathSchema).max(1_000),
+  paths: z.array(takeoverPathSchema).max(1_000),
   /** The user says that the project comes from Compose, even if no node shows a trace of that. */
   isFromCompose: z.boolean(),
 });
@@ -83,7 +83,7 @@ const planSchema = z.object({
   warnings: z.array(z.string()),
 });
 
-export type LocalPath = z.infer<typeof localPathSchema>;
+export type TakeoverPath = z.infer<typeof takeoverPathSchema>;
 export type TakeoverRequest = z.infer<typeof requestSchema>;
 export type TakeoverSteps = z.infer<typeof stepsSchema>;
 export type TakeoverPlan = z.infer<typeof planSchema>;

@@ -28,7 +28,7 @@ import {
 } from "../../contract/validation-errors.ts";
 import type { ClusterFacts } from "../../views/service-views.ts";
 import { type ApiAccess, tokenError } from "../access.ts";
-import { type AuditRecorder, withAuditLog } from "../audit.ts";
+import { type RecordAudit, withAuditLog } from "../audit.ts";
 import { type AnyHandler, type Handlers, handlerEntries, mapResponses } from "../handler.ts";
 import { type EndpointAccess, rawEndpoints } from "../rbac/checks.ts";
 import type { DiscoverOwners } from "../rbac/guard.ts";
@@ -63,7 +63,7 @@ export interface RequestInterceptor {
 type ServerOptions = {
   readonly handlers: Partial<Handlers>;
   /** Records the entries that the handlers' `audit` functions return. */
-  readonly recordAudit?: AuditRecorder;
+  readonly recordAudit?: RecordAudit;
   /** The Unix socket to listen on. A stale socket file is removed. */
   readonly socketPath: string;
   /** A second socket, for connections that start with a PROXY header. */

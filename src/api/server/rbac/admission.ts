@@ -8,23 +8,23 @@ import type { Command } from "../../../model/state/index.ts";
 import { rejectionError } from "../../contract/problem.ts";
 import { buildPromotedSpec } from "../../views/promotion.ts";
 import type { RouteRequest } from "../handler.ts";
-import { ForbiddenError, type Scope } from "./scope.ts";
+import { ForbiddenError, type TokenScope } from "./scope.ts";
 
 /**
  * Admission when a request arrives, before its handler pulls images or stores data. It also covers
  * dry runs, which submit nothing. Each check throws an `ApiError`.
  */
 
-export function checkAdmission(scope: Scope, command: Command): void {
+export function checkAdmission(scope: TokenScope, command: Command): void {
   enforce(admit(scope, command, scope.facts.observations));
 }
 
-export function checkSpec(scope: Scope, ...specs: readonly ServiceSpec[]): void {
+export function checkSpec(scope: TokenScope, ...specs: readonly ServiceSpec[]): void {
   checkAdmission(scope, { kind: "put_services", specs, nowMs: 0 });
 }
 
 export function checkRollback(
-  scope: Scope,
+  scope: TokenScope,
   { params, body: { revision } }: RouteRequest<"rollBackService">,
 ): void {
   const service = serviceKey(params.namespace, params.name);
@@ -33,7 +33,7 @@ export function checkRollback(
 }
 
 export function checkPromotion(
-  scope: Scope,
+  scope: TokenScope,
   { params, body: { to, isWhole } }: RouteRequest<"promoteService">,
 ): void {
   scope.requireNamespace(params.namespace);
@@ -45,7 +45,7 @@ export function checkPromotion(
 }
 
 /** Authorizes an exec session, which gives the caller every privilege of the container. */
-export function checkExecAccess(scope: Scope, taskId: TaskId): void {
+export function checkExecAccess(scope: TokenScope, taskId: TaskId): void {
   const { tasks, services } = scope.facts.state;
   const task = tasks.get(taskId);
   if (task === undefined) return;
@@ -62,11 +62,11 @@ export function checkExecAccess(scope: Scope, taskId: TaskId): void {
   );
 }
 
-export function checkStoredValue(scope: Scope, value: StoredValueName): void {
+export function checkStoredValue(scope: TokenScope, value: StoredValueName): void {
   enforce(checkValueChange(scope, value));
 }
 
-export function checkOwnership(scope: Scope, resource: Ownable): void {
+export function checkOwnership(scope: TokenScope, resource: Ownable): void {
   enforce(checkOwner(scope, resource));
 }
 

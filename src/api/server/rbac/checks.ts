@@ -1,7 +1,7 @@
 /** Building blocks for the `permission` of a route. */
 
 import type { Grant } from "../../../model/state/index.ts";
-import { ForbiddenError, type Scope } from "./scope.ts";
+import { ForbiddenError, type TokenScope } from "./scope.ts";
 
 /** Authorizes a request that refers to nothing in a namespace. */
 export const anyRequest = (): void => undefined;
@@ -11,22 +11,22 @@ export const unfiltered = <Response>(response: Response): Response => response;
 
 export function checkPathNamespace(
   { params }: { readonly params: { readonly namespace: string } },
-  scope: Scope,
+  scope: TokenScope,
 ) {
   scope.requireNamespace(params.namespace);
 }
 
 type NamespaceQuery = { readonly query: { readonly namespace?: string | undefined } };
 
-export function checkQueryNamespace({ query }: NamespaceQuery, scope: Scope) {
+export function checkQueryNamespace({ query }: NamespaceQuery, scope: TokenScope) {
   scope.requireNamespace(query.namespace);
 }
 
-export function checkClusterWide(_: unknown, scope: Scope) {
+export function checkClusterWide(_: unknown, scope: TokenScope) {
   if (!scope.isWholeCluster) throw scope.forbidden("but this request needs cluster-wide access");
 }
 
-export function checkValueAccess(scope: Scope, isRequested: boolean) {
+export function checkValueAccess(scope: TokenScope, isRequested: boolean) {
   if (isRequested && !scope.canReadValues) {
     throw new ForbiddenError(
       "A viewer token cannot read values. Use a token with the role deploy or admin.",

@@ -1,6 +1,6 @@
 import { storedValueKinds } from "../../../model/spec/storage/stored-value-spec.ts";
 import type { AuditRecordView } from "../../contract/observability/audit.ts";
-import type { Scope } from "./scope.ts";
+import type { TokenScope } from "./scope.ts";
 
 /**
  * Building blocks for the `filter` of a route's permission, which removes from a response what a
@@ -9,30 +9,30 @@ import type { Scope } from "./scope.ts";
 
 export function filterByNamespace<Row extends { readonly namespace: string }>(
   rows: readonly Row[],
-  scope: Scope,
+  scope: TokenScope,
 ): Row[] {
   return rows.filter(({ namespace }) => scope.has(namespace));
 }
 
-export function filterServiceKeys(keys: readonly string[], scope: Scope): string[] {
+export function filterServiceKeys(keys: readonly string[], scope: TokenScope): string[] {
   return keys.filter((key) => scope.hasKey(key));
 }
 
 export function filterByService<Row extends { readonly service: string }>(
   rows: readonly Row[],
-  scope: Scope,
+  scope: TokenScope,
 ): Row[] {
   return rows.filter(({ service }) => scope.hasKey(service));
 }
 
-export function isOwnHost(host: string, scope: Scope): boolean {
+export function isOwnHost(host: string, scope: TokenScope): boolean {
   return (
     scope.isWholeCluster ||
     scope.ownSpecs.some(({ ingress }) => ingress.some((rule) => rule.host === host))
   );
 }
 
-export function isOwnRecord({ namespace, object }: AuditRecordView, scope: Scope): boolean {
+export function isOwnRecord({ namespace, object }: AuditRecordView, scope: TokenScope): boolean {
   if (namespace !== null || scope.isWholeCluster) return scope.has(namespace ?? "");
   const [, prefix, name = ""] = /^(\w+)\/(.*)/.exec(object) ?? [];
   const kind = ([...storedValueKinds, "volume"] as const).find((each) => each === prefix);

@@ -12,7 +12,7 @@ import { checkExecAccess } from "./admission.ts";
 import { checkClusterWide, type EndpointAccess, rawEndpoints } from "./checks.ts";
 import { isOwnRecord } from "./filters.ts";
 import { hideOtherNamespaces, redactError, redactResponse } from "./redaction.ts";
-import { ForbiddenError, Scope } from "./scope.ts";
+import { ForbiddenError, TokenScope } from "./scope.ts";
 
 /** Reads the owners of volumes from their labels in the container engines. */
 export type DiscoverOwners = (options: Abortable) => Promise<readonly Ownership[]>;
@@ -107,7 +107,10 @@ export class Guard {
    * name alone. The labels are the only record of a Compose project, or of a project that was
    * removed before owners were recorded.
    */
-  async #evaluate<Result>({ signal }: Abortable, check: (scope: Scope) => Result): Promise<Result> {
+  async #evaluate<Result>(
+    { signal }: Abortable,
+    check: (scope: TokenScope) => Result,
+  ): Promise<Result> {
     const scope = this.#scope();
     const result = check(scope);
     if (!scope.hasPresumed || this.#discover === undefined || this.#discovered) return result;
@@ -115,7 +118,7 @@ export class Guard {
     return check(this.#scope());
   }
 
-  #filterResponse(handler: AnyHandler, response: unknown, scope: Scope): unknown {
+  #filterResponse(handler: AnyHandler, response: unknown, scope: TokenScope): unknown {
     const filtered = handler.permission.filter?.(response, scope);
     const redacted = scope.canReadValues ? filtered : redactResponse(handler, filtered, "viewer");
     return hideOtherNamespaces(scope, redacted);
@@ -129,7 +132,7 @@ export class Guard {
     return redactError(this.#scope(), problem);
   }
 
-  #scope(): Scope {
-    return new Scope(this.#grant, this.#facts(), this.#discovered);
+  #scope(): TokenScope {
+    return new TokenScope(this.#grant, this.#facts(), this.#discovered);
   }
 }

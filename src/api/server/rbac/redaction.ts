@@ -4,7 +4,7 @@ import { mask } from "../../../model/reasons/mask.ts";
 import type { Audience } from "../../../model/reasons/redact.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { AnyHandler } from "../handler.ts";
-import type { Scope } from "./scope.ts";
+import type { TokenScope } from "./scope.ts";
 
 /** Fields that hold user data. A route's `filter` passes them on unchanged or not at all. */
 const verbatim = new Set(["spec", "template", "mount", "keys", "text", "data", "labels"]);
@@ -28,7 +28,7 @@ export function redactResponse(
 }
 
 /** Replaces the services of other namespaces in every text that has a space. Names and ids have none. */
-export function hideOtherNamespaces<Value>(scope: Scope, response: Value): Value {
+export function hideOtherNamespaces<Value>(scope: TokenScope, response: Value): Value {
   if (scope.isWholeCluster) return response;
   const hide = (key: string, namespace: string) =>
     scope.has(namespace) || !scope.knownNamespaces.has(namespace) ? key : "(another namespace)";
@@ -38,7 +38,7 @@ export function hideOtherNamespaces<Value>(scope: Scope, response: Value): Value
 }
 
 /** An error may say that a port is taken, but not by which service of another namespace. */
-export function redactError(scope: Scope, error: ApiError): ApiError {
+export function redactError(scope: TokenScope, error: ApiError): ApiError {
   const { service, owner, summary, remedy } = error.details ?? {};
   const own = (key: string | undefined) =>
     key !== undefined && scope.hasKey(key) ? key : undefined;

@@ -14,7 +14,7 @@ export class ForbiddenError extends ApiError {
 }
 
 /** A token's permissions, evaluated against one snapshot of the cluster. */
-export class Scope extends Tenant {
+export class TokenScope extends Tenant {
   readonly facts: ClusterFacts;
   readonly canReadValues: boolean;
 

@@ -2,7 +2,7 @@
 
 import type { ServiceView } from "../../contract/index.ts";
 import type { ReplicaFailure, ReplicaFailureReason } from "./replica-failures.ts";
-import type { Verdict } from "./verdict.ts";
+import type { RolloutVerdict } from "./verdict.ts";
 
 type ServiceCondition = NonNullable<ServiceView["conditions"]>[number];
 
@@ -22,7 +22,7 @@ const available = {
   NoReplicasDesired: ["False", "No replica is meant to run."],
 } as const satisfies Table<string>;
 
-const progressing: Table<Verdict["reason"]> = {
+const progressing: Table<RolloutVerdict["reason"]> = {
   Complete: ["True", "The rollout is complete."],
   InProgress: ["True", "Tasks are starting, stopping or running a job."],
   CanaryReady: ["Unknown", "The canary is ready; the rollout waits to be resumed."],
@@ -71,7 +71,7 @@ const failureReasons: Readonly<Record<ReplicaFailureReason, keyof typeof replica
 
 export function formatConditions(
   service: ServiceView,
-  verdict: Verdict,
+  verdict: RolloutVerdict,
   [failure]: readonly ReplicaFailure[],
 ): ServiceCondition[] {
   return [

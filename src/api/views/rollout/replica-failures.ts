@@ -83,7 +83,7 @@ type Diagnosis = Pick<ObservedTask, "task" | "status"> & {
   readonly sinceMs: number;
   readonly isRepeated?: boolean;
   /** It is worth reporting, but does not keep the task from serving. */
-  readonly isMild?: boolean;
+  readonly isMinor?: boolean;
 };
 
 /** A slot whose task fails. `task` may be a predecessor that the scheduler has replaced. */
@@ -168,7 +168,7 @@ function diagnoseSlot(
       isReachable &&
       status !== undefined &&
       isServing(status) &&
-      (diagnoses[i]?.isMild ?? !diagnoses[i]),
+      (diagnoses[i]?.isMinor ?? !diagnoses[i]),
   );
   // Between a failed task and its successor, the slot backs off.
   const hasSuccessor = desired.some(({ task }) => task.revision === failed[0]?.task.revision);
@@ -254,11 +254,11 @@ function diagnoseStatus(
       if (isLooping) return diagnosis;
       return hasRunFor(taskRecoveryMs)
         ? undefined
-        : { ...diagnosis, isRepeated: false, isMild: true };
+        : { ...diagnosis, isRepeated: false, isMinor: true };
     case "crash_loop":
       if (isLooping) return diagnosis;
       return repeatsFinishedWork(cluster, task, status)
-        ? { ...diagnosis, isRepeated: true, isMild: true }
+        ? { ...diagnosis, isRepeated: true, isMinor: true }
         : diagnoseSlowStart(cluster, task, status);
     default:
       // A running hook also sets a message, but is not a failure.

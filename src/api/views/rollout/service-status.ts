@@ -29,7 +29,7 @@ import {
   shouldRun,
   taskOnset,
 } from "./replica-failures.ts";
-import { failureGraceMs, pendingGraceMs, rolloutVerdict, type Stall } from "./verdict.ts";
+import { failureGraceMs, pendingGraceMs, type RolloutStall, rolloutVerdict } from "./verdict.ts";
 
 const maxProblems = 3;
 const runOnceRemedy =
@@ -81,8 +81,8 @@ export function serviceStatus(
 
 /** Includes the predecessor, so that the verdict does not start over with each replacement. */
 function unstableTasks(failure: ReplicaFailure, nowMs: number): readonly Task[] {
-  const { task, predecessor, isNew, isMild, sinceMs } = failure;
-  if (!isNew || isMild) return [];
+  const { task, predecessor, isNew, isMinor, sinceMs } = failure;
+  if (!isNew || isMinor) return [];
   const own = shouldRun(task) ? [task] : [];
   if (predecessor === undefined) return own;
   // A start that failed on one node may well succeed on the next.
@@ -101,7 +101,7 @@ function measureStall(
   cluster: ClusterSnapshot,
   service: Service,
   desired: readonly ObservedTask[],
-): Omit<Stall, "tasks"> {
+): Omit<RolloutStall, "tasks"> {
   const { nowMs } = cluster;
   const sinceLatest = (times: readonly number[]) => {
     const credible = times.filter((atMs) => !isFarAhead(atMs, nowMs));

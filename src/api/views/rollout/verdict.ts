@@ -11,7 +11,7 @@ export const pendingGraceMs = 10_000;
 const maxRestarts = 3;
 const pullDeadlineMs = 600_000;
 
-export type Verdict =
+export type RolloutVerdict =
   | { readonly reason: "Complete" | "CanaryReady" | "InProgress" }
   | { readonly reason: "RolledBack" | "UpdateFailed" | "Paused" | "BackingOff" }
   | { readonly reason: "JobFailed"; readonly run: RunView }
@@ -29,7 +29,7 @@ export type Verdict =
 
 type PendingSlot = Pick<PendingView, "cause" | "message" | "details">;
 
-export type Stall = {
+export type RolloutStall = {
   /** All tasks of the service. */
   readonly tasks: readonly TaskView[];
   /** The time since the rollout last made progress. */
@@ -39,7 +39,7 @@ export type Stall = {
 };
 
 /** Information beyond the service's view. A missing field never makes a rollout fail. */
-export type Evidence = {
+export type RolloutEvidence = {
   /** The run of a job to judge. Default: the last run of the current revision. */
   readonly run?: number | undefined;
   /** Judges only the replicas, because a pause or rollback belongs to another change. */
@@ -50,14 +50,17 @@ export type Evidence = {
   readonly failedJobs?: ReadonlySet<string>;
   /** Slots for which the scheduler creates no task. */
   readonly pending?: readonly PendingSlot[];
-  readonly stall?: Stall | undefined;
+  readonly stall?: RolloutStall | undefined;
 };
 
 /**
  * Reads only API views, so the daemon (for `conditions`) and a waiting client share it, whatever
  * the daemon's version.
  */
-export function rolloutVerdict(service: ServiceView, evidence: Evidence = {}): Verdict {
+export function rolloutVerdict(
+  service: ServiceView,
+  evidence: RolloutEvidence = {},
+): RolloutVerdict {
   const { ignoresHalt, unstable = [], failedJobs, pending = [], stall } = evidence;
   // A halt comes first: after a rollback all replicas are ready, but not with the requested spec.
   return (
@@ -69,13 +72,16 @@ export function rolloutVerdict(service: ServiceView, evidence: Evidence = {}): V
   );
 }
 
-function checkHalt({ rollout, pauseCause }: ServiceView): Verdict | undefined {
+function checkHalt({ rollout, pauseCause }: ServiceView): RolloutVerdict | undefined {
   if (rollout === "rolled_back") return { reason: "RolledBack" };
   if (rollout === "normal" || pauseCause === "canary") return undefined;
   return { reason: pauseCause === "asked" ? "Paused" : "UpdateFailed" };
 }
 
-function checkReplicas(service: ServiceView, unstable: readonly TaskView[]): Verdict | undefined {
+function checkReplicas(
+  service: ServiceView,
+  unstable: readonly TaskView[],
+): RolloutVerdict | undefined {
   const { desired, running, updated, stopping, rollout, pauseCause } = service;
   const failing = unstable.filter(keepsFailing);
   if (failing.length > 0) return { reason: "TasksFailing", tasks: failing };
@@ -85,7 +91,10 @@ function checkReplicas(service: ServiceView, unstable: readonly TaskView[]): Ver
   return { reason: pauseCause === "canary" ? "CanaryReady" : "Complete" };
 }
 
-function checkRun({ job, revision }: ServiceView, number: number | undefined): Verdict | undefined {
+function checkRun(
+  { job, revision }: ServiceView,
+  number: number | undefined,
+): RolloutVerdict | undefined {
   // Deploying a scheduled job does not wait for its next run.
   if (job?.schedule && number === undefined) return { reason: "Complete" };
   const run = job?.runs.findLast((each) =>
@@ -98,7 +107,7 @@ function checkRun({ job, revision }: ServiceView, number: number | undefined): V
 function checkDependencies(
   { spec, pendingReasons = [] }: ServiceView,
   failedJobs: ReadonlySet<string>,
-): Verdict | undefined {
+): RolloutVerdict | undefined {
   if (!pendingReasons.some(({ reason }) => reason === "dependency")) return undefined;
   const failed = spec.dependsOn?.find(
     ({ service, condition, isRequired }) =>
@@ -110,7 +119,7 @@ function checkDependencies(
 function checkPending(
   { job, stopping }: ServiceView,
   slots: readonly PendingSlot[],
-): Verdict | undefined {
+): RolloutVerdict | undefined {
   // A task that still drains its requests is about to free capacity.
   if (stopping > 0) return undefined;
   const has = (cause: PendingSlot["cause"]) => slots.some((slot) => slot.cause === cause);
@@ -123,7 +132,7 @@ function checkPending(
   return { reason: has("unplaceable") ? "Unschedulable" : "WaitingForDependency", pending };
 }
 
-function checkStall(service: ServiceView, stall: Stall): Verdict | undefined {
+function checkStall(service: ServiceView, stall: RolloutStall): RolloutVerdict | undefined {
   const { stalledMs, inStageMs } = stall;
   const tasks = blockingTasks(service, stall.tasks);
   const missing = service.desired - service.updated;

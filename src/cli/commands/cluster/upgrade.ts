@@ -1,7 +1,7 @@
 // Implements `skein upgrade`: a rolling upgrade or rollback of Skein itself, one node at a time.
 
 import { describeCluster } from "../../../api/client/check-cluster.ts";
-import { upgradeStartTimeoutMs, watchMaxMs } from "../../../api/contract/cluster/upgrade.ts";
+import { maxUpgradeWatchMs, upgradeStartTimeoutMs } from "../../../api/contract/cluster/upgrade.ts";
 import type { NodeView } from "../../../api/contract/index.ts";
 import {
   findUnrevertedNodes,
@@ -52,7 +52,7 @@ export async function upgrade(
   if ((source === undefined) !== rollback)
     throw new CliError("usage", "Name either a package or --rollback.");
   const watchMs = parseDurationFlag("--watch", options.watch);
-  if (watchMs > watchMaxMs)
+  if (watchMs > maxUpgradeWatchMs)
     throw new CliError("usage", `--watch ${options.watch} is more than 1h.`);
   const newPackage =
     source === undefined

@@ -1,7 +1,7 @@
 // Implements `skein status`, which prints the cluster's health and its alerts.
 
 import { describeMissingLeader } from "../../../api/client/format-quorum.ts";
-import type { Alert, StatusView } from "../../../api/contract/index.ts";
+import type { AlertView, StatusView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type DetailRows, formatAge, formatDetails } from "../../output/table.ts";
@@ -129,7 +129,7 @@ function certificateRows({ certificateExpiresAt }: StatusView, nowMs: number): D
 }
 
 /** Formats alerts with the daemon's text, which the dashboard and the terminal UI also show. */
-function formatAlerts(alerts: readonly Alert[], nowMs: number): string {
+function formatAlerts(alerts: readonly AlertView[], nowMs: number): string {
   const count = alerts.length;
   if (count === 0) return "No alerts.\n";
   const blocks = alerts.map(({ severity, object, since, cause, remedy, actions }) =>

@@ -4,7 +4,7 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { checkQueryNamespace } from "../../../api/server/rbac/checks.ts";
 import { isOwnRecord } from "../../../api/server/rbac/filters.ts";
-import type { Scope } from "../../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { type Clock, deadline, raceAbort } from "../../../lib/index.ts";
 import type { AuditBackfill } from "./audit-backfill.ts";
 import type { AuditJournalWriter } from "./audit-recorder.ts";
@@ -30,6 +30,9 @@ export const auditHandlers: Handlers<"audit", Deps> = {
   },
 };
 
-function filterAudit(view: RouteResponse<"listAudit">, scope: Scope): RouteResponse<"listAudit"> {
+function filterAudit(
+  view: RouteResponse<"listAudit">,
+  scope: TokenScope,
+): RouteResponse<"listAudit"> {
   return { ...view, records: view.records.filter((record) => isOwnRecord(record, scope)) };
 }

@@ -1,7 +1,7 @@
 // Opens the audit journal, and starts its API handler, outbox and backfill.
 
 import { join } from "node:path";
-import type { AuditRecorder } from "../../../api/server/audit.ts";
+import type { RecordAudit } from "../../../api/server/audit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { filterChanges, startController } from "../../../lib/index.ts";
 import { resolveActor } from "../../../model/state/index.ts";
@@ -39,7 +39,7 @@ export async function openAudit(context: LocalContext): Promise<AuditJournalWrit
 export function startAudit(
   context: NodeContext,
   audit: AuditJournalWriter,
-): { readonly handlers: Handlers<"audit">; readonly note: AuditRecorder } {
+): { readonly handlers: Handlers<"audit">; readonly note: RecordAudit } {
   const { self, paths, state, raft, clock, resources } = context;
   const { journal } = audit;
   const logger = context.logger.child({ part: "audit" });

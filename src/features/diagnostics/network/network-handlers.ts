@@ -10,7 +10,7 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { namespaceDeployer, namespaceViewer } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
-import type { Scope } from "../../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import type { ClusterFacts } from "../../../api/views/service-views.ts";
 import {
   type Abortable,
@@ -65,7 +65,7 @@ export const networkHandlers: Handlers<"connectivity", Deps> = {
 
 function filterNetwork(
   view: RouteResponse<"serviceNetwork">,
-  scope: Scope,
+  scope: TokenScope,
 ): RouteResponse<"serviceNetwork"> {
   return {
     ...view,

@@ -1,5 +1,5 @@
 import type { ExecSessionRequest } from "../../../api/contract/exec/request.ts";
-import { type AuditRecorder, auditEntry } from "../../../api/server/audit.ts";
+import { auditEntry, type RecordAudit } from "../../../api/server/audit.ts";
 import type { OpenExecSession } from "../../../api/server/io/exec-endpoint.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { type AuditRecord, type ClusterState, taskName } from "../../../model/state/index.ts";
@@ -7,7 +7,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import { ExecRouter } from "./exec-router.ts";
 
 /** Serves exec sessions. Returns the function that audits and opens one for a client. */
-export function startExec(context: NodeContext, recordAudit: AuditRecorder): OpenExecSession {
+export function startExec(context: NodeContext, recordAudit: RecordAudit): OpenExecSession {
   const router = new ExecRouter({ ...context, logger: context.logger.child({ part: "api" }) });
   return async (request, client, caller) => {
     const entry = toExecAuditRecord(context.state.get(), request);

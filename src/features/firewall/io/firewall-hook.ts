@@ -3,8 +3,8 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { z } from "zod";
-import type { OpenPort } from "../../../api/contract/index.ts";
-import { openPortSchema } from "../../../api/contract/network/firewall.ts";
+import type { FirewallPort } from "../../../api/contract/index.ts";
+import { firewallPortSchema } from "../../../api/contract/network/firewall.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import { readStateFile } from "../../../transport/io/state-file.ts";
@@ -15,7 +15,7 @@ type HookInput = {
   readonly node: string;
   /** All nodes of the cluster, for use as load balancer targets. */
   readonly nodes: readonly { readonly name: string; readonly address: string }[];
-  readonly ports: readonly OpenPort[];
+  readonly ports: readonly FirewallPort[];
 };
 
 /** Sends the hook the list of ports that should be open, whenever it changes. */
@@ -25,14 +25,14 @@ export class FirewallHook {
   /**
    * Every port that the hook may have opened, including in a failed run or under an earlier daemon.
    */
-  #mayBeOpen: readonly OpenPort[] = [];
+  #mayBeOpen: readonly FirewallPort[] = [];
   #lastSent: HookInput | undefined;
 
   constructor(program: string, file: string) {
     this.#program = program;
     this.#file = file;
     if (!existsSync(file)) return;
-    const parse = (content: Buffer) => z.array(openPortSchema).parse(JSON.parse(`${content}`));
+    const parse = (content: Buffer) => z.array(firewallPortSchema).parse(JSON.parse(`${content}`));
     this.#mayBeOpen = readStateFile(file, parse, "Remove it.");
   }
 
@@ -48,7 +48,7 @@ export class FirewallHook {
     this.#lastSent = input;
   }
 
-  #persist(ports: readonly OpenPort[]): void {
+  #persist(ports: readonly FirewallPort[]): void {
     if (!sameValue(ports, this.#mayBeOpen)) writeFileAtomicSync(this.#file, JSON.stringify(ports));
     this.#mayBeOpen = ports;
   }
@@ -70,8 +70,12 @@ export class FirewallHook {
 }
 
 /** Ignores `purpose`, so a port that moves to another service is neither closed nor reopened. */
-function without(ports: readonly OpenPort[], others: readonly OpenPort[]): readonly OpenPort[] {
-  const keyOf = (port: OpenPort) => `${port.protocol} ${port.address} ${port.first} ${port.last}`;
+function without(
+  ports: readonly FirewallPort[],
+  others: readonly FirewallPort[],
+): readonly FirewallPort[] {
+  const keyOf = (port: FirewallPort) =>
+    `${port.protocol} ${port.address} ${port.first} ${port.last}`;
   const left = new Map(ports.map((port) => [keyOf(port), port]));
   for (const other of others) left.delete(keyOf(other));
   return [...left.values()];

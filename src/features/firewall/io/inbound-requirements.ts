@@ -1,4 +1,4 @@
-import type { OpenPort } from "../../../api/contract/index.ts";
+import type { FirewallPort } from "../../../api/contract/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { findBridges } from "../../../proxy/discovery/index.ts";
 import { readKernelRoutes } from "../../../proxy/discovery/io/local-range.ts";
@@ -24,7 +24,7 @@ export class InboundRequirements {
     this.#sshPorts = undefined;
   }
 
-  async ports(): Promise<readonly OpenPort[]> {
+  async ports(): Promise<readonly FirewallPort[]> {
     const { self, state, observations, settings } = this.#context;
     this.#sshPorts ??= findSshPorts();
     const ssh = (await this.#sshPorts).map((port) => tcpPort(port, "ssh"));

@@ -7,7 +7,7 @@ import type { Handlers } from "../../../api/server/handler.ts";
 import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
-import type { Scope } from "../../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { type Abortable, codeOf } from "../../../lib/index.ts";
 import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
 import { isPinned, pinByContent, withoutPin } from "../../../model/spec/index.ts";
@@ -117,7 +117,7 @@ export const imageHandlers: Handlers<"images", ImageDeps> = {
   },
 };
 
-function checkOwnImage({ body }: { readonly body: { readonly image: string } }, scope: Scope) {
+function checkOwnImage({ body }: { readonly body: { readonly image: string } }, scope: TokenScope) {
   const image = normalizeResource({ kind: "image", name: body.image });
   if (!scope.mayUse(image)) checkOwnership(scope, image);
 }
@@ -137,7 +137,7 @@ async function collectCopies(
 
 function filterImages(
   view: RouteResponse<"listImages">,
-  scope: Scope,
+  scope: TokenScope,
 ): RouteResponse<"listImages"> {
   const rows = view.images.map((row) => ({
     ...row,

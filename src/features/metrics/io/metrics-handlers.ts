@@ -4,7 +4,7 @@ import type { RouteResponse } from "../../../api/contract/routes.ts";
 import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { isOwnHost } from "../../../api/server/rbac/filters.ts";
-import type { Scope } from "../../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import type { createMetricQueries } from "./metric-queries.ts";
 
 type Deps = { readonly queries: () => Promise<ReturnType<typeof createMetricQueries>> };
@@ -20,7 +20,7 @@ export const metricsHandlers: Handlers<"metrics", Deps> = {
   },
 };
 
-function authorizeHistory(request: RouteRequest<"figureHistory">, scope: Scope) {
+function authorizeHistory(request: RouteRequest<"figureHistory">, scope: TokenScope) {
   checkQueryNamespace(request, scope);
   const { object, namespace } = request.query;
   const [kind, first = ""] = object.split("/");
@@ -34,7 +34,7 @@ function authorizeHistory(request: RouteRequest<"figureHistory">, scope: Scope) 
 
 function filterMetrics(
   view: RouteResponse<"listFigures">,
-  scope: Scope,
+  scope: TokenScope,
 ): RouteResponse<"listFigures"> {
   const rows = view.rows.filter(({ object, namespace }) =>
     namespace === null ? scope.isWholeCluster || object.startsWith("node/") : scope.has(namespace),

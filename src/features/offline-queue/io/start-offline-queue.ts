@@ -1,5 +1,5 @@
 import { ApiError, type QueuedChangeView } from "../../../api/contract/index.ts";
-import type { AuditRecorder } from "../../../api/server/audit.ts";
+import type { RecordAudit } from "../../../api/server/audit.ts";
 import type { SubmitOrQueue } from "../../../api/server/commit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
@@ -27,7 +27,7 @@ import { openChangeQueue } from "./queue-file.ts";
 export function startOfflineQueue(
   context: NodeContext,
   events: EventRecorder,
-  recordAudit: AuditRecorder,
+  recordAudit: RecordAudit,
 ): {
   readonly handlers: Handlers<"offlineQueue">;
   readonly change: SubmitOrQueue;

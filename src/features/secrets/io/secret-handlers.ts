@@ -8,7 +8,7 @@ import { checkOwnership, checkStoredValue } from "../../../api/server/rbac/admis
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
-import type { Scope } from "../../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import {
   compareText,
@@ -87,7 +87,7 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
   },
 };
 
-function filterValue(view: StoredValueView, scope: Scope): StoredValueView {
+function filterValue(view: StoredValueView, scope: TokenScope): StoredValueView {
   return {
     ...view,
     labels: scope.canReadValues ? view.labels : maskValues(view.labels),
@@ -101,7 +101,7 @@ function filterValue(view: StoredValueView, scope: Scope): StoredValueView {
   };
 }
 
-function filterValues(views: readonly StoredValueView[], scope: Scope): StoredValueView[] {
+function filterValues(views: readonly StoredValueView[], scope: TokenScope): StoredValueView[] {
   return views.filter((view) => scope.mayUse(view)).map((view) => filterValue(view, scope));
 }
 

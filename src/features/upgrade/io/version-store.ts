@@ -3,7 +3,7 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { z } from "zod";
-import { type Version, versionSchema } from "../../../api/contract/cluster/upgrade.ts";
+import { type SkeinVersion, skeinVersionSchema } from "../../../api/contract/cluster/upgrade.ts";
 import {
   createDirectorySync,
   removeFileSync,
@@ -21,12 +21,12 @@ const defaultClusterVersion = 2;
  */
 const stateSchema = z.looseObject({
   installed: z.object({ root: z.string(), stamp: z.string() }),
-  current: versionSchema,
-  previous: versionSchema.optional(),
+  current: skeinVersionSchema,
+  previous: skeinVersionSchema.optional(),
   round: z.int(),
   trial: z
     .object({
-      of: versionSchema,
+      of: skeinVersionSchema,
       /** Absent in a rollback. */
       round: z.int().optional(),
       watchMs: z.number(),
@@ -98,7 +98,7 @@ export class VersionStore {
     );
   }
 
-  rootOf({ name, isInstalled }: Version): string {
+  rootOf({ name, isInstalled }: SkeinVersion): string {
     return isInstalled ? this.read().installed.root : join(this.directory, name);
   }
 
@@ -137,7 +137,7 @@ export class VersionStore {
   }
 }
 
-export function readPackageVersion(root: string): Version {
+export function readPackageVersion(root: string): SkeinVersion {
   const { version, skein } = readPackageManifest(root);
   return skein
     ? { name: version, rules: skein.rules }

@@ -7,7 +7,7 @@ import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
 import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
-import { ForbiddenError, type Scope } from "../../../api/server/rbac/scope.ts";
+import { ForbiddenError, type TokenScope } from "../../../api/server/rbac/scope.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import {
   allStorageMounts,
@@ -60,7 +60,7 @@ export const storageHandlers: Handlers<"storage", VolumeContext> = {
 
 function checkOwnStorage(
   { body: { name } }: { readonly body: { readonly name: string } },
-  scope: Scope,
+  scope: TokenScope,
 ) {
   if (name.startsWith("/"))
     throw new ForbiddenError(`${name} is a host path, which requires a token with the admin role.`);

@@ -11,7 +11,7 @@ import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
-import type { Scope } from "../../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
 import {
@@ -103,14 +103,14 @@ export const volumeHandlers: Handlers<"volumes", VolumeContext> = {
 
 function checkOwnVolume(
   { params }: { readonly params: { readonly volume: string } },
-  scope: Scope,
+  scope: TokenScope,
 ) {
   checkOwnership(scope, { kind: "volume", name: params.volume });
 }
 
 function filterVolumes(
   view: RouteResponse<"listVolumes">,
-  scope: Scope,
+  scope: TokenScope,
 ): RouteResponse<"listVolumes"> {
   const visible = (rows: readonly VolumeView[]) =>
     rows
@@ -133,7 +133,7 @@ function filterVolumes(
 
 function filterVolumeStep(
   view: RouteResponse<"copyVolume">,
-  scope: Scope,
+  scope: TokenScope,
 ): RouteResponse<"copyVolume"> {
   return { ...view, ...(view.services && { services: filterServiceKeys(view.services, scope) }) };
 }

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { Alert, AlertAction } from "../../../api/contract/index.ts";
+import type { AlertActionView, AlertView } from "../../../api/contract/index.ts";
 import { mayChange, objectName, resolveAlertAction, routeToObject } from "../../model/index.ts";
 import { type Overlay, updateUi, useDashboard } from "../context.ts";
 import { focusView } from "../keyboard.ts";
@@ -11,7 +11,7 @@ const initialLimit = 6;
 
 /** Lists alerts with their suggested actions. Renders nothing if there are none. */
 export function AlertList(props: {
-  readonly alerts: readonly Alert[];
+  readonly alerts: readonly AlertView[];
   /** Extra detail for the first alert. */
   readonly children?: ComponentChildren;
 }) {
@@ -62,7 +62,7 @@ export function AlertList(props: {
   );
 }
 
-function ActionButton({ action }: { readonly action: AlertAction }) {
+function ActionButton({ action }: { readonly action: AlertActionView }) {
   const dashboard = useDashboard();
   const { label, command, target } = action;
   const { change, route } = resolveAlertAction(action);

@@ -1,4 +1,4 @@
-import type { Alert } from "../../../api/contract/index.ts";
+import type { AlertView } from "../../../api/contract/index.ts";
 import { formatAgeCell, objectName } from "../../model/index.ts";
 import { severityMark } from "../glyphs.ts";
 import { alertKeyCommand, formatKeyHint, objectKeyCommands } from "../key-commands.ts";
@@ -7,7 +7,7 @@ import { type KeyCommand, type Row, toRows } from "../screen-content.ts";
 import type { RenderContext } from "../screen-state.ts";
 
 /** Renders alerts with their cause, remedy, and suggested keys or commands. */
-export function alertRows(all: readonly Alert[], context: RenderContext): readonly Row[] {
+export function alertRows(all: readonly AlertView[], context: RenderContext): readonly Row[] {
   const { mirror, nowMs, width, qualifyCommands } = context;
   return all.flatMap((alert): readonly Row[] => {
     const { id, object, severity, since, cause, remedy } = alert;
@@ -41,7 +41,7 @@ export function alertRows(all: readonly Alert[], context: RenderContext): readon
  * Binds each action to a key if possible. Otherwise shows its CLI command, unless the remedy has
  * it.
  */
-function bindActions({ actions, remedy }: Alert, { allows, screenState }: RenderContext) {
+function bindActions({ actions, remedy }: AlertView, { allows, screenState }: RenderContext) {
   const commands: KeyCommand[] = [];
   const cliLines: string[] = [];
   for (const action of actions) {

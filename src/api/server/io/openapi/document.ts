@@ -9,7 +9,7 @@ import { nodeDetailSchema, nodeViewSchema } from "../../../contract/cluster/node
 import { appliedSchema, committedSchema } from "../../../contract/common/changes.ts";
 import { endpoints, loadContract, routeNames } from "../../../contract/io/route-index.ts";
 import { certificateViewSchema } from "../../../contract/network/certificates.ts";
-import { alertSchema } from "../../../contract/observability/alerts.ts";
+import { alertViewSchema } from "../../../contract/observability/alerts.ts";
 import { eventViewSchema } from "../../../contract/observability/events.ts";
 import { logEntrySchema } from "../../../contract/observability/logs.ts";
 import { watchDocumentSchema } from "../../../contract/observability/watch.ts";
@@ -35,7 +35,7 @@ const namedComponents: Readonly<Record<string, z.ZodType>> = {
   Node: nodeViewSchema,
   NodeDetail: nodeDetailSchema,
   Status: statusViewSchema,
-  Attention: alertSchema,
+  Attention: alertViewSchema,
   ClusterEvent: eventViewSchema,
   LogEntry: logEntrySchema,
   WatchDocument: watchDocumentSchema,

@@ -1,7 +1,10 @@
 // Builds the error message for a failed rollout from its verdict, tasks and events.
 
 import type { EventView, RunView, ServiceView, TaskView } from "../../../../api/contract/index.ts";
-import { haveFailedPermanently, type Verdict } from "../../../../api/views/rollout/verdict.ts";
+import {
+  haveFailedPermanently,
+  type RolloutVerdict,
+} from "../../../../api/views/rollout/verdict.ts";
 import type { RolloutContext } from "./context.ts";
 import { ServiceError } from "./errors.ts";
 import { formatUnreadyTask } from "./format-progress.ts";
@@ -19,7 +22,7 @@ export type FailureFilter = {
 export async function explainRolloutFailure(
   context: RolloutContext,
   service: ServiceView,
-  verdict: Verdict,
+  verdict: RolloutVerdict,
   filter: FailureFilter,
 ): Promise<ServiceError | undefined> {
   const { namespace, name, updated, desired } = service;
@@ -111,7 +114,7 @@ export function formatCause({ reason, message, failure }: EventView): string {
 
 function pendingError(
   { name }: ServiceView,
-  { reason, pending }: Extract<Verdict, { pending: unknown }>,
+  { reason, pending }: Extract<RolloutVerdict, { pending: unknown }>,
 ): ServiceError {
   const isBoundToData = pending.some(({ details }) => details?.volume !== undefined);
   const when = isBoundToData ? "the node with its data can run it" : "capacity is available";

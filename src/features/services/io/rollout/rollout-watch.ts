@@ -2,11 +2,11 @@
 
 import type { Change, ServiceView } from "../../../../api/contract/index.ts";
 import {
-  type Evidence,
   isUnready,
   pendingGraceMs,
+  type RolloutEvidence,
+  type RolloutVerdict,
   rolloutVerdict,
-  type Verdict,
 } from "../../../../api/views/rollout/verdict.ts";
 import { formatElapsed } from "../../../../lib/units.ts";
 import type { PendingReason } from "../../../../model/reasons/schemas.ts";
@@ -185,7 +185,7 @@ export class RolloutWatch {
   }
 
   /** @throws ServiceError if the verdict is a failure. */
-  async #evaluate(service: ServiceView, evidence: Evidence = {}): Promise<Verdict> {
+  async #evaluate(service: ServiceView, evidence: RolloutEvidence = {}): Promise<RolloutVerdict> {
     const { isUpdate, changes, run } = this.#options;
     const verdict = rolloutVerdict(service, {
       ...evidence,

@@ -6,7 +6,7 @@ import {
   failureGraceMs,
   isPulling,
   neverRestarts,
-  type Stall,
+  type RolloutStall,
 } from "../../../../api/views/rollout/verdict.ts";
 import type { RolloutContext } from "./context.ts";
 
@@ -37,7 +37,7 @@ export class StallWatch {
   }
 
   /** Returns the stalled services by name, at most once per polling interval. */
-  async check(services: readonly ServiceView[]): Promise<ReadonlyMap<string, Stall>> {
+  async check(services: readonly ServiceView[]): Promise<ReadonlyMap<string, RolloutStall>> {
     const now = this.#context.now();
     for (const service of services) {
       const score =
@@ -53,7 +53,7 @@ export class StallWatch {
     }
     const stalledMs = now - this.#advancedAt;
     const isOverdue = stalledMs >= failureGraceMs;
-    const stalls = new Map<string, Stall>();
+    const stalls = new Map<string, RolloutStall>();
     if (now - this.#polledAt < (isOverdue ? pollMs : fastPollMs)) return stalls;
     for (const service of services) {
       if (service.updated >= service.desired || !(isOverdue || neverRestarts(service))) continue;
@@ -63,7 +63,7 @@ export class StallWatch {
     return stalls;
   }
 
-  async #measure(service: ServiceView, stalledMs: number): Promise<Stall> {
+  async #measure(service: ServiceView, stalledMs: number): Promise<RolloutStall> {
     const { client, signal } = this.#context;
     const query = { namespace: this.#namespace, service: service.name };
     const tasks = await client.call("listTasks", { query, signal });

@@ -6,7 +6,7 @@ import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, relative } from "node:path";
 import { promisify } from "node:util";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
-import type { LocalPath } from "../../../../api/contract/storage/takeover.ts";
+import type { TakeoverPath } from "../../../../api/contract/storage/takeover.ts";
 import { codeOf, messageOf } from "../../../../lib/index.ts";
 import {
   isLocalMount,
@@ -33,7 +33,7 @@ export async function inspectLocalPaths(
   context: DeployContext,
   services: readonly ServiceSpec[],
   { project, ...flags }: PathChoices & { readonly project: string },
-): Promise<LocalPath[]> {
+): Promise<TakeoverPath[]> {
   const mounts = services.map(({ template }) => mountsOf(template));
   const paths = [
     ...new Set(
@@ -52,7 +52,7 @@ export async function inspectLocalPaths(
     }
   });
   const choices = parseChoices(flags, project, locals);
-  const found: LocalPath[] = [];
+  const found: TakeoverPath[] = [];
   for (const local of locals) {
     found.push({
       path: local.path,
@@ -95,7 +95,7 @@ function parseChoices(
 async function classify(
   { environment, signal }: DeployContext,
   { kind, real }: ResolvedPath,
-): Promise<LocalPath["content"]> {
+): Promise<TakeoverPath["content"]> {
   if (kind === "missing") return "untracked";
   if (kind === "file" && !isDatabaseFile(real)) return "file";
   const [cwd, name] = kind === "file" ? [dirname(real), basename(real)] : [real, "."];
