@@ -44,10 +44,14 @@ export async function parseAndRun(program: Command, rawArgv: readonly string[]):
   const translation = translateCommandLine(program, argv);
   if (translation?.kind === "hint") {
     const { suggestion } = translation;
-    const fitted =
+    const refined =
       suggestion &&
       (await (await import("./compat/refine-suggestion.ts")).refineSuggestion(program, suggestion));
-    throw new CommanderError(exitCode.usage, "skein.alias", `skein: ${fitted ?? translation.text}`);
+    throw new CommanderError(
+      exitCode.usage,
+      "skein.alias",
+      `skein: ${refined ?? translation.text}`,
+    );
   }
   // If no alias matches, parsing again reproduces the original error.
   const line = translation?.argv ?? argv;

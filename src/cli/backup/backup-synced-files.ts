@@ -67,13 +67,16 @@ export function prepareBlobRestore(
     );
   }
   const store = async () => {
-    for (const own of whole.map(collectBlobs).filter(({ length }) => length > 0)) {
+    for (const serviceBlobs of whole.map(collectBlobs).filter(({ length }) => length > 0)) {
       const decode = ({ digest }: BlobRef) => Buffer.from(blobs[digest] ?? "", "base64");
       await uploadMissingBlobs(
         session,
-        own.map((blob) => ({ ...blob, bytes: decode(blob) })),
+        serviceBlobs.map((blob) => ({ ...blob, bytes: decode(blob) })),
       );
-      await session.client.call("spreadContent", { body: { pieces: own }, signal: session.signal });
+      await session.client.call("spreadContent", {
+        body: { pieces: serviceBlobs },
+        signal: session.signal,
+      });
     }
   };
   return { services: whole, store };

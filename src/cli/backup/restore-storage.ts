@@ -6,7 +6,7 @@ import type { BackupContent } from "./backup-file.ts";
 const batchSize = 500;
 
 /** Restores the storage records. Call it before the services, so that none starts without its data. */
-export async function restoreStorage(
+export async function restoreStorageRecords(
   { client, signal, note }: Session,
   { storage, services }: Pick<BackupContent, "storage" | "services">,
 ): Promise<void> {

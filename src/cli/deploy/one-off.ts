@@ -8,7 +8,7 @@ import { parseEnvFlags } from "../session/env-flags.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles } from "../session/text-file.ts";
 
-export type RunOptions = {
+export type RunFlags = {
   readonly rm?: boolean;
   readonly interactive?: boolean;
   readonly tty?: boolean;
@@ -32,7 +32,7 @@ export type RunOptions = {
  * Builds the service spec for `skein run` by way of a generated manifest: a single-attempt job by
  * default, or a restarting job or service with `--restart`.
  */
-export async function buildOneOffSpec(
+export async function buildRunSpec(
   session: Session,
   {
     image,
@@ -45,7 +45,7 @@ export async function buildOneOffSpec(
     readonly name: string;
     readonly namespace: string;
   },
-  options: RunOptions,
+  options: RunFlags,
 ): Promise<ServiceSpec> {
   const { detach = false, interactive = false, tty = false, rm = false } = options;
   const restart = parseRestart(options);
@@ -106,7 +106,7 @@ export async function buildOneOffSpec(
   };
 }
 
-function parseRestart({ restart = "no", rm = false, detach = false }: RunOptions) {
+function parseRestart({ restart = "no", rm = false, detach = false }: RunFlags) {
   const [policy, count] = restart.split(":");
   const isJob = policy === "no" || policy === "on-failure";
   if (rm && policy !== "no") {
@@ -134,7 +134,7 @@ function parseRestart({ restart = "no", rm = false, detach = false }: RunOptions
   return { deploy: { mode: "replicated-job", restart_policy: restartPolicy } };
 }
 
-function toResources({ cpus, memory }: RunOptions): object | undefined {
+function toResources({ cpus, memory }: RunFlags): object | undefined {
   if (cpus === undefined && memory === undefined) return undefined;
   const amounts = { cpus, memory };
   return { limits: amounts, reservations: amounts };

@@ -52,6 +52,7 @@ export function addContextCommands(program: Command): void {
       .command("cluster-name")
       .description("show or set the name of the cluster")
       .argument("[NAME]", "checked against `x-context` in Compose files"),
-    async (session, [name]) => (await load.name()).clusterName(session, optionalString(name)),
+    async (session, [name]) =>
+      (await load.name()).showOrSetClusterName(session, optionalString(name)),
   );
 }

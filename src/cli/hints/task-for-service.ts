@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { TaskView } from "../../api/contract/index.ts";
 import { commandPath } from "../session/command-tree.ts";
-import { findService, type Session } from "../session/session.ts";
+import { resolveService, type Session } from "../session/session.ts";
 import { findAdvice, formatAdvice } from "./advice.ts";
 
 /** Returns a better message if the name that was not found is that of a task. */
@@ -18,7 +18,7 @@ export async function explainTaskName(
     return [full, task.name].includes(text) ? undefined : `${message}\nDid you mean ${full}?`;
   }
   const summary = `"${text}" is a task of the service ${key}.`;
-  const service = await findService(session, key);
+  const service = await resolveService(session, key);
   const advice = await findAdvice(session, commandPath(command).join(" "), { service, task });
   if (advice === undefined) return `${summary} This command takes a service.\nDid you mean ${key}?`;
   return `${summary} ${formatAdvice(advice)}`;
@@ -45,6 +45,6 @@ async function findTaskByAnyName(session: Session, text: string): Promise<TaskVi
   const qualified = tasks.find((task) => matches(`${task.namespace}/${task.name}`));
   const [first, ...others] = tasks.filter(({ name }) => matches(name));
   if (qualified !== undefined || first === undefined) return qualified;
-  const resolved = await findService(session, first.service);
+  const resolved = await resolveService(session, first.service);
   return [first, ...others].find((task) => task.namespace === resolved.namespace);
 }

@@ -28,13 +28,13 @@ import {
 } from "./program-copy.ts";
 import { applySteps, formatSteps, type InstallStep, planFileWrite } from "./steps.ts";
 import {
+  execProgram,
   fetchLocalStatus,
   findUnit,
+  readUnitProperty,
   rejectUnmanagedDaemon,
   requireRootAndSystemd,
-  run,
   succeeds,
-  unitProperty,
 } from "./system.ts";
 import { readSetup, renderUnit } from "./unit.ts";
 import {
@@ -102,7 +102,7 @@ export async function install(
     ...planFileWrite(installPaths.unit, renderUnit(template, paths.data, program), 0o644),
     ...planJoinToken(settings, variables["SKEIN_JOIN"] === setup.variables["SKEIN_JOIN"]),
   ];
-  const wasRunning = (await unitProperty("MainPID")) !== "0";
+  const wasRunning = (await readUnitProperty("MainPID")) !== "0";
   const isStartDue = changes.length > 0 || !wasRunning;
   const steps = [
     ...changes,
@@ -118,8 +118,8 @@ export async function install(
   try {
     await applySteps(session, steps);
   } catch (error) {
-    await run("systemctl", "daemon-reload");
-    if (wasRunning) await run("systemctl", "start", "skein");
+    await execProgram("systemctl", "daemon-reload");
+    if (wasRunning) await execProgram("systemctl", "start", "skein");
     session.note(
       `These steps were rolled back${wasRunning ? ", and the previous daemon was restarted" : ""}.\n`,
     );
@@ -182,9 +182,13 @@ function planJoinToken(settings: Settings, isJoinKept: boolean): readonly Instal
 
 async function planEnable(): Promise<readonly InstallStep[]> {
   if (await succeeds("systemctl", "is-enabled", "skein")) return [];
-  const apply = () => run("systemctl", "enable", "skein");
+  const apply = () => execProgram("systemctl", "enable", "skein");
   return [
-    { description: "enable it at boot", apply, undo: () => run("systemctl", "disable", "skein") },
+    {
+      description: "enable it at boot",
+      apply,
+      undo: () => execProgram("systemctl", "disable", "skein"),
+    },
   ];
 }
 
@@ -193,12 +197,12 @@ function planStart(paths: Paths, signal: AbortSignal): InstallStep {
   return {
     description: `${isNew ? "start the daemon" : "restart the daemon"}, and wait until it responds`,
     apply: async () => {
-      await run("systemctl", "daemon-reload");
-      await run("systemctl", "restart", "skein");
+      await execProgram("systemctl", "daemon-reload");
+      await execProgram("systemctl", "restart", "skein");
       await waitForDaemon(paths, signal);
     },
     undo: async () => {
-      await run("systemctl", "stop", "skein");
+      await execProgram("systemctl", "stop", "skein");
       await succeeds("systemctl", "reset-failed", "skein");
       if (!isNew) return;
       await stopProxyAt(paths.proxySocket);
@@ -209,10 +213,10 @@ function planStart(paths: Paths, signal: AbortSignal): InstallStep {
 }
 
 async function waitForDaemon({ apiSocket }: Paths, signal: AbortSignal): Promise<void> {
-  const processId = await unitProperty("ExecMainPID");
+  const processId = await readUnitProperty("ExecMainPID");
   const deadlineMs = clock.monotonic() + startTimeoutMs;
   while (!(await fetchLocalStatus(apiSocket, signal))?.nodes.total) {
-    if ((await unitProperty("MainPID")) !== processId) {
+    if ((await readUnitProperty("MainPID")) !== processId) {
       const output = await readLastOutput(processId).catch(messageOf);
       throw new CliError("failed", `The daemon failed to start. ${output}`);
     }
@@ -242,8 +246,14 @@ const seeLog = "See: sudo journalctl -u skein";
 
 /** Returns the last lines that the process printed outside its JSON log. */
 async function readLastOutput(processId: string): Promise<string> {
-  await run("journalctl", "--sync");
-  const log = await run("journalctl", "--boot", "--lines=20", "--output=cat", `_PID=${processId}`);
+  await execProgram("journalctl", "--sync");
+  const log = await execProgram(
+    "journalctl",
+    "--boot",
+    "--lines=20",
+    "--output=cat",
+    `_PID=${processId}`,
+  );
   const lines = log.split("\n").filter((line) => !line.startsWith("{"));
   return lines.join("\n").replace(/^skein: /, "") || seeLog;
 }

@@ -4,7 +4,7 @@ import type { ApiClient } from "../../api/client/client.ts";
 import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { drainNode, StuckDrainError } from "../commands/cluster/node.ts";
-import { formatLeftData } from "../output/left-data.ts";
+import { formatStrandedData } from "../output/left-data.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 
@@ -81,7 +81,7 @@ async function remove(options: LeaveOptions, { signal, note }: Session): Promise
   const deadlineMs = clock.monotonic() + timeoutMs;
   while (!isRemoved()) {
     try {
-      const left = formatLeftData(
+      const left = formatStrandedData(
         await client.call("removeNode", { params: { node: name }, query, signal }),
       );
       if (left !== "") note(left);

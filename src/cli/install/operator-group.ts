@@ -4,7 +4,7 @@ import type { Settings } from "../../node/settings.ts";
 import { CliError } from "../session/cli-error.ts";
 import { operatorGroup } from "./paths.ts";
 import type { InstallStep } from "./steps.ts";
-import { run, succeeds } from "./system.ts";
+import { execProgram, succeeds } from "./system.ts";
 
 /** Returns undefined if the group exists: its members were not added to get root access. */
 export async function chooseDefaultGroup(): Promise<string | undefined> {
@@ -23,8 +23,10 @@ export async function planGroupCreation({
       `--operator-group: this host has no group "${name}". Create it first`,
     );
   }
-  const apply = () => run("groupadd", "--system", name);
-  return [{ description: `add the group ${name}`, apply, undo: () => run("groupdel", name) }];
+  const apply = () => execProgram("groupadd", "--system", name);
+  return [
+    { description: `add the group ${name}`, apply, undo: () => execProgram("groupdel", name) },
+  ];
 }
 
 /** Removes only the default group, and only if it is no account's primary group. */
@@ -32,8 +34,8 @@ export async function planGroupRemoval({
   operatorGroup: name,
 }: Pick<Settings, "operatorGroup">): Promise<readonly InstallStep[]> {
   if (name !== operatorGroup) return [];
-  const [, , id] = (await run("getent", "group", name).catch(() => "")).split(":");
-  const accounts = (await run("getent", "passwd")).split("\n");
+  const [, , id] = (await execProgram("getent", "group", name).catch(() => "")).split(":");
+  const accounts = (await execProgram("getent", "passwd")).split("\n");
   if (id === undefined || accounts.some((line) => line.split(":")[3] === id)) return [];
-  return [{ description: `remove the group ${name}`, apply: () => run("groupdel", name) }];
+  return [{ description: `remove the group ${name}`, apply: () => execProgram("groupdel", name) }];
 }

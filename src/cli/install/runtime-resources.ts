@@ -13,15 +13,15 @@ import type { Settings } from "../../node/settings.ts";
 /** Used for all tasks: the daemon that knew their grace periods has stopped. */
 const graceMs = 30_000;
 
-export type Member = { readonly nodeId: NodeId; readonly clusterId: string };
+export type MemberIds = { readonly nodeId: NodeId; readonly clusterId: string };
 
 /** The resources that a node owns in this host's container or process runtime. */
 export class RuntimeResources {
   readonly #settings: Settings;
-  readonly #member: Member;
+  readonly #member: MemberIds;
   readonly #signal: AbortSignal;
 
-  constructor(settings: Settings, member: Member, signal: AbortSignal) {
+  constructor(settings: Settings, member: MemberIds, signal: AbortSignal) {
     this.#settings = settings;
     this.#member = member;
     this.#signal = signal;

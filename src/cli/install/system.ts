@@ -15,7 +15,7 @@ const programTimeoutMs = 120_000;
 const statusTimeoutMs = 10_000;
 
 /** Runs a program and resolves with its stdout. */
-export function run(program: string, ...args: readonly string[]): Promise<string> {
+export function execProgram(program: string, ...args: readonly string[]): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const env = { PATH: `${process.env["PATH"] ?? "/usr/bin:/bin"}:/usr/sbin:/sbin`, LC_ALL: "C" };
   execFile(program, args, { env, timeout: programTimeoutMs }, (error, stdout, stderr) => {
@@ -27,20 +27,20 @@ export function run(program: string, ...args: readonly string[]): Promise<string
 }
 
 export function succeeds(program: string, ...args: readonly string[]): Promise<boolean> {
-  return run(program, ...args).then(
+  return execProgram(program, ...args).then(
     () => true,
     () => false,
   );
 }
 
-export function unitProperty(name: string): Promise<string> {
-  return run("systemctl", "show", "--value", `--property=${name}`, "skein");
+export function readUnitProperty(name: string): Promise<string> {
+  return execProgram("systemctl", "show", "--value", `--property=${name}`, "skein");
 }
 
 /** Finds the unit file, even if a package or an administrator put it elsewhere. */
 export async function findUnit(): Promise<string | undefined> {
   if (existsSync(installPaths.unit)) return installPaths.unit;
-  const path = await unitProperty("FragmentPath");
+  const path = await readUnitProperty("FragmentPath");
   return existsSync(path) ? path : undefined;
 }
 
@@ -79,7 +79,7 @@ export function requireRootAndSystemd(): void {
 
 /** Rejects a daemon that systemd cannot stop, since it holds the data directory and the ports. */
 export async function rejectUnmanagedDaemon(socket: string, signal: AbortSignal): Promise<void> {
-  if ((await unitProperty("MainPID")) !== "0") return;
+  if ((await readUnitProperty("MainPID")) !== "0") return;
   if ((await fetchLocalStatus(socket, signal)) === undefined) return;
   throw new CliError(
     "conflict",

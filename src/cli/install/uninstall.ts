@@ -32,14 +32,14 @@ import type { RunningPackage } from "./install.ts";
 import { forceHint, formatRemovalHint, leaveCluster } from "./leave-cluster.ts";
 import { planGroupRemoval } from "./operator-group.ts";
 import { installPaths } from "./paths.ts";
-import { type Member, RuntimeResources } from "./runtime-resources.ts";
+import { type MemberIds, RuntimeResources } from "./runtime-resources.ts";
 import { applySteps, formatSteps, type InstallStep, removeWithFolder } from "./steps.ts";
 import {
+  execProgram,
   fetchLocalStatus,
   findUnit,
   rejectUnmanagedDaemon,
   requireRootAndSystemd,
-  run,
   succeeds,
 } from "./system.ts";
 import { readSetup } from "./unit.ts";
@@ -80,7 +80,7 @@ export async function uninstall(
     if (member) steps.push(...(await planLeave(session, settings, flags.force === true)));
     steps.push({
       description: "stop the daemon",
-      apply: () => run("systemctl", "disable", "--now", "skein"),
+      apply: () => execProgram("systemctl", "disable", "--now", "skein"),
     });
   } else if (member && !isRemoved(paths.data)) {
     // Use the id: the name was a flag of the removed daemon.
@@ -140,7 +140,7 @@ export function resolveUninstallSettings(
   return { ...stored, dataDirectory };
 }
 
-async function loadMember(dataDirectory: string): Promise<Member | undefined> {
+async function loadMember(dataDirectory: string): Promise<MemberIds | undefined> {
   const clusterId = loadCredentials(dataDirectory)?.clusterId;
   if (clusterId === undefined) return undefined;
   return { clusterId, nodeId: (await loadOrCreateIdentity(dataDirectory)).nodeId };
@@ -202,7 +202,7 @@ async function planLeave(
 
 function planCleanup(
   { dataDirectory }: Settings,
-  { nodeId }: Member,
+  { nodeId }: MemberIds,
   resources: RuntimeResources | undefined,
 ): readonly InstallStep[] {
   const paths = resolveNodePaths(dataDirectory);
@@ -261,7 +261,7 @@ async function planServiceRemoval(): Promise<readonly InstallStep[]> {
     const apply = async () => {
       for (const path of [installPaths.dropIns, installPaths.unit])
         await rm(path, { recursive: true, force: true });
-      await run("systemctl", "daemon-reload");
+      await execProgram("systemctl", "daemon-reload");
       await succeeds("systemctl", "reset-failed", "skein");
     };
     steps.push({ description: `remove ${installPaths.unit}`, apply });
@@ -298,7 +298,7 @@ async function clearNetwork(paths: Paths): Promise<void> {
   const resolver = await readStoredResolver(paths.resolver);
   if (resolver === undefined) return;
   await removeOtherBackendRules("off", resolver);
-  const routes = await run(
+  const routes = await execProgram(
     "ip",
     "-4",
     "route",

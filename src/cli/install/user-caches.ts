@@ -5,7 +5,7 @@ import { readdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Settings } from "../../node/settings.ts";
 import type { InstallStep } from "./steps.ts";
-import { run, succeeds } from "./system.ts";
+import { execProgram, succeeds } from "./system.ts";
 
 /** The compile cache and the record of where each project was deployed. */
 const folders = [".cache/skein", ".local/state/skein"];
@@ -60,5 +60,5 @@ export async function planNpxCacheRemoval(): Promise<readonly InstallStep[]> {
 }
 
 async function getent(database: string, name: string | undefined): Promise<readonly string[]> {
-  return name ? (await run("getent", database, name).catch(() => "")).split(":") : [];
+  return name ? (await execProgram("getent", database, name).catch(() => "")).split(":") : [];
 }

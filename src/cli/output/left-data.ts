@@ -4,7 +4,7 @@ import { shellQuoteIfNeeded } from "../../lib/index.ts";
 type Removal = Pick<RouteResponse<"removeNode">, "volumes" | "storage">;
 
 /** Describes the data on nodes that leave the cluster, and the effect on its services. */
-export function describeLeftData({
+export function describeStrandedData({
   volumes,
   storage,
 }: Removal): readonly { readonly which: string; readonly effect: string }[] {
@@ -26,8 +26,8 @@ export function describeLeftData({
   });
 }
 
-export function formatLeftData(removal: Removal & { readonly name: string }): string {
-  return describeLeftData(removal)
+export function formatStrandedData(removal: Removal & { readonly name: string }): string {
+  return describeStrandedData(removal)
     .map(({ which, effect }) => `the data ${which} stays behind on ${removal.name}: ${effect}\n`)
     .join("");
 }

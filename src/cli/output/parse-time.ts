@@ -5,7 +5,7 @@ import { parseDurationFlag } from "../session/duration.ts";
  * Parses a past time: RFC 3339, `-10m`, or a local `14:05` or `14:05:07`. A time of day in the
  * future means yesterday.
  */
-export function parseTimeMs(flag: string, text: string, nowMs: number): number {
+export function parseTimeFlag(flag: string, text: string, nowMs: number): number {
   if (text.startsWith("-")) return nowMs - parseDurationFlag(flag, text.slice(1));
   const clock = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
   if (clock !== null) {
@@ -23,8 +23,8 @@ export function parseTimeMs(flag: string, text: string, nowMs: number): number {
 }
 
 /** Parses a past time or, as in Compose, a duration such as `10m`. */
-export function parseSinceMs(flag: string, text: string, nowMs: number): number {
+export function parseSinceFlag(flag: string, text: string, nowMs: number): number {
   return /^(?:[\d.]+[a-zµ]+)+$/.test(text)
     ? nowMs - parseDurationFlag(flag, text)
-    : parseTimeMs(flag, text, nowMs);
+    : parseTimeFlag(flag, text, nowMs);
 }

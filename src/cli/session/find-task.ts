@@ -4,7 +4,7 @@ import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { validateNamespaceName } from "../../model/state/validate-names.ts";
 import { CliError } from "./cli-error.ts";
 import { kindPrefixPattern } from "./kinds.ts";
-import { findService, matchServices, type Session } from "./session.ts";
+import { matchServices, resolveService, type Session } from "./session.ts";
 import { findSidecar, serviceNamesOf } from "./sidecars.ts";
 
 /** A service with the task and sidecar that an argument selects. */
@@ -88,7 +88,7 @@ async function findFirstReachable(
 /** Resolves an argument to its service, task name and sidecar. */
 export async function resolveTaskSelector(session: Session, text: string): Promise<TaskSelector> {
   const { service: serviceName, task } = await splitTaskName(session, text);
-  const service = await findService(session, serviceName);
+  const service = await resolveService(session, serviceName);
   const bare = serviceName.slice(serviceName.indexOf("/") + 1);
   return {
     service,

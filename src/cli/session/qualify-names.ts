@@ -1,7 +1,7 @@
 // Qualifies short object names with the project in the current folder.
 
 import { askYesNo, type YesFlag } from "./confirm.ts";
-import { findDefiningProject, findService, matchServices, type Session } from "./session.ts";
+import { findDefiningProject, matchServices, resolveService, type Session } from "./session.ts";
 
 /**
  * Resolves `web.2` to `shop/web.2` if the project has `web`. Other event objects stay unchanged.
@@ -15,7 +15,7 @@ export async function qualifyEventObject(session: Session, text: string): Promis
   });
   const service = services.some(({ name }) => name === text) ? text : text.replace(/\.[^.]*$/, "");
   if (matchServices(services, service).some(({ name }) => name !== service)) {
-    const found = await findService(session, service);
+    const found = await resolveService(session, service);
     return `${found.namespace}/${found.name}${text.slice(service.length)}`;
   }
   if (session.namespace !== undefined) return text;

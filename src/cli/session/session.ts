@@ -62,7 +62,7 @@ export async function warnWithoutQuorum(session: Session): Promise<void> {
  * else in this folder's project, else in the only namespace that has it. On a terminal, a name that
  * the project defines never resolves elsewhere. A container's name selects its pod.
  */
-export async function findService(session: Session, text: string): Promise<ServiceView> {
+export async function resolveService(session: Session, text: string): Promise<ServiceView> {
   const { client, signal } = session;
   const slash = text.indexOf("/");
   const name = text.slice(slash + 1);

@@ -5,7 +5,7 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { ApiError } from "../../../src/api/contract/index.ts";
 import { once } from "../../../src/cli/commands/tasks/once.ts";
 import { run } from "../../../src/cli/commands/tasks/run.ts";
-import { buildOneOffSpec, type RunOptions } from "../../../src/cli/deploy/one-off.ts";
+import { buildRunSpec, type RunFlags } from "../../../src/cli/deploy/one-off.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { statusWith } from "../views.ts";
@@ -21,11 +21,11 @@ function sessionIn(directory: string, send: ApiTransport["send"]): Session {
   };
 }
 
-function buildSpec(options: RunOptions, directory = "/", note: Session["note"] = () => undefined) {
+function buildSpec(options: RunFlags, directory = "/", note: Session["note"] = () => undefined) {
   const rejectRequest = () => Promise.reject(new Error("unexpected request"));
   const session = { ...sessionIn(directory, rejectRequest), note };
   const target = { image: "redis:7", command: ["echo", "$HOME"], name: "one", namespace: "shop" };
-  return buildOneOffSpec(session, target, options);
+  return buildRunSpec(session, target, options);
 }
 
 t.test("[D8] a one-off is a single-attempt job that starts attached", async (t) => {
@@ -60,7 +60,7 @@ t.test("run warns about unset variables and access to the host", async (t) => {
 
 t.test("run's flags map to manifest keys", async (t) => {
   const directory = t.testdir({ "vars.env": "B=2\n" });
-  const options: RunOptions = {
+  const options: RunFlags = {
     ...{ detach: true, envFile: ["vars.env"], volume: ["data:/data"], publish: ["8080:80"] },
     ...{ cpus: "0.5", memory: "64m", constraint: ["node.hostname==n1"], workdir: "/w", user: "1" },
     entrypoint: "/run",
@@ -81,7 +81,7 @@ t.test("--network attaches to an external network, without aliases", async (t) =
   const response = JSON.stringify({ ...statusWith({ hasQuorum: true }), version: "0.2.0" });
   const session = sessionIn("/", async () => ({ status: 200, lines: Readable.from([response]) }));
   const target = { image: "redis:7", command: [], name: "one", namespace: "shop" };
-  const on = (network: string) => buildOneOffSpec(session, target, { network: [network] });
+  const on = (network: string) => buildRunSpec(session, target, { network: [network] });
   t.strictSame((await on("shop_back")).network, {
     attachments: [{ key: "shop_back", name: "shop_back", isExternal: true }],
   });
@@ -96,7 +96,7 @@ t.test("--restart selects the mode, and invalid flags are rejected", async (t) =
   });
   t.match(await modeOf("on-failure:5"), { mode: { kind: "replicated-job", retries: 5 } });
   t.match(await modeOf("on-failure"), { mode: { kind: "replicated-job", retries: 3 } });
-  const refused: readonly (readonly [RunOptions, RegExp])[] = [
+  const refused: readonly (readonly [RunFlags, RegExp])[] = [
     [{ detach: true, restart: "sometimes" }, /--restart takes no/],
     [{ restart: "always" }, /needs -d/],
     [{ detach: true, rm: true, restart: "always" }, /--rm conflicts/],

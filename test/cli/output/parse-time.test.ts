@@ -1,5 +1,5 @@
 import t from "tap";
-import { parseSinceMs, parseTimeMs } from "../../../src/cli/output/parse-time.ts";
+import { parseSinceFlag, parseTimeFlag } from "../../../src/cli/output/parse-time.ts";
 import { formatLocalTime } from "../../../src/lib/format-time.ts";
 
 // Local time, in any time zone.
@@ -7,16 +7,16 @@ const now = new Date(2026, 0, 31, 14, 5, 0).getTime();
 const minuteMs = 60_000;
 
 t.test("a past time can be relative, a time of day or RFC 3339", async (t) => {
-  t.equal(parseTimeMs("--at", "-10m", now), now - 10 * minuteMs);
-  t.equal(parseTimeMs("--at", "-1h30m", now), now - 90 * minuteMs);
-  t.equal(parseSinceMs("--since", "1h30m", now), now - 90 * minuteMs);
-  t.equal(parseTimeMs("--at", "14:00", now), now - 5 * minuteMs);
-  t.equal(parseTimeMs("--at", "14:04:30", now), now - minuteMs / 2);
+  t.equal(parseTimeFlag("--at", "-10m", now), now - 10 * minuteMs);
+  t.equal(parseTimeFlag("--at", "-1h30m", now), now - 90 * minuteMs);
+  t.equal(parseSinceFlag("--since", "1h30m", now), now - 90 * minuteMs);
+  t.equal(parseTimeFlag("--at", "14:00", now), now - 5 * minuteMs);
+  t.equal(parseTimeFlag("--at", "14:04:30", now), now - minuteMs / 2);
   const yesterday = new Date(2026, 0, 30, 14, 6, 0).getTime();
-  t.equal(parseTimeMs("--at", "14:06", now), yesterday, "a future time of day means yesterday");
-  t.equal(parseTimeMs("--at", "2026-01-31T13:05:00+01:00", now), Date.UTC(2026, 0, 31, 12, 5));
+  t.equal(parseTimeFlag("--at", "14:06", now), yesterday, "a future time of day means yesterday");
+  t.equal(parseTimeFlag("--at", "2026-01-31T13:05:00+01:00", now), Date.UTC(2026, 0, 31, 12, 5));
   for (const wrong of ["soon", "25:00", "14:60", "-10", "2026-01-31", "2026-13-01T00:00:00Z", ""]) {
-    t.throws(() => parseTimeMs("--at", wrong, now), { code: "usage" }, `"${wrong}"`);
+    t.throws(() => parseTimeFlag("--at", wrong, now), { code: "usage" }, `"${wrong}"`);
   }
 });
 

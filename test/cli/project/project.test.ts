@@ -7,7 +7,7 @@ import {
   qualifyResourceName,
   qualifyWriteTarget,
 } from "../../../src/cli/session/qualify-names.ts";
-import { findService, type Session } from "../../../src/cli/session/session.ts";
+import { resolveService, type Session } from "../../../src/cli/session/session.ts";
 import { quietSession, serviceView } from "../views.ts";
 
 const services = ["shop/web", "blog/web", "blog/db", "blog/cache", "wiki/cache"].map((key) => {
@@ -58,7 +58,7 @@ t.test("an explicitly named file must exist", async (t) => {
 const inShop = quietSession(client, { project: async () => "shop" });
 
 t.test("a short name resolves to the project's service if it has one", async (t) => {
-  const found = async (text: string) => (await findService(inShop, text)).namespace;
+  const found = async (text: string) => (await resolveService(inShop, text)).namespace;
   t.strictSame(await Promise.all(["web", "blog/web", "db"].map(found)), ["shop", "blog", "blog"]);
   await t.rejects(found("cache"), /several namespaces/);
   const objects = ["web", "web.2", "db", "node/web"].map((text) =>
@@ -104,15 +104,15 @@ t.test("a service in the folder's file is not looked up in other projects", asyn
   };
   const message = /no service "db" in namespace "staging".*not deployed.*write blog\/db/;
   for (const folder of ["staging", "named/blog", "flow/blog", "overridden/blog", "variable/blog"]) {
-    await t.rejects(findService(at(folder), "db"), { code: "not_found", message }, folder);
+    await t.rejects(resolveService(at(folder), "db"), { code: "not_found", message }, folder);
   }
   for (const folder of ["blog", "other", "."])
-    t.match(await findService(at(folder), "db"), { namespace: "blog" });
-  t.match(await findService(at("staging"), "blog/db"), { namespace: "blog" });
+    t.match(await resolveService(at(folder), "db"), { namespace: "blog" });
+  t.match(await resolveService(at("staging"), "blog/db"), { namespace: "blog" });
   t.equal(await qualifyEventObject(at("staging"), "db.1"), "staging/db.1");
   const notes: string[] = [];
   const script = { ...at("staging"), ask: undefined, note: (text: string) => notes.push(text) };
-  t.match(await findService(script, "db"), { namespace: "blog" }, "except in scripts");
+  t.match(await resolveService(script, "db"), { namespace: "blog" }, "except in scripts");
   t.match(notes.join(""), "using blog/db, because this folder's project staging");
   t.equal(await qualifyEventObject(script, "db.1"), "db.1");
 });
@@ -125,7 +125,7 @@ t.test("an unknown a/b is reported as its likelier reading", async (t) => {
 });
 
 t.test("a service is found by the name that Swarm gives it", async (t) => {
-  t.match(await findService(inShop, "blog_web"), { namespace: "blog", name: "web" });
+  t.match(await resolveService(inShop, "blog_web"), { namespace: "blog", name: "web" });
   t.match(await resolveTaskSelector(inShop, "blog_web.2"), {
     service: { namespace: "blog" },
     task: "web.2",

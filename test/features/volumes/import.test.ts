@@ -3,7 +3,7 @@ import { linkSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import t from "tap";
-import { formatLeftData } from "../../../src/cli/output/left-data.ts";
+import { formatStrandedData } from "../../../src/cli/output/left-data.ts";
 import { planPrune, removalRefusal } from "../../../src/features/volumes/deletion.ts";
 import { findReplacedNode } from "../../../src/features/volumes/import-effect.ts";
 import { ArchiveInventory } from "../../../src/features/volumes/io/archive-inventory.ts";
@@ -32,7 +32,7 @@ for (const to of ["b", "c"]) {
       t.match(removalRefusal(views, { hasNode: false }), `add --node ${to}`);
       const storage = storageLeftOn(world.state, [a.id]);
       t.match(
-        formatLeftData({ name: "a", volumes: [], storage }),
+        formatStrandedData({ name: "a", volumes: [], storage }),
         `shop/web will start on the backup imported on ${to}`,
       );
       world.submit({ kind: "remove_node", nodeId: a.id });

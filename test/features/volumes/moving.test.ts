@@ -1,6 +1,6 @@
 import t from "tap";
 import { showRemoved } from "../../../src/cli/commands/cluster/namespace.ts";
-import { formatLeftData } from "../../../src/cli/output/left-data.ts";
+import { formatStrandedData } from "../../../src/cli/output/left-data.ts";
 import { planPrune } from "../../../src/features/volumes/deletion.ts";
 import { neededVolumesOn, storageLeftOn } from "../../../src/model/state/index.ts";
 import { task, template } from "../../builders.ts";
@@ -111,7 +111,7 @@ t.test("removing a node names all data on it, also that of services that are dow
   addPath(fixture);
   await addAnonymous(fixture);
   const text = () =>
-    formatLeftData({ name: "a", volumes: [], storage: storageLeftOn(world.state, [a.id]) });
+    formatStrandedData({ name: "a", volumes: [], storage: storageLeftOn(world.state, [a.id]) });
   t.match(
     text(),
     /^the data in \/srv\/files .*\n.*of volume data .*shop\/web will wait.*\n.*anonymous volumes of shop\/web .*reset shop\/web\n$/,

@@ -21,7 +21,7 @@ import {
 import { prepareBlobRestore, saveBlobs } from "../../backup/backup-synced-files.ts";
 import { prepareOwnerRestore } from "../../backup/restore-owners.ts";
 import { prepareStoredValueRestore } from "../../backup/restore-secrets.ts";
-import { restoreStorage } from "../../backup/restore-storage.ts";
+import { restoreStorageRecords } from "../../backup/restore-storage.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -92,7 +92,7 @@ export async function restore(
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
   await files.store();
   await values.store();
-  await restoreStorage(session, content);
+  await restoreStorageRecords(session, content);
   const changes: Change[] = [];
   for (const batch of batches) {
     const { client, signal } = session;

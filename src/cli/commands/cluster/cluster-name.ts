@@ -4,7 +4,10 @@ import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import { type Session, show } from "../../session/session.ts";
 
 /** `skein cluster-name [NAME]`: shows or sets the name of the cluster. */
-export async function clusterName(session: Session, name: string | undefined): Promise<void> {
+export async function showOrSetClusterName(
+  session: Session,
+  name: string | undefined,
+): Promise<void> {
   const { client, signal } = session;
   if (name !== undefined) {
     if (!contextNamePattern.test(name)) {

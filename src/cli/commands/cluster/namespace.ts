@@ -11,7 +11,7 @@ import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import { type Session, show } from "../../session/session.ts";
 import { waitUntilGone } from "../deploy/wait-until-gone.ts";
-import { type QueueFlags, queueQuery } from "./queue.ts";
+import { type QueueFlags, toQueueQuery } from "./queue.ts";
 
 /** `skein ns ls` */
 export async function listNamespaces(
@@ -133,7 +133,7 @@ export async function emptyNamespace(
 ): Promise<RemovalResult> {
   const done = await session.client.call("removeNamespace", {
     params: { namespace },
-    query: queueQuery(flags),
+    query: toQueueQuery(flags),
     signal: session.signal,
   });
   await waitUntilGone(session, { namespace });

@@ -10,7 +10,7 @@ import { type Session, show } from "../../session/session.ts";
 /** `--no-queue`: fail immediately without a quorum. */
 export type QueueFlags = { readonly queue?: boolean };
 
-export function queueQuery({ queue = true }: QueueFlags): { readonly queue: "true" | "false" } {
+export function toQueueQuery({ queue = true }: QueueFlags): { readonly queue: "true" | "false" } {
   return { queue: queue ? "true" : "false" };
 }
 

@@ -2,7 +2,7 @@
 
 import type { RecoveryView } from "../../../api/contract/index.ts";
 import { markRemoteCommands } from "../../../model/reasons/legacy/errors.ts";
-import { describeLeftData } from "../../output/left-data.ts";
+import { describeStrandedData } from "../../output/left-data.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
 import type { Session } from "../../session/session.ts";
@@ -53,7 +53,7 @@ function formatRecoveryPlan({ nodes, commitIndex, volumes, storage }: RecoveryVi
       .join(", ");
   const last = nodes.find(({ isSelf }) => isSelf)?.position?.index ?? 0;
   const uncommitted = last - commitIndex;
-  const data = describeLeftData({ volumes, storage }).map(
+  const data = describeStrandedData({ volumes, storage }).map(
     ({ which, effect }) => `  data    ${which} is lost with them: ${effect}\n`,
   );
   return `The quorum is lost: ${reachableVoters.length} of ${voters.length} voters respond.

@@ -19,7 +19,7 @@ import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import type { Session } from "../../session/session.ts";
 import { emptyNamespace, removeNamespace, showRemoved } from "../cluster/namespace.ts";
-import { type QueueFlags, queueQuery } from "../cluster/queue.ts";
+import { type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
 
 type DownOptions = QueueFlags &
@@ -173,7 +173,7 @@ async function removeInOrder(
   for (const group of groups) {
     const services = group.map(({ namespace, name }) => ({ namespace, name }));
     const done = await session.client.call("removeServices", {
-      query: queueQuery(options),
+      query: toQueueQuery(options),
       body: { services },
       signal: session.signal,
     });

@@ -4,7 +4,7 @@ import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { findAdvice, formatAdvice } from "../../hints/advice.ts";
 import { describeChanges } from "../../output/format-changes.ts";
-import { formatLeftData } from "../../output/left-data.ts";
+import { formatStrandedData } from "../../output/left-data.ts";
 import { twoNodeNotice } from "../../output/two-node-notice.ts";
 import { selectControllableServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
@@ -13,10 +13,10 @@ import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
-import { findService, type Session, show } from "../../session/session.ts";
+import { resolveService, type Session, show } from "../../session/session.ts";
 import { findSidecar, formatSidecarNote } from "../../session/sidecars.ts";
 import { showRemoved } from "../cluster/namespace.ts";
-import { forEachAllowingQueued, type QueueFlags, queueQuery } from "../cluster/queue.ts";
+import { forEachAllowingQueued, type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
 import { waitUntilGone, waitUntilStopped } from "./wait-until-gone.ts";
 
 /** `skein scale web=5 [api=2 …]` */
@@ -29,7 +29,7 @@ export async function scale(
   const desired = pairs.map(parseScaleArgument);
   const found = await Promise.all(
     desired.map(async ({ name, replicas }) => ({
-      service: await findService(session, name),
+      service: await resolveService(session, name),
       replicas,
     })),
   );
@@ -51,7 +51,7 @@ export async function scale(
     const { namespace, name } = service;
     const applied = await session.client.call("scaleService", {
       params: { namespace, name },
-      query: queueQuery(flags),
+      query: toQueueQuery(flags),
       body: { replicas },
       signal: session.signal,
     });
@@ -100,7 +100,7 @@ export async function controlServices(
       await stopExitedService(session, service);
     const applied = await session.client.call("steerService", {
       params: { namespace, name },
-      query: queueQuery(flags),
+      query: toQueueQuery(flags),
       body: { action },
       signal: session.signal,
     });
@@ -131,7 +131,7 @@ async function resolveServices(
   action: "restart" | "stop" | "start" | "rm",
 ): Promise<readonly ServiceView[]> {
   const named = await Array.fromAsync(names, async (name) => {
-    const service = await findService(session, name);
+    const service = await resolveService(session, name);
     return { service, sidecar: findSidecar(service, name) };
   });
   const byKey = Map.groupBy(named, ({ service }) => `${service.namespace}/${service.name}`);
@@ -161,7 +161,7 @@ async function stopExitedService(
   await session.client.call("steerService", {
     params: { namespace, name },
     // If the stop were queued, nothing would start the service once the quorum returns.
-    query: queueQuery({ queue: false }),
+    query: toQueueQuery({ queue: false }),
     body: { action: "stop" },
     signal: session.signal,
   });
@@ -243,7 +243,7 @@ export async function remove(
   await forEachAllowingQueued(found, async ({ namespace, name }) => {
     const done = await session.client.call("removeService", {
       params: { namespace, name },
-      query: queueQuery(flags),
+      query: toQueueQuery(flags),
       signal: session.signal,
     });
     await waitUntilGone(session, { namespace, service: name });
@@ -279,7 +279,7 @@ export async function removeNodes(
       session.print(`${JSON.stringify({ removed: name, volumes, storage })}\n`);
       continue;
     }
-    session.print(`removed ${name}\n${formatLeftData({ name, volumes, storage })}`);
+    session.print(`removed ${name}\n${formatStrandedData({ name, volumes, storage })}`);
     const unlisted = copies.filter((copy) => copy.node === name).map((copy) => copy.name);
     if (unlisted.length > 0) {
       session.note(

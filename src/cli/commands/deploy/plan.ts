@@ -20,7 +20,7 @@ import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
-import { findService, type Session, show } from "../../session/session.ts";
+import { resolveService, type Session, show } from "../../session/session.ts";
 import { formatPendingTask } from "../observe/why.ts";
 import { parseScaleArgument } from "./lifecycle.ts";
 
@@ -59,7 +59,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     : session;
   const scaled: { namespace: string; name: string; replicas: number }[] = [];
   for (const { name, replicas } of scale.map(parseScaleArgument)) {
-    const { namespace, name: service } = await findService(scopedSession, name);
+    const { namespace, name: service } = await resolveService(scopedSession, name);
     scaled.push({ namespace, name: service, replicas });
   }
   const load = await Promise.all(
@@ -67,7 +67,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
       // A service in the file need not be deployed yet.
       const { namespace, name } =
         services.find((each) => [each.name, `${each.namespace}/${each.name}`].includes(service)) ??
-        (await findService(scopedSession, service));
+        (await resolveService(scopedSession, service));
       return { namespace, name, ...amounts };
     }),
   );

@@ -4,7 +4,7 @@ import { shortImage } from "../../output/table.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
-import { findService, type Session } from "../../session/session.ts";
+import { resolveService, type Session } from "../../session/session.ts";
 
 type PromoteOptions = {
   readonly from?: string;
@@ -29,7 +29,7 @@ export async function promote(
   }
   const { client, signal, output } = session;
   const sourceSession = from === undefined ? session : { ...session, client, namespace: from };
-  const { namespace, name } = await findService(sourceSession, text);
+  const { namespace, name } = await resolveService(sourceSession, text);
   const params = { namespace, name };
   const preview = await client
     .call("promoteService", {

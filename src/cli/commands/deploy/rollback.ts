@@ -7,8 +7,8 @@ import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
-import { findService, type Session, show } from "../../session/session.ts";
-import { type QueueFlags, queueQuery } from "../cluster/queue.ts";
+import { resolveService, type Session, show } from "../../session/session.ts";
+import { type QueueFlags, toQueueQuery } from "../cluster/queue.ts";
 
 type Options = QueueFlags & {
   readonly to?: string;
@@ -22,7 +22,7 @@ export async function rollBack(
   text: string,
   { to, unlessUndone, detach, ...flags }: Options,
 ): Promise<void> {
-  const service = await findService(session, text);
+  const service = await resolveService(session, text);
   const { namespace, name, rollout } = service;
   const key = `${namespace}/${name}`;
   if (to !== undefined && !/^[1-9]\d{0,8}$/.test(to))
@@ -40,7 +40,7 @@ export async function rollBack(
   const { signal } = session;
   const body = await chooseRevision(session, params, to);
   const applied = await session.client
-    .call("rollBackService", { params, query: queueQuery(flags), body, signal })
+    .call("rollBackService", { params, query: toQueueQuery(flags), body, signal })
     .catch((error: unknown) => {
       if (!(unlessUndone && hasReason(error, "revision_current"))) throw error;
       session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);

@@ -8,7 +8,7 @@ import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { kindPrefixPattern } from "../../session/kinds.ts";
-import { findService, type Session, show } from "../../session/session.ts";
+import { resolveService, type Session, show } from "../../session/session.ts";
 import { withWaitTimeout } from "../../session/wait-timeout.ts";
 
 /**
@@ -102,11 +102,11 @@ function joinKindPrefix(texts: readonly string[]): readonly string[] {
 /** Finds a service, also by kubectl's `deploy/web`. A namespace of that name takes precedence. */
 async function findWorkload(session: Session, text: string): Promise<ServiceView> {
   try {
-    return await findService(session, text);
+    return await resolveService(session, text);
   } catch (error) {
     const name = kindPrefixPattern.exec(text)?.[2];
     if (name === undefined || codeOf(error) !== "not_found") throw error;
-    return await findService(session, name);
+    return await resolveService(session, name);
   }
 }
 

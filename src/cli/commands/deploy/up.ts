@@ -52,7 +52,7 @@ export async function up(
   names: readonly string[] = [],
 ): Promise<void> {
   const files = { ...(await loadManifestFiles(session, options)), services: names };
-  const manifest = withScales(readManifest(session, options, files), options.scale ?? []);
+  const manifest = applyScaleFlags(readManifest(session, options, files), options.scale ?? []);
   const { namespace } = manifest;
   const named = selectServices(manifest, names);
   const chosen = options.deps === false ? named : withDependencies(manifest, named);
@@ -148,7 +148,7 @@ async function warnOfMissingDiscovery(
 }
 
 /** Overrides the manifest's replica counts with `--scale web=3`. */
-function withScales(manifest: Manifest, pairs: readonly string[]): Manifest {
+function applyScaleFlags(manifest: Manifest, pairs: readonly string[]): Manifest {
   const scaled = new Map<ServiceSpec, ServiceSpec>();
   for (const { name, replicas } of pairs.map(parseScaleArgument)) {
     for (const spec of selectServices(manifest, [name])) {

@@ -3,7 +3,7 @@
 import type { AuditRecordView } from "../../../api/contract/index.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatActor } from "../../output/format-actor.ts";
-import { parseSinceMs } from "../../output/parse-time.ts";
+import { parseSinceFlag } from "../../output/parse-time.ts";
 import { formatTable } from "../../output/table.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
@@ -35,7 +35,7 @@ export async function audit(
   const parseTime = (flag: string, text: string | undefined) =>
     text === undefined
       ? undefined
-      : new Date(parseSinceMs(flag, text, session.now())).toISOString();
+      : new Date(parseSinceFlag(flag, text, session.now())).toISOString();
   const query = {
     ...{ namespace, object: objects.join(","), action: action.join(","), by: by.join(",") },
     ...{ since: parseTime("--since", since), until: parseTime("--until", until), limit },

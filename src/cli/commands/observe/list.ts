@@ -5,7 +5,7 @@ import { formatBytesCompact, formatCpusCompact, formatCpuUsage } from "../../../
 import { formatEndpoints } from "../../output/format-addresses.ts";
 import { formatAge, formatTable, shortImage } from "../../output/table.ts";
 import { fetchAwaitedTransfers, formatTaskTable } from "../../output/task-table.ts";
-import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+import { resolveService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { showQueued } from "../cluster/queue.ts";
 
 /** `skein node ls` */
@@ -122,7 +122,7 @@ export async function listTasks(
   { quiet }: QuietFlag = {},
 ): Promise<void> {
   const { client, namespace, signal } = session;
-  const named = await Promise.all(names.map((name) => findService(session, name)));
+  const named = await Promise.all(names.map((name) => resolveService(session, name)));
   const found = [
     ...new Map(named.map((each) => [`${each.namespace}/${each.name}`, each])).values(),
   ];

@@ -14,7 +14,7 @@ import { formatAge, formatTable, formatTimeLeft, shortImage } from "../../output
 import { findKeptRevision } from "../../rollout/kept-revision.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { resolveTaskSelector } from "../../session/find-task.ts";
-import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+import { resolveService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 import { formatEventLines, noteUnreachableNodes } from "./why-at.ts";
 
 /** `skein why NAME[.SLOT]` */
@@ -161,7 +161,7 @@ export async function history(
   name: string,
   { values = false }: { readonly values?: boolean } = {},
 ): Promise<void> {
-  const { namespace, name: service } = await findService(session, name);
+  const { namespace, name: service } = await resolveService(session, name);
   const params = { namespace, name: service };
   const revisions = await session.client.call("serviceHistory", {
     params,

@@ -4,7 +4,7 @@ import type { JobView, RunView, ServiceView } from "../../../api/contract/index.
 import { formatAge, formatTable } from "../../output/table.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { findService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
+import { resolveService, type Session, show, warnWithoutQuorum } from "../../session/session.ts";
 
 type Job = ServiceView & { readonly job: JobView };
 
@@ -140,7 +140,7 @@ export async function suspendSchedule(
 }
 
 async function findJob(session: Session, name: string): Promise<Job> {
-  const service = await findService(session, name);
+  const service = await resolveService(session, name);
   if (isJob(service)) return service;
   throw new CliError("usage", `Service "${name}" is not a job; it runs continuously.`);
 }

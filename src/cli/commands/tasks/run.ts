@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { uploadRegistryLogins } from "../../../features/images/io/deploy/upload-logins.ts";
-import { buildOneOffSpec, type RunOptions } from "../../deploy/one-off.ts";
+import { buildRunSpec, type RunFlags } from "../../deploy/one-off.ts";
 import { warnOfPrefixedVolumes } from "../../deploy/prefixed-volumes.ts";
 import { noteUnreadInput, requireTerminal } from "../../exec/exec-session.ts";
 import { launchOneOff } from "../../exec/launch.ts";
@@ -15,14 +15,14 @@ export async function run(
   session: Session,
   image: string,
   command: readonly string[],
-  options: RunOptions & { readonly registryAuth?: boolean },
+  options: RunFlags & { readonly registryAuth?: boolean },
 ): Promise<void> {
   const { detach = false, tty = false, interactive = false, rm = false } = options;
   if (tty && interactive && !detach) requireTerminal(process);
   if (!interactive && !detach) noteUnreadInput(session);
   const namespace = session.namespace ?? defaultNamespace;
   const name = options.name ?? `${deriveServiceName(image)}-${randomBytes(3).toString("hex")}`;
-  const spec = await buildOneOffSpec(session, { image, command, name, namespace }, options);
+  const spec = await buildRunSpec(session, { image, command, name, namespace }, options);
   const submit = async () => {
     await noteServiceAsImage(session, image);
     await warnOfPrefixedVolumes(session, spec, { command: "run", mounts: options.volume });
