@@ -180,9 +180,9 @@ export function compileManifest(
   const inactiveNames = new Set(
     related.flatMap(({ name, diagnostics: own }) => (own === inactive ? [name] : [])),
   );
-  const composed = assembleServices(groups, members, { inactive: inactiveNames, diagnostics });
+  const assembled = assembleServices(groups, members, { inactive: inactiveNames, diagnostics });
   const sections = new Map(named.map(({ name, section }) => [name, section]));
-  const services = connectServices(composed, {
+  const services = connectServices(assembled, {
     top,
     namespace,
     groups,

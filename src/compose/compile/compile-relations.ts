@@ -46,7 +46,7 @@ const conditions: Readonly<
 };
 
 /** Keys that a container cannot set if it joins another's network namespace. */
-export const networkKeys = [
+export const networkNamespaceKeys = [
   "hostname",
   "domainname",
   "dns",
@@ -147,7 +147,7 @@ function canSharePod(user: Section, source: Section): boolean {
   return (
     counts.size <= 1 &&
     !counts.has(0) &&
-    !networkKeys.some((key) => user.has(key)) &&
+    !networkNamespaceKeys.some((key) => user.has(key)) &&
     networksKey(user) === networksKey(source) &&
     [user, source].every((each) => isLongRunning(each) && !each.has("x-pod"))
   );

@@ -12,7 +12,7 @@ import type {
   ServiceSpec,
 } from "../../model/spec/service-spec.ts";
 import type { NetworkRenderer } from "./render-networks.ts";
-import { type RenderContext, renderService } from "./render-service.ts";
+import { renderService, type ServiceRenderContext } from "./render-service.ts";
 
 type Keys = Readonly<Record<string, Json>>;
 type Entry = readonly [name: string, keys: Keys];
@@ -28,7 +28,7 @@ const conditions: Readonly<Record<DependencySpec["condition"], string>> = {
 export function renderServices(
   spec: ServiceSpec,
   all: readonly ServiceSpec[],
-  file: RenderContext & {
+  file: ServiceRenderContext & {
     readonly networks: NetworkRenderer;
     readonly containerNames: Manifest["containerNames"];
   },
@@ -132,7 +132,7 @@ function dependencyOn(
 function renderContainer(
   spec: ServiceSpec,
   container: PodContainer,
-  context: RenderContext & { readonly names: ReadonlyMap<string, string> },
+  context: ServiceRenderContext & { readonly names: ReadonlyMap<string, string> },
 ): Keys {
   const { name, role, startsAfterHealthy: _after, ...template } = container;
   const { namespace, containerExtensions } = spec;

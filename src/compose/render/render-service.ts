@@ -31,13 +31,13 @@ import { renderFileReferences } from "./render-files.ts";
 import type { VolumeRenderer } from "./render-mounts.ts";
 
 type Keys = Readonly<Record<string, Json>>;
-export type RenderContext = {
+export type ServiceRenderContext = {
   readonly files: DeclaredFiles;
   readonly volumes: VolumeRenderer;
 };
 
 /** Renders a single-container service as Compose keys, omitting defaults. */
-export function renderService(spec: ServiceSpec, context: RenderContext): Keys {
+export function renderService(spec: ServiceSpec, context: ServiceRenderContext): Keys {
   const { template } = spec;
   const deploy = renderDeploy(spec);
   const keys = omitEmpty({

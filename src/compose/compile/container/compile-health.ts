@@ -10,11 +10,11 @@ export function compileHealthCheck(
   service: Section,
   diagnostics: Diagnostics,
 ): Pick<TaskTemplate, "healthCheck" | "imageHealthTiming" | "isHealthCheckDisabled"> {
-  const inside = service.child("healthcheck");
-  const daemon = service.child("x-healthcheck");
-  if (inside !== undefined && daemon !== undefined) {
+  const commandCheck = service.child("healthcheck");
+  const networkCheck = service.child("x-healthcheck");
+  if (commandCheck !== undefined && networkCheck !== undefined) {
     diagnostics.problem(
-      daemon.position,
+      networkCheck.position,
       "`healthcheck` and `x-healthcheck` cannot both be set",
       "keep the one that best shows whether the service works",
     );
@@ -26,17 +26,23 @@ export function compileHealthCheck(
     startPeriodMs: section.durationMs("start_period") ?? 0,
     startIntervalMs: section.durationMs("start_interval") ?? 5_000,
   });
-  if (daemon !== undefined) {
-    const rest = { ...timing(daemon), ...keepUnhealthyField(daemon.boolean("keep-unhealthy")) };
-    const test = compileNetworkTest(daemon, diagnostics);
+  if (networkCheck !== undefined) {
+    const rest = {
+      ...timing(networkCheck),
+      ...keepUnhealthyField(networkCheck.boolean("keep-unhealthy")),
+    };
+    const test = compileNetworkTest(networkCheck, diagnostics);
     return test === undefined ? {} : { healthCheck: { test, ...rest } };
   }
-  if (inside === undefined) return {};
-  if (inside.tree("test") === undefined && inside.boolean("disable") !== true) {
-    return compileImageTiming(inside, diagnostics);
+  if (commandCheck === undefined) return {};
+  if (commandCheck.tree("test") === undefined && commandCheck.boolean("disable") !== true) {
+    return compileImageTiming(commandCheck, diagnostics);
   }
-  const rest = { ...timing(inside), ...keepUnhealthyField(inside.boolean("x-keep-unhealthy")) };
-  const test = compileCommandTest(inside, diagnostics);
+  const rest = {
+    ...timing(commandCheck),
+    ...keepUnhealthyField(commandCheck.boolean("x-keep-unhealthy")),
+  };
+  const test = compileCommandTest(commandCheck, diagnostics);
   if (test === "none") return { isHealthCheckDisabled: true };
   return test === undefined ? {} : { healthCheck: { test, ...rest } };
 }

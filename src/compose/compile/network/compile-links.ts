@@ -6,7 +6,7 @@ import type { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 import type { CompiledService } from "../compile-service.ts";
 
-export type Link = {
+export type ServiceLink = {
   readonly target: string;
   readonly alias: string | undefined;
   /** Whether the target is a service in this manifest, which then starts first. */
@@ -14,7 +14,7 @@ export type Link = {
 };
 
 /** `known` maps each service name in the manifest to its cluster service. */
-export function compileLinks(section: Section, known: ReadonlyMap<string, string>): Link[] {
+export function compileLinks(section: Section, known: ReadonlyMap<string, string>): ServiceLink[] {
   const { diagnostics } = section;
   return ["links", "external_links"].flatMap((key) => {
     const tree = section.tree(key);
@@ -45,7 +45,7 @@ export function compileLinks(section: Section, known: ReadonlyMap<string, string
  * have link cycles. The link that would close a cycle adds no dependency.
  */
 export function addLinkDependencies(
-  services: readonly (CompiledService & { readonly links: readonly Link[] })[],
+  services: readonly (CompiledService & { readonly links: readonly ServiceLink[] })[],
 ): readonly CompiledService[] {
   const dependencies = new Map(
     services.map(({ spec }) => [spec.name, [...(spec.dependsOn ?? [])]]),

@@ -1,7 +1,7 @@
 // Checks which keys the containers of a pod may set.
 
 import { type Tree, treeToJson } from "../../schema/tree.ts";
-import { networkKeys } from "../compile-relations.ts";
+import { networkNamespaceKeys } from "../compile-relations.ts";
 import type { CompiledService } from "../compile-service.ts";
 import type { RelatedService } from "./pod-groups.ts";
 
@@ -65,7 +65,7 @@ function listPodKeys({ section }: CompiledService) {
 /** Rejects keys that a sidecar cannot set. */
 export function checkSidecar({ compiled, diagnostics }: Member, main: string): void {
   const { section } = compiled;
-  for (const key of networkKeys) {
+  for (const key of networkNamespaceKeys) {
     if (!section.has(key)) continue;
     const message = `\`${key}\` cannot be set here, because the container uses the network of \`${main}\``;
     diagnostics.problem(section.positionOf(key), message, "set it there");

@@ -19,7 +19,9 @@ export function resolveVolumesFrom<Service extends Member>(
   members: readonly Service[],
 ): readonly Service[] {
   const byName = new Map(members.map((each) => [each.name, each]));
-  const groupOf = new Map(groups.flatMap((group) => group.members.map((name) => [name, group])));
+  const groupByMember = new Map(
+    groups.flatMap((group) => group.members.map((name) => [name, group])),
+  );
   const sourcesOf = (name: string) => byName.get(name)?.relations.volumesFrom ?? [];
   const resolved = new Map<string, Member>();
   const visible = new Map<string, readonly MountSpec[]>();
@@ -35,10 +37,10 @@ export function resolveVolumesFrom<Service extends Member>(
     const outer = sourcesOf(name)
       .map((each) => ({
         ...each,
-        group: groupOf.get(each.name),
+        group: groupByMember.get(each.name),
         spec: resolved.get(each.name)?.compiled.spec,
       }))
-      .filter(({ group }) => group !== groupOf.get(name));
+      .filter(({ group }) => group !== groupByMember.get(name));
     resolved.set(name, outer.length === 0 ? member : withSources(member, outer, mounts));
   }
   return members.map((each) => ({ ...each, ...resolved.get(each.name) }));
