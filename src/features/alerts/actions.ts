@@ -4,7 +4,7 @@ import { type ServiceKey, shellQuoteIfNeeded } from "../../lib/index.ts";
  * A suggested next step for an alert. Its command uses qualified names, so it works in any
  * directory.
  */
-export type AlertAction = {
+export type SuggestedAction = {
   readonly kind:
     | "why"
     | "logs"
@@ -23,46 +23,46 @@ export type AlertAction = {
   readonly replicas?: number;
 };
 
-export function whyAction(key: ServiceKey): AlertAction {
+export function whyAction(key: ServiceKey): SuggestedAction {
   return { kind: "why", label: "Why", command: `skein why ${key}`, target: key };
 }
 
-export function logsAction(key: ServiceKey): AlertAction {
+export function logsAction(key: ServiceKey): SuggestedAction {
   return { kind: "logs", label: "Logs", command: `skein logs ${key}`, target: key };
 }
 
-export function rollbackAction(key: ServiceKey): AlertAction {
+export function rollbackAction(key: ServiceKey): SuggestedAction {
   return { kind: "rollback", label: "Roll back", command: `skein rollback ${key}`, target: key };
 }
 
-export function resumeRolloutAction(key: ServiceKey, label = "Resume"): AlertAction {
+export function resumeRolloutAction(key: ServiceKey, label = "Resume"): SuggestedAction {
   const command = `skein rollout resume ${key}`;
   return { kind: "resume_rollout", label, command, target: key };
 }
 
-export function restartAction(key: ServiceKey): AlertAction {
+export function restartAction(key: ServiceKey): SuggestedAction {
   return { kind: "restart", label: "Restart", command: `skein restart ${key}`, target: key };
 }
 
-export function startAction(key: ServiceKey): AlertAction {
+export function startAction(key: ServiceKey): SuggestedAction {
   return { kind: "start", label: "Start", command: `skein start ${key}`, target: key };
 }
 
-export function scaleAction(key: ServiceKey, replicas: number): AlertAction {
+export function scaleAction(key: ServiceKey, replicas: number): SuggestedAction {
   const command = `skein scale ${key}=${replicas}`;
   return { kind: "scale", label: `Scale to ${replicas}`, command, target: key, replicas };
 }
 
-export function resumeNodeAction(name: string): AlertAction {
+export function resumeNodeAction(name: string): SuggestedAction {
   const command = `skein node resume ${name}`;
   return { kind: "resume_node", label: "Resume", command, target: name };
 }
 
-export function removeNodeAction(name: string): AlertAction {
+export function removeNodeAction(name: string): SuggestedAction {
   return { kind: "remove_node", label: "Remove", command: `skein node rm ${name}`, target: name };
 }
 
-export function labelNodeAction(name: string, label: string): AlertAction {
+export function labelNodeAction(name: string, label: string): SuggestedAction {
   return commandAction(
     `Label ${name}`,
     `skein node label ${name} ${shellQuoteIfNeeded(label)}`,
@@ -70,25 +70,25 @@ export function labelNodeAction(name: string, label: string): AlertAction {
   );
 }
 
-export function doctorAction(target = ""): AlertAction {
+export function doctorAction(target = ""): SuggestedAction {
   return { kind: "doctor", label: "Diagnose", command: "skein doctor", target };
 }
 
 /** An action that the UIs only display. The user has to run its command. */
-export function commandAction(label: string, command: string, target = ""): AlertAction {
+export function commandAction(label: string, command: string, target = ""): SuggestedAction {
   return { kind: "command", label, command, target };
 }
 
 /** A command that must be run on the given node. */
-export function nodeCommandAction(node: string, label: string, command: string): AlertAction {
+export function nodeCommandAction(node: string, label: string, command: string): SuggestedAction {
   return commandAction(`${label} on ${node}`, command, node);
 }
 
 /** Finds the process that is using a port. */
-export function findPortOwnerAction(node: string, port: number): AlertAction {
+export function findPortOwnerAction(node: string, port: number): SuggestedAction {
   return nodeCommandAction(node, "Find process", `sudo ss -tulnp sport = :${port}`);
 }
 
-export function startDaemonAction(node: string): AlertAction {
+export function startDaemonAction(node: string): SuggestedAction {
   return nodeCommandAction(node, "Start", "sudo systemctl start skein");
 }

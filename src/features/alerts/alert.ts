@@ -1,5 +1,5 @@
 import { type ServiceKey, splitServiceKey } from "../../lib/index.ts";
-import type { AlertAction } from "./actions.ts";
+import type { SuggestedAction } from "./actions.ts";
 
 /** The reason codes of alerts, each with its description. */
 export const alertReasons = {
@@ -53,7 +53,7 @@ export type ActiveAlert = {
   readonly sinceMs: number;
   readonly cause: string;
   readonly remedy: string;
-  readonly actions: readonly AlertAction[];
+  readonly actions: readonly SuggestedAction[];
 };
 
 /**

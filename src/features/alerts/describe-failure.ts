@@ -5,10 +5,10 @@ import { redactFailure } from "../../model/reasons/redact.ts";
 import type { FailureCode, FailureDetails, TaskFailure } from "../../model/reasons/schemas.ts";
 import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
 import {
-  type AlertAction,
   commandAction,
   findPortOwnerAction,
   nodeCommandAction,
+  type SuggestedAction,
 } from "./actions.ts";
 import type { AlertReason } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
@@ -24,7 +24,7 @@ export type FailureDescription = {
   /** Why the container did not start, if that is the failure. */
   readonly startError?: string;
   readonly remedy: string;
-  readonly actions?: readonly AlertAction[];
+  readonly actions?: readonly SuggestedAction[];
 };
 
 export type FailureContext = Pick<AlertContext, "audience"> & {
@@ -35,7 +35,7 @@ export type FailureContext = Pick<AlertContext, "audience"> & {
 };
 
 /** Describes a task failure. All task text enters alerts here, so it is redacted here. */
-export function describeFailure(
+export function describeFailureForAlert(
   reported: TaskFailure,
   context: FailureContext,
 ): FailureDescription {

@@ -211,9 +211,11 @@ export class AlertEvaluator {
 
 /** How long each container engine has been unresponsive. The leader measures this separately. */
 function measureEngineDowntime(context: AlertContext): ReadonlyMap<NodeId, number> {
-  const silent = [...context.observations.reports].filter(([, report]) => report.isEngineSilent);
+  const unresponsive = [...context.observations.reports].filter(
+    ([, report]) => report.isEngineSilent,
+  );
   return new Map(
-    silent.map(([id]) => [
+    unresponsive.map(([id]) => [
       id,
       context.nowMs - (findOnset(context, id, onsetKeys.engine)?.sinceMs ?? 0),
     ]),

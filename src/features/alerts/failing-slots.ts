@@ -11,7 +11,7 @@ import { nodeName, type TaskStatus, templateOf } from "../../model/state/index.t
 import type { PendingReplica } from "../../scheduler/index.ts";
 import type { AlertContext, EvaluatedService } from "./context.ts";
 import {
-  describeFailure,
+  describeFailureForAlert,
   type FailureContext,
   type FailureDescription,
 } from "./describe-failure.ts";
@@ -49,14 +49,17 @@ function describeSlotFailure(
   // In an unhealthy pod, the status may hold another container's failure, or none.
   const isProbe =
     shouldRun(task) && status?.health === "unhealthy" && failure.reason !== "hook_failed";
-  return describeFailure(isProbe ? { ...failure, reason: "probe_failed" } : failure, context);
+  return describeFailureForAlert(
+    isProbe ? { ...failure, reason: "probe_failed" } : failure,
+    context,
+  );
 }
 
 function describePermanentFailure(
   reported: TaskFailure,
   context: FailureContext,
 ): FailureDescription {
-  const { predicate } = describeFailure(reported, context);
+  const { predicate } = describeFailureForAlert(reported, context);
   const what = (count: number) =>
     isInterruption(reported)
       ? `stopped with the container engine of ${context.node}`

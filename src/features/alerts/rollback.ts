@@ -3,7 +3,7 @@
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { apply, areRevisionsEquivalent, type Service } from "../../model/state/index.ts";
 import { isSchedulable } from "../../scheduler/index.ts";
-import { type AlertAction, rollbackAction } from "./actions.ts";
+import { rollbackAction, type SuggestedAction } from "./actions.ts";
 import type { AlertContext, AlertInputs, EvaluatedService } from "./context.ts";
 
 /** How long a planner result is cached. A service or membership change also invalidates it. */
@@ -49,7 +49,7 @@ export class RollbackChecker {
 export function suggestRollback(
   context: AlertContext,
   subject: EvaluatedService,
-): readonly AlertAction[] {
+): readonly SuggestedAction[] {
   return context.rollbackTarget(subject) === undefined ? [] : [rollbackAction(subject.key)];
 }
 

@@ -12,7 +12,12 @@ import {
   type PlacementRefusal,
   type RefusalCode,
 } from "../../scheduler/index.ts";
-import { type AlertAction, doctorAction, labelNodeAction, resumeNodeAction } from "./actions.ts";
+import {
+  doctorAction,
+  labelNodeAction,
+  resumeNodeAction,
+  type SuggestedAction,
+} from "./actions.ts";
 import { type AlertContext, type EvaluatedService, unreachableSinceMs } from "./context.ts";
 import { byCount, formatShortList } from "./grammar.ts";
 import { adoptVolumeAction, lostDataRemedy, resetVolumeAction } from "./storage-alerts.ts";
@@ -22,7 +27,7 @@ export type SchedulingBlocker = {
   /** `cause` and `remedy` are sentence fragments. */
   readonly cause: string;
   readonly remedy: string;
-  readonly actions?: readonly AlertAction[];
+  readonly actions?: readonly SuggestedAction[];
   /**
    * Set if only draining nodes fit. Replaces `cause` in a sentence that already mentions the drain.
    */

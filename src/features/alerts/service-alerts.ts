@@ -14,17 +14,17 @@ import {
 } from "../../model/state/index.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
 import {
-  type AlertAction,
   commandAction,
   logsAction,
   restartAction,
   resumeRolloutAction,
   rollbackAction,
+  type SuggestedAction,
   whyAction,
 } from "./actions.ts";
 import { type AlertCandidate, type AlertReason, serviceSubject } from "./alert.ts";
 import { type AlertContext, type EvaluatedService, isUpdating } from "./context.ts";
-import { describeFailure, type FailureDescription } from "./describe-failure.ts";
+import { describeFailureForAlert, type FailureDescription } from "./describe-failure.ts";
 import { type FailingSlot, findFailingSlots } from "./failing-slots.ts";
 import { byCount, formatTaskShare, toClause, toSentence } from "./grammar.ts";
 import {
@@ -158,7 +158,7 @@ type RolloutFailure = {
   readonly what: string;
   /** False if no task is failing now. */
   readonly isFailing: boolean;
-  readonly rollbackActions: readonly AlertAction[];
+  readonly rollbackActions: readonly SuggestedAction[];
 };
 
 type AlertText = Pick<AlertCandidate, "cause" | "remedy" | "actions">;
@@ -261,7 +261,7 @@ function suggestUsefulRollback(
   context: AlertContext,
   subject: EvaluatedService,
   failure: FailureDescription | undefined,
-): readonly AlertAction[] {
+): readonly SuggestedAction[] {
   const revision = context.rollbackTarget(subject);
   if (revision === undefined) return [];
   const serves = subject.taskObservations.some(
@@ -293,7 +293,7 @@ function describeOnce(
   template: TaskTemplate | undefined,
   node = "its node",
 ): FailureDescription {
-  return describeFailure(reported, { audience, template, node, isRepeated: false });
+  return describeFailureForAlert(reported, { audience, template, node, isRepeated: false });
 }
 
 function formatPastFailure(failure: FailureDescription | undefined): string {
@@ -374,7 +374,7 @@ function detectFailedRun(
 function inspectionActions(
   { key }: EvaluatedService,
   failure: FailureDescription | undefined,
-): readonly AlertAction[] {
+): readonly SuggestedAction[] {
   const hasRun = failure === undefined || reasonsWithLogs.has(failure.reason);
   return [whyAction(key), ...(hasRun ? [logsAction(key)] : []), ...(failure?.actions ?? [])];
 }

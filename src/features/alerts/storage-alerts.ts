@@ -1,7 +1,7 @@
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 import { allStorageMounts, describeLoss, locationNodeName } from "../../model/state/index.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
-import { type AlertAction, commandAction } from "./actions.ts";
+import { commandAction, type SuggestedAction } from "./actions.ts";
 import { type AlertCandidate, serviceSubject } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
 import { toSentence } from "./grammar.ts";
@@ -9,7 +9,7 @@ import { toSentence } from "./grammar.ts";
 export const lostDataRemedy =
   "import a backup, restore the data and adopt it, or reset the volume to start empty";
 
-export function resetVolumeAction(volume: string, node?: string): AlertAction {
+export function resetVolumeAction(volume: string, node?: string): SuggestedAction {
   const command = `skein volume reset ${shellQuoteIfNeeded(volume)}`;
   return commandAction(
     "Start empty",
@@ -18,7 +18,7 @@ export function resetVolumeAction(volume: string, node?: string): AlertAction {
   );
 }
 
-export function adoptVolumeAction(volume: string, node: string): AlertAction {
+export function adoptVolumeAction(volume: string, node: string): SuggestedAction {
   return commandAction(
     `Use the files on ${node}`,
     `skein volume adopt ${shellQuoteIfNeeded(volume)} --node ${node}`,

@@ -4,7 +4,7 @@ import { resolveArgv } from "../../../src/agent/runtime/io/process/process-comma
 import { describeExit, emptyTaskRecord } from "../../../src/agent/task-record.ts";
 import { redactStopReason } from "../../../src/api/views/redact.ts";
 import { isInterruption } from "../../../src/api/views/rollout/replica-failures.ts";
-import { describeFailure } from "../../../src/features/alerts/describe-failure.ts";
+import { describeFailureForAlert } from "../../../src/features/alerts/describe-failure.ts";
 import { parseLegacyFailure } from "../../../src/model/reasons/legacy/failures.ts";
 import type { Audience } from "../../../src/model/reasons/redact.ts";
 import { notStartedReason } from "../../../src/scheduler/stop-reasons.ts";
@@ -25,7 +25,7 @@ function describe(message: string, audience?: Audience): readonly string[] {
     predicate,
     remedy,
     actions = [],
-  } = describeFailure(parseLegacyFailure(message), context);
+  } = describeFailureForAlert(parseLegacyFailure(message), context);
   return [reason, predicate(2), remedy, ...actions.map(({ command }) => command)];
 }
 
