@@ -26,7 +26,7 @@ export type LoadSample = {
 };
 
 /** The desired replica count, which may equal the current one, and the reason for it. */
-export type ScalingDecision = { readonly replicas: number; readonly reason: string };
+export type ReplicaRecommendation = { readonly replicas: number; readonly reason: string };
 
 type Interval = { readonly fromMs: number; readonly toMs: number; readonly load: Load };
 
@@ -67,7 +67,7 @@ export class Scaler {
     this.#sleepAfterMs = first.atMs + policy.idleMs;
   }
 
-  decide(sample: LoadSample): ScalingDecision {
+  decide(sample: LoadSample): ReplicaRecommendation {
     const policy = this.#policy;
     const { atMs, replicas } = sample;
     const { mean, peak } = this.#measure(sample);
