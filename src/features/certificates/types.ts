@@ -44,14 +44,14 @@ export type KeyPair = {
   readonly keyPem: string;
   readonly untilMs: number;
 };
-export type Authority = { readonly rootPem: string; readonly keyPem: string };
+export type LocalCa = { readonly rootPem: string; readonly keyPem: string };
 
 /** Generates keys, and signs and parses X.509 certificates. */
 export interface CertificateCrypto {
   newKey(): string;
   newTicketKey(): string;
-  newAuthority(clusterId: string): Promise<Authority>;
-  sign(authority: Authority, host: string, nowMs: number): Promise<KeyPair>;
+  newAuthority(clusterId: string): Promise<LocalCa>;
+  sign(authority: LocalCa, host: string, nowMs: number): Promise<KeyPair>;
   /** Parses a chain and key from PEM, or returns why they are not valid for the host now. */
   read(pem: string, host: string, nowMs: number): KeyPair | string;
 }

@@ -33,7 +33,7 @@ type Options = Pick<NodeContext, "network" | "clock" | "logger"> & {
   /** The other nodes, except those that have failed or left. */
   readonly others: () => readonly NodeId[];
   readonly voters: () => readonly NodeId[];
-  readonly served: Pick<ProxyKeySync, "setChallenges">;
+  readonly proxyKeys: Pick<ProxyKeySync, "setChallenges">;
 };
 
 /**
@@ -91,6 +91,6 @@ export class ChallengePublisher {
     for (const oldest of [...published.keys()].slice(0, -maxChallenges)) published.delete(oldest);
     const all = [...published.values()];
     const challenges = { http: all.map(({ http }) => http), alpn: all.map(({ alpn }) => alpn) };
-    await this.#options.served.setChallenges(challenges, options);
+    await this.#options.proxyKeys.setChallenges(challenges, options);
   }
 }

@@ -26,7 +26,7 @@ export function startCertificates(context: NodeContext, keyService: KeyService) 
   const { self, settings, state, clock } = context;
   const logger = context.logger.child({ part: "certificates" });
   const servesHttps = settings.httpsPort !== undefined;
-  const served = resources.use(
+  const proxyKeys = resources.use(
     new ProxyKeySync({ state, isReady, servesHttps, keyService, proxy, clock, logger }),
   );
   const publisher = new ChallengePublisher({
@@ -37,7 +37,7 @@ export function startCertificates(context: NodeContext, keyService: KeyService) 
         .filter(([node, { status }]) => node !== self && status !== "failed" && status !== "left")
         .map(([node]) => node),
     voters: () => raft.status.get().voters,
-    served,
+    proxyKeys,
     logger,
   });
   const issuing: IssuingDeps = {

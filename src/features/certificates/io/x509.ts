@@ -6,7 +6,7 @@ import { createPrivateKey, createPublicKey, hash } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
 import { dayMs } from "../../../model/state/certificates/schedule.ts";
-import type { Authority, KeyPair } from "../types.ts";
+import type { KeyPair, LocalCa } from "../types.ts";
 
 const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 const leafLifetimeMs = 90 * dayMs;
@@ -21,7 +21,7 @@ const permanentValidity = {
 /** RFC 8737, section 6.1. */
 const acmeIdentifier = "1.3.6.1.5.5.7.1.31";
 
-export async function createRoot(clusterId: string, keyPem: string): Promise<Authority> {
+export async function createRoot(clusterId: string, keyPem: string): Promise<LocalCa> {
   const keys = importKeyPair(keyPem);
   const root = await x509.X509CertificateGenerator.createSelfSigned({
     name: [{ CN: [`Skein local authority ${clusterId}`.slice(0, 64)] }],
@@ -38,7 +38,7 @@ export async function createRoot(clusterId: string, keyPem: string): Promise<Aut
 }
 
 export async function createLeaf(
-  authority: Authority,
+  authority: LocalCa,
   options: { readonly host: string; readonly keyPem: string; readonly nowMs: number },
 ): Promise<KeyPair> {
   const { host, keyPem, nowMs } = options;
