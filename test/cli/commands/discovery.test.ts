@@ -4,7 +4,7 @@ import { inspect } from "../../../src/cli/commands/observe/inspect.ts";
 import { listServices, listTasks } from "../../../src/cli/commands/observe/list.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
 import type { NodeDiscovery } from "../../../src/features/diagnostics/network/io/discovery-status.ts";
-import type { ProbeResult } from "../../../src/features/diagnostics/network/io/probe.ts";
+import type { ConnectionProbeResult } from "../../../src/features/diagnostics/network/io/probe.ts";
 import { serveRemoteProbes } from "../../../src/features/diagnostics/network/io/probe-protocol.ts";
 import { checkReachability } from "../../../src/features/diagnostics/network/io/reach-view.ts";
 import type { ProbeReport } from "../../../src/features/diagnostics/network/io/task-prober.ts";
@@ -71,7 +71,7 @@ async function run(
   return { text: printed.join(""), status: statuses.at(-1) };
 }
 
-const probedAs = (outcome: ProbeResult["outcome"]) => ({
+const probedAs = (outcome: ConnectionProbeResult["outcome"]) => ({
   probed: { address: "198.18.1.2", outcome },
 });
 const closed = { network: { allow: ["api"] } };

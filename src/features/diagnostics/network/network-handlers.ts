@@ -37,7 +37,7 @@ export interface ConnectivityBackend {
     target: ReachTarget,
     options: Abortable,
   ): Promise<ReachView>;
-  nameless(namespace: string, options: Abortable): Promise<string[]>;
+  listNotices(namespace: string, options: Abortable): Promise<string[]>;
 }
 
 type Deps = FactsSource & { readonly names: ConnectivityBackend };
@@ -59,7 +59,7 @@ export const networkHandlers: Handlers<"connectivity", Deps> = {
   },
   nameless: {
     permission: namespaceViewer,
-    handle: ({ params, signal }, { names }) => names.nameless(params.namespace, { signal }),
+    handle: ({ params, signal }, { names }) => names.listNotices(params.namespace, { signal }),
   },
 };
 

@@ -12,12 +12,12 @@ import {
 import {
   type ConnectionPrediction,
   type ConnectionQuery,
-  type ConnectionVerdict,
-  isAddress,
+  isIpv4Literal,
+  type ReachabilityVerdict,
   unknownNameVerdict,
   unreachableNodesVerdict,
 } from "./predict-connection.ts";
-import type { ProbeResult } from "./probe.ts";
+import type { ConnectionProbeResult } from "./probe.ts";
 import { describeBlockedResolver, type ProbeReport } from "./task-prober.ts";
 
 /**
@@ -36,14 +36,14 @@ export type SourceReport = Partial<ProbeReport> & {
   readonly isProcess: boolean;
 };
 
-export type Evidence = {
+export type ConnectionEvidence = {
   readonly expected: ConnectionPrediction;
   /** Absent if the service has no running task. */
   readonly source?: SourceReport;
   readonly destinations: readonly DestinationReport[];
 };
 
-const policyCauses: readonly ConnectionVerdict["cause"][] = [
+const policyCauses: readonly ReachabilityVerdict["cause"][] = [
   "no_network",
   "no_common_network",
   "not_allowed",
@@ -54,12 +54,17 @@ const policyCauses: readonly ConnectionVerdict["cause"][] = [
  * A probe result overrides the prediction. A policy denial is reported before a fault, which it
  * would outlast.
  */
-export function explainConnection(query: ConnectionQuery, evidence: Evidence): ConnectionVerdict {
+export function explainConnection(
+  query: ConnectionQuery,
+  evidence: ConnectionEvidence,
+): ReachabilityVerdict {
   const { expected, source } = evidence;
   const outcome = source?.probed?.outcome;
   const isPolicy = policyCauses.includes(expected.cause);
   const resolvesExternally =
-    outcome === "resolved" && expected.cause === "unknown_name" && !isAddress(query.target.host);
+    outcome === "resolved" &&
+    expected.cause === "unknown_name" &&
+    !isIpv4Literal(query.target.host);
   if (outcome === "answered" || outcome === "accepted" || resolvesExternally) {
     if (expected.cause === null) return expected;
     const message = `The target responds nevertheless. ${expected.message}`;
@@ -78,7 +83,10 @@ export function explainConnection(query: ConnectionQuery, evidence: Evidence): C
 }
 
 /** The proxy enforces the other policies, but only a firewall can block egress. */
-function findUnenforcedPolicy({ expected, source }: Evidence): ConnectionVerdict | undefined {
+function findUnenforcedPolicy({
+  expected,
+  source,
+}: ConnectionEvidence): ReachabilityVerdict | undefined {
   if (expected.cause !== "internal" || source?.names === undefined) return undefined;
   if (hasFirewall(source.names) && !source.isProcess) return undefined;
   return {
@@ -92,7 +100,7 @@ function findSourceFault(
   { from, target }: ConnectionQuery,
   { node, names, blocked, hasNames, isProcess, probed }: SourceReport,
   { isExternal }: ConnectionPrediction,
-): ConnectionVerdict | undefined {
+): ReachabilityVerdict | undefined {
   if (names === undefined) {
     return {
       cause: "not_known",
@@ -109,7 +117,7 @@ function findSourceFault(
       ...describeBlockedResolver(node, blocked),
     };
   }
-  if (hasNames || isAddress(target.host)) return undefined;
+  if (hasNames || isIpv4Literal(target.host)) return undefined;
   return {
     cause: "before_names",
     message: isProcess
@@ -121,8 +129,8 @@ function findSourceFault(
 
 function findDestinationFault(
   query: ConnectionQuery,
-  { expected, destinations }: Evidence,
-): ConnectionVerdict | undefined {
+  { expected, destinations }: ConnectionEvidence,
+): ReachabilityVerdict | undefined {
   const { state, target } = query;
   if (expected.cause === "not_listening" && destinations.some(({ isOnLoopback }) => isOnLoopback)) {
     return {
@@ -147,8 +155,8 @@ function findDestinationFault(
 /** Judges the probe result when the cluster state shows no obstacle. */
 function explainProbeResult(
   query: ConnectionQuery,
-  { expected, source }: Evidence,
-): ConnectionVerdict {
+  { expected, source }: ConnectionEvidence,
+): ReachabilityVerdict {
   const outcome = source?.probed?.outcome;
   const isService = expected.tasks !== undefined;
   if (outcome === "resolved") return expected;
@@ -167,7 +175,7 @@ function explainProbeResult(
 
 /** Formats a probe result as a sentence fragment. */
 export function formatProbeResult(
-  { address, outcome }: ProbeResult,
+  { address, outcome }: ConnectionProbeResult,
   port: number | undefined,
 ): string {
   const endpoint = `${address}:${port}`;

@@ -48,7 +48,7 @@ type Cause =
   | "failed"
   | "not_known";
 
-export type ConnectionVerdict = {
+export type ReachabilityVerdict = {
   /** Null if nothing blocks the connection. */
   readonly cause: Cause | null;
   readonly message: string;
@@ -56,7 +56,7 @@ export type ConnectionVerdict = {
 };
 
 /** The expected result of a connection, from the replicated and observed state. */
-export type ConnectionPrediction = ConnectionVerdict & {
+export type ConnectionPrediction = ReachabilityVerdict & {
   /** The port to probe. If none was requested, one on which a task listens. */
   readonly port?: number | undefined;
   /** The target name or address is outside the cluster. */
@@ -90,7 +90,7 @@ export function predictConnection(query: ConnectionQuery): ConnectionPrediction 
       remedy: "Remove `network_mode: none` from its Compose file.",
     };
   }
-  if (isAddress(host)) return predictAddress(query, host);
+  if (isIpv4Literal(host)) return predictAddress(query, host);
   const found = resolveName(directory, from, host);
   if (found.kind === "alias") return predictExternal(query, found.name);
   if (found.kind === "addresses") {
@@ -111,7 +111,7 @@ export function predictConnection(query: ConnectionQuery): ConnectionPrediction 
   return isClusterName ? unknownNameVerdict(query) : predictExternal(query, host);
 }
 
-export function isAddress(host: string): boolean {
+export function isIpv4Literal(host: string): boolean {
   return !Number.isNaN(ipv4ToNumber(host));
 }
 
@@ -133,7 +133,7 @@ export function unknownNameVerdict({
   directory,
   from,
   target: { host },
-}: ConnectionQuery): ConnectionVerdict {
+}: ConnectionQuery): ReachabilityVerdict {
   const known = directory.table.services.flatMap((service) => {
     const { namespace, name } = splitServiceKey(service.key);
     const own = [
@@ -160,7 +160,7 @@ export function unknownNameVerdict({
   };
 }
 
-function noCommonNetworkVerdict(from: DiscoveryService, to: DiscoveryService): ConnectionVerdict {
+function noCommonNetworkVerdict(from: DiscoveryService, to: DiscoveryService): ReachabilityVerdict {
   const on = ({ key, networks }: DiscoveryService) =>
     `${key} is on ${joinTruncated(networks.map(({ name }) => name)) || "none"}`;
   const isSameNamespace = splitServiceKey(from.key).namespace === splitServiceKey(to.key).namespace;
@@ -301,7 +301,7 @@ function predictTasks(
 export function unreachableNodesVerdict(
   { state, target }: ConnectionQuery,
   nodes: readonly NodeId[],
-): ConnectionVerdict | undefined {
+): ReachabilityVerdict | undefined {
   if (nodes.length === 0) return undefined;
   const names = joinTruncated([...new Set(nodes)].map((node) => nodeName(state, node)));
   return {

@@ -11,7 +11,7 @@ import { listensOnLoopback } from "../../../exec/io/loopback-listener.ts";
 import type { NodeDiscovery } from "./discovery-status.ts";
 import { probeReportSchema, type TaskProber } from "./task-prober.ts";
 
-export const maxHoldMs = 5_000;
+export const maxProbeHoldMs = 5_000;
 const timeoutsMs = { names: 3_000, listener: 3_000, call: 15_000 };
 
 const taskAndTarget = { task: z.string().max(64), target: reachTargetSchema };
@@ -19,7 +19,11 @@ const requestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("names") }),
   /** Checks whether the task listens on the port only on localhost. */
   z.object({ kind: z.literal("listener"), ...taskAndTarget }),
-  z.object({ kind: z.literal("call"), ...taskAndTarget, holdMs: z.int().min(0).max(maxHoldMs) }),
+  z.object({
+    kind: z.literal("call"),
+    ...taskAndTarget,
+    holdMs: z.int().min(0).max(maxProbeHoldMs),
+  }),
 ]);
 const responseSchema = probeReportSchema.extend({ isOnLoopback: z.boolean().optional() });
 

@@ -36,7 +36,7 @@ export const probeResultSchema = z.object({
   ]),
 });
 
-export type ProbeResult = z.infer<typeof probeResultSchema>;
+export type ConnectionProbeResult = z.infer<typeof probeResultSchema>;
 
 /**
  * Probes from the network namespace of `pid`, or of the host. It runs Skein's own Node, so the
@@ -46,7 +46,7 @@ export async function probeFrom(
   pid: number | undefined,
   probe: ConnectionProbe,
   signal: AbortSignal,
-): Promise<ProbeResult> {
+): Promise<ConnectionProbeResult> {
   const steps = `${JSON.stringify(probe)}, ${resolveName}, ${connectTo}`;
   const node = ["--disable-sigusr1", "--eval", `(${runProbe})(${steps})`];
   const [program, args] =
@@ -89,7 +89,7 @@ async function resolveName({
   resolver,
   searchDomain,
   timeoutMs,
-}: ConnectionProbe): Promise<ProbeResult> {
+}: ConnectionProbe): Promise<ConnectionProbeResult> {
   if (process.getBuiltinModule("node:net").isIPv4(host))
     return { address: host, outcome: "resolved" };
   const { Resolver } = process.getBuiltinModule("node:dns/promises");
@@ -108,8 +108,8 @@ async function resolveName({
 }
 
 function connectTo({ protocol, timeoutMs, holdMs }: ConnectionProbe, host: string, port: number) {
-  const { promise, resolve } = Promise.withResolvers<ProbeResult["outcome"]>();
-  const after = (ms: number, outcome: ProbeResult["outcome"]) =>
+  const { promise, resolve } = Promise.withResolvers<ConnectionProbeResult["outcome"]>();
+  const after = (ms: number, outcome: ConnectionProbeResult["outcome"]) =>
     setTimeout(resolve, Math.min(ms, 60_000), outcome);
   const fail = ({ code }: NodeJS.ErrnoException) =>
     resolve(code === "ECONNREFUSED" ? "refused" : code === "ECONNRESET" ? "reset" : "unreachable");

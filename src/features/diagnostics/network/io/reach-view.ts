@@ -22,10 +22,10 @@ import {
 import {
   type ConnectionPrediction,
   type ConnectionQuery,
-  isAddress,
+  isIpv4Literal,
   predictConnection,
 } from "./predict-connection.ts";
-import { maxHoldMs, type ProbeNode } from "./probe-protocol.ts";
+import { maxProbeHoldMs, type ProbeNode } from "./probe-protocol.ts";
 
 /** This node's view of the cluster, and its client for remote probes. */
 export type ProbeContext = Pick<ClusterFacts, "self" | "state" | "observations"> & {
@@ -112,7 +112,7 @@ function lookUpHostsFile(
     [{ host: "localhost", address: "127.0.0.1" }, ...extra].find(
       (entry) => entry.host.toLowerCase() === host.toLowerCase(),
     ) ?? {};
-  if (address === undefined || isAddress(address)) return address;
+  if (address === undefined || isIpv4Literal(address)) return address;
   throw new ApiError(
     "invalid",
     `extra_hosts of ${service} maps ${host} to ${address}, but only IPv4 addresses can be probed. Pass one with --to`,
@@ -147,11 +147,11 @@ async function probeSource(
   // A quick request first, so that an unreachable node does not cost the long probe timeout.
   const first = await probeNode(task.nodeId, { kind: "names" }, signal);
   if (first === undefined) return unreachable;
-  if (!hasNames && !isAddress(target.host)) {
+  if (!hasNames && !isIpv4Literal(target.host)) {
     return { ...source, ...first, untried: "it does not use the cluster's DNS resolver" };
   }
   const nodeCount = new Set(expected.tasks?.map(({ nodeId }) => nodeId)).size;
-  const holdMs = Math.min(maxHoldMs, 500 + nodeCount * failoverMs);
+  const holdMs = Math.min(maxProbeHoldMs, 500 + nodeCount * failoverMs);
   const report = await probeNode(
     task.nodeId,
     { kind: "call", task: task.id, target, holdMs },

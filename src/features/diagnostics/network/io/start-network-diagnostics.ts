@@ -32,7 +32,7 @@ export function startNetworkDiagnostics(
   });
   return {
     reach: (from, target, { signal }) => checkReachability(probeContext(signal), from, target),
-    nameless: async (namespace, { signal }) => {
+    listNotices: async (namespace, { signal }) => {
       const notices = [findMissingDiscoveryNotices, findUnenforcedPolicyNotices].map((find) =>
         find(probeContext(signal), namespace),
       );
