@@ -79,7 +79,7 @@ function changeEvents(state: ClusterState, key: ServiceKey, change: Change): Eve
   }
   // Spec changes that no other event covers.
   if (drafts.length === 0 && previous.spec !== service.spec) {
-    const message = differenceOf(previous, service);
+    const message = summarizeSpecChanges(previous, service);
     if (message !== "") drafts.push({ reason: "ServiceChanged", object, revision, message });
   }
   return drafts;
@@ -172,7 +172,7 @@ function revisionEvent(state: ClusterState, key: ServiceKey, change: Change): Ev
     case "rollback":
       return { reason: "RollbackRequested", ...subject, message: formatRestoredRevision(record) };
     default: {
-      const message = `Revision ${revision}: ${differenceOf(previous, service)}`;
+      const message = `Revision ${revision}: ${summarizeSpecChanges(previous, service)}`;
       return { reason: "ServiceUpdated", ...subject, message };
     }
   }
@@ -182,7 +182,7 @@ function formatRestoredRevision({ revision, source }: RevisionRecord): string {
   return `Revision ${revision} is revision ${source ?? revision - 1} again.`;
 }
 
-function differenceOf(previous: Service, service: Service): string {
+function summarizeSpecChanges(previous: Service, service: Service): string {
   return formatSpecDiff(previous.spec, service.spec).join(", ");
 }
 

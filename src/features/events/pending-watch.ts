@@ -5,7 +5,7 @@ import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { type EventDraft, serviceObject } from "./event.ts";
 
 /** The part of the scheduler's explanation that events use. */
-export type PendingReplica = PendingReason & {
+export type PendingEventSource = PendingReason & {
   readonly service: ServiceKey;
   readonly slot: number;
   /** For a global service, the node that lacks the task. */
@@ -22,8 +22,8 @@ export type PendingReplica = PendingReason & {
 export class PendingWatch {
   #reported: ReadonlySet<string> = new Set();
 
-  changes(pending: Iterable<PendingReplica>): readonly EventDraft[] {
-    const groups = new Map<string, PendingReplica[]>();
+  changes(pending: Iterable<PendingEventSource>): readonly EventDraft[] {
+    const groups = new Map<string, PendingEventSource[]>();
     for (const replica of pending) {
       if (replica.cause === "waiting_for_stop") continue;
       const signature = signatureOf(replica);
@@ -45,13 +45,13 @@ export class PendingWatch {
   }
 }
 
-function signatureOf({ service, cause, nodes, retryAtMs = 0 }: PendingReplica): string {
+function signatureOf({ service, cause, nodes, retryAtMs = 0 }: PendingEventSource): string {
   const refusals = nodes.map(({ nodeName, code }) => `${nodeName}:${code}`).sort();
   return [service, cause, retryAtMs, ...refusals].join(" ");
 }
 
 /** A pending task has a name, but no id yet. */
-function replicaObject({ service, slot, nodeName }: PendingReplica): EventDraft["object"] {
+function replicaObject({ service, slot, nodeName }: PendingEventSource): EventDraft["object"] {
   const { namespace, name } = serviceObject(service);
   return { kind: "task", namespace, service: name, name: `${name}.${nodeName ?? slot}` };
 }
