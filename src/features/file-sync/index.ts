@@ -29,5 +29,5 @@ export {
   recoverMergeBase,
   updateCopiedBack,
 } from "./merge.ts";
-export { ancestorsOf, isInnerPath, joinPath, relativeWithin } from "./paths.ts";
+export { ancestorsOf, isInnerPath, joinSubpath, relativeWithin } from "./paths.ts";
 export type { VolumeFolder } from "./volume-folder.ts";

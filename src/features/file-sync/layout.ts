@@ -1,7 +1,7 @@
 // Maps the local paths that a project mounts to synced volumes.
 
 import { isLocalMount, type MountSpec, type TaskTemplate } from "../../model/spec/index.ts";
-import { ancestorsOf, baseName, joinPath, relativeWithin } from "./paths.ts";
+import { ancestorsOf, baseName, joinSubpath, relativeWithin } from "./paths.ts";
 
 /** A mount source, resolved on the host that runs the CLI. */
 export type ResolvedPath = {
@@ -90,11 +90,11 @@ export class SyncLayout {
         // Only the node knows the type of a host path. Its engine creates the mount point if it
         // can.
         if (kind === "missing" && !isLocalMount(other) && !readOnly) continue;
-        covered.set(joinPath(local.real, rest), kind === "file" ? kind : "directory");
+        covered.set(joinSubpath(local.real, rest), kind === "file" ? kind : "directory");
       }
       for (const value of values) {
         const rest = relativeWithin(target, value.target);
-        if (rest) covered.set(joinPath(local.real, rest), "file");
+        if (rest) covered.set(joinSubpath(local.real, rest), "file");
       }
       const isImplied = implied.includes(mount);
       return { local, target, readOnly, isImplied, root, covered };
@@ -107,7 +107,7 @@ export class SyncLayout {
     return this.#outermost.flatMap((top) => {
       const rest = relativeWithin(local.real, top.real);
       if (!rest) return [];
-      const target = joinPath(mount.target, rest);
+      const target = joinSubpath(mount.target, rest);
       const isCovered = inner.some((each) => relativeWithin(each.target, target) !== undefined);
       return isCovered ? [] : [{ ...mount, source: top.path, target }];
     });

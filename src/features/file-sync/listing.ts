@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import { FileSyncError } from "./errors.ts";
-import { isInnerPath, joinPath } from "./paths.ts";
+import { isInnerPath, joinSubpath } from "./paths.ts";
 
 /**
  * Limit per synced path. Every voter stores the files of each revision that can be rolled back to.
@@ -47,7 +47,7 @@ export function decodeListing(bytes: Uint8Array): readonly FileEntry[] {
 
 /** Indexes entries by their path in a volume, where they are stored under `within`. */
 export function indexEntries(within: string, entries: readonly FileEntry[]): FileEntries {
-  const prefixed = entries.map((entry) => ({ ...entry, path: joinPath(within, entry.path) }));
+  const prefixed = entries.map((entry) => ({ ...entry, path: joinSubpath(within, entry.path) }));
   return new Map(prefixed.map((entry) => [entry.path, entry]));
 }
 

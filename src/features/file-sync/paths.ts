@@ -3,7 +3,7 @@
  * "".
  */
 
-export function joinPath(directory: string, path: string): string {
+export function joinSubpath(directory: string, path: string): string {
   return directory === "" || path === "" ? directory + path : `${directory}/${path}`;
 }
 

@@ -22,7 +22,7 @@ import {
   storageOf,
 } from "../../model/state/index.ts";
 import { pathAliases } from "../../model/state/volumes/path-aliases.ts";
-import { ancestorsOf, isWithin, joinPath, relativeWithin } from "../file-sync/paths.ts";
+import { ancestorsOf, isWithin, joinSubpath, relativeWithin } from "../file-sync/paths.ts";
 import { findComposeContainers, findStorage, type Host, type Project } from "./project.ts";
 
 type Directories = Pick<TakeoverPlan, "directories" | "warnings"> &
@@ -76,7 +76,7 @@ function keepRecorded(
 ): Partial<Directories> | undefined {
   const { state, hosts, clientHost, deployed } = project;
   const { path, choice } = local;
-  const source = joinPath(alias.source, relativeWithin(alias.path, path) ?? "");
+  const source = joinSubpath(alias.source, relativeWithin(alias.path, path) ?? "");
   const [location] = storageOf(state).get(alias.source)?.locations ?? [];
   const node = location && locationNodeName(state, location);
   const isLocal = source === local.source && clientHost?.node.name === node;
@@ -200,7 +200,7 @@ function useInPlace(project: Project, group: Group, host: Host, rootSource: stri
     );
   }
   const directories = members.map((local) => {
-    const source = joinPath(rootSource, relativeWithin(root.source, local.source) ?? "");
+    const source = joinSubpath(rootSource, relativeWithin(root.source, local.source) ?? "");
     return {
       path: local.path,
       source,

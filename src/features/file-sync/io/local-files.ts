@@ -7,7 +7,7 @@ import { formatBytes } from "../../../lib/units.ts";
 import { FileSyncError } from "../errors.ts";
 import type { MountPoint, ResolvedPath } from "../layout.ts";
 import { defaultDirectory, type FileEntry, maxSyncBytes, maxSyncEntries } from "../listing.ts";
-import { ancestorsOf, isInnerPath, joinPath, relativeWithin } from "../paths.ts";
+import { ancestorsOf, isInnerPath, joinSubpath, relativeWithin } from "../paths.ts";
 
 /** A listed entry. Files have not been read yet, so their `content` is empty. */
 export type LocalEntry = FileEntry & { readonly size: number };
@@ -56,7 +56,7 @@ export function listLocalFiles(
   const skipped: string[] = [];
   let bytes = 0;
   const walk = (path: string) => {
-    const real = joinPath(local.real, path);
+    const real = joinSubpath(local.real, path);
     const isGitDirectory =
       basename(path) === ".git" && relativeWithin(dirname(real), project) !== undefined;
     const entry = isGitDirectory ? undefined : statEntry(real, path);
@@ -67,7 +67,7 @@ export function listLocalFiles(
     if (bytes > maxSyncBytes) throw limitError(formatBytes(maxSyncBytes), real);
     if (entries.size > maxSyncEntries) throw limitError(`${maxSyncEntries} files`, real);
     if (entry.kind === "directory")
-      for (const name of listDirectory(real)) walk(joinPath(path, name));
+      for (const name of listDirectory(real)) walk(joinSubpath(path, name));
   };
   if (local.kind !== "missing") walk("");
   if (skipped.includes("")) {

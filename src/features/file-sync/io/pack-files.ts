@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { encodeListing, type FileEntry } from "../listing.ts";
-import { joinPath } from "../paths.ts";
+import { joinSubpath } from "../paths.ts";
 import { digestContent } from "./digest.ts";
 import type { LocalEntry } from "./local-files.ts";
 
@@ -25,7 +25,7 @@ export function packFiles(real: string, files: readonly LocalEntry[]): readonly 
   const entries = files.map(({ size, ...entry }): FileEntry => {
     if (entry.kind !== "file") return entry;
     if (size === 0) return { ...entry, content: digestContent("") };
-    const read = readFileSync(joinPath(real, entry.path));
+    const read = readFileSync(joinSubpath(real, entry.path));
     const bucket = smallBytes < singlePackBytes ? "" : digestContent(entry.path).slice(-1);
     const key = size < largeFileBytes ? bucket : `/${entry.path}`;
     const pack = packs.getOrInsert(key, { index: packs.size, size: 0, parts: [] });

@@ -1,7 +1,7 @@
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import type { SyncCheckResult, SyncFindings } from "../../../../api/contract/index.ts";
 import { pluralize } from "../../../../lib/index.ts";
-import { joinPath, relativeWithin } from "../../index.ts";
+import { joinSubpath, relativeWithin } from "../../index.ts";
 import type { FileSyncOptions } from "./options.ts";
 import type { SyncMount } from "./sync-plan.ts";
 import { uploadMissingBlobs } from "./upload.ts";
@@ -93,7 +93,7 @@ function formatPaths({ mount, checked }: Preview, kind: keyof SyncFindings): rea
   const { path, within = "" } = mount.delivery;
   return checked.answers.flatMap(({ node, [kind]: paths }) => {
     const { first = [], count = 0 } = paths ?? {};
-    const names = first.map((each) => joinPath(path, relativeWithin(within, each) ?? each));
+    const names = first.map((each) => joinSubpath(path, relativeWithin(within, each) ?? each));
     if (count > first.length) names.push(`and ${count - first.length} more in ${path}`);
     return names.map((name) => `  ${name} (on ${node})\n`);
   });

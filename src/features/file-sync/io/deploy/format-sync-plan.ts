@@ -2,7 +2,7 @@ import type { FileSyncView } from "../../../../api/contract/index.ts";
 import { pluralize } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { runsPerNode } from "../../../../model/spec/index.ts";
-import { joinPath } from "../../index.ts";
+import { joinSubpath } from "../../index.ts";
 import type { SyncMount } from "./sync-plan.ts";
 
 const maxListedPaths = 3;
@@ -65,7 +65,7 @@ function describeDestination(
 }
 
 function describeSkipped({ local, bundle }: SyncMount): string {
-  const paths = bundle?.skipped.map((path) => joinPath(local.path, path)) ?? [];
+  const paths = bundle?.skipped.map((path) => joinSubpath(local.path, path)) ?? [];
   const more = paths.length > maxListedPaths ? ` and ${paths.length - maxListedPaths} more` : "";
   return paths.length === 0 ? "" : `; skipping ${paths.slice(0, maxListedPaths).join(", ")}${more}`;
 }

@@ -38,7 +38,7 @@ export async function syncLocalFiles(
   );
   await checkSyncConflicts(context, changed, options);
   for (const line of formatSyncPlan(syncMounts, changed, known)) context.note(`${line}\n`);
-  warnAboutSyncedSecrets(context, manifest, { shipments: syncMounts, origin });
+  warnAboutSyncedSecrets(context, manifest, { syncMounts, origin });
   if (!options.isDryRun) {
     // Unchanged blobs are included, so that a cluster that has lost them gets them back.
     const sent = await uploadMissingBlobs(
@@ -82,9 +82,9 @@ function warnAboutSyncedSecrets(
   { note }: DeployContext,
   { secrets }: Manifest,
   {
-    shipments: syncMounts,
+    syncMounts,
     origin,
-  }: { readonly shipments: readonly SyncMount[]; readonly origin: BaseDirectories },
+  }: { readonly syncMounts: readonly SyncMount[]; readonly origin: BaseDirectories },
 ): void {
   for (const { key, source } of secrets) {
     if (source.kind !== "file") continue;
