@@ -11,7 +11,7 @@ import { type ClusterState, type Task, taskName, tasksOf } from "../../model/sta
 import type { NodeContext } from "../../node/context.ts";
 import { parseOptionalTime } from "../events/event-handlers.ts";
 
-export type LogOptions = {
+export type TaskLogOptions = {
   readonly follow: boolean;
   readonly tail?: number | undefined;
   /** Wall-clock time. */
@@ -30,7 +30,7 @@ type Deps = Pick<NodeContext, "state"> & {
    */
   logs(
     isSelected: (task: Task, state: ClusterState) => boolean,
-    options: LogOptions,
+    options: TaskLogOptions,
   ): AsyncIterable<LogEntry>;
 };
 

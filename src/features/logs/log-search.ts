@@ -2,9 +2,9 @@
 
 import type { ContainerLogLine } from "../../agent/runtime/index.ts";
 import { lineMatcher } from "../../api/contract/index.ts";
-import type { LogOptions } from "./log-handlers.ts";
+import type { TaskLogOptions } from "./log-handlers.ts";
 
-type Search = Pick<LogOptions, "follow" | "tail" | "match" | "untilMs">;
+type Search = Pick<TaskLogOptions, "follow" | "tail" | "match" | "untilMs">;
 /** Reads a container's log from the start. */
 type Read = (options: { readonly follow: boolean }) => AsyncIterable<ContainerLogLine>;
 

@@ -31,7 +31,7 @@ import {
   serveStream,
   streamProtocol,
 } from "../../transport/index.ts";
-import type { LogOptions } from "./log-handlers.ts";
+import type { TaskLogOptions } from "./log-handlers.ts";
 import { isSearch, searchLog } from "./log-search.ts";
 import { mergeStreams } from "./merge-streams.ts";
 
@@ -99,7 +99,7 @@ export class TaskLogs {
    */
   read(
     isSelected: (task: Task, state: ClusterState) => boolean,
-    options: LogOptions,
+    options: TaskLogOptions,
   ): AsyncIterable<LogEntry> {
     const { state } = this.#options;
     const known = state.get().tasks;
@@ -121,7 +121,7 @@ export class TaskLogs {
   async *#readSequentially(
     tasks: readonly Task[],
     known: ClusterState["tasks"],
-    options: LogOptions,
+    options: TaskLogOptions,
   ): AsyncIterable<LogEntry> {
     for (const task of tasks.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
       // `tail` does not apply to a task that was created after the request.
@@ -130,7 +130,7 @@ export class TaskLogs {
   }
 
   /** With `follow`, continues in the task's next container and after a node outage. */
-  async *#readTask(task: Task, options: LogOptions): AsyncIterable<LogEntry> {
+  async *#readTask(task: Task, options: TaskLogOptions): AsyncIterable<LogEntry> {
     const { state, clock, logger } = this.#options;
     const { follow, signal } = options;
     const { namespace } = splitServiceKey(task.service);
@@ -176,8 +176,8 @@ export class TaskLogs {
   }
 
   /** Reads the task's current container. */
-  async *#readOnce(task: Task, options: LogOptions): AsyncIterable<ContainerLogLine> {
-    const read = (requested: LogOptions) =>
+  async *#readOnce(task: Task, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
+    const read = (requested: TaskLogOptions) =>
       unwrapFrames(this.#callRead(task.nodeId, toRequest(task, requested), requested));
     if (!isSearch(options)) return yield* read(options);
     try {
@@ -200,7 +200,7 @@ export class TaskLogs {
     }
   }
 
-  async *#readLocal(id: TaskId, options: LogOptions): AsyncIterable<ContainerLogLine> {
+  async *#readLocal(id: TaskId, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
     const { runtime } = this.#options;
     const { follow, tail, sinceMs = 0, signal } = options;
     const all = await runtime.list({ signal });
@@ -249,7 +249,7 @@ function describeGap(error: unknown) {
   return error instanceof UnreadableLogError ? ({ ...gap, reason: "unreadable" } as const) : gap;
 }
 
-function toRequest(task: Task, options: LogOptions): LogRequest {
+function toRequest(task: Task, options: TaskLogOptions): LogRequest {
   const { follow, tail, sinceMs, container, match, untilMs } = options;
   return {
     taskId: task.id,
