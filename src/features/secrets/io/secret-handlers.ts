@@ -24,13 +24,13 @@ import { putStoredValue, type SecretsDeps } from "./put-version.ts";
 
 export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
   listValues: {
-    permission: { role: "viewer", authorize: anyRequest, filter: filterValues },
+    permission: { role: "viewer", authorize: anyRequest, filter: filterViews },
     handle: async ({ query }, { state }) => {
       const users = storedValueUsers(state.get());
       return [...(state.get().values?.values() ?? [])]
         .filter(({ kind }) => kind === (query.kind ?? kind))
         .sort((a, b) => compareText(storedValueKey(a), storedValueKey(b)))
-        .map((value) => valueView(value, users));
+        .map((value) => toView(value, users));
     },
   },
   getValue: {
@@ -39,12 +39,12 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
       authorize: ({ params }, scope) => {
         if (!scope.mayUse(params)) checkOwnership(scope, params);
       },
-      filter: filterValue,
+      filter: filterView,
     },
     handle: async ({ params }, { state }) => {
       const value = findStoredValue(state.get(), params);
       if (value === undefined) throw new ApiError("not_found", describeMissingValue(params));
-      return valueView(value, storedValueUsers(state.get()));
+      return toView(value, storedValueUsers(state.get()));
     },
   },
   putValue: {
@@ -56,7 +56,7 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
     audit: "raft-log",
     handle: async (request, deps) => {
       const known = findStoredValue(deps.state.get(), request.params);
-      const before = known && valueView(known, storedValueUsers(deps.state.get()));
+      const before = known && toView(known, storedValueUsers(deps.state.get()));
       return { ...(await putStoredValue(deps, request)), ...(before && { before }) };
     },
   },
@@ -87,7 +87,7 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
   },
 };
 
-function filterValue(view: StoredValueView, scope: TokenScope): StoredValueView {
+function filterView(view: StoredValueView, scope: TokenScope): StoredValueView {
   return {
     ...view,
     labels: scope.canReadValues ? view.labels : maskValues(view.labels),
@@ -101,11 +101,11 @@ function filterValue(view: StoredValueView, scope: TokenScope): StoredValueView 
   };
 }
 
-function filterValues(views: readonly StoredValueView[], scope: TokenScope): StoredValueView[] {
-  return views.filter((view) => scope.mayUse(view)).map((view) => filterValue(view, scope));
+function filterViews(views: readonly StoredValueView[], scope: TokenScope): StoredValueView[] {
+  return views.filter((view) => scope.mayUse(view)).map((view) => filterView(view, scope));
 }
 
-function valueView(value: StoredValue, all: ReturnType<typeof storedValueUsers>): StoredValueView {
+function toView(value: StoredValue, all: ReturnType<typeof storedValueUsers>): StoredValueView {
   const { kind, name, labels, current, goesWithUsers = false } = value;
   const users = all.get(storedValueKey(value)) ?? [];
   const namesOf = (some: typeof users) => [...new Set(some.map(({ service }) => service))];
@@ -114,7 +114,7 @@ function valueView(value: StoredValue, all: ReturnType<typeof storedValueUsers>)
     return {
       version,
       createdAt: formatIsoTime(atMs),
-      state: stateOf(each, current),
+      state: versionState(each, current),
       isTemplate,
       usedBy: namesOf(users.filter((user) => (user.version ?? current) === version)),
       ...(body?.kind === "piece" && { piece: { digest: body.digest, size: body.size } }),
@@ -123,7 +123,7 @@ function valueView(value: StoredValue, all: ReturnType<typeof storedValueUsers>)
   return { kind, name, labels, version: current, goesWithUsers, usedBy: namesOf(users), versions };
 }
 
-function stateOf(
+function versionState(
   { version, body }: ValueVersion,
   current: number,
 ): StoredValueView["versions"][number]["state"] {
