@@ -1,6 +1,6 @@
 // The deployments, faults and volume commands from which the storage simulation draws its steps.
 
-import { exportStorage } from "../../src/features/services/storage-backup.ts";
+import { exportStorageRecords } from "../../src/features/services/storage-backup.ts";
 import {
   type Command,
   locationNodeName,
@@ -199,7 +199,7 @@ function retire(scenario: Scenario, host: StorageHost): void {
 /** Returns the function that restores this backup into a new cluster on the same hosts. */
 function backUp(scenario: Scenario): () => void {
   const { context, cluster, oracle, projects } = scenario;
-  const records = exportStorage(cluster.state);
+  const records = exportStorageRecords(cluster.state);
   const known = new Map(
     [...oracle.datasets.all].filter(
       ([, { role, isReleased, directory }]) => role && !isReleased && directory.writes.size > 0,

@@ -1,7 +1,7 @@
 // Checks the storage invariants against the actual contents of the simulated disks.
 
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
-import { noticeSplitStorage } from "../../src/features/services/split-storage.ts";
+import { splitStorageNotices } from "../../src/features/services/split-storage.ts";
 import { assert, type NodeId } from "../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
 import { type Command, noObservations, type Task } from "../../src/model/state/index.ts";
@@ -251,7 +251,7 @@ export class Oracle implements ClusterObserver {
 
   #splitWarnings(specs: readonly ServiceSpec[]): readonly string[] {
     const { state, leader } = this.#cluster();
-    return noticeSplitStorage(
+    return splitStorageNotices(
       { state, observations: leader?.observations.get() ?? noObservations },
       specs,
       [],

@@ -27,7 +27,7 @@ type Abandoned = {
 };
 
 /** Warns where `specs` start on new storage in place of recorded data, as after a rename. */
-export function noticeAbandonedData(
+export function abandonedDataNotices(
   state: ClusterState,
   specs: readonly ServiceSpec[],
   removed: readonly ServiceSpec[],
@@ -50,7 +50,7 @@ export function noticeAbandonedData(
 }
 
 /** Warns of recorded anonymous volumes that `spec` treats as scratch space. */
-export function noticeUnboundData(state: ClusterState, spec: ServiceSpec): string[] {
+export function unboundDataNotices(state: ClusterState, spec: ServiceSpec): string[] {
   if (keepsAnonymousVolumes(spec)) return [];
   const key = serviceKeyOf(spec);
   const cause =
@@ -66,7 +66,7 @@ export function noticeUnboundData(state: ClusterState, spec: ServiceSpec): strin
 }
 
 /** Warns of anonymous volumes that a running service has lost, as when its image moved a `VOLUME`. */
-export function noticeDetachedData(state: ClusterState, spec: ServiceSpec): string[] {
+export function detachedDataNotices(state: ClusterState, spec: ServiceSpec): string[] {
   const key = serviceKeyOf(spec);
   return recordedVolumes(state, spec)
     .filter(({ isDetached }) => isDetached)
@@ -141,7 +141,7 @@ function anonymousVolumes(state: ClusterState, old: ServiceSpec, spec: ServiceSp
 /**
  * Warns of a possible rename after `down`, when it is unknown which new service is the successor.
  */
-export function noticeRenamedWhileDown(
+export function renamedWhileDownNotices(
   state: ClusterState,
   specs: readonly ServiceSpec[],
 ): string[] {

@@ -15,12 +15,12 @@ import {
 import type { NodeContext } from "../../node/context.ts";
 import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-tags.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
-import { noticeForeignOwners } from "./foreign-owners.ts";
+import { foreignOwnerNotices } from "./foreign-owners.ts";
 import { commitReplacement, findServicesToRemove, planReplacement } from "./replace-services.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { checkCommand, withPlaceholderSecrets, withRevisions } from "./service-state.ts";
-import { noticeStorage } from "./storage-notices.ts";
-import { noticeUnusedNetworks } from "./unused-networks.ts";
+import { collectStorageNotices } from "./storage-notices.ts";
+import { unusedNetworkNotices } from "./unused-networks.ts";
 
 export type ApplyDeps = ResolveDeps &
   Pick<NodeContext, "submit" | "clock"> & {
@@ -107,9 +107,9 @@ async function prepare({ body, signal, within }: RouteRequest<"applyServices">, 
     ...adapted.notices,
     ...unrefreshed,
     ...moved,
-    ...noticeStorage(deps.facts(), specs, { removed, within, isPartial: body.onlyNew }),
-    ...noticeForeignOwners(specs, deps.facts().state),
-    ...noticeUnusedNetworks(specs, deps.facts().state),
+    ...collectStorageNotices(deps.facts(), specs, { removed, within, isPartial: body.onlyNew }),
+    ...foreignOwnerNotices(specs, deps.facts().state),
+    ...unusedNetworkNotices(specs, deps.facts().state),
   ];
   return { specs, removed, notices };
 }

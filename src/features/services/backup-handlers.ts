@@ -14,7 +14,7 @@ import { ownersOf } from "../../model/state/admission/owners.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { exportStorage, restoreStorage } from "./storage-backup.ts";
+import { exportStorageRecords, restoreStorageRecords } from "./storage-backup.ts";
 
 type Deps = FactsSource &
   Pick<NodeContext, "clock" | "state" | "submit"> & {
@@ -39,7 +39,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
       const settings = { ...owners, maxVoters, quotas: Object.fromEntries(quotas) };
-      const storage = exportStorage(facts().state);
+      const storage = exportStorageRecords(facts().state);
       return { clusterId, index, takenAt, isConfirmed, services: specs, storage, ...settings };
     },
     forLegacyClient: (backup) => {
@@ -55,7 +55,7 @@ export const backupHandlers: Handlers<"backup", Deps> = {
   restoreStorage: {
     permission: { role: "admin" },
     audit: () => auditEntry("restore", auditedCluster, "storage records"),
-    handle: restoreStorage,
+    handle: restoreStorageRecords,
   },
 };
 

@@ -5,7 +5,7 @@ import { resourceUses } from "../../model/state/admission/resource-uses.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 
 /** Warns when a generated name is taken: `shop_eu_data` may be `eu_data` of the project `shop`. */
-export function noticeForeignOwners(
+export function foreignOwnerNotices(
   specs: readonly ServiceSpec[],
   state: ClusterState,
 ): readonly string[] {

@@ -7,7 +7,7 @@ import { serviceKey } from "../../lib/index.ts";
 import type { Command } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { findService } from "./service-state.ts";
+import { requireService } from "./service-state.ts";
 
 type Deps = FactsSource & Pick<NodeContext, "submit" | "clock">;
 
@@ -20,7 +20,7 @@ export const jobHandlers: Handlers<"jobs", Deps> = {
       const service = serviceKey(params.namespace, params.name);
       const nowMs = clock.now();
       const index = await commit(submit, { kind: "trigger_job", service, nowMs }, request);
-      const runs = findService(facts(), service).runs ?? [];
+      const runs = requireService(facts(), service).runs ?? [];
       return { index, run: runs.at(-1)?.number ?? 0 };
     },
   },

@@ -13,7 +13,7 @@ import {
 type Kept = NonNullable<RemovalResult["storage"]>[number];
 
 /** The data that services leave behind outside their named volumes. */
-export function keptStorage(
+export function listKeptStorage(
   state: ClusterState,
   keys: readonly ServiceKey[],
 ): Pick<RemovalResult, "storage" | "isFromCompose"> {

@@ -31,7 +31,7 @@ import {
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
-import { keptStorage } from "./kept-storage.ts";
+import { listKeptStorage } from "./kept-storage.ts";
 
 type Deps = FactsSource & Pick<NodeContext, "submit"> & { readonly change: SubmitOrQueue };
 
@@ -126,7 +126,7 @@ async function remove(
 ) {
   const volumes = listKeptVolumes(facts().state, keys);
   const unnamedVolumesOn = nodesWithAnonymousVolumes(facts(), keys);
-  const kept = keptStorage(facts().state, keys);
+  const kept = listKeptStorage(facts().state, keys);
   return {
     index: await commitOrQueue(change, command, request),
     removed: [...keys],

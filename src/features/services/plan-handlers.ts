@@ -21,8 +21,8 @@ import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
-import { findService } from "./service-state.ts";
-import { noticeDeployedStorage, noticeStorage } from "./storage-notices.ts";
+import { requireService } from "./service-state.ts";
+import { collectDeployedStorageNotices, collectStorageNotices } from "./storage-notices.ts";
 
 type Deps = ResolveDeps & Pick<NodeContext, "clock">;
 
@@ -30,7 +30,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
   storageWarnings: {
     permission: namespaceDeployer,
     handle: async ({ params, query, within }, { facts }) =>
-      noticeDeployedStorage(
+      collectDeployedStorageNotices(
         facts(),
         { namespace: params.namespace, service: query.service },
         within,
@@ -60,7 +60,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
       const nowMs = deps.clock.now();
       const scaled = body.scale.map(({ namespace, name, replicas }) => {
         const service = serviceKey(namespace, name);
-        return { service, replicas, before: findService(deps.facts(), service) };
+        return { service, replicas, before: requireService(deps.facts(), service) };
       });
       const { takeover } = body;
       const adoptions =
@@ -90,7 +90,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
         (state, command) => apply(state, state.index + 1, command).state,
         deps.facts().state,
       );
-      const notices = noticeStorage({ ...deps.facts(), state: adopted }, specs, { within });
+      const notices = collectStorageNotices({ ...deps.facts(), state: adopted }, specs, { within });
       return {
         changes,
         others,

@@ -20,7 +20,7 @@ import { type Command, pinValueVersions } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { refuseSharedDirectory } from "../takeover/check-promotion.ts";
-import { checkCommand, findService, withRevisions } from "./service-state.ts";
+import { checkCommand, requireService, withRevisions } from "./service-state.ts";
 
 type Deps = FactsSource &
   Pick<NodeContext, "submit" | "clock"> & { readonly change: SubmitOrQueue };
@@ -32,7 +32,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
     handle: async (request, { facts, change, clock }) => {
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
-      const before = findService(facts(), service);
+      const before = requireService(facts(), service);
       const { replicas } = body;
       const preconditions = versionPrecondition({ [service]: body.version });
       const index = await commitOrQueue(
@@ -49,7 +49,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
     handle: async (request, { facts, clock, change }) => {
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
-      const before = findService(facts(), service);
+      const before = requireService(facts(), service);
       const { action } = body;
       const common = {
         service,
@@ -66,7 +66,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         changes: withRevisions(
           facts(),
           index,
-          diffService(before, findService(facts(), service).spec),
+          diffService(before, requireService(facts(), service).spec),
         ),
       };
     },
@@ -77,7 +77,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
     handle: async (request, { facts, clock, submit }) => {
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
-      findService(facts(), service);
+      requireService(facts(), service);
       const { action } = body;
       const common = {
         service,
@@ -97,7 +97,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       filter: unfiltered,
     },
     handle: async ({ params, query }, { facts }) =>
-      historyView(findService(facts(), serviceKey(params.namespace, params.name)), {
+      historyView(requireService(facts(), serviceKey(params.namespace, params.name)), {
         hasValues: query.values === "true",
       }),
   },
@@ -111,7 +111,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
     handle: async (request, { facts, clock, change }) => {
       const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
-      const before = findService(facts(), service);
+      const before = requireService(facts(), service);
       const { revision } = body;
       const chosen = revision === undefined ? {} : { revision };
       const common = {
@@ -129,7 +129,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         changes: withRevisions(
           facts(),
           index,
-          diffRollback(before, findService(facts(), service), index),
+          diffRollback(before, requireService(facts(), service), index),
         ),
       };
     },
@@ -143,7 +143,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
     audit: "raft-log",
     handle: async (request, { facts, clock, submit }) => {
       const { params, body } = request;
-      const source = findService(facts(), serviceKey(params.namespace, params.name));
+      const source = requireService(facts(), serviceKey(params.namespace, params.name));
       const { to, isWhole, dryRun, version } = body;
       if (version !== undefined && version !== source.version) {
         const summary = `${params.namespace}/${params.name} has changed since the plan was shown.`;

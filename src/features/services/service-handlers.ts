@@ -13,7 +13,7 @@ import { serviceKey } from "../../lib/index.ts";
 import { toLegacySpec } from "../../model/spec/legacy-spec.ts";
 import { sameValue } from "../../model/state/index.ts";
 import { type ApplyDeps, applyServices } from "./apply-services.ts";
-import { findService } from "./service-state.ts";
+import { requireService } from "./service-state.ts";
 
 type Deps = ApplyDeps & {
   /** Calls `listener` after the facts change. Returns a function that unsubscribes. */
@@ -35,7 +35,7 @@ export const serviceHandlers: Handlers<"services", Deps> = {
     permission: { ...namespaceViewer, filter: filterService, redact: redactService },
     handle: async ({ params }, { facts }) => {
       const key = serviceKey(params.namespace, params.name);
-      return serviceView(facts(), key, findService(facts(), key));
+      return serviceView(facts(), key, requireService(facts(), key));
     },
     forLegacyClient: toLegacyView,
   },

@@ -15,7 +15,7 @@ import {
 } from "../../model/state/index.ts";
 
 /** @throws ApiError `not_found` */
-export function findService({ state }: ClusterFacts, key: ServiceKey): Service {
+export function requireService({ state }: ClusterFacts, key: ServiceKey): Service {
   const service = state.services.get(key);
   if (service === undefined) {
     throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);

@@ -37,7 +37,7 @@ type Use = Pick<StorageMount, "name" | "isWritten"> & {
  * Warns of storage that `specs` would share on a single host, but not in this cluster.
  * `others` are the remaining services that the caller may see.
  */
-export function noticeSplitStorage(
+export function splitStorageNotices(
   facts: Facts,
   specs: readonly ServiceSpec[],
   others: readonly ServiceSpec[],

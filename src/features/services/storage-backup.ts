@@ -18,7 +18,7 @@ import type { NodeContext } from "../../node/context.ts";
 const confirmTimeoutMs = 10_000;
 
 /** The storage records for a backup. A new cluster recognizes their nodes by name. */
-export function exportStorage(state: ClusterState) {
+export function exportStorageRecords(state: ClusterState) {
   return [...storageOf(state)].map(([name, record]) => {
     const locations = record.locations.map((each) => ({
       ...each,
@@ -29,7 +29,7 @@ export function exportStorage(state: ClusterState) {
 }
 
 /** Commits the records of a backup, and returns the data that no node has found. */
-export async function restoreStorage(
+export async function restoreStorageRecords(
   request: RouteRequest<"restoreStorage">,
   { state, submit, clock }: Pick<NodeContext, "state" | "submit" | "clock">,
 ): Promise<RouteResponse<"restoreStorage">> {

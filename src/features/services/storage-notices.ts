@@ -4,12 +4,12 @@ import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
 import {
-  noticeAbandonedData,
-  noticeDetachedData,
-  noticeRenamedWhileDown,
-  noticeUnboundData,
+  abandonedDataNotices,
+  detachedDataNotices,
+  renamedWhileDownNotices,
+  unboundDataNotices,
 } from "./abandoned-data.ts";
-import { noticeSplitStorage } from "./split-storage.ts";
+import { splitStorageNotices } from "./split-storage.ts";
 
 type Options = {
   /** The services that the same change removes. */
@@ -21,7 +21,7 @@ type Options = {
 };
 
 /** The warnings about storage for a deploy of `specs`. */
-export function noticeStorage(
+export function collectStorageNotices(
   facts: Pick<ClusterFacts, "state" | "observations">,
   specs: readonly ServiceSpec[],
   { removed = [], within, isPartial }: Options,
@@ -31,15 +31,15 @@ export function noticeStorage(
     .filter(([key, { spec }]) => !changed.has(key) && (within?.includes(spec.namespace) ?? true))
     .map(([, { spec }]) => spec);
   return [
-    ...noticeAbandonedData(facts.state, specs, removed),
-    ...(isPartial ? [] : noticeRenamedWhileDown(facts.state, specs)),
-    ...specs.flatMap((spec) => noticeUnboundData(facts.state, spec)),
-    ...noticeSplitStorage(facts, specs, others),
+    ...abandonedDataNotices(facts.state, specs, removed),
+    ...(isPartial ? [] : renamedWhileDownNotices(facts.state, specs)),
+    ...specs.flatMap((spec) => unboundDataNotices(facts.state, spec)),
+    ...splitStorageNotices(facts, specs, others),
   ];
 }
 
 /** The warnings for a deployed namespace or service, including those that only a rollout reveals. */
-export function noticeDeployedStorage(
+export function collectDeployedStorageNotices(
   facts: Pick<ClusterFacts, "state" | "observations">,
   { namespace, service }: { readonly namespace: string; readonly service?: string | undefined },
   within?: Options["within"],
@@ -48,7 +48,7 @@ export function noticeDeployedStorage(
     .map(({ spec }) => spec)
     .filter((spec) => spec.namespace === namespace && spec.name === (service ?? spec.name));
   return [
-    ...noticeStorage(facts, specs, { within }),
-    ...specs.flatMap((spec) => noticeDetachedData(facts.state, spec)),
+    ...collectStorageNotices(facts, specs, { within }),
+    ...specs.flatMap((spec) => detachedDataNotices(facts.state, spec)),
   ];
 }

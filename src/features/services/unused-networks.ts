@@ -7,7 +7,7 @@ import { describeServices } from "../../proxy/discovery/index.ts";
  * Warns of external networks that no other service uses. Networks are created implicitly, so a
  * misspelled name would otherwise go unnoticed.
  */
-export function noticeUnusedNetworks(specs: readonly ServiceSpec[], state: ClusterState): string[] {
+export function unusedNetworkNotices(specs: readonly ServiceSpec[], state: ClusterState): string[] {
   const external = specs
     .flatMap(({ network }) => network?.attachments ?? [])
     .flatMap(({ isExternal, name, key }) => (isExternal ? (name ?? key) : []));

@@ -12,7 +12,7 @@ import { isMasqueradeMissing } from "../../../src/features/diagnostics/network/i
 import { suggestFirewallRule } from "../../../src/features/diagnostics/network/suggest-firewall-rule.ts";
 import type { EventDraft } from "../../../src/features/events/index.ts";
 import { watchRefusals } from "../../../src/features/events/io/refusal-events.ts";
-import { noticeUnusedNetworks } from "../../../src/features/services/unused-networks.ts";
+import { unusedNetworkNotices } from "../../../src/features/services/unused-networks.ts";
 import { silentLogger as logger, taskId } from "../../../src/lib/index.ts";
 import type { PolicyRefusal } from "../../../src/proxy/discovery/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
@@ -89,8 +89,8 @@ t.test("an external network without other members gets a spelling suggestion", a
     edge: { namespace: "infra", ...on("proxy") },
     web: on("porxy"),
   });
-  t.match(noticeUnusedNetworks([serviceSpec(on("porxy"))], state).join(), /Did you mean "proxy"/);
-  t.strictSame(noticeUnusedNetworks([serviceSpec(on("proxy"))], state), []);
+  t.match(unusedNetworkNotices([serviceSpec(on("porxy"))], state).join(), /Did you mean "proxy"/);
+  t.strictSame(unusedNetworkNotices([serviceSpec(on("proxy"))], state), []);
 });
 
 t.test("a node warns of unenforced network policy, and of an ignored address range", async (t) => {

@@ -11,10 +11,13 @@ import {
   withSyncMounts,
 } from "../../../src/features/file-sync/io/deploy/sync-plan.ts";
 import { checkWriters } from "../../../src/features/services/io/deploy/check-writers.ts";
-import { exportStorage, restoreStorage } from "../../../src/features/services/storage-backup.ts";
 import {
-  noticeDeployedStorage,
-  noticeStorage,
+  exportStorageRecords,
+  restoreStorageRecords,
+} from "../../../src/features/services/storage-backup.ts";
+import {
+  collectDeployedStorageNotices,
+  collectStorageNotices,
 } from "../../../src/features/services/storage-notices.ts";
 import { assert, Cell, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
@@ -81,9 +84,10 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
       isConfirmed: true,
       services: specs(),
       quotas: {},
-      storage: exportStorage(world.state),
+      storage: exportStorageRecords(world.state),
     }),
-    restoreStorage: (request) => restoreStorage(request, { state, submit, clock: systemClock }),
+    restoreStorage: (request) =>
+      restoreStorageRecords(request, { state, submit, clock: systemClock }),
     listServices: ({ query }: { query: { namespace?: string } }) =>
       specs()
         .filter(({ namespace }) => namespace === (query.namespace ?? namespace))
@@ -98,7 +102,7 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
         nowMs: world.now,
       }),
     storageWarnings: ({ params, query }: { params: { namespace: string }; query: object }) =>
-      noticeDeployedStorage(world, { ...params, ...query }),
+      collectDeployedStorageNotices(world, { ...params, ...query }),
     applyServices: ({ body }: { body: { services: ServiceSpec[]; dryRun: boolean } }) => {
       if (!body.dryRun) put(body.services);
       return { changes: [] };
@@ -134,7 +138,7 @@ function setUp(t: Test, nodes = ["a", "b", "c"]) {
       }),
     up: (services: object) => put(compile(services).specs),
     down: () => world.submit({ kind: "remove_services", services: specs().map(serviceKeyOf) }),
-    notices: (services: object) => noticeStorage(world, compile(services).specs, {}),
+    notices: (services: object) => collectStorageNotices(world, compile(services).specs, {}),
   };
 }
 
@@ -293,14 +297,14 @@ t.test("a one-off task and its dependencies are not taken for a rename", async (
   const job = { image: "db:1", deploy: { mode: "replicated-job" } };
   t.strictSame(notices({ job }), []);
   const { specs } = compile({ job, cache: { image: "cache:1" } });
-  t.strictSame(noticeStorage(world, specs, { isPartial: true }), []);
+  t.strictSame(collectStorageNotices(world, specs, { isPartial: true }), []);
 });
 
 t.test(
   "a detached anonymous volume is reported after the rollout, unless a mount replaces it",
   async (t) => {
     const { up, notices, recordAnonymous, world } = setUp(t, ["a"]);
-    const deployed = () => noticeDeployedStorage(world, { namespace: "shop" });
+    const deployed = () => collectDeployedStorageNotices(world, { namespace: "shop" });
     up({ db: { image: "db:2" } });
     recordAnonymous({ isDetached: true });
     matchWhole(t, deployed(), [/no longer mounts .* at .data.*f00 behind on a. A rollback/]);

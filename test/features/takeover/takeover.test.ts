@@ -5,7 +5,7 @@ import t, { type Test } from "tap";
 import type { DeployContext } from "../../../src/api/client/deploy-context.ts";
 import { describeKeptStorage } from "../../../src/cli/output/format-kept-storage.ts";
 import { syncedVolumeName } from "../../../src/features/file-sync/io/digest.ts";
-import { keptStorage } from "../../../src/features/services/kept-storage.ts";
+import { listKeptStorage } from "../../../src/features/services/kept-storage.ts";
 import { refuseSharedDirectory } from "../../../src/features/takeover/check-promotion.ts";
 import { type Inventory, takeInventory } from "../../../src/features/takeover/inventory.ts";
 import {
@@ -167,7 +167,7 @@ t.test(
     t.strictSame(stopped, ["web", "app"], "dependents first");
     for (const name of [...sources.split(" "), "shop/app"]) t.equal(nodeOf(name), "n2", name);
 
-    const kept = keptStorage(state.get(), [...state.get().services.keys()]);
+    const kept = listKeptStorage(state.get(), [...state.get().services.keys()]);
     const text = describeKeptStorage(
       [{ index: 1, removed: [], volumes: [], unnamedVolumesOn: [], ...kept }],
       [],
@@ -382,7 +382,7 @@ t.test("down says how to fetch what was written to a synced folder", async (t) =
     removed: [web],
     volumes: [],
     unnamedVolumesOn: [],
-    ...keptStorage(state, [web]),
+    ...listKeptStorage(state, [web]),
   };
   t.match(
     describeKeptStorage([removed], []),

@@ -1,5 +1,5 @@
 import t from "tap";
-import { noticeForeignOwners } from "../../../../src/features/services/foreign-owners.ts";
+import { foreignOwnerNotices } from "../../../../src/features/services/foreign-owners.ts";
 import { Cell, nodeId, serviceKey } from "../../../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
 import {
@@ -239,7 +239,7 @@ t.test("a recorded owner overrides a name's prefix, and an admin gets a notice",
   t.equal(fixture.commit(put(mounting(volume("shop_eu_data")))), "");
   t.match(fixture.commit(put(mounting(volume("shop_cache")))), /^forbidden/);
   const clashing = mounting(volume("shop_eu_data"), { namespace: "shop_eu" });
-  t.match(noticeForeignOwners([clashing], fixture.state).join(), /shop_eu_data belongs to another/);
+  t.match(foreignOwnerNotices([clashing], fixture.state).join(), /shop_eu_data belongs to another/);
 });
 
 t.test("the owner of unrecorded data is taken from the engines' volume labels", async (t) => {

@@ -53,7 +53,7 @@ export class RolloutWatch {
   readonly #unreverted = new Set<string>();
   readonly #reasons = new ReasonDeduplicator();
   readonly #stall: StallWatch;
-  readonly #starts: StabilityWatch;
+  readonly #stability: StabilityWatch;
   readonly #quorum: QuorumWatch;
   readonly #conflicts: ConflictWatch;
   readonly #failureFilter: FailureFilter;
@@ -74,7 +74,7 @@ export class RolloutWatch {
       changes.every((change) => change.name !== name || change.action === "none"),
     );
     const note = (service: string, text: string) => this.note(service, text);
-    this.#starts = new StabilityWatch(context, { namespace, unchanged, note });
+    this.#stability = new StabilityWatch(context, { namespace, unchanged, note });
     this.#quorum = new QuorumWatch(context);
     const conflicts = new ConflictWatch(names, changes);
     this.#conflicts = conflicts;
@@ -215,7 +215,7 @@ export class RolloutWatch {
   async #monitorStarts(services: readonly ServiceView[]): Promise<boolean> {
     let areStable = true;
     for (const service of services) {
-      const { isStable, restarted } = await this.#starts.check(service);
+      const { isStable, restarted } = await this.#stability.check(service);
       areStable &&= isStable;
       if (restarted === undefined) continue;
       await this.#evaluate(service, { unstable: [restarted] });
