@@ -13,14 +13,22 @@ import {
   storageMounts,
   storageOf,
 } from "../../model/state/index.ts";
-import { findComposeContainers, findStorage, type Host, type Project } from "./project.ts";
+import {
+  findComposeContainers,
+  findStorage,
+  type SurveyedNode,
+  type TakeoverProject,
+} from "./project.ts";
 
 type Adoption = TakeoverSteps["adoptions"][number];
 
 const maxListed = 5;
 
 /** Finds the volumes and absolute paths in which Compose has the data of the new services. */
-export function planAdoptions(project: Project): { adoptions: Adoption[]; warnings: string[] } {
+export function planAdoptions(project: TakeoverProject): {
+  adoptions: Adoption[];
+  warnings: string[];
+} {
   const { origin, added } = project;
   const adoptions = new Map<string, Adoption>();
   const warnings = describeUnattached(project);
@@ -49,7 +57,7 @@ export function planAdoptions(project: Project): { adoptions: Adoption[]; warnin
   return { adoptions: [...adoptions.values()], warnings };
 }
 
-function findDeclared(spec: ServiceSpec, origin: Host): Adoption[] {
+function findDeclared(spec: ServiceSpec, origin: SurveyedNode): Adoption[] {
   const mounted = findComposeContainers(spec, origin).flatMap(({ mounts }) => mounts);
   return declaredStorage(spec, spec.template, 1)
     .filter(({ name, kind, isShared, isWritten }) => {
@@ -69,7 +77,7 @@ function findDeclared(spec: ServiceSpec, origin: Host): Adoption[] {
     }));
 }
 
-function findAnonymous(spec: ServiceSpec, origin: Host) {
+function findAnonymous(spec: ServiceSpec, origin: SurveyedNode) {
   return findComposeContainers(spec, origin).flatMap(({ mounts, part }) =>
     mounts
       .filter(({ source }) => /^[0-9a-f]{64}$/.test(source))
@@ -85,8 +93,8 @@ function findAnonymous(spec: ServiceSpec, origin: Host) {
  * @throws ApiError `conflict` if the data cannot be used, or if both copies may be current.
  */
 function compareWithRecord(
-  { state, hosts }: Project,
-  origin: Host,
+  { state, hosts }: TakeoverProject,
+  origin: SurveyedNode,
   spec: ServiceSpec,
   { name, node, imageVolumes = [] }: Adoption,
 ): { readonly adopts?: boolean; readonly warning?: string } {
@@ -130,7 +138,7 @@ function describeUnattached({
   deployed,
   isFromCompose,
   namespace,
-}: Project): string[] {
+}: TakeoverProject): string[] {
   const host = origin ?? clientHost;
   const records = [...storageOf(state)];
   if (

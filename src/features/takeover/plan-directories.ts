@@ -23,7 +23,12 @@ import {
 } from "../../model/state/index.ts";
 import { pathAliases } from "../../model/state/volumes/path-aliases.ts";
 import { ancestorsOf, isWithin, joinSubpath, relativeWithin } from "../file-sync/paths.ts";
-import { findComposeContainers, findStorage, type Host, type Project } from "./project.ts";
+import {
+  findComposeContainers,
+  findStorage,
+  type SurveyedNode,
+  type TakeoverProject,
+} from "./project.ts";
 
 type Directories = Pick<TakeoverPlan, "directories" | "warnings"> &
   Pick<TakeoverSteps, "adoptions" | "aliases">;
@@ -38,7 +43,7 @@ type Group = {
   readonly choice: TakeoverPath["choice"];
 };
 
-export function planDirectories(project: Project): Directories {
+export function planDirectories(project: TakeoverProject): Directories {
   const aliases = pathAliases(project.state, project.namespace);
   const parts: Partial<Directories>[] = [];
   const undecided: TakeoverPath[] = [];
@@ -70,7 +75,7 @@ export function planDirectories(project: Project): Directories {
 
 /** Undefined if the path is to be decided again: on request, or after its data was abandoned. */
 function keepRecorded(
-  project: Project,
+  project: TakeoverProject,
   local: TakeoverPath,
   alias: Alias,
 ): Partial<Directories> | undefined {
@@ -102,7 +107,7 @@ function keepRecorded(
   return { directories, adoptions: [{ name: source, node, mayCreate }] };
 }
 
-function groupNested({ services }: Project, paths: readonly TakeoverPath[]): Group[] {
+function groupNested({ services }: TakeoverProject, paths: readonly TakeoverPath[]): Group[] {
   const outermostFirst = paths.toSorted((a, b) => a.source.length - b.source.length);
   const rootOf = (local: TakeoverPath) =>
     outermostFirst.find(({ source }) => isWithin(source, local.source)) ?? local;
@@ -120,7 +125,7 @@ function groupNested({ services }: Project, paths: readonly TakeoverPath[]): Gro
   }));
 }
 
-function planGroup(project: Project, group: Group): Partial<Directories> {
+function planGroup(project: TakeoverProject, group: Group): Partial<Directories> {
   const { root, members, written, choice } = group;
   const { clientHost, origin, state } = project;
   if (!group.users.some((spec) => project.chosen.includes(spec))) {
@@ -170,7 +175,7 @@ function planGroup(project: Project, group: Group): Partial<Directories> {
     : {};
 }
 
-function useOnRequest(project: Project, group: Group): Directories {
+function useOnRequest(project: TakeoverProject, group: Group): Directories {
   const { clientHost, deployed } = project;
   const { path, source } = group.root;
   if (clientHost === undefined) {
@@ -189,7 +194,12 @@ function useOnRequest(project: Project, group: Group): Directories {
   return { ...plan, warnings: [...plan.warnings, leftBehind(path, `the volume ${volume}`)] };
 }
 
-function useInPlace(project: Project, group: Group, host: Host, rootSource: string): Directories {
+function useInPlace(
+  project: TakeoverProject,
+  group: Group,
+  host: SurveyedNode,
+  rootSource: string,
+): Directories {
   const { root, members } = group;
   const node = host.node.name;
   const obstacle = findObstacle(project, group, host, rootSource);
@@ -218,7 +228,7 @@ function useInPlace(project: Project, group: Group, host: Host, rootSource: stri
   return { directories, adoptions, ...changeAliases(project, group, directories) };
 }
 
-function changeAliases(project: Project, { members }: Group, desired: readonly Alias[]) {
+function changeAliases(project: TakeoverProject, { members }: Group, desired: readonly Alias[]) {
   const recorded = pathAliases(project.state, project.namespace);
   const aliases = members
     .map(({ path }) => ({
@@ -235,9 +245,9 @@ function changeAliases(project: Project, { members }: Group, desired: readonly A
 
 /** Why the users of a directory cannot be bound to a node, as a clause. */
 function findObstacle(
-  project: Project,
+  project: TakeoverProject,
   { users }: Group,
-  host: Host,
+  host: SurveyedNode,
   source: string,
 ): string | undefined {
   const { state, hosts } = project;
@@ -269,7 +279,7 @@ function findObstacle(
 
 /** These services, and all that shared storage ties to them. */
 function withSharers(
-  { services }: Project,
+  { services }: TakeoverProject,
   users: readonly ServiceSpec[],
 ): ReadonlySet<ServiceSpec> {
   const namesOf = (spec: ServiceSpec) =>
@@ -288,7 +298,10 @@ function withSharers(
 }
 
 /** The host path that a Compose container has mounted for the group's root. */
-function findComposeSource({ origin }: Project, { root, users }: Group): string | undefined {
+function findComposeSource(
+  { origin }: TakeoverProject,
+  { root, users }: Group,
+): string | undefined {
   // The file may have changed since Compose created the container.
   const ending = `${root.path}/`.replace(/^(?:(?:\.\.?|~)\/)+/, "/");
   return users
@@ -302,7 +315,10 @@ function findComposeSource({ origin }: Project, { root, users }: Group): string 
     .find((source) => source.startsWith("/") && `${source}/`.endsWith(ending));
 }
 
-function findSyncedVolume({ state, deployed, syncedVolumeOf }: Project, { root, members }: Group) {
+function findSyncedVolume(
+  { state, deployed, syncedVolumeOf }: TakeoverProject,
+  { root, members }: Group,
+) {
   const mounted = deployed
     .flatMap(({ template }) => mountsOf(template))
     .find(

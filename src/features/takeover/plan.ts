@@ -11,10 +11,10 @@ import { planAdoptions } from "./plan-adoptions.ts";
 import { planDirectories } from "./plan-directories.ts";
 import {
   findComposeContainers,
-  type Host,
   identifyProject,
-  type Project,
-  type Survey,
+  type SurveyedNode,
+  type TakeoverProject,
+  type TakeoverSurvey,
 } from "./project.ts";
 import { withDirectories } from "./with-directories.ts";
 
@@ -25,7 +25,7 @@ type Containers = TakeoverSteps["containers"];
  * data that exists outside the cluster's records.
  * @throws ApiError `conflict` if that takes a decision by the user.
  */
-export function planTakeover(survey: Survey): TakeoverPlan {
+export function planTakeover(survey: TakeoverSurvey): TakeoverPlan {
   const project = identifyProject(survey);
   const { state, services, isFromCompose } = project;
   const volumes = planAdoptions(project);
@@ -55,7 +55,7 @@ export function planTakeover(survey: Survey): TakeoverPlan {
 }
 
 /** Dependents come first, as with `compose stop`. */
-function findReplaced({ chosen, origin }: Project): Containers {
+function findReplaced({ chosen, origin }: TakeoverProject): Containers {
   if (origin === undefined) return [];
   const seen = new Set<ServiceSpec>();
   const withDependents = (spec: ServiceSpec): ServiceSpec[] => {
@@ -75,7 +75,7 @@ function findReplaced({ chosen, origin }: Project): Containers {
 
 /** Other containers that write, now or after a reboot, where a service is about to begin writing. */
 function findOtherWriters(
-  { state, hosts, chosen, deployed, origin }: Project,
+  { state, hosts, chosen, deployed, origin }: TakeoverProject,
   directories: TakeoverPlan["directories"],
   adoptions: TakeoverSteps["adoptions"],
 ): Containers {
@@ -84,7 +84,7 @@ function findOtherWriters(
       ({ isWritten, isShared }) => isWritten && !isShared,
     );
   const accepted = new Set(deployed.flatMap(writtenBy).map(({ name }) => name));
-  const sourcesOn = (host: Host) =>
+  const sourcesOn = (host: SurveyedNode) =>
     chosen
       .filter((spec) => !findUnmetConstraint(spec, host))
       .flatMap((spec) =>
@@ -119,7 +119,7 @@ function findOtherWriters(
 }
 
 /** Compose containers that the user may expect to be taken over, and that are not. */
-function describeRemaining(project: Project, stopped: Containers): string[] {
+function describeRemaining(project: TakeoverProject, stopped: Containers): string[] {
   const { hosts, added, deployed, namespace, directory, origin } = project;
   if (added.length === 0) return [];
   return hosts.flatMap(({ node, containers }) =>

@@ -14,23 +14,23 @@ import {
 import type { Inventory } from "./inventory.ts";
 
 /** A node that has a container engine and has responded. */
-export type Host = Inventory & {
+export type SurveyedNode = Inventory & {
   readonly node: ClusterNode;
   readonly report: NodeReport | undefined;
 };
 
 /** The input of the planner. */
-export type Survey = TakeoverRequest & {
+export type TakeoverSurvey = TakeoverRequest & {
   readonly namespace: string;
   readonly state: ClusterState;
-  readonly hosts: readonly Host[];
+  readonly hosts: readonly SurveyedNode[];
   /** Where the client runs, if it uses the local socket of a node. */
-  readonly clientHost: Host | undefined;
+  readonly clientHost: SurveyedNode | undefined;
   /** The volume that file sync uses for a relative path. */
   readonly syncedVolumeOf: (path: string) => string;
 };
 
-export type Project = Survey & {
+export type TakeoverProject = TakeoverSurvey & {
   /** The services to deploy. */
   readonly chosen: readonly ServiceSpec[];
   /** The chosen services that are new to the cluster. Only they adopt anything from Compose. */
@@ -38,11 +38,11 @@ export type Project = Survey & {
   /** The services that the namespace has now. */
   readonly deployed: readonly ServiceSpec[];
   /** Where Compose runs or ran the project. */
-  readonly origin: Host | undefined;
+  readonly origin: SurveyedNode | undefined;
 };
 
 /** @throws ApiError `conflict` if it is not clear which node has the project. */
-export function identifyProject(survey: Survey): Project {
+export function identifyProject(survey: TakeoverSurvey): TakeoverProject {
   const { state, namespace, services, only, hosts } = survey;
   const chosen = services.filter(({ name }) => only?.includes(name) ?? true);
   const added = chosen.filter((spec) => !state.services.has(serviceKeyOf(spec)));
@@ -62,8 +62,11 @@ export function identifyProject(survey: Survey): Project {
 }
 
 /** Running containers are better evidence than stopped ones, and those better than volumes. */
-function findOrigin({ hosts, clientHost, services, namespace }: Survey, mustDecide: boolean) {
-  const containersOn = (host: Host) =>
+function findOrigin(
+  { hosts, clientHost, services, namespace }: TakeoverSurvey,
+  mustDecide: boolean,
+) {
+  const containersOn = (host: SurveyedNode) =>
     services.flatMap((spec) => findComposeContainers(spec, host));
   const running = hosts.filter((host) => containersOn(host).some(({ isRunning }) => isRunning));
   const withContainers =
@@ -89,7 +92,7 @@ function findOrigin({ hosts, clientHost, services, namespace }: Survey, mustDeci
 }
 
 /** The Compose containers that a service replaces, each with its own part of the service. */
-export function findComposeContainers(spec: ServiceSpec, host: Host | undefined) {
+export function findComposeContainers(spec: ServiceSpec, host: SurveyedNode | undefined) {
   return containersOf(spec.template).flatMap((part) =>
     (host?.containers ?? [])
       .filter(
@@ -100,6 +103,6 @@ export function findComposeContainers(spec: ServiceSpec, host: Host | undefined)
   );
 }
 
-export function findStorage(host: Host | undefined, name: string) {
+export function findStorage(host: SurveyedNode | undefined, name: string) {
   return host?.storage.find((each) => each.name === name);
 }

@@ -19,7 +19,7 @@ import { fanOut, NotServedError } from "../../../transport/index.ts";
 import { syncedVolumeName } from "../../file-sync/io/digest.ts";
 import type { InventoryQuery } from "../inventory.ts";
 import { planTakeover } from "../plan.ts";
-import { findStorage, type Host } from "../project.ts";
+import { findStorage, type SurveyedNode } from "../project.ts";
 import type { TakeoverPeers } from "../takeover-peers.ts";
 import { isMountedBy } from "../with-directories.ts";
 
@@ -131,7 +131,7 @@ async function collectInventories(
       );
   }
   return {
-    hosts: [...results].flatMap(([node, found]): Host[] =>
+    hosts: [...results].flatMap(([node, found]): SurveyedNode[] =>
       found ? [{ ...found, node, report: reports.get(node.id) }] : [],
     ),
     unreachable: nodes
@@ -140,7 +140,7 @@ async function collectInventories(
   };
 }
 
-function restrictTo(namespace: string, host: Host): Host {
+function restrictTo(namespace: string, host: SurveyedNode): SurveyedNode {
   const containers = host.containers.filter(({ compose }) => compose?.project === namespace);
   return { ...host, containers, unattached: [] };
 }
