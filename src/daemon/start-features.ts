@@ -46,7 +46,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   recordObservations(context, events, { statuses, explanations });
   const upgrades = startUpgrades(context, {
     events,
-    hasLooked: hasListed,
+    hasListed,
     routesIndex: routes.routesIndex,
   });
   const all = combineFeatures([firewall, workload, metrics, upgrades, watchDataDirectory(context)]);

@@ -12,7 +12,7 @@ const retryMs = 200;
 export const gossipPropagationMs = 500;
 
 export type ReadinessSignals = {
-  readonly hasLooked: ReadableCell<boolean>;
+  readonly hasListed: ReadableCell<boolean>;
   readonly routesIndex: ReadableCell<number>;
 };
 
@@ -23,12 +23,12 @@ export type ReadinessSignals = {
 export async function runUpgradeSelfCheck(
   context: NodeContext,
   deps: ReadinessSignals & {
-    readonly trial: UpgradeVerification;
+    readonly verification: UpgradeVerification;
     readonly report: Cell<UpgradeReportFields>;
   },
 ): Promise<void> {
   const { signal, paths, state, proxy, clock } = context;
-  const { trial: verification, report } = deps;
+  const { verification, report } = deps;
   await waitUntilReady(context, deps);
   verification.report({ kind: "started" });
   await clock.sleep(verification.watchMs / 2, { signal });
@@ -55,7 +55,7 @@ export async function runUpgradeSelfCheck(
  */
 async function waitUntilReady(
   { raft, clock, signal }: NodeContext,
-  { hasLooked, routesIndex }: ReadinessSignals,
+  { hasListed, routesIndex }: ReadinessSignals,
 ): Promise<void> {
   const hasCaughtUp = () =>
     raft.barrier({ signal }).then(
@@ -63,7 +63,7 @@ async function waitUntilReady(
       () => false,
     );
   while (!(await hasCaughtUp())) await clock.sleep(retryMs, { signal });
-  await whenCell(hasLooked, (has) => has, { signal });
+  await whenCell(hasListed, (has) => has, { signal });
   await whenCell(routesIndex, (index) => index > 0, { signal });
 }
 

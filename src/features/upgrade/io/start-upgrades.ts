@@ -105,7 +105,7 @@ export function startUpgrades(
 
   async function activate(): Promise<void> {
     if (verification !== undefined)
-      return await runUpgradeSelfCheck(context, { ...deps, trial: verification, report });
+      return await runUpgradeSelfCheck(context, { ...deps, verification, report });
     versions.finalize();
     if (proxy.hasStarted) return;
     await whenCell(deps.routesIndex, (index) => index > 0, { signal });
