@@ -35,7 +35,7 @@ export function planPrune(
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ status }) => status === "unused" || status === "left");
   return partition(candidates, (view) => {
-    const risk = whyMayBeLastCopy(view, volumes);
+    const risk = findLastCopyRisk(view, volumes);
     if (risk !== undefined || !isUnattended) return risk;
     if (view.status === "left") return "--yes skips leftover copies";
     const isSynced = view.isSynced || syncedName.test(view.name);
@@ -61,7 +61,7 @@ export function removalRefusal(
     if (status === "lost" && view.services.length > 0) {
       return `${formatVolumeUsers(view)} still needs the lost volume ${name} on ${node}. To start empty: skein volume reset ${volume} --node ${node}`;
     }
-    const risk = hasNode ? undefined : whyMayBeLastCopy(view, views);
+    const risk = hasNode ? undefined : findLastCopyRisk(view, views);
     if (risk === undefined) continue;
     return `The volume ${name} on ${node} was not removed: ${risk}. To delete it anyway, add --node ${node}`;
   }
@@ -107,7 +107,7 @@ export function formatVolumeUsers({ status, services, containers }: VolumeView):
 }
 
 /** A leftover copy is redundant only while its successors are known to be intact. */
-function whyMayBeLastCopy(view: VolumeView, volumes: readonly VolumeView[]): string | undefined {
+function findLastCopyRisk(view: VolumeView, volumes: readonly VolumeView[]): string | undefined {
   if (!isLeftoverCopy(view)) return undefined;
   const { keepReason, supersededBy = [] } = view;
   if (keepReason !== undefined) return keepReasons[keepReason] ?? keepReason;
@@ -121,9 +121,9 @@ function whyMayBeLastCopy(view: VolumeView, volumes: readonly VolumeView[]): str
 
 function partition(
   candidates: readonly VolumeView[],
-  whySpared: (view: VolumeView) => string | undefined,
+  findKeepReason: (view: VolumeView) => string | undefined,
 ): DeletionPlan {
-  const evaluated = candidates.map((volume) => ({ volume, why: whySpared(volume) }));
+  const evaluated = candidates.map((volume) => ({ volume, why: findKeepReason(volume) }));
   return {
     deleted: evaluated.flatMap(({ volume, why }) => (why === undefined ? volume : [])),
     spared: evaluated.flatMap(({ volume, why }) => (why === undefined ? [] : { volume, why })),

@@ -39,7 +39,7 @@ export function findReplacedNode(
 }
 
 /** Explains why services will not start on an import, and how to change that. */
-export function whyImportUnused(
+export function explainUnusedImport(
   { state, observations }: Facts,
   volume: string,
   target: ClusterNode,

@@ -36,7 +36,7 @@ type Request = RouteRequest<"copyVolume">;
  * Copies a volume to another node: stops its tasks, copies, verifies, and only then moves the
  * tasks. The original is never modified.
  */
-export async function* copyVolume(
+export async function* runVolumeCopy(
   context: VolumeContext,
   request: Request,
 ): AsyncGenerator<VolumeStep> {

@@ -162,7 +162,7 @@ export class ScheduledExports {
     const pending = this.#pending.get(key);
     if (pending === undefined || pending.notBeforeMs > clock.monotonic() || plan.node !== self)
       return;
-    const busy = this.#whyBusy(plan);
+    const busy = this.#findBlocker(plan);
     if (busy !== undefined) {
       const isLate = clock.monotonic() - pending.notBeforeMs > busyWarningMs;
       if (isLate && !this.#failures.has(key)) this.#reportFailure(key, plan, busy);
@@ -205,7 +205,7 @@ export class ScheduledExports {
   }
 
   /** Both causes end with a change of the state, which triggers the next attempt. */
-  #whyBusy({ volume, node, stops }: Plan): string | undefined {
+  #findBlocker({ volume, node, stops }: Plan): string | undefined {
     const lock = this.#context.state
       .get()
       .volumeLocks?.find(({ volumes, nodes }) => volumes.includes(volume) && nodes.includes(node));

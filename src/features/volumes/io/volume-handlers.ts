@@ -23,8 +23,8 @@ import {
   usesOfVolume,
 } from "../../../model/state/index.ts";
 import { removalRefusal } from "../deletion.ts";
-import { findReplacedNode, whyImportUnused } from "../import-effect.ts";
-import { copyVolume } from "./copy-volume.ts";
+import { explainUnusedImport, findReplacedNode } from "../import-effect.ts";
+import { runVolumeCopy } from "./copy-volume.ts";
 import {
   findNode,
   findSourceVolume,
@@ -80,7 +80,7 @@ export const volumeHandlers: Handlers<"volumes", VolumeContext> = {
         `from ${node} to ${body.to}`,
         !!body.replace && "replace",
       ),
-    handle: (request, context) => withApiErrors(copyVolume(context, request)),
+    handle: (request, context) => withApiErrors(runVolumeCopy(context, request)),
   },
   exportVolume: {
     permission: { role: "deploy", authorize: checkOwnVolume, filter: filterVolumeStep },
@@ -262,7 +262,7 @@ async function* importVolume(
     volume,
     `${volume} on ${node.name} was imported from an archive.`,
   );
-  const warning = whyImportUnused(facts(), volume, node);
+  const warning = explainUnusedImport(facts(), volume, node);
   yield { step: "done", ...common, services: lock.services, ...(warning && { warning }) };
 }
 
