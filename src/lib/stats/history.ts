@@ -1,9 +1,9 @@
 // Stores the last hour of a node's metrics in a bounded amount of memory.
 
 import type { ServiceKey } from "../index.ts";
-import { type Traffic, trafficWidth } from "./request-histogram.ts";
+import { type TrafficRow, trafficWidth } from "./request-histogram.ts";
 import { sumTraffic } from "./traffic.ts";
-import { sumUsage, type Usage, usageWidth } from "./usage.ts";
+import { sumUsage, type UsageRow, usageWidth } from "./usage.ts";
 
 export const stepMs = 10_000;
 /** One hour. */
@@ -17,17 +17,17 @@ const overheadBytes = { step: 700, element: 8, key: 150 };
 /** Identifies a time series: a slot such as `web.2`, or a route to the service. */
 export type SeriesKey = { readonly service: ServiceKey; readonly name: string };
 
-export type Entry<Row> = SeriesKey & { readonly row: Row };
+export type SeriesEntry<Row> = SeriesKey & { readonly row: Row };
 
 /** A node's measurements for one step. */
-export type Sample = {
-  readonly node: Usage;
-  readonly tasks: readonly Entry<Usage>[];
+export type MetricsSample = {
+  readonly node: UsageRow;
+  readonly tasks: readonly SeriesEntry<UsageRow>[];
   /** The rates of the routes that had requests. Undefined if the proxy did not respond. */
-  readonly routes: readonly Entry<Traffic>[] | undefined;
+  readonly routes: readonly SeriesEntry<TrafficRow>[] | undefined;
 };
 
-export type Selection = {
+export type SeriesSelection = {
   /** Selects the node's usage instead of that of tasks. */
   readonly isNode?: boolean | undefined;
   readonly task?: ((task: SeriesKey) => boolean) | undefined;
@@ -35,7 +35,10 @@ export type Selection = {
 };
 
 /** The aggregate of a selection in one step. Undefined means unknown. */
-export type Point = { readonly usage: Usage | undefined; readonly traffic: Traffic | undefined };
+export type MetricsPoint = {
+  readonly usage: UsageRow | undefined;
+  readonly traffic: TrafficRow | undefined;
+};
 
 type Step = {
   readonly number: number;
@@ -70,7 +73,7 @@ export class MetricsHistory {
     return this.#newestAtMs;
   }
 
-  add({ node, tasks, routes }: Sample, atMs: number): void {
+  add({ node, tasks, routes }: MetricsSample, atMs: number): void {
     const last = this.#steps.at(-1);
     const values = new Float32Array(
       (1 + tasks.length) * usageWidth + (routes?.length ?? 0) * trafficWidth,
@@ -103,8 +106,8 @@ export class MetricsHistory {
   }
 
   /** Returns one point per step, oldest first. */
-  select(selection: Selection): readonly Point[] {
-    const points: Point[] = [];
+  select(selection: SeriesSelection): readonly MetricsPoint[] {
+    const points: MetricsPoint[] = [];
     const first = this.#steps[0]?.number ?? 0;
     for (const step of this.#steps) {
       while (points.length < step.number - first)
@@ -115,7 +118,10 @@ export class MetricsHistory {
   }
 }
 
-function aggregateStep({ tasks, routes, values }: Step, { isNode, task, route }: Selection): Point {
+function aggregateStep(
+  { tasks, routes, values }: Step,
+  { isNode, task, route }: SeriesSelection,
+): MetricsPoint {
   const selectRows = (
     keys: readonly SeriesKey[],
     isSelected: (series: SeriesKey) => boolean,

@@ -4,13 +4,13 @@
  */
 export type { Cgroup, KernelCounters } from "./cgroup.ts";
 export {
-  type Entry,
   historySteps,
   MetricsHistory,
-  type Point,
-  type Sample,
-  type Selection,
+  type MetricsPoint,
+  type MetricsSample,
+  type SeriesEntry,
   type SeriesKey,
+  type SeriesSelection,
   stepMs,
 } from "./history.ts";
 export { OomKillCounter } from "./oom-kill-counter.ts";
@@ -18,7 +18,7 @@ export type { NetworkBytes } from "./processes.ts";
 export {
   latencyBoundsMs,
   RequestHistogram,
-  type Traffic,
+  type TrafficRow,
   trafficOffsets,
   trafficWidth,
 } from "./request-histogram.ts";
@@ -30,8 +30,8 @@ export {
   counterIncrease,
   summarizeUsage,
   sumUsage,
-  type Totals,
   toUsageRow,
-  type Usage,
+  type UsageRow,
+  type UsageTotals,
   usageBetween,
 } from "./usage.ts";

@@ -17,7 +17,7 @@ export const trafficOffsets = { serverErrors: 4, aborted: 5, latencySumMs: 6, bu
 export const trafficWidth: number = trafficOffsets.buckets + bounds.length + 1;
 
 /** Request counts or per-second rates. Trailing zeros may be omitted. */
-export type Traffic = ArrayLike<number>;
+export type TrafficRow = ArrayLike<number>;
 
 /** Recording a request allocates nothing. */
 export class RequestHistogram {

@@ -3,7 +3,7 @@
 import type { TaskId } from "../index.ts";
 import type { KernelCounters, UsageSource } from "./cgroup.ts";
 import type { NetworkBytes } from "./processes.ts";
-import type { Totals } from "./usage.ts";
+import type { UsageTotals } from "./usage.ts";
 
 /** The fields of a runtime's container that the meter needs. */
 type MeteredContainer = {
@@ -21,14 +21,14 @@ export type TaskCounters = Pick<KernelCounters, "findCgroup"> & {
 };
 
 /** Totals over a task's containers. They accumulate as long as any of them runs. */
-export type TaskTotals = Totals & {
+export type TaskTotals = UsageTotals & {
   /** The wall-clock time at which counting began. */
   readonly sinceMs: number;
 };
 
 type ContainerRun = {
   readonly source: UsageSource;
-  last?: Totals;
+  last?: UsageTotals;
   /** The number of network reads that may still be skipped while it uses no CPU. */
   skipsLeft?: number;
 };
@@ -118,7 +118,7 @@ export class TaskMeter {
     run: ContainerRun,
     networkPid: number | undefined,
     isAlone: boolean,
-  ): Totals | undefined {
+  ): UsageTotals | undefined {
     const { source, last, skipsLeft = 0 } = run;
     const usage = source.consumption();
     if (usage === undefined) return undefined;

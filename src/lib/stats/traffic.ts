@@ -2,12 +2,12 @@
 
 import {
   latencyBoundsMs,
-  type Traffic,
+  type TrafficRow,
   trafficOffsets,
   trafficWidth,
 } from "./request-histogram.ts";
 
-export function sumTraffic(rows: Iterable<Traffic>): Float64Array {
+export function sumTraffic(rows: Iterable<TrafficRow>): Float64Array {
   const sum = new Float64Array(trafficWidth);
   for (const row of rows) {
     for (let at = 0; at < row.length; at += 1) sum[at] = (sum[at] ?? 0) + (row[at] ?? 0);
@@ -16,7 +16,7 @@ export function sumTraffic(rows: Iterable<Traffic>): Float64Array {
 }
 
 /** Summarizes a row of rates. The percentiles are null if there were no requests. */
-export function summarizeTraffic(rates: Traffic | undefined) {
+export function summarizeTraffic(rates: TrafficRow | undefined) {
   const sum = (from: number, to: number) => (rates ? sumRange(rates, from, to) : null);
   const percentile = (quantile: number) => (rates ? percentileMs(rates, quantile) : null);
   return {
@@ -29,7 +29,7 @@ export function summarizeTraffic(rates: Traffic | undefined) {
 }
 
 /** Interpolates linearly within a bucket. The overflow bucket yields its lower bound. */
-function percentileMs(row: Traffic, quantile: number): number | null {
+function percentileMs(row: TrafficRow, quantile: number): number | null {
   let remaining = quantile * sumRange(row, trafficOffsets.buckets, trafficWidth - 1);
   if (remaining === 0) return null;
   let fromMs = 0;
@@ -42,7 +42,7 @@ function percentileMs(row: Traffic, quantile: number): number | null {
   return fromMs;
 }
 
-function sumRange(row: Traffic, first: number, last: number): number {
+function sumRange(row: TrafficRow, first: number, last: number): number {
   let sum = 0;
   for (let at = first; at <= last; at += 1) sum += row[at] ?? 0;
   return sum;

@@ -1,7 +1,7 @@
 // Converts cumulative resource counters to usage rates, and aggregates them.
 
 /** The cumulative counters of a task or a node. Undefined means unavailable. */
-export type Totals = {
+export type UsageTotals = {
   readonly cpuMs: number | undefined;
   readonly throttledMs: number | undefined;
   readonly receivedBytes: number | undefined;
@@ -23,11 +23,11 @@ const throttledAt = usageNames.indexOf("throttledPercent");
 export const usageWidth: number = usageNames.length;
 
 /** A usage row. NaN means unknown. */
-export type Usage = ArrayLike<number>;
+export type UsageRow = ArrayLike<number>;
 
 export function toUsageRow(
   values: { readonly [Name in (typeof usageNames)[number]]?: number | undefined },
-): Usage {
+): UsageRow {
   return usageNames.map((name) => values[name] ?? Number.NaN);
 }
 
@@ -38,8 +38,12 @@ export function counterIncrease(before: number | undefined, now: number | undefi
 }
 
 /** Computes the rates between two readings. Without an earlier one, only memory is known. */
-export function usageBetween(before: Totals | undefined, now: Totals, spanMs: number): Usage {
-  const perSecond = (name: keyof Totals) =>
+export function usageBetween(
+  before: UsageTotals | undefined,
+  now: UsageTotals,
+  spanMs: number,
+): UsageRow {
+  const perSecond = (name: keyof UsageTotals) =>
     (counterIncrease(before?.[name], now[name]) * 1_000) / spanMs;
   return toUsageRow({
     cpuMillis: perSecond("cpuMs"),
@@ -51,7 +55,7 @@ export function usageBetween(before: Totals | undefined, now: Totals, spanMs: nu
 }
 
 /** Sums the known values of several rows, except throttling, of which it takes the maximum. */
-export function sumUsage(rows: readonly Usage[]): Usage {
+export function sumUsage(rows: readonly UsageRow[]): UsageRow {
   return usageNames.map((_, at) => {
     const known = rows.map((row) => row[at] ?? Number.NaN).filter((each) => !Number.isNaN(each));
     if (known.length === 0) return Number.NaN;
@@ -59,7 +63,7 @@ export function sumUsage(rows: readonly Usage[]): Usage {
   });
 }
 
-export function summarizeUsage(usage: Usage | undefined) {
+export function summarizeUsage(usage: UsageRow | undefined) {
   const column = (name: (typeof usageNames)[number]) => {
     const value = usage?.[usageNames.indexOf(name)] ?? Number.NaN;
     return Number.isFinite(value) ? value : null;

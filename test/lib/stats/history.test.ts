@@ -4,8 +4,8 @@ import {
   historySteps,
   latencyBoundsMs,
   MetricsHistory,
+  type MetricsSample,
   RequestHistogram,
-  type Sample,
   stepMs,
   summarizeTraffic,
   summarizeUsage,
@@ -18,7 +18,7 @@ import { matchWhole } from "../../match-whole.ts";
 const web = serviceKey("shop", "web");
 const all = () => true;
 
-function sample(tasks: number, routes: number, name = "web"): Sample {
+function sample(tasks: number, routes: number, name = "web"): MetricsSample {
   const some = <Row>(length: number, row: Row) =>
     Array.from({ length }, (_, at) => ({ service: web, name: `${name}.${at + 1}`, row }));
   return {

@@ -1,7 +1,7 @@
 // Renders a scrape in the Prometheus text format.
 
 import { Counter, Gauge, type Metric, Registry } from "@prometheus-io/client";
-import { latencyBoundsMs, type Traffic, trafficOffsets } from "../../../lib/stats/index.ts";
+import { latencyBoundsMs, type TrafficRow, trafficOffsets } from "../../../lib/stats/index.ts";
 import {
   type MetricLabels,
   metricFamilies,
@@ -42,7 +42,7 @@ export async function renderScrape(scrape: Scrape): Promise<{ type: string; text
   return { type: registry.contentType, text: await registry.metrics() };
 }
 
-function histogramSeries(labels: MetricLabels, row: Traffic) {
+function histogramSeries(labels: MetricLabels, row: TrafficRow) {
   const upTo = (ms: number) =>
     [...latencyBoundsMs, Number.POSITIVE_INFINITY].reduce(
       (sum, bound, bucket) => sum + (bound <= ms ? (row[trafficOffsets.buckets + bucket] ?? 0) : 0),

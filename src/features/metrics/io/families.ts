@@ -4,10 +4,10 @@ import type { NodeView, ServiceView } from "../../../api/contract/index.ts";
 import type { ClusterFacts } from "../../../api/views/service-views.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import {
-  type Entry,
   type NetworkBytes,
+  type SeriesEntry,
   type TaskTotals,
-  type Traffic,
+  type TrafficRow,
   trafficOffsets,
 } from "../../../lib/stats/index.ts";
 import { type HostUsage, memberStatus } from "../../../model/state/index.ts";
@@ -32,7 +32,7 @@ export type Scrape = {
     readonly totals: TaskTotals | undefined;
     readonly limits: { readonly cpuLimitMillis?: number; readonly memoryLimitBytes?: number };
   }[];
-  readonly routes: readonly Entry<Traffic>[];
+  readonly routes: readonly SeriesEntry<TrafficRow>[];
   /** Empty except on the leader, to avoid duplicating the series on every node. */
   readonly services: readonly ServiceView[];
   readonly certificates: readonly { readonly host: string; readonly endsAtMs: number }[];
@@ -84,7 +84,10 @@ function serviceFamily(
 
 export const routeLabelNames = ["namespace", "service", "route", "node"];
 
-export function routeLabels({ service, name }: Entry<Traffic>, { node }: Scrape): MetricLabels {
+export function routeLabels(
+  { service, name }: SeriesEntry<TrafficRow>,
+  { node }: Scrape,
+): MetricLabels {
   const { namespace, name: own } = splitServiceKey(service);
   return { namespace, service: own, route: name, node: node.name };
 }

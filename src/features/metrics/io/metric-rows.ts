@@ -3,13 +3,13 @@
 import type { MetricsView, MetricValues } from "../../../api/contract/index.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import {
-  type Entry,
+  type SeriesEntry,
   summarizeTraffic,
   summarizeUsage,
   sumTraffic,
   sumUsage,
-  type Traffic,
-  type Usage,
+  type TrafficRow,
+  type UsageRow,
 } from "../../../lib/stats/index.ts";
 import {
   type ClusterState,
@@ -35,8 +35,8 @@ export type MetricRowInputs = {
 
 /** Computes metrics and rounds them to significant digits, which halves the response size. */
 export function computeMetrics(
-  usage: Usage | undefined,
-  traffic: Traffic | undefined,
+  usage: UsageRow | undefined,
+  traffic: TrafficRow | undefined,
 ): MetricValues {
   const metrics = { ...summarizeUsage(usage), ...summarizeTraffic(traffic) };
   for (const name of Object.keys(metrics) as (keyof MetricValues)[]) {
@@ -121,7 +121,7 @@ function collectRoutes({
   nodes,
   samples,
   isSelected,
-}: MetricRowInputs): Entry<Traffic | undefined>[] {
+}: MetricRowInputs): SeriesEntry<TrafficRow | undefined>[] {
   const measured = nodes
     .map((node) => samples.get(node)?.routes)
     .filter((each) => each !== undefined);
@@ -132,7 +132,9 @@ function collectRoutes({
   return [...configured, ...measured.flat()].filter(({ service }) => isSelected(service));
 }
 
-function sumRouteTraffic(entries: readonly Entry<Traffic | undefined>[]): Traffic | undefined {
+function sumRouteTraffic(
+  entries: readonly SeriesEntry<TrafficRow | undefined>[],
+): TrafficRow | undefined {
   const rows = entries.map(({ row }) => row).filter((row) => row !== undefined);
   return rows.length === 0 ? undefined : sumTraffic(rows);
 }

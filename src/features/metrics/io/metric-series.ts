@@ -1,7 +1,7 @@
 import type { MetricHistory, MetricValues } from "../../../api/contract/index.ts";
 import {
   historySteps,
-  type Point,
+  type MetricsPoint,
   stepMs,
   sumTraffic,
   sumUsage,
@@ -44,7 +44,7 @@ export function mergeMetricSeries(
   return { fromMs: first * stepMs, series };
 }
 
-function mergePoints(points: readonly Point[], hasTraffic: boolean): MetricValues {
+function mergePoints(points: readonly MetricsPoint[], hasTraffic: boolean): MetricValues {
   const usage = points.map((point) => point.usage).filter((row) => row !== undefined);
   const traffic = points.map((point) => point.traffic).filter((row) => row !== undefined);
   const isCounted = hasTraffic && traffic.length > 0;

@@ -11,16 +11,16 @@ import {
 } from "../../../lib/index.ts";
 import {
   counterIncrease,
-  type Entry,
   MetricsHistory,
+  type MetricsSample,
   type NetworkBytes,
-  type Sample,
+  type SeriesEntry,
   stepMs,
   type TaskMeter,
   type TaskTotals,
-  type Totals,
   toUsageRow,
-  type Usage,
+  type UsageRow,
+  type UsageTotals,
   usageBetween,
 } from "../../../lib/stats/index.ts";
 import { type ClusterState, type HostUsage, taskName } from "../../../model/state/index.ts";
@@ -36,7 +36,7 @@ export function sampledStep(nowMs: number): number {
   return Math.floor((nowMs - slackMs - samplingMs) / stepMs);
 }
 
-const zeroTotals: Totals = {
+const zeroTotals: UsageTotals = {
   cpuMs: 0,
   throttledMs: 0,
   receivedBytes: 0,
@@ -54,7 +54,9 @@ type RecorderOptions = {
 };
 
 /** One node's sample of the last step. */
-export type CurrentSample = Omit<Sample, "tasks"> & { readonly tasks: ReadonlyMap<TaskId, Usage> };
+export type CurrentSample = Omit<MetricsSample, "tasks"> & {
+  readonly tasks: ReadonlyMap<TaskId, UsageRow>;
+};
 
 type Reading = {
   readonly atMs: number;
@@ -123,7 +125,7 @@ export class MetricsRecorder {
     };
     this.#reading = now;
     const spanMs = before === undefined ? stepMs : now.atMs - before.atMs;
-    const tasks = new Map<TaskId, Usage>();
+    const tasks = new Map<TaskId, UsageRow>();
     for (const [task, totals] of now.tasks) {
       const earlier = before?.tasks.get(task);
       const from = earlier?.sinceMs === totals.sinceMs ? earlier : this.#baselineFor(totals);
@@ -146,11 +148,11 @@ export class MetricsRecorder {
   /**
    * A new task's counters started at zero in this step. The baseline of an older one is unknown.
    */
-  #baselineFor({ sinceMs }: TaskTotals): Totals | undefined {
+  #baselineFor({ sinceMs }: TaskTotals): UsageTotals | undefined {
     return elapsedMs(sinceMs, this.#options.clock.now()) < 1.5 * stepMs ? zeroTotals : undefined;
   }
 
-  #withNames(tasks: ReadonlyMap<TaskId, Usage>): readonly Entry<Usage>[] {
+  #withNames(tasks: ReadonlyMap<TaskId, UsageRow>): readonly SeriesEntry<UsageRow>[] {
     const state = this.#options.state.get();
     return [...tasks].flatMap(([id, row]) => {
       const task = state.tasks.get(id);

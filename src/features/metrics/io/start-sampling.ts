@@ -5,11 +5,11 @@ import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
 import { type Abortable, abortOnDispose, type TaskId } from "../../../lib/index.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import {
-  type Entry,
   type NetworkBytes,
+  type SeriesEntry,
   TaskMeter,
   type TaskTotals,
-  type Traffic,
+  type TrafficRow,
 } from "../../../lib/stats/index.ts";
 import { kernelCounters } from "../../../lib/stats/io/kernel-counters.ts";
 import type { HostUsage } from "../../../model/state/index.ts";
@@ -27,7 +27,7 @@ export type Readings = {
   readonly host: HostUsage | undefined;
   readonly transferred: NetworkBytes | undefined;
   readonly totals: ReadonlyMap<TaskId, TaskTotals>;
-  readonly routes: readonly Entry<Traffic>[];
+  readonly routes: readonly SeriesEntry<TrafficRow>[];
   readonly isProxyUp: boolean;
 };
 

@@ -1,13 +1,18 @@
 // Accumulates the proxy's request counters into totals and per-step rates.
 
 import { type Abortable, type Clock, deadline, raceAbort } from "../../../lib/index.ts";
-import { type Entry, type SeriesKey, sumTraffic, type Traffic } from "../../../lib/stats/index.ts";
+import {
+  type SeriesEntry,
+  type SeriesKey,
+  sumTraffic,
+  type TrafficRow,
+} from "../../../lib/stats/index.ts";
 import type { ProxyClient } from "../../../proxy/io/control/proxy-client.ts";
 
 /** A slower proxy does not delay the sample. Its late counts go into the next one. */
 const proxyTimeoutMs = 1_000;
 
-type Rows = Map<string, Entry<Traffic>>;
+type Rows = Map<string, SeriesEntry<TrafficRow>>;
 
 type AccumulatorOptions = {
   readonly proxy: Pick<ProxyClient, "takeTraffic">;
@@ -30,13 +35,13 @@ export class TrafficAccumulator {
   }
 
   /** Returns the counts since the daemon started, for routes that have had requests. */
-  async totals(options: Abortable): Promise<readonly Entry<Traffic>[]> {
+  async totals(options: Abortable): Promise<readonly SeriesEntry<TrafficRow>[]> {
     await this.#take(options);
     return [...this.#totals.values()];
   }
 
   /** Returns the rates since the previous call, or undefined if the proxy has not reported. */
-  async endStep(options: Abortable): Promise<readonly Entry<Traffic>[] | undefined> {
+  async endStep(options: Abortable): Promise<readonly SeriesEntry<TrafficRow>[] | undefined> {
     await this.#take(options);
     const seconds = this.#spanMs / 1_000;
     const rates = [...this.#step.values()].map((entry) => ({
@@ -68,7 +73,7 @@ export class TrafficAccumulator {
   }
 }
 
-function add(rows: Rows, { service, name, row }: Entry<Traffic>): void {
+function add(rows: Rows, { service, name, row }: SeriesEntry<TrafficRow>): void {
   const key = `${service} ${name}`;
   rows.set(key, { service, name, row: sumTraffic([rows.get(key)?.row ?? [], row]) });
 }

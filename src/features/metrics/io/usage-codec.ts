@@ -2,9 +2,9 @@ import { z } from "zod";
 import { type ServiceKey, serviceKey, splitServiceKey, taskId } from "../../../lib/index.ts";
 import {
   historySteps,
-  type Point,
-  type Selection,
+  type MetricsPoint,
   type SeriesKey,
+  type SeriesSelection,
   trafficWidth,
 } from "../../../lib/stats/index.ts";
 import type { CurrentSample, MetricsRecorder } from "./recorder.ts";
@@ -44,7 +44,7 @@ const historySchema = z.object({
 export type NodeHistory = {
   /** The age of the last point. Unlike a timestamp, it is unaffected by clock skew. */
   readonly ageMs: number;
-  readonly points: readonly Point[];
+  readonly points: readonly MetricsPoint[];
 };
 
 export function encodeUsageResponse(
@@ -95,7 +95,10 @@ export function splitObject(object: string): { readonly kind: string; readonly n
   return { kind: object.slice(0, slash), name: object.slice(slash + 1) };
 }
 
-function toSelection({ object, namespace }: Extract<UsageRequest, { kind: "past" }>): Selection {
+function toSelection({
+  object,
+  namespace,
+}: Extract<UsageRequest, { kind: "past" }>): SeriesSelection {
   const { kind, name } = splitObject(object);
   const namespaceOf = (key: ServiceKey) => splitServiceKey(key).namespace;
   const inNamespace = (matches: (subject: SeriesKey) => boolean) => (subject: SeriesKey) =>
