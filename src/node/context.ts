@@ -7,13 +7,13 @@ import type { Gossip, GossipOptions } from "../gossip/index.ts";
 import type { Abortable, Cell, Clock, Logger, NodeId, Random, ReadableCell } from "../lib/index.ts";
 import type { NodeWarning } from "../model/reasons/schemas.ts";
 import type {
+  ActorOrigin,
   ClusterState,
   ClusterStore,
   Command,
   CommandLog,
   Observations,
   Outcome,
-  RequestOrigin,
   SubmitOptions,
 } from "../model/state/index.ts";
 import type { ProxyClient } from "../proxy/io/control/proxy-client.ts";
@@ -113,7 +113,7 @@ export type NodeContext = LocalContext & {
 export type Submit = (
   command: Command,
   /** Includes the actor, if a user requested the command. */
-  options: SubmitOptions & Partial<RequestOrigin>,
+  options: SubmitOptions & Partial<ActorOrigin>,
 ) => Promise<Outcome>;
 
 export type Trust = {

@@ -1,7 +1,7 @@
 // Loads a project's Compose files into one YAML tree, resolving `extends`, `include` and overrides.
 
 import type { Position } from "../../model/spec/service-spec.ts";
-import { directoryOf, joinPath } from "../../model/spec/storage/posix-paths.ts";
+import { directoryOf, joinPosixPath } from "../../model/spec/storage/posix-paths.ts";
 import { type MapEntry, type MapTree, pairsAsMap, type Tree } from "../schema/tree.ts";
 import { readDotEnv } from "./env-file.ts";
 import { ExtendsResolver } from "./extends.ts";
@@ -192,7 +192,7 @@ class Loader {
   ): Environment {
     const { position, directory, scope } = at;
     const named = envFiles.map((file) => ({ path: file.text, position: file.position }));
-    const defaultFile = { path: joinPath(directory, ".env"), position, isRequired: false };
+    const defaultFile = { path: joinPosixPath(directory, ".env"), position, isRequired: false };
     // The `.env` of the first manifest's directory is already loaded.
     const candidates = named.length > 0 || directory === "" ? named : [defaultFile];
     const files = candidates.flatMap((file) => readReferencedFile(file, this.#context) ?? []);

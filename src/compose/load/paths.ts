@@ -1,4 +1,4 @@
-import { joinPath, normalizeLocalPath } from "../../model/spec/storage/posix-paths.ts";
+import { joinPosixPath, normalizeLocalPath } from "../../model/spec/storage/posix-paths.ts";
 import type { SectionName, ValueType } from "../schema/key-schema.ts";
 import { keyTable } from "../schema/key-table.ts";
 import type { MapEntry, Tree } from "../schema/tree.ts";
@@ -11,10 +11,10 @@ import { rebaseBuild } from "./build-tree.ts";
 export function rebasePaths(tree: Tree, type: ValueType, directory: string): Tree {
   if (directory === "") return tree;
   if (type.kind === "short" && type.section === "build") {
-    return rebaseBuild(tree, (path) => joinPath(directory, path));
+    return rebaseBuild(tree, (path) => joinPosixPath(directory, path));
   }
   if ("isPath" in type && type.isPath && tree.kind === "scalar" && tree.type === "text") {
-    return { ...tree, text: joinPath(directory, tree.text) };
+    return { ...tree, text: joinPosixPath(directory, tree.text) };
   }
   if (tree.kind === "list" && (type.kind === "items" || type.kind === "texts")) {
     return { ...tree, items: tree.items.map((item) => rebasePaths(item, type, directory)) };

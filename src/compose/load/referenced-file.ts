@@ -1,7 +1,7 @@
 // Reads the files that a manifest refers to, such as `env_file` and `include`.
 
 import type { ManifestProblem, Position } from "../../model/spec/service-spec.ts";
-import { joinPath } from "../../model/spec/storage/posix-paths.ts";
+import { joinPosixPath } from "../../model/spec/storage/posix-paths.ts";
 import { excerpt } from "../schema/tree.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { ManifestFile } from "./tree-builder.ts";
@@ -44,7 +44,7 @@ export function readReferencedFile(
     diagnostics.problem(position, "the file name is empty");
     return undefined;
   }
-  const name = joinPath(projectPath, path);
+  const name = joinPosixPath(projectPath, path);
   const shown = excerpt(name);
   if (/^[a-z]+:\/\/|^git@|^oci:/.test(path)) {
     const message = `the remote resource \`${excerpt(path)}\` is not supported yet`;

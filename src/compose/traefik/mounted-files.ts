@@ -1,7 +1,7 @@
 // Reads the project files that are mounted into a container, to find Traefik's configuration.
 
 import type { Manifest, TaskTemplate } from "../../model/spec/service-spec.ts";
-import { joinPath } from "../../model/spec/storage/posix-paths.ts";
+import { joinPosixPath } from "../../model/spec/storage/posix-paths.ts";
 import type { ListFiles, ReadFile } from "../load/referenced-file.ts";
 
 /** Access to the files of a project, from where the command runs. */
@@ -52,7 +52,9 @@ export class MountedFiles {
     }
     const source = this.#project[`${use.kind}s`]?.find(({ name }) => name === use.name)?.source;
     if (source?.kind === "content") return source.text;
-    return source?.kind === "file" ? readFile?.(joinPath(projectPath, source.path)) : undefined;
+    return source?.kind === "file"
+      ? readFile?.(joinPosixPath(projectPath, source.path))
+      : undefined;
   }
 
   /** Mounts are sorted by target, so the last match is the innermost. */
@@ -63,7 +65,7 @@ export class MountedFiles {
   #resolveSource(path: string): string | undefined {
     const mount = this.#mountAt(path);
     if (mount?.kind !== "bind") return undefined;
-    return joinPath(
+    return joinPosixPath(
       this.#project.projectPath ?? "",
       mount.source + path.slice(mount.target.length),
     );

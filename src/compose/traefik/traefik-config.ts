@@ -1,6 +1,6 @@
 import { containersOf } from "../../model/spec/pod.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/service-spec.ts";
-import { joinPath } from "../../model/spec/storage/posix-paths.ts";
+import { joinPosixPath } from "../../model/spec/storage/posix-paths.ts";
 import { MountedFiles, type ProjectFiles } from "./mounted-files.ts";
 import { labelsUnder, namesIn, type TraefikLabels } from "./traefik-labels.ts";
 import {
@@ -84,7 +84,7 @@ function isStaticSetting([key]: Setting): boolean {
 function readSources(template: TaskTemplate, files: MountedFiles) {
   const unread: string[] = [];
   const read = (path: string) => {
-    const text = files.read(joinPath("/", path));
+    const text = files.read(joinPosixPath("/", path));
     const settings = text === undefined ? undefined : parseSettingsFile(path, text);
     if (settings === undefined) unread.push(`\`${path}\``);
     return settings ?? [];
@@ -98,7 +98,7 @@ function readSources(template: TaskTemplate, files: MountedFiles) {
 
   const file = settings.get("providers.file.filename");
   const directory = settings.get("providers.file.directory");
-  const listed = directory ? files.list(joinPath("/", `./${directory}`)) : [];
+  const listed = directory ? files.list(joinPosixPath("/", `./${directory}`)) : [];
   if (listed === undefined) unread.push(`\`${directory}\``);
   const paths = [
     ...(file ? [file] : []),

@@ -5,7 +5,7 @@ import {
   type ClusterState,
   type Command,
   desiredReplicas,
-  type Quota,
+  type NamespaceQuota,
   type Service,
   type Token,
 } from "../../model/state/index.ts";
@@ -190,7 +190,7 @@ function diffField(name: string, before: unknown, after: unknown): string[] {
   return before === after ? [] : [`${name} ${before ?? "(none)"} -> ${after ?? "(none)"}`];
 }
 
-function diffQuota(before: Quota, after: Quota): string[] {
+function diffQuota(before: NamespaceQuota, after: NamespaceQuota): string[] {
   return [
     ...diffField("cpu millis", before.cpuMillis, after.cpuMillis),
     ...diffField("memory bytes", before.memoryBytes, after.memoryBytes),

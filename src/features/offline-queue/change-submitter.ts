@@ -13,7 +13,7 @@ import {
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { splitSentences } from "../../model/reasons/sentences.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import { apply, type Command, type Outcome, type RequestOrigin } from "../../model/state/index.ts";
+import { type ActorOrigin, apply, type Command, type Outcome } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { type ChangeQueue, ChangeQueueError } from "./change-queue.ts";
 import {
@@ -32,7 +32,7 @@ export type ChangeSubmitterOptions = Pick<NodeContext, "state" | "clock" | "rand
   /** Proposes a command. Raft applies each id once, and only if its author is still authorized. */
   readonly submit: (
     command: Command,
-    options: RequestOrigin & { readonly signal: AbortSignal; readonly id: string },
+    options: ActorOrigin & { readonly signal: AbortSignal; readonly id: string },
   ) => Promise<Outcome>;
 };
 
@@ -73,7 +73,7 @@ export class ChangeSubmitter implements AsyncDisposable {
       mayQueue,
       signal,
       ...actor
-    }: RequestOrigin & { readonly mayQueue: boolean; readonly signal: AbortSignal },
+    }: ActorOrigin & { readonly mayQueue: boolean; readonly signal: AbortSignal },
   ): Promise<ChangeOutcome> {
     const { queue, state, submit, random } = this.#options;
     const guarded = withVersionPreconditions(command, state.get());
@@ -101,7 +101,7 @@ export class ChangeSubmitter implements AsyncDisposable {
    * the change if it is refused again or still queued.
    * @throws ChangeQueueError, CodedError `no_quorum`
    */
-  async retry(number: number, actor: RequestOrigin): Promise<QueuedChange | undefined> {
+  async retry(number: number, actor: ActorOrigin): Promise<QueuedChange | undefined> {
     const { queue, random } = this.#options;
     queue.retry(number, { ...pickActor(actor), proposalId: randomName(random, proposalIdLength) });
     await this.#replay();
@@ -191,7 +191,7 @@ export class ChangeSubmitter implements AsyncDisposable {
   }
 }
 
-function pickActor({ author, from }: RequestOrigin): Pick<QueuedChange, "author" | "from"> {
+function pickActor({ author, from }: ActorOrigin): Pick<QueuedChange, "author" | "from"> {
   return { author, ...(from !== undefined && { from }) };
 }
 

@@ -22,8 +22,8 @@ import {
   compareText,
   computeNamespaceUsage,
   expandVolumeName,
+  type NamespaceQuota,
   nodeName,
-  type Quota,
   servicesIn,
   statusOf,
   tasksOf,
@@ -145,7 +145,7 @@ function namespaceViews(state: ClusterState): NamespaceView[] {
 }
 
 function namespaceView(state: ClusterState, namespace: string): NamespaceView {
-  const quota: Quota = state.quotas.get(namespace) ?? {};
+  const quota: NamespaceQuota = state.quotas.get(namespace) ?? {};
   return {
     namespace,
     ...computeNamespaceUsage(state.services, namespace, state.nodes.size),

@@ -9,7 +9,7 @@ import type {
   ServiceSpec,
   TaskTemplate,
 } from "./service-spec.ts";
-import { resolveName, sampleName } from "./templates/resolve-name.ts";
+import { resolveTemplatedName, sampleName } from "./templates/resolve-name.ts";
 
 /**
  * The allow-list for deploy tokens: a rule for every field of a service spec. A field without one
@@ -236,7 +236,7 @@ export function findPrivilegedSettings(
   template = spec.template,
 ): readonly string[] {
   const volumes = mountsOf(template).flatMap(({ kind, source }) =>
-    kind === "volume" && source !== undefined && !isPlainVolume(resolveName(source, spec))
+    kind === "volume" && source !== undefined && !isPlainVolume(resolveTemplatedName(source, spec))
       ? `the volume ${source}`
       : [],
   );

@@ -6,7 +6,7 @@ import type { ClusterState, Token } from "./cluster-state.ts";
 import { nodeName } from "./task-name.ts";
 
 /** The token that authorizes a command. Requests over the local socket have none. */
-export type Authority = {
+export type TokenAuthority = {
   readonly tokenId: string;
   /** The wall-clock time at which the token must be valid. */
   readonly nowMs: number;
@@ -41,7 +41,7 @@ export function parseAuthorToken(author: string): string | undefined {
 }
 
 /** The origin of a request, as known to the node that received it. */
-export type RequestOrigin = {
+export type ActorOrigin = {
   /** See {@link formatAuthor}. */
   readonly author: string;
   /** The client's IP address, if the request came over the network. */
@@ -56,7 +56,7 @@ export type RequestOrigin = {
  */
 export function resolveActor(
   state: ClusterState,
-  origin: RequestOrigin & { readonly self: NodeId },
+  origin: ActorOrigin & { readonly self: NodeId },
 ): Actor {
   const { self, author, from, queuedAtMs } = origin;
   const tokenId = parseAuthorToken(author);

@@ -64,7 +64,7 @@ export type PauseCause = "failed" | "canary" | "asked";
  * The revisions that get traffic, for a service whose revisions must not mix. It is replicated, so
  * every node switches at the same log index.
  */
-export type Traffic = {
+export type TrafficState = {
   /** Tasks equivalent to one of these revisions get traffic. The others are on standby. */
   readonly revisions: readonly number[];
   /** The revisions that got traffic before the last switch. */
@@ -109,7 +109,7 @@ export type Service = {
   /** Marks a restart: tasks of earlier revisions are outdated even if their template is equal. */
   readonly restartedAtRevision?: number;
   /** Absent if all serving tasks get traffic. */
-  readonly traffic?: Traffic;
+  readonly traffic?: TrafficState;
   /** Templates by revision, kept for existing tasks and for rollbacks. */
   readonly templates: ReadonlyMap<number, TaskTemplate>;
   /** The most recent revisions, oldest first. Absent in services that predate the history. */
@@ -147,7 +147,7 @@ export type Token = {
 };
 
 /** The resource limits of a namespace. An absent field is unlimited. */
-export type Quota = {
+export type NamespaceQuota = {
   readonly cpuMillis?: number;
   readonly memoryBytes?: number;
   readonly tasks?: number;
@@ -179,7 +179,7 @@ export type ClusterState = {
   /** Absent if there are none. */
   readonly volumeLocks?: readonly VolumeLock[];
   /** Quotas by namespace. */
-  readonly quotas: ReadonlyMap<string, Quota>;
+  readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */
   readonly rules?: number;
   /** Absent in cluster versions without service discovery. */

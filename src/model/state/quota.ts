@@ -3,13 +3,13 @@
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "./apply-result.ts";
-import type { ClusterState, Quota, Service } from "./cluster-state.ts";
+import type { ClusterState, NamespaceQuota, Service } from "./cluster-state.ts";
 import { clusterVersionOf } from "./fsm/cluster-version.ts";
 import { sameValue } from "./same-value.ts";
 import { maxReplicasOf } from "./scaling.ts";
 
 /** The total that a namespace's services count against its quota. */
-export type NamespaceUsage = Required<Quota>;
+export type NamespaceUsage = Required<NamespaceQuota>;
 
 /** Maximum number of namespaces with a quota. */
 const maxQuotas = 10_000;
@@ -80,7 +80,7 @@ function checkLimits(
   { services, nodes }: ClusterState,
   next: ReadonlyMap<ServiceKey, Service>,
   namespace: string,
-  quota: Quota,
+  quota: NamespaceQuota,
 ): string | undefined {
   const before = computeNamespaceUsage(services, namespace, nodes.size);
   const after = computeNamespaceUsage(next, namespace, nodes.size);

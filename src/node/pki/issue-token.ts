@@ -2,7 +2,7 @@ import type { CreatedToken } from "../../api/contract/cluster/tokens.ts";
 import { rejectionError } from "../../api/contract/problem.ts";
 import { tokenView } from "../../api/views/token-view.ts";
 import type { Abortable } from "../../lib/index.ts";
-import { clusterVersionOf, type RequestOrigin, type Token } from "../../model/state/index.ts";
+import { type ActorOrigin, clusterVersionOf, type Token } from "../../model/state/index.ts";
 import { caFingerprint } from "../../transport/io/pki/credentials.ts";
 import { encodeToken } from "../../transport/token.ts";
 import type { NodeContext } from "../context.ts";
@@ -23,7 +23,7 @@ export async function issueToken(
     submit,
   }: Pick<NodeContext, "self" | "state" | "credentials" | "tokenClock" | "submit">,
   { ttlMs, uses, ...spec }: TokenSpec,
-  options: Partial<RequestOrigin> & Abortable,
+  options: Partial<ActorOrigin> & Abortable,
 ): Promise<CreatedToken> {
   const role = spec.role === "node" ? "node" : "admin";
   // Only API tokens are signing keys. A joining node sends its secret to a voter, which needs all

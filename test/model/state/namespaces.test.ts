@@ -6,7 +6,7 @@ import {
   apply,
   type Command,
   computeNamespaceUsage,
-  type Quota,
+  type NamespaceQuota,
   servicesIn,
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
@@ -19,7 +19,7 @@ function put(...specs: readonly Partial<ServiceSpec>[]): Command {
   return { kind: "put_services", specs: specs.map((each) => serviceSpec(each)), nowMs };
 }
 
-function quota(amounts: Quota, namespace = "shop"): Command {
+function quota(amounts: NamespaceQuota, namespace = "shop"): Command {
   return { kind: "set_quota", namespace, quota: amounts };
 }
 

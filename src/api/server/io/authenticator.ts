@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { formatAuthor, type Grant, type RequestOrigin } from "../../../model/state/index.ts";
+import { type ActorOrigin, formatAuthor, type Grant } from "../../../model/state/index.ts";
 import { roleHeader } from "../../contract/http.ts";
 import { ApiError } from "../../contract/problem.ts";
 import type { ClusterFacts } from "../../views/service-views.ts";
@@ -44,7 +44,7 @@ export class Authenticator {
     return /^Bearer ([^.\s]{1,64})\./.exec(headers.authorization ?? "")?.[1];
   }
 
-  identifyCaller(request: IncomingMessage): RequestOrigin {
+  identifyCaller(request: IncomingMessage): ActorOrigin {
     const from = this.#addresses.get(request.socket);
     return { author: formatAuthor(this.tokenIdOf(request)), ...(from !== undefined && { from }) };
   }

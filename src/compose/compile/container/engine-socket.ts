@@ -2,7 +2,7 @@
 
 import { isSwitchedOff } from "../../../model/spec/service-queries.ts";
 import type { MountSpec } from "../../../model/spec/service-spec.ts";
-import { joinPath } from "../../../model/spec/storage/posix-paths.ts";
+import { joinPosixPath } from "../../../model/spec/storage/posix-paths.ts";
 import { bindSourceOf } from "../../../model/spec/storage/volume-drivers.ts";
 import type { CompiledService } from "../compile-service.ts";
 
@@ -41,6 +41,6 @@ export function reportEngineSocket({ spec, section }: CompiledService): void {
 function exposesSocket(mount: MountSpec): boolean {
   const source = mount.kind === "bind" ? mount.source : bindSourceOf(mount);
   if (source === undefined) return false;
-  const path = source.startsWith("/") ? joinPath("/", `.${source}`) : source;
+  const path = source.startsWith("/") ? joinPosixPath("/", `.${source}`) : source;
   return socketName.test(path) || socketName.test(mount.target) || socketDirectory.test(path);
 }

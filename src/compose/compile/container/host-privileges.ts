@@ -1,7 +1,7 @@
 // Warns about settings that give a container control of its host.
 
 import type { MountSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
-import { joinPath } from "../../../model/spec/storage/posix-paths.ts";
+import { joinPosixPath } from "../../../model/spec/storage/posix-paths.ts";
 import { bindSourceOf } from "../../../model/spec/storage/volume-drivers.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { CompiledService } from "../compile-service.ts";
@@ -115,7 +115,7 @@ function hookPrivileges(
 function isCriticalMount({ kind, source = "", readOnly }: MountSpec): boolean {
   if (kind !== "bind" || !source.startsWith("/")) return false;
   // `/srv/../etc/` is `/etc`, and nothing is above the root.
-  const path = joinPath("/", source.replace(/^(?:\/|\.\.(?=\/))+/, ""));
+  const path = joinPosixPath("/", source.replace(/^(?:\/|\.\.(?=\/))+/, ""));
   if (engineSocket.test(path) || path === "/" || isSkeinPath(path) || enginePath.test(path))
     return true;
   return readOnly

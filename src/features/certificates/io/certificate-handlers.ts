@@ -12,10 +12,10 @@ import { formatCertificateHint } from "../../../model/state/certificates/custom-
 import { desiredCertificates } from "../../../model/state/certificates/desired-certificates.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import {
+  type ActorOrigin,
   type ClusterState,
   getStoredHost,
   type HttpsCommand,
-  type RequestOrigin,
 } from "../../../model/state/index.ts";
 import type { NodeContext, Submit } from "../../../node/context.ts";
 import { ensureAuthority, type IssuingDeps } from "../index.ts";
@@ -67,7 +67,7 @@ export const certificateHandlers: Handlers<"certificates", Deps> = {
  * error.
  */
 export function createHttpsSubmitter(
-  { author, from, signal }: Abortable & RequestOrigin,
+  { author, from, signal }: Abortable & ActorOrigin,
   submit: Submit,
 ) {
   return async (command: HttpsCommand) => {

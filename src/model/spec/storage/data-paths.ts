@@ -3,7 +3,7 @@
 
 import { mountsOf } from "../pod.ts";
 import type { MountSpec, TaskTemplate } from "../service-spec.ts";
-import { joinPath } from "./posix-paths.ts";
+import { joinPosixPath } from "./posix-paths.ts";
 import { bindSourceOf } from "./volume-drivers.ts";
 
 /**
@@ -32,7 +32,7 @@ export function dataPaths(
 /** The absolute host path of a mount, normalized. */
 export function hostPathOf(mount: MountSpec): string | undefined {
   const source = bindSourceOf(mount);
-  return source?.startsWith("/") ? joinPath("/", `.${source}`) : undefined;
+  return source?.startsWith("/") ? joinPosixPath("/", `.${source}`) : undefined;
 }
 
 /** The share id of any path on a network file system. */

@@ -6,7 +6,7 @@ export function directoryOf(path: string): string {
 }
 
 /** Resolves `path` against `directory`, removing `.` and, where possible, `..`. */
-export function joinPath(directory: string, path: string): string {
+export function joinPosixPath(directory: string, path: string): string {
   if (directory === "" || /^[/~]/.test(path)) return path;
   const parts: string[] = [];
   for (const part of `${directory}/${path}`.split("/")) {
@@ -20,7 +20,8 @@ export function joinPath(directory: string, path: string): string {
 
 /** Normalizes a relative mount source to `.`, `./a`, `../a` or `~/a`. */
 export function normalizeLocalPath(directory: string, path: string): string {
-  if (path.startsWith("~")) return `~/${joinPath(".", `.${path.slice(1)}`)}`.replace(/\/$/, "");
-  const joined = joinPath(directory || ".", path);
+  if (path.startsWith("~"))
+    return `~/${joinPosixPath(".", `.${path.slice(1)}`)}`.replace(/\/$/, "");
+  const joined = joinPosixPath(directory || ".", path);
   return /^(?:\/|\.\.(?:\/|$))/.test(joined) ? joined : `./${joined}`.replace(/\/$/, "");
 }

@@ -1,5 +1,5 @@
 import type { IngressRule, ServiceSpec, TaskTemplate } from "../service-spec.ts";
-import { joinPath } from "./posix-paths.ts";
+import { joinPosixPath } from "./posix-paths.ts";
 import type { StoredValueName, ValueMount } from "./stored-value-spec.ts";
 
 /** The configs and secrets that the containers of a task mount. */
@@ -25,7 +25,7 @@ export function mapValueMounts(
 /** Resolves the target of a config or secret to an absolute container path. */
 export function resolveValueTarget(kind: ValueMount["kind"], target: string): string {
   const isRelativeSecret = kind === "secret" && !target.startsWith("/");
-  return joinPath(isRelativeSecret ? "/run/secrets" : "/", `./${target}`);
+  return joinPosixPath(isRelativeSecret ? "/run/secrets" : "/", `./${target}`);
 }
 
 /** The names of the secrets that hold an ingress rule's custom certificate and key. */

@@ -10,7 +10,7 @@ const placeholder = /\{\{\.(?:Task|Node)\.[\w.]+\}\}/g;
  * differ by task stay as placeholders, such as `{{.Task.Slot}}`. A template that branches or
  * computes with such values can produce any name, and is returned unchanged.
  */
-export function resolveName(text: string, spec: ServiceSpec): string {
+export function resolveTemplatedName(text: string, spec: ServiceSpec): string {
   if (!hasSwarmTemplate(text)) return text;
   const context = buildTemplateContext(spec, { slot: 1 });
   const [ID, Slot] = ["{{.Task.ID}}", "{{.Task.Slot}}"];

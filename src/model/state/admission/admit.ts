@@ -3,7 +3,7 @@
 
 import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../spec/index.ts";
-import { resolveName } from "../../spec/templates/resolve-name.ts";
+import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
 import { mapStrings } from "../../spec/templates/swarm-templates.ts";
 import { grantOf } from "../authority.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
@@ -152,7 +152,9 @@ function alteredRevisions({ services }: ClusterState, spec: ServiceSpec): readon
   return [...service.templates.values()].flatMap((template) => {
     const { mounts, hostname, environment, pod } = template;
     const expand = (labelled: ServiceSpec) =>
-      mapStrings({ mounts, hostname, environment, pod }, (text) => resolveName(text, labelled));
+      mapStrings({ mounts, hostname, environment, pod }, (text) =>
+        resolveTemplatedName(text, labelled),
+      );
     const expanded = expand(spec);
     // `resolveName` leaves a template that it cannot predict as it is.
     const isUnpredictable =

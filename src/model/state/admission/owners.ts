@@ -10,7 +10,7 @@ import {
 import type { ClusterState } from "../cluster-state.ts";
 import {
   findNamespaceByPrefix,
-  isAddress,
+  isAddressResource,
   isNamedAfter,
   type Owners,
   type Ownership,
@@ -133,7 +133,7 @@ function chooseOwner(users: readonly User[], known: ReadonlySet<string>): Owners
   const [first] = users;
   if (first === undefined) return undefined;
   const resource = { kind: first.use.kind, name: first.use.name };
-  if (isAddress(resource)) return { ...resource, namespace: first.spec.namespace };
+  if (isAddressResource(resource)) return { ...resource, namespace: first.spec.namespace };
   // Borrowing `shop_data` does not take it from `shop`, whether that runs or not.
   const isBorrowed = users.every(({ use }) => use.isExternal);
   const candidates = isBorrowed ? known : users.map(({ spec }) => spec.namespace);

@@ -10,7 +10,7 @@ import {
 } from "../../spec/index.ts";
 import { networksOf } from "../../spec/network/network-names.ts";
 import { parseBindAddress } from "../../spec/network/port-address.ts";
-import { resolveName, sampleName } from "../../spec/templates/resolve-name.ts";
+import { resolveTemplatedName, sampleName } from "../../spec/templates/resolve-name.ts";
 import { serviceKeyOf } from "../cluster-state.ts";
 import { isInRange, parseCidr } from "../network/address-range.ts";
 import { overlaps } from "./overlap.ts";
@@ -145,7 +145,7 @@ function shadowsBorrowedPath(tenant: Tenant, { kind, name, access = "" }: Resour
 function checkImageNames({ tenant, spec }: Review) {
   const image = containersOf(spec.template)
     .flatMap(({ template }) => containerImages(template))
-    .map((each) => withoutPin(resolveName(each, spec)))
+    .map((each) => withoutPin(resolveTemplatedName(each, spec)))
     .find(
       (name) => /^(?:sha256:)?[0-9a-f]+$|\{\{/.test(name) && !tenant.uses({ kind: "image", name }),
     );

@@ -14,7 +14,7 @@ import {
   type ServiceSpec,
   valueMountsOf,
 } from "../../spec/index.ts";
-import { resolveName } from "../../spec/templates/resolve-name.ts";
+import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
 import type { Resource } from "./resource.ts";
 
 export type ResourceUse = Resource & {
@@ -38,7 +38,9 @@ export function resourceUses(spec: ServiceSpec): readonly ResourceUse[] {
       ...valueMountsOf(template).map(({ kind, name }) => ({ kind, name })),
       ...ingressSecretsOf(spec).map(({ name }) => ({ kind: "secret", name }) as const),
       ...networkUses(spec),
-      ...images.map((image) => ({ kind: "image", name: resolveName(image, spec) }) as const),
+      ...images.map(
+        (image) => ({ kind: "image", name: resolveTemplatedName(image, spec) }) as const,
+      ),
       ...boundPorts(spec).map((port) => ({ kind: "port", name: formatPortClaim(port) }) as const),
       ...ingress.map(({ host, path }) => ({ kind: "host", name: host, access: path }) as const),
     ];
@@ -74,7 +76,7 @@ export function boundPorts({ ports, template }: ServiceSpec): readonly PortSpec[
 export function hostVolumesOf(spec: ServiceSpec): readonly string[] {
   return mountsOf(spec.template).flatMap((mount) =>
     mount.kind === "volume" && bindSourceOf(mount) !== undefined
-      ? resolveName(mount.source ?? "", spec)
+      ? resolveTemplatedName(mount.source ?? "", spec)
       : [],
   );
 }
@@ -82,7 +84,7 @@ export function hostVolumesOf(spec: ServiceSpec): readonly string[] {
 function volumeUses(spec: ServiceSpec): readonly ResourceUse[] {
   const uses = (source: string, access: string | false): ResourceUse[] => {
     const isExternal = spec.volumes?.[source]?.isExternal === true;
-    const read = { kind: "volume", name: resolveName(source, spec), isExternal } as const;
+    const read = { kind: "volume", name: resolveTemplatedName(source, spec), isExternal } as const;
     return access ? [read, { ...read, access }] : [read];
   };
   return [
@@ -100,7 +102,7 @@ function volumeUses(spec: ServiceSpec): readonly ResourceUse[] {
 function networkUses(spec: ServiceSpec): readonly ResourceUse[] {
   const { attachments = [defaultAttachment], aliases = [] } = spec.network ?? {};
   const { hostname, engine, pod } = spec.template;
-  const host = hostname && resolveName(hostname, spec);
+  const host = hostname && resolveTemplatedName(hostname, spec);
   const sidecars = pod?.others.filter(({ role }) => role === "companion") ?? [];
   const names = [
     spec.name,

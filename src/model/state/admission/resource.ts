@@ -27,7 +27,7 @@ export function resourceKey({ kind, name }: Resource): string {
 }
 
 /** Addresses hold no data, and go to the first namespace that asks for them. */
-export function isAddress({ kind }: Resource): boolean {
+export function isAddressResource({ kind }: Resource): boolean {
   return kind === "port" || kind === "host" || kind === "dns";
 }
 

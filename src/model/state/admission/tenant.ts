@@ -8,7 +8,7 @@ import { literalPrefix, overlaps } from "./overlap.ts";
 import { namespacesOf, ownersOf, specsOf } from "./owners.ts";
 import {
   findNamespaceByPrefix,
-  isAddress,
+  isAddressResource,
   type Owners,
   type Ownership,
   type Resource,
@@ -118,7 +118,7 @@ export class Tenant {
     const remedy =
       name.startsWith(`${namespace}_`) ||
       kind === "image" ||
-      (kind !== "login" && isAddress({ kind, name }))
+      (kind !== "login" && isAddressResource({ kind, name }))
         ? "It has another owner. Choose another name, or ask an admin to assign it"
         : `Its own ${kind} ${example}`;
     return this.describeLimit(`not for the ${kind} ${name}${where}. ${remedy}`);
@@ -127,8 +127,9 @@ export class Tenant {
   #mayClaim(resource: Resource): boolean {
     const isPattern = resource.name.includes("{{");
     const conflicts = (held: Ownership) => !this.has(held.namespace) && overlaps(resource, held);
-    if ((isAddress(resource) || isPattern) && this.owners.values().some(conflicts)) return false;
-    if (isAddress(resource) || resource.kind === "image") return true;
+    if ((isAddressResource(resource) || isPattern) && this.owners.values().some(conflicts))
+      return false;
+    if (isAddressResource(resource) || resource.kind === "image") return true;
     // `shop_{{.Node.Hostname}}` may turn into a name of `shop_eu`.
     const known = [...this.knownNamespaces];
     const possible = isPattern

@@ -2,7 +2,12 @@
 
 import type { ServiceSpec } from "../../spec/index.ts";
 import { newClaims, ownersOf, specsOf, usersOf } from "../admission/owners.ts";
-import { isAddress, type Ownership, type Resource, resourceKey } from "../admission/resource.ts";
+import {
+  isAddressResource,
+  type Ownership,
+  type Resource,
+  resourceKey,
+} from "../admission/resource.ts";
 import { resourceUses } from "../admission/resource-uses.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
@@ -116,7 +121,7 @@ function movedAddresses(
   state: ClusterState,
 ): readonly string[] {
   const addressesOf = (spec: ServiceSpec | undefined) =>
-    new Set(spec && resourceUses(spec).filter(isAddress).map(resourceKey));
+    new Set(spec && resourceUses(spec).filter(isAddressResource).map(resourceKey));
   const isUsedBy = (at: ClusterState, key: string, namespace: string | null) =>
     usersOf(at)
       .get(key)

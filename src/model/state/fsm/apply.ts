@@ -2,7 +2,7 @@ import { assertNever } from "../../../lib/index.ts";
 import { legacyAdminRemedy } from "../../reasons/legacy/errors.ts";
 import { admitToken } from "../admission/admit.ts";
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
-import { type Authority, checkTokenValidity } from "../authority.ts";
+import { checkTokenValidity, type TokenAuthority } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { setQuota } from "../quota.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
@@ -137,7 +137,7 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
  * log, however long it was in flight.
  */
 export function applyAuthorized(
-  authority: Authority | undefined,
+  authority: TokenAuthority | undefined,
   before: ClusterState,
   index: number,
   command: Command,

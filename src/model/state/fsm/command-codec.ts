@@ -5,7 +5,7 @@ import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
 import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts";
-import type { Authority } from "../authority.ts";
+import type { TokenAuthority } from "../authority.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { maxListeningPorts } from "../task.ts";
@@ -290,7 +290,7 @@ export type EntryMetadata = {
   /** The proposer's wall-clock time, for display only. */
   readonly atMs?: number | undefined;
   /** Absent for internal commands and requests over the local socket. */
-  readonly authority?: Authority | undefined;
+  readonly authority?: TokenAuthority | undefined;
   /** The actor, for the audit log and events. Absent if a daemon proposed the command itself. */
   readonly asker?: Actor | undefined;
 };
@@ -298,7 +298,7 @@ export type EntryMetadata = {
 export function encodeCommand(
   command: Command,
   atMs?: number,
-  authority?: Authority,
+  authority?: TokenAuthority,
   actor?: Actor,
 ): Uint8Array {
   return packr.pack({

@@ -6,8 +6,8 @@ import type { AuditCommand } from "../audit-record.ts";
 import type {
   ClusterNode,
   ListeningPorts,
+  NamespaceQuota,
   PauseCause,
-  Quota,
   RolloutState,
   Token,
 } from "../cluster-state.ts";
@@ -124,7 +124,7 @@ export type Command =
       readonly expected?: ExpectedVersions;
     }
   /** Sets a namespace's quota. An empty quota removes it. */
-  | { readonly kind: "set_quota"; readonly namespace: string; readonly quota: Quota }
+  | { readonly kind: "set_quota"; readonly namespace: string; readonly quota: NamespaceQuota }
   /**
    * Makes a version of a config, secret or registry credential current, and updates the services
    * that use it.
