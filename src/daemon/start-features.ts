@@ -16,7 +16,7 @@ import { startTakeover } from "../features/takeover/io/start-takeover.ts";
 import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
 import { startVolumes } from "../features/volumes/io/start-volumes.ts";
 import { watchDigests } from "../node/consensus/digest-watch.ts";
-import { contentHandlers } from "../node/content-handlers.ts";
+import { blobHandlers } from "../node/content-handlers.ts";
 import type { NodeContext } from "../node/context.ts";
 import { combineFeatures } from "../node/feature.ts";
 import { watchDataDirectory } from "../node/identity/data-watch.ts";
@@ -98,7 +98,7 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
     registries,
     // Last, so that a task that cannot start here binds no storage to this node.
     { prestart: volumes.claimStorage },
-    { handlers: bindHandlers(contentHandlers, context.content) },
+    { handlers: bindHandlers(blobHandlers, context.content) },
   ]);
   return { images, volumes, workload };
 }

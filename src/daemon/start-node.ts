@@ -12,9 +12,9 @@ import { startTrust } from "../node/pki/start-trust.ts";
 import { TokenClock } from "../node/pki/token-clock.ts";
 import { startObserving, trackLogHead } from "../node/report/start-observing.ts";
 import { startRuntime } from "../node/start-agent.ts";
-import { startContent } from "../node/start-content.ts";
+import { startBlobs } from "../node/start-content.ts";
 import { startNetwork } from "../node/start-network.ts";
-import { startProxy } from "../node/start-proxy.ts";
+import { startNodeProxy } from "../node/start-proxy.ts";
 import { watchRoutingReadiness } from "../proxy/controller/routing-readiness.ts";
 import type { LogStorage } from "../raft/index.ts";
 
@@ -22,7 +22,7 @@ import type { LogStorage } from "../raft/index.ts";
 export async function startNode(local: LocalContext, storage: LogStorage): Promise<NodeContext> {
   const { settings, paths, clock, resources } = local;
   const libp2p = resources.use(await startNetwork(local));
-  const proxy = await startProxy({ ...local, libp2p });
+  const proxy = await startNodeProxy({ ...local, libp2p });
   // Starts before Raft, because it must see the timestamps of replayed entries.
   const tokenClock = resources.use(new TokenClock(local));
   const connected = { ...local, network: libp2p, libp2p, proxy, tokenClock };
@@ -60,6 +60,6 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const tableIndex = proxy.previous?.stateIndex ?? 0;
   const isReady = resources.use(watchRoutingReadiness({ ...member, isSettled, tableIndex }));
   // Starts last: its garbage collection must not run before the features have claimed their blobs.
-  const content = await startContent(member);
+  const content = await startBlobs(member);
   return { ...member, trust, isLeader, isSettled, settlingSinceMs, isReady, content };
 }

@@ -4,7 +4,7 @@ import type { Handlers } from "../api/server/handler.ts";
 import { anyDeployer } from "../api/server/rbac/checks.ts";
 import type { ContentService } from "../transport/blobs/index.ts";
 
-export const contentHandlers: Handlers<"blobs", ContentService> = {
+export const blobHandlers: Handlers<"blobs", ContentService> = {
   missingContent: {
     // Blobs are addressed by digest and have no effect until a service refers to them.
     permission: anyDeployer,

@@ -9,7 +9,7 @@ import type { Settings } from "./settings.ts";
  * owner, because a new group membership applies only after the next login. A deleted account causes
  * only a warning.
  */
-export async function shareSocket(
+export async function grantSocketAccess(
   path: string,
   { operator, operatorGroup }: Pick<Settings, "operator" | "operatorGroup">,
   logger: Logger,

@@ -4,28 +4,28 @@ import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/contract/index.ts";
 import { startApiServer } from "../api/server/io/server.ts";
 import type { NodeContext } from "./context.ts";
-import { shareSocket } from "./operators.ts";
+import { grantSocketAccess } from "./operators.ts";
 import { resolveNodePaths, systemDataDirectory } from "./paths.ts";
 import { TokenAccess } from "./pki/token-access.ts";
 
 type ServerOptions = Parameters<typeof startApiServer>[0];
 type Api = Omit<ServerOptions, "socketPath" | "content" | "shutdownSignal" | "logger">;
 /** Creates the dashboard's front end from the function that checks a browser's token. */
-type CreateFront = (
-  refusalOf: (bearer: string | undefined) => string | undefined,
+type CreateInterceptor = (
+  validate: (bearer: string | undefined) => string | undefined,
 ) => NonNullable<ServerOptions["interceptor"]>;
 
 /** Serves the API on the local socket and, for clients with a token, on the cluster port. */
 export async function serveApi(
   context: NodeContext,
   api: Api,
-  createFront: CreateFront,
+  createInterceptor: CreateInterceptor,
 ): Promise<void> {
   const { self, state, paths, content, tokenClock, clock, resources } = context;
   const logger = context.logger.child({ part: "api" });
   const serving = { ...api, content, shutdownSignal: createRemovalSignal(context), logger };
   const access = new TokenAccess({ self, state, now: (tokenId) => tokenClock.now(tokenId), clock });
-  const interceptor = createFront((bearer) => access.checkToken(bearer)?.summary);
+  const interceptor = createInterceptor((bearer) => access.checkToken(bearer)?.summary);
   resources.use(
     await startApiServer({
       ...serving,
@@ -43,7 +43,7 @@ export async function serveApi(
       await mkdir(run, { recursive: true });
       resources.use(await startApiServer({ ...serving, socketPath: apiSocket }));
     }
-    await shareSocket(apiSocket, context.settings, logger);
+    await grantSocketAccess(apiSocket, context.settings, logger);
   }
   logger.info({ socketPath: paths.apiSocket }, "API listening");
 }

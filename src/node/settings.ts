@@ -148,7 +148,7 @@ export type DaemonFlags = {
 
 const defaultPort = 7946;
 /** All IPv4 addresses, and all IPv6 addresses if the host supports them. */
-export const everyAddress = "*";
+export const wildcardHost = "*";
 
 /**
  * Flags take precedence over `SKEIN_*` variables, and those over defaults.
@@ -162,10 +162,10 @@ export function readSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv)
   const dockerNetwork = flags.dockerNetwork ?? environment["SKEIN_DOCKER_NETWORK"];
   const firewallHook = from(flags.firewallHook, "SKEIN_FIREWALL_HOOK", "");
   const voters = flags.voters ?? environment["SKEIN_VOTERS"];
-  const listen = parseAddress(from(flags.listen, "SKEIN_LISTEN", everyAddress), "--listen");
+  const listen = parseAddress(from(flags.listen, "SKEIN_LISTEN", wildcardHost), "--listen");
   const httpPort = Number(from(flags.httpPort, "SKEIN_HTTP_PORT", "80"));
   const parsed = settingsSchema.safeParse({
-    name: from(flags.name, "SKEIN_NAME", defaultName()),
+    name: from(flags.name, "SKEIN_NAME", defaultNodeName()),
     dataDirectory: from(flags.dataDir, "SKEIN_DATA_DIR", defaultDataDirectory(environment)),
     listen,
     ...(advertise === undefined ? {} : { advertise: normalizeAddress(advertise, "--advertise") }),
@@ -295,7 +295,7 @@ function tokenSetting(
 }
 
 /** Derives the default node name from a hostname. */
-export function defaultName(host = hostname()): string {
+export function defaultNodeName(host = hostname()): string {
   const short = host.split(".")[0] ?? "";
   const cleaned = short.toLowerCase().replace(/[^a-z0-9-]/g, "-");
   return cleaned === "" ? "node" : cleaned;

@@ -14,7 +14,7 @@ import type { LocalContext, NodeContext } from "./context.ts";
 import type { PrestartHook } from "./feature.ts";
 import { startFenceWatch } from "./fencing/fence-watch.ts";
 import { connectWatchdog } from "./fencing/watchdog-client.ts";
-import { everyAddress } from "./settings.ts";
+import { wildcardHost } from "./settings.ts";
 
 export async function startRuntime(
   context: LocalContext,
@@ -25,7 +25,7 @@ export async function startRuntime(
     nodeId: self,
     clusterId: credentials.clusterId,
     dataDir: paths.containers,
-    ...(settings.listen.host === everyAddress ? {} : { hostAddress: settings.listen.host }),
+    ...(settings.listen.host === wildcardHost ? {} : { hostAddress: settings.listen.host }),
     ...(settings.dockerNetwork === undefined ? {} : { network: settings.dockerNetwork }),
     logger: logger.child({ part: "runtime" }),
     clock,

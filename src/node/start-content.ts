@@ -12,7 +12,7 @@ const retryMaxMs = 60_000;
 const debounceMs = 2_000;
 
 /** Opens the blob store and keeps it in line with the desired state. */
-export async function startContent(
+export async function startBlobs(
   context: LocalContext & Pick<NodeContext, "network" | "raft">,
 ): Promise<ContentService> {
   const { self, paths, state, network, raft, clock, logger, resources } = context;

@@ -6,10 +6,10 @@ import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
 import { toTrustAnchor } from "../transport/io/pki/trust-anchor.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
-import { everyAddress, type Settings } from "./settings.ts";
+import { type Settings, wildcardHost } from "./settings.ts";
 
 /** Starts the proxy process or attaches to the running one, and relays its traffic where needed. */
-export async function startProxy(
+export async function startNodeProxy(
   context: LocalContext & Pick<NodeContext, "libp2p">,
 ): Promise<ProxyClient> {
   const { settings, mainPath, paths, credentials, libp2p, clock, logger, resources } = context;
@@ -66,7 +66,7 @@ export function proxyConfiguration(
   { settings, paths, self, libp2p }: Pick<NodeContext, "settings" | "paths" | "self" | "libp2p">,
   credentials: Credentials,
 ): ProxyConfiguration {
-  const isEverywhere = settings.listen.host === everyAddress;
+  const isEverywhere = settings.listen.host === wildcardHost;
   return {
     nodeId: self,
     // An older proxy ignores `isEverywhere` and listens on IPv4 only.
@@ -117,7 +117,7 @@ export function tlsFiles({ tlsKeyPem, tlsCertificatePem, caPem }: Credentials) {
 }
 
 const loopbackByWildcard: ReadonlyMap<string, string> = new Map([
-  [everyAddress, "127.0.0.1"],
+  [wildcardHost, "127.0.0.1"],
   ["0.0.0.0", "127.0.0.1"],
   ["::", "::1"],
 ]);

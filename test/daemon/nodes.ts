@@ -13,7 +13,7 @@ import {
 import type { DaemonOptions, NodeContext } from "../../src/node/context.ts";
 import { openNode } from "../../src/node/open-node.ts";
 import { readSettings } from "../../src/node/settings.ts";
-import { startContent } from "../../src/node/start-content.ts";
+import { startBlobs } from "../../src/node/start-content.ts";
 import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../builders.ts";
@@ -73,7 +73,7 @@ export function virtualCluster(t: Test, ...names: readonly string[]) {
         clusterKey: new Cell(local.membership.clusterKey),
       },
     } as unknown as NodeContext;
-    return { ...context, content: await startContent(context) };
+    return { ...context, content: await startBlobs(context) };
   }
 
   /**

@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { isIP, isIPv4, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { splitAddress } from "../../transport/io/peer-address.ts";
-import { everyAddress, formatAddress, type Settings } from "../settings.ts";
+import { formatAddress, type Settings, wildcardHost } from "../settings.ts";
 
-const wildcards = new Set([everyAddress, "0.0.0.0", "::"]);
+const wildcards = new Set([wildcardHost, "0.0.0.0", "::"]);
 
 /** Returns the address from `--advertise` or a specific `--listen`, which disables detection. */
 export function configuredAddress({ advertise, listen }: Settings): string | undefined {

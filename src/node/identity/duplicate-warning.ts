@@ -7,7 +7,7 @@ import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import type { CopyLocation } from "../../transport/io/join/duplicate-node.ts";
-import { defaultName } from "../settings.ts";
+import { defaultNodeName } from "../settings.ts";
 
 /**
  * A supervisor keeps restarting a copy, so this long without an attempt means that it has stopped.
@@ -43,7 +43,7 @@ export class DuplicateNodeTracker {
       this.#state
         .get()
         .nodes.values()
-        .some(({ id, name }) => name === defaultName(host) && !before.has(id));
+        .some(({ id, name }) => name === defaultNodeName(host) && !before.has(id));
     const isResolved = isLocal ? () => !existsSync(directory) : hasJoined;
     this.#last = { location, atMs: this.#clock.monotonic(), isResolved };
   };

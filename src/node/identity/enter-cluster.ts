@@ -32,7 +32,7 @@ import {
 } from "../../transport/io/pki/credentials.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
 import { resolveNodePaths } from "../paths.ts";
-import { everyAddress, type Settings, SettingsError } from "../settings.ts";
+import { type Settings, SettingsError, wildcardHost } from "../settings.ts";
 import { chooseAdvertiseAddress, configuredAddress } from "./advertise-address.ts";
 
 /** The node's membership, and how this daemon obtained it. */
@@ -127,7 +127,7 @@ async function assertPortFree({ listen: { host, port } }: Settings): Promise<voi
   const probe = createServer();
   try {
     // For the wildcard address, checking IPv4 is enough.
-    probe.listen({ host: host === everyAddress ? "0.0.0.0" : host, port });
+    probe.listen({ host: host === wildcardHost ? "0.0.0.0" : host, port });
     await once(probe, "listening");
   } catch (error) {
     if (codeOf(error) !== "EADDRINUSE") return;
@@ -137,7 +137,7 @@ async function assertPortFree({ listen: { host, port } }: Settings): Promise<voi
     // Not a settings error, since a retry may find the port free.
     throw new CodedError(
       "port_taken",
-      `Cluster port ${port}${host === everyAddress ? "" : ` on ${host}`} is taken by another process. Stop that process, or choose another port with --listen.${serviceHint}`,
+      `Cluster port ${port}${host === wildcardHost ? "" : ` on ${host}`} is taken by another process. Stop that process, or choose another port with --listen.${serviceHint}`,
     );
   } finally {
     probe.close();

@@ -2,7 +2,7 @@ import { type Abortable, CodedError, type NodeId } from "../../lib/index.ts";
 import { clusterVersionOf } from "../../model/state/index.ts";
 import type { NodeAdmission } from "../../transport/io/join/join-messages.ts";
 import type { NodeContext } from "../context.ts";
-import { hashSecret, joinRefusal } from "./tokens.ts";
+import { hashSecret, verifyJoinToken } from "./tokens.ts";
 
 const tooOldMessage =
   "its Skein version is older than the cluster's. Install the version that `skein node ls` shows there, then join again.";
@@ -26,7 +26,7 @@ export function createNodeAdmitter(
       throw new CodedError("invalid", tooOldMessage);
     const nowMs = now(tokenId);
     const secretHash = hashSecret(secret);
-    const refusal = joinRefusal(state.get(), { nodeId, tokenId, secretHash }, nowMs);
+    const refusal = verifyJoinToken(state.get(), { nodeId, tokenId, secretHash }, nowMs);
     if (refusal !== undefined) throw new CodedError("token_invalid", refusal);
     const node = {
       id: nodeId,

@@ -8,7 +8,7 @@ import {
   type TokenRefusal,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
-import { checkApiToken } from "./tokens.ts";
+import { verifyApiToken } from "./tokens.ts";
 
 /** Recheck at least this often, in case the wall clock is set. */
 const maxSleepMs = 60_000;
@@ -28,7 +28,7 @@ export class TokenAccess implements ApiAccess {
   checkToken(bearer: string | undefined, use?: TokenUse): TokenRefusal | undefined {
     const { self, state, now } = this.#options;
     const [tokenId = ""] = bearer?.split(".") ?? [];
-    return checkApiToken(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
+    return verifyApiToken(state.get(), bearer, { self, nowMs: now(tokenId), ...use });
   }
 
   findGrant(tokenId: string): Grant | undefined {

@@ -49,7 +49,7 @@ function isValidProof({ id, publicKey }: Token, given: string, nodeId: string): 
 }
 
 /** Returns why a node may not join with this token, or undefined if it may. */
-export function joinRefusal(
+export function verifyJoinToken(
   state: ClusterState,
   {
     nodeId,
@@ -69,7 +69,7 @@ export function joinRefusal(
  * Verifies a bearer token: `ID.SECRET`, or `ID.PROOF` for this node. Returns why it is refused, or
  * undefined if it is valid.
  */
-export function checkApiToken(
+export function verifyApiToken(
   state: ClusterState,
   bearer: string | undefined,
   {

@@ -6,13 +6,13 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
-import { contentHandlers } from "../../../src/node/content-handlers.ts";
+import { blobHandlers } from "../../../src/node/content-handlers.ts";
 import { describeBlob, threeMembers } from "../../transport/blobs/members.ts";
 
 await t.test("blobs larger than the request limit can be uploaded and downloaded", async (t) => {
   const { a, b, root, signal } = await threeMembers(t);
   const socketPath = join(root, "api.sock");
-  const handlers = bindHandlers(contentHandlers, a.content);
+  const handlers = bindHandlers(blobHandlers, a.content);
   await using _server = await startApiServer({ handlers, content: a.content, socketPath, logger });
   const client = createApiClient(socketTransport(socketPath));
   const large = Buffer.alloc(9 * 2 ** 20, "abc");

@@ -28,7 +28,7 @@ import {
   parseEnvironmentFile,
 } from "../../../src/cli/install/variables.ts";
 import { randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
-import { shareSocket } from "../../../src/node/operators.ts";
+import { grantSocketAccess } from "../../../src/node/operators.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
 /** Tests that need no systemd. test/e2e/install/service.long.test.ts covers the rest. */
@@ -203,9 +203,9 @@ t.test(
   async (t) => {
     const path = join(t.testdir(), "socket");
     writeFileSync(path, "", { mode: 0o600 });
-    await shareSocket(path, { operatorGroup: "no-such-group" }, silentLogger);
+    await grantSocketAccess(path, { operatorGroup: "no-such-group" }, silentLogger);
     t.equal(statSync(path).mode & 0o777, 0o600);
-    await shareSocket(
+    await grantSocketAccess(
       path,
       { operator: "no-such-user", operatorGroup: `${process.getgid?.()}` },
       silentLogger,

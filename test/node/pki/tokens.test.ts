@@ -7,7 +7,7 @@ import {
   type Token,
   type TokenRefusal,
 } from "../../../src/model/state/index.ts";
-import { checkApiToken, generateTokenSecret, hashSecret } from "../../../src/node/pki/tokens.ts";
+import { generateTokenSecret, hashSecret, verifyApiToken } from "../../../src/node/pki/tokens.ts";
 
 const admin: Token = {
   id: "a1",
@@ -24,7 +24,7 @@ const tokens = new Map([
 t.test("a refusal explains what is wrong with the token", async (t) => {
   const refusal = (bearer: string | undefined, nowMs = 0) =>
     refusalText(
-      checkApiToken({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs }),
+      verifyApiToken({ ...emptyClusterState, tokens }, bearer, { self: nodeId("n1"), nowMs }),
     );
   t.equal(refusal("a1.secret"), undefined);
   t.match(refusal("a1.secret", 1_000), /has expired/);
@@ -41,7 +41,7 @@ t.test("a proof of a token is valid only for the node that it was made for", asy
   const state = { ...emptyClusterState, tokens: new Map([[stored.id, token]]) };
   const [n1, n2] = [nodeId("n1"), nodeId("n2")];
   const at = (self: NodeId, proof: string) =>
-    refusalText(checkApiToken(state, `${stored.id}.${proof}`, { self, nowMs: 0 }));
+    refusalText(verifyApiToken(state, `${stored.id}.${proof}`, { self, nowMs: 0 }));
   const proof = signTokenProof(secret, { tokenId: stored.id, nodeId: n1 });
   t.notOk(proof.includes(secret));
   t.equal(at(n1, proof), undefined);
