@@ -5,7 +5,7 @@ import { systemClock } from "../../src/lib/io/system.ts";
 import { proxyCommand } from "../../src/node/start-proxy.ts";
 import type { Endpoint, RoutePlan } from "../../src/proxy/index.ts";
 import { ControlConnection } from "../../src/proxy/io/control/control-connection.ts";
-import { startProxy } from "../../src/proxy/io/control/proxy-client.ts";
+import { startProxyClient } from "../../src/proxy/io/control/proxy-client.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
@@ -31,7 +31,7 @@ export async function startSkeinProxy(testbed: ProxyTestbed & Ports): Promise<Co
     self,
     nowMs,
   });
-  const client = await startProxy({
+  const client = await startProxyClient({
     socketPath,
     command: onCore(proxyCore, proxyCommand(join(root, "src", "main.mjs"), socketPath)),
     configuration: {

@@ -30,7 +30,7 @@ export async function startNodeProxy(
     await startPeerRelay({
       network: libp2p,
       socketPath: paths.relaySocket,
-      edge: localClusterAddress(settings),
+      clusterPort: localClusterAddress(settings),
       logger: logger.child({ part: "network" }),
     }),
   );

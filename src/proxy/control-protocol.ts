@@ -207,7 +207,7 @@ const problemSchema = z.object({
 });
 
 /** A port that could not be bound. The proxy retries while the port is in the route table. */
-export type PortProblem = z.infer<typeof problemSchema>;
+export type ProxyPortProblem = z.infer<typeof problemSchema>;
 
 const helloResponseSchema = z.object({
   kind: z.literal("hello"),

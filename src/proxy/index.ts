@@ -2,8 +2,8 @@
 
 export { type CertificateIdentity, isCertificateForNode, nodeUri } from "./certificate-identity.ts";
 export type {
-  PortProblem,
   ProxyConfiguration,
+  ProxyPortProblem,
   ProxyStats,
   TableAck,
   TrafficCounts,

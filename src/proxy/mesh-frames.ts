@@ -28,7 +28,7 @@ export const frameKinds = {
 } as const;
 
 export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds];
-export type Frame = {
+export type MeshFrame = {
   readonly kind: FrameKind;
   readonly stream: number;
   /** Borrowed from the read buffer. Copy it to retain it. */
@@ -40,7 +40,7 @@ export const payloadMaxBytes = 65_536;
 export const streamIdMax = 2 ** 30 - 1;
 const openMaxBytes = 1_024;
 
-export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }: Frame): void {
+export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }: MeshFrame): void {
   writeUint32(to, at, (kind << 24) | payload.length);
   writeUint32(to, at + 4, stream);
   to.set(payload, at + headerBytes);
@@ -48,7 +48,7 @@ export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }
 
 /** Splits a byte stream into mesh frames, without retaining the input buffers. */
 export class MeshFrameReader {
-  readonly #onFrame: (frame: Frame) => boolean;
+  readonly #onFrame: (frame: MeshFrame) => boolean;
   readonly #header = new Uint8Array(headerBytes);
   /** Bytes of the current frame received so far. */
   #seen = 0;
@@ -56,7 +56,7 @@ export class MeshFrameReader {
   #buffer = new Uint8Array();
 
   /** `onFrame` returns whether the frame was valid. */
-  constructor(onFrame: (frame: Frame) => boolean) {
+  constructor(onFrame: (frame: MeshFrame) => boolean) {
     this.#onFrame = onFrame;
   }
 

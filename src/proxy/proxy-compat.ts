@@ -2,7 +2,7 @@
 
 import { nodeWarning } from "../model/reasons/warning.ts";
 import { formatBindAddress, formatPortRange } from "../model/spec/index.ts";
-import type { PortProblem } from "./control-protocol.ts";
+import type { ProxyPortProblem } from "./control-protocol.ts";
 import { changesPath, isGuarded } from "./middleware/classify-options.ts";
 import type { HostRoute, RoutePlan, ScopedPort } from "./route-table.ts";
 
@@ -28,7 +28,7 @@ export function formatStopProxyCommand(socketPath: string): string {
 export function findUnsupportedPorts(
   { revision, socketPath }: ProxyInfo,
   plan: RoutePlan | undefined,
-): readonly PortProblem[] {
+): readonly ProxyPortProblem[] {
   if (revision >= scopedPortsRevision || plan === undefined) return [];
   const tcp: readonly ScopedPort[] = [
     ...(plan.narrowPorts ?? []),

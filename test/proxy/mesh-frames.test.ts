@@ -3,16 +3,16 @@ import { randomBelow, seededRandom } from "../../src/lib/index.ts";
 import {
   decodeCredit,
   encodeCredit,
-  type Frame,
   frameKinds,
   headerBytes,
+  type MeshFrame,
   MeshFrameReader,
   parseServiceConnection,
   payloadMaxBytes,
   writeFrame,
 } from "../../src/proxy/mesh-frames.ts";
 
-function encode(frame: Frame): Buffer {
+function encode(frame: MeshFrame): Buffer {
   const bytes = Buffer.alloc(headerBytes + frame.payload.length);
   writeFrame(bytes, 0, frame);
   return bytes;

@@ -2,14 +2,18 @@
 
 import type { NodeId } from "../../lib/index.ts";
 import type { PolicyRefusal } from "./discovery-status.ts";
-import type { DiscoveryService, DiscoveryTask, Protocol } from "./discovery-table.ts";
+import type { DiscoveryService, DiscoveryTask, IpProtocol } from "./discovery-table.ts";
 import { findPolicyDenial } from "./network-policy.ts";
 import { isPublished } from "./published-ranges.ts";
-import type { Destination, ServiceConnection } from "./service-connection.ts";
+import type { ServiceConnection, TaskDestination } from "./service-connection.ts";
 import { type ServiceDirectory, selectTargetTasks } from "./service-directory.ts";
 
-export type ConnectionVerdict =
-  | { readonly kind: "admitted"; readonly task: DiscoveryTask; readonly destination: Destination }
+export type ConnectionAuthorization =
+  | {
+      readonly kind: "admitted";
+      readonly task: DiscoveryTask;
+      readonly destination: TaskDestination;
+    }
   | { readonly kind: "absent" }
   /** `unknownSource` is provisional: the source node may learn of a task before this one does. */
   | ({ readonly kind: "refused" | "unknownSource" } & Omit<PolicyRefusal, "count">);
@@ -26,7 +30,7 @@ export function authorizeConnection(
   directory: ServiceDirectory,
   connection: ServiceConnection,
   context: PeerContext,
-): ConnectionVerdict {
+): ConnectionAuthorization {
   const { protocol, port } = connection;
   const entry = directory.entries.get(connection.to);
   if (entry === undefined) return { kind: "absent" };
@@ -45,7 +49,7 @@ function checkPolicy(
   { caller, protocol, port }: ServiceConnection,
   to: DiscoveryService,
   { nodes, isUnattended }: PeerContext,
-): ConnectionVerdict | undefined {
+): ConnectionAuthorization | undefined {
   const refuse = (from: string, why: PolicyRefusal["why"] | undefined) =>
     why && ({ kind: "refused", from, to: to.key, why } as const);
   switch (caller.kind) {
@@ -75,9 +79,9 @@ function checkPolicy(
 /** Finds the real address of a local task's port. Undefined if it has no such port. */
 export function findDestination(
   task: DiscoveryTask,
-  protocol: Protocol,
+  protocol: IpProtocol,
   port: number,
-): Destination | undefined {
+): TaskDestination | undefined {
   const { address, sockets = [] } = task.here ?? {};
   if (address !== undefined) return { address, port };
   const socket = sockets.find((each) => each.protocol === protocol && each.target === port);

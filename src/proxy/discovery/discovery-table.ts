@@ -108,7 +108,7 @@ export const discoveryTableSchema = z.object({
   expects: z.enum(["apart", "internal"]).optional(),
 });
 
-export type Protocol = z.infer<typeof protocol>;
+export type IpProtocol = z.infer<typeof protocol>;
 export type PublishedRange = Readonly<z.infer<typeof publishedRangeSchema>>;
 export type DiscoveryTask = Readonly<z.infer<typeof taskSchema>>;
 export type DiscoveryService = Readonly<z.infer<typeof serviceSchema>>;

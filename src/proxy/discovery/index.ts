@@ -14,8 +14,8 @@ export {
   type DiscoveryTable,
   type DiscoveryTask,
   discoveryTableSchema,
+  type IpProtocol,
   type NodeRoute,
-  type Protocol,
   ranks,
 } from "./discovery-table.ts";
 export { findBridges } from "./host-routes.ts";
@@ -31,13 +31,13 @@ export { planDiscovery } from "./plan-discovery.ts";
 export { withoutTasks } from "./plan-nat.ts";
 export { isAddressUnavailable } from "./published-ranges.ts";
 export { serviceZone, taskSearchDomain } from "./resolution.ts";
-export { resolveName } from "./resolve-name.ts";
+export { resolveDnsName } from "./resolve-name.ts";
 export type {
   ConnectionFailure,
   ConnectionRoute,
   ConnectionSource,
-  Destination,
   ServiceConnection,
+  TaskDestination,
 } from "./service-connection.ts";
 export {
   type DirectoryEntry,

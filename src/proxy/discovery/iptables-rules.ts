@@ -5,12 +5,12 @@ import { listQuarantinedSubnets, type NatPlan } from "./nat-plan.ts";
 /**
  * In write order: a new container gets its NAT rules before the filter rules that would reject it.
  */
-export const tables = ["mangle", "nat", "filter"] as const;
-export type Table = (typeof tables)[number];
+export const iptablesTables = ["mangle", "nat", "filter"] as const;
+export type IptablesTable = (typeof iptablesTables)[number];
 
 /** Rules by chain name. */
 export type Chains = ReadonlyMap<string, readonly string[]>;
-export type Ruleset = Readonly<Record<Table, Chains>>;
+export type Ruleset = Readonly<Record<IptablesTable, Chains>>;
 
 /**
  * The chain in each table that all daemons on a host share. It jumps to every daemon's `FIRST`

@@ -1,11 +1,11 @@
 import {
   type Chains,
   chainName,
+  type IptablesTable,
+  iptablesTables,
   parseChainOwner,
   type Ruleset,
   sharedChain,
-  type Table,
-  tables,
 } from "./iptables-rules.ts";
 
 /** Parses `iptables-save` output and generates scripts for `iptables-restore --noflush`. */
@@ -16,7 +16,7 @@ const toShared = `-j ${sharedChain}`;
 
 export function parseIptablesSave(saved: string): Ruleset {
   const sections = saved.split(/^\*/m);
-  const read = (table: Table) => {
+  const read = (table: IptablesTable) => {
     const text = sections.find((section) => section.startsWith(`${table}\n`)) ?? "";
     const chains = new Map(
       text.match(/(?<=^:)\S+/gm)?.map((name): [string, string[]] => [name, []]),
@@ -30,13 +30,13 @@ export function parseIptablesSave(saved: string): Ruleset {
 }
 
 export function listResolvers(actual: Ruleset): readonly string[] {
-  const chains = tables.flatMap((table) => [...actual[table].keys()]);
+  const chains = iptablesTables.flatMap((table) => [...actual[table].keys()]);
   return [...new Set(chains.flatMap((chain) => parseChainOwner(chain) ?? []))];
 }
 
 /** Whether the rules are installed. Compares counts, since iptables normalizes the rule text. */
 export function isRulesetInstalled(resolver: string, desired: Ruleset, actual: Ruleset): boolean {
-  return tables.every((table) => {
+  return iptablesTables.every((table) => {
     const chains = actual[table];
     return (
       hooks[table].every((hook) => chains.get(hook)?.[0] === toShared) &&
@@ -116,8 +116,8 @@ function replaceChains(
   ];
 }
 
-function formatScript(buildLines: (table: Table) => readonly string[]): string {
-  const parts = tables.map((table) => {
+function formatScript(buildLines: (table: IptablesTable) => readonly string[]): string {
+  const parts = iptablesTables.map((table) => {
     const lines = buildLines(table);
     return lines.length === 0 ? "" : `*${table}\n${lines.join("\n")}\nCOMMIT\n`;
   });

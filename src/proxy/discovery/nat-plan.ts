@@ -1,10 +1,10 @@
 // The NAT and isolation rules that a host needs, independent of the firewall backend.
 
-import type { DiscoveryTable, Protocol } from "./discovery-table.ts";
+import type { DiscoveryTable, IpProtocol } from "./discovery-table.ts";
 
 /** A port of a virtual IP that has a listener behind it. */
 export type ServiceAddressPort = {
-  readonly protocol: Protocol;
+  readonly protocol: IpProtocol;
   readonly address: string;
   readonly port: number;
 };

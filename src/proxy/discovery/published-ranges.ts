@@ -1,6 +1,6 @@
 import { codeOf } from "../../lib/index.ts";
 import type { PortSpec } from "../../model/spec/index.ts";
-import type { DiscoveryService, Protocol, PublishedRange } from "./discovery-table.ts";
+import type { DiscoveryService, IpProtocol, PublishedRange } from "./discovery-table.ts";
 
 type Published = Pick<DiscoveryService, "published" | "openings">;
 
@@ -31,7 +31,7 @@ export function listPublishedRanges({
 }
 
 /** Whether a published port maps to this container port. */
-export function isPublished(service: Published, protocol: Protocol, port: number): boolean {
+export function isPublished(service: Published, protocol: IpProtocol, port: number): boolean {
   return listPublishedRanges(service).some(
     (each) => each.protocol === protocol && each.target <= port && port < each.target + each.count,
   );

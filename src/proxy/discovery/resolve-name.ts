@@ -21,7 +21,7 @@ export type LookupResult = Resolution & { readonly hidden?: DiscoveryService };
 const none = { kind: "none" } as const;
 
 /** Resolves a name as seen by `client`. */
-export function resolveName(
+export function resolveDnsName(
   directory: ServiceDirectory,
   client: QueryingService,
   question: string,
@@ -39,12 +39,12 @@ export function resolveName(
  * Resolves a name for a task. For a service's only replica, its short names resolve to its own
  * container, as in Compose. Programs such as Kafka bind them, and cannot bind a virtual IP.
  */
-export function resolveNameForTask(
+export function resolveDnsNameForTask(
   directory: ServiceDirectory,
   { task, service }: ServiceTask,
   question: string,
 ): LookupResult {
-  const found = resolveName(directory, service, question);
+  const found = resolveDnsName(directory, service, question);
   const own = task.here?.address;
   if (found.kind !== "addresses" || own === undefined || service.places.length !== 1) return found;
   const isOwnName =

@@ -1,11 +1,11 @@
 // Balances service connections across the tasks behind a virtual IP.
 
 import { type Random, randomBelow } from "../../lib/index.ts";
-import { type DiscoveryTask, type Protocol, ranks } from "./discovery-table.ts";
+import { type DiscoveryTask, type IpProtocol, ranks } from "./discovery-table.ts";
 import { type DirectoryEntry, listListeningTasks, selectTargetTasks } from "./service-directory.ts";
 
 export type RoundRobinTarget = {
-  readonly protocol: Protocol;
+  readonly protocol: IpProtocol;
   readonly port: number;
   /** The kernel's fast path has already given local containers their share. */
   readonly isPastFastPath: boolean;

@@ -1,9 +1,9 @@
 import type { TaskId } from "../../lib/index.ts";
-import type { NodeRoute, Protocol } from "./discovery-table.ts";
+import type { IpProtocol, NodeRoute } from "./discovery-table.ts";
 
 /** A request from one node to another to open a TCP connection or UDP flow to a task. */
 export type ServiceConnection = {
-  readonly protocol: Protocol;
+  readonly protocol: IpProtocol;
   /** The virtual IP and port that the client connected to, and the task chosen for it. */
   readonly to: string;
   readonly port: number;
@@ -20,7 +20,7 @@ export type ConnectionSource =
   | { readonly kind: "outside" };
 
 /** The real address of a task's port on its own node. */
-export type Destination = {
+export type TaskDestination = {
   readonly address: string;
   readonly port: number;
   /** The source address that the task sees. Defaults to the host's. */
@@ -28,7 +28,7 @@ export type Destination = {
 };
 
 export type ConnectionRoute =
-  | ({ readonly kind: "local" } & Destination)
+  | ({ readonly kind: "local" } & TaskDestination)
   | { readonly kind: "node"; readonly node: NodeRoute; readonly connection: ServiceConnection };
 
 export type ConnectionFailure =

@@ -7,8 +7,8 @@ import {
   type DiscoveryService,
   type DiscoveryTable,
   type DiscoveryTask,
+  type IpProtocol,
   type NodeRoute,
-  type Protocol,
   ranks,
 } from "./discovery-table.ts";
 import { findPolicyDenial, type PolicyDenial } from "./network-policy.ts";
@@ -114,7 +114,7 @@ export function listEligibleTasks({ tasks, slot }: DirectoryEntry): readonly Dis
 /** Selects the best-ranked tasks that listen on a port. */
 export function selectTargetTasks(
   entry: DirectoryEntry,
-  protocol: Protocol,
+  protocol: IpProtocol,
   port: number,
 ): readonly DiscoveryTask[] {
   return selectBestRanked(listListeningTasks(entry, protocol, port));
@@ -126,7 +126,7 @@ export function selectTargetTasks(
  */
 export function listListeningTasks(
   entry: DirectoryEntry,
-  protocol: Protocol,
+  protocol: IpProtocol,
   port: number,
 ): readonly DiscoveryTask[] {
   const tasks = listEligibleTasks(entry);

@@ -3,7 +3,7 @@
 import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./listeners/key-ring.ts";
 import type { MiddlewareState } from "./middleware/middleware-state.ts";
-import type { Quota } from "./quota.ts";
+import type { ConcurrencyLimit } from "./quota.ts";
 import type { Dialer } from "./upstream/dialer.ts";
 import type { LocalUsage } from "./upstream/local-usage.ts";
 
@@ -18,7 +18,7 @@ export type ProxyContext = {
   readonly usage: LocalUsage;
   readonly counters: Counters;
   /** Limits HTTP/2 streams, each of which may use an upstream connection. */
-  readonly streams: Quota;
+  readonly streams: ConcurrencyLimit;
   readonly middleware: MiddlewareState;
   /** Set after a hot restart. Every response then closes its connection. */
   isRetired?: boolean;

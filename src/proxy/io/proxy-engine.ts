@@ -12,8 +12,8 @@ import {
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import type {
-  PortProblem,
   ProxyConfiguration,
+  ProxyPortProblem,
   ProxyStats,
   TrafficCounts,
 } from "../control-protocol.ts";
@@ -35,7 +35,7 @@ import { createTlsIdentity } from "./mesh/data-path.ts";
 import { RemovalNotifier } from "./mesh/removal-notifier.ts";
 import { ServiceMesh } from "./mesh/service-mesh.ts";
 import { MiddlewareState } from "./middleware/middleware-state.ts";
-import { Quota } from "./quota.ts";
+import { ConcurrencyLimit } from "./quota.ts";
 import { ioBatcher } from "./sockets/io-batcher.ts";
 import { DemandTracker } from "./upstream/demand-tracker.ts";
 import { Dialer } from "./upstream/dialer.ts";
@@ -101,7 +101,7 @@ export class ProxyEngine implements AsyncDisposable {
       usage: this.#usage,
       counters: this.#counters,
       middleware: new MiddlewareState(options.workerRole),
-      streams: new Quota(sharedStreamsMax),
+      streams: new ConcurrencyLimit(sharedStreamsMax),
       keys: new KeyRing(options.logger ?? silentLogger),
       findHttpsPort: (host) => this.#findHttpsPort(host),
     };
@@ -126,7 +126,7 @@ export class ProxyEngine implements AsyncDisposable {
     return this.#table.version === 0 ? undefined : this.#table;
   }
 
-  get problems(): readonly PortProblem[] {
+  get problems(): readonly ProxyPortProblem[] {
     return [...this.#listeners.problems, ...this.#https.problems, ...this.mesh.network.problems];
   }
 

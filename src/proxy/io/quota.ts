@@ -1,5 +1,5 @@
 /** A counting semaphore that fails at its limit instead of waiting. */
-export class Quota {
+export class ConcurrencyLimit {
   readonly #max: number;
   #open = 0;
 

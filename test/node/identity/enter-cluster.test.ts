@@ -8,7 +8,7 @@ import { seededRandom, silentLogger } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { enterCluster } from "../../../src/node/identity/enter-cluster.ts";
 import { formatAddress, readSettings } from "../../../src/node/settings.ts";
-import { startProxy } from "../../../src/proxy/io/control/proxy-client.ts";
+import { startProxyClient } from "../../../src/proxy/io/control/proxy-client.ts";
 import { encodeToken } from "../../../src/transport/index.ts";
 import { caFingerprint, loadCredentials } from "../../../src/transport/io/pki/credentials.ts";
 import { loadOrCreateIdentity } from "../../../src/transport/io/pki/identity.ts";
@@ -71,7 +71,7 @@ t.test("a former member's proxy is stopped to free the port", async (t) => {
   const settings = await configuration("n1");
   const main = fileURLToPath(new URL("../../proxy/fixtures/proxy-main.ts", import.meta.url));
   const socketPath = join(dataDir, "proxy.sock");
-  const proxy = await startProxy({
+  const proxy = await startProxyClient({
     socketPath,
     command: [process.execPath, main, socketPath],
     configuration: settings,

@@ -28,7 +28,7 @@ async function twoNodes(t: Test, serve: (socket: Socket) => void) {
       startPeerRelay({
         network,
         socketPath: path,
-        edge: { host: "127.0.0.1", port },
+        clusterPort: { host: "127.0.0.1", port },
         logger: silentLogger,
       }),
     ),

@@ -1,12 +1,12 @@
 import t, { type Test } from "tap";
 import { serviceKey, taskId } from "../../../src/lib/index.ts";
-import { resolveName, taskSearchDomain } from "../../../src/proxy/discovery/index.ts";
-import { resolveNameForTask } from "../../../src/proxy/discovery/resolve-name.ts";
+import { resolveDnsName, taskSearchDomain } from "../../../src/proxy/discovery/index.ts";
+import { resolveDnsNameForTask } from "../../../src/proxy/discovery/resolve-name.ts";
 import { template } from "../../builders.ts";
 import { DiscoveryFixture, defined, on } from "./discovery-fixture.ts";
 
 function resolve(cluster: DiscoveryFixture, from: string | undefined, name: string) {
-  return resolveName(
+  return resolveDnsName(
     cluster.directory(),
     from === undefined ? from : cluster.entry(from).service,
     name,
@@ -295,7 +295,11 @@ t.test(
       .add("web", ["n1", "n2"]);
     const seenBy = (id: string) => (name: string) => {
       const directory = cluster.directory();
-      const found = resolveNameForTask(directory, defined(directory.tasks.get(taskId(id))), name);
+      const found = resolveDnsNameForTask(
+        directory,
+        defined(directory.tasks.get(taskId(id))),
+        name,
+      );
       return found.kind === "addresses" && cluster.nameOf(found.addresses.join());
     };
     t.strictSame(["Kafka", "broker", "kafka.shop", "kafka.1", "web"].map(seenBy("kafka1")), [

@@ -24,7 +24,7 @@ import {
   type DiscoveryService,
   findPolicyDenial,
   planDiscovery,
-  resolveName,
+  resolveDnsName,
   ServiceDirectory,
   serviceZone,
 } from "../../../proxy/discovery/index.ts";
@@ -114,7 +114,7 @@ function networkView({ directory, service }: DirectoryMatch): NetworkView {
   const own = [name, `${name}.${namespace}`, `${name}.${namespace}.${serviceZone}`];
   // A service name takes precedence over an alias.
   const resolvesToService = (each: string) => {
-    const found = resolveName(directory, service, each);
+    const found = resolveDnsName(directory, service, each);
     return found.kind === "addresses" && found.addresses.includes(address);
   };
   return {

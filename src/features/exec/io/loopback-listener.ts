@@ -1,7 +1,7 @@
 // Detects from /proc whether a container listens on a loopback port.
 
 import { readFile } from "node:fs/promises";
-import type { Protocol } from "../../../proxy/discovery/index.ts";
+import type { IpProtocol } from "../../../proxy/discovery/index.ts";
 
 /** 127.0.0.0/8, its IPv4-mapped form, and ::1, as a little-endian kernel lists them. */
 const loopback = "(?:(?:0{16}FFFF0000)?[0-9A-F]{6}7F|0{24}01000000)";
@@ -10,7 +10,7 @@ const listeningState = { tcp: "0A", udp: "07" };
 /** Whether a socket listens on this loopback port in the network namespace of `pid`. */
 export async function listensOnLoopback(
   pid: number,
-  protocol: Protocol,
+  protocol: IpProtocol,
   port: number,
 ): Promise<boolean> {
   const hex = port.toString(16).toUpperCase().padStart(4, "0");

@@ -24,7 +24,7 @@ type BindTarget = Pick<PortSpec, "address" | "published" | "protocol">;
 async function probeBind({ address = "0.0.0.0", published = 0, protocol }: BindTarget) {
   const socket =
     protocol === "tcp"
-      ? createServer((caller) => caller.destroy()).listen(published, address)
+      ? createServer((client) => client.destroy()).listen(published, address)
       : createSocket(isIPv6(address) ? "udp6" : "udp4").bind(published, address);
   const code = await once(socket, "listening").then(() => undefined, codeOf);
   socket.close();

@@ -26,7 +26,7 @@ type PeerRelayOptions = {
   /** The unix socket on which the local proxy requests relays. */
   readonly socketPath: string;
   /** This node's cluster port. */
-  readonly edge: { readonly host: string; readonly port: number };
+  readonly clusterPort: { readonly host: string; readonly port: number };
   readonly logger: Logger;
 };
 
@@ -36,7 +36,7 @@ type PeerRelayOptions = {
  * daemon delivers them. TLS is end to end between the proxies.
  */
 export async function startPeerRelay(options: PeerRelayOptions): Promise<AsyncDisposable> {
-  const { network, socketPath, edge, logger } = options;
+  const { network, socketPath, clusterPort, logger } = options;
   const closing = new AbortController();
   const { signal } = closing;
   const sockets = new Set<Socket>();
@@ -49,7 +49,7 @@ export async function startPeerRelay(options: PeerRelayOptions): Promise<AsyncDi
   serveDuplex({ network, clock }, peerRelayProtocol, async (stream) => {
     if (sockets.size >= maxRelays)
       throw new Error("This node has reached its limit of relayed connections.");
-    const socket = connect({ ...edge, allowHalfOpen: true, noDelay: true });
+    const socket = connect({ ...clusterPort, allowHalfOpen: true, noDelay: true });
     track(socket);
     await pipeBoth(socket, stream, signal);
   });

@@ -7,7 +7,7 @@ import { isInRange } from "../../../model/state/index.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
 import type { Resolution } from "../resolution.ts";
-import { resolveName, resolveNameForTask } from "../resolve-name.ts";
+import { resolveDnsName, resolveDnsNameForTask } from "../resolve-name.ts";
 import type { ServiceDirectory } from "../service-directory.ts";
 import type { ConnectionOrigin, ConnectionRouter } from "./connection-router.ts";
 import { DnsServer } from "./dns/dns-server.ts";
@@ -167,15 +167,15 @@ export class ConnectionDispatcher implements ListenerHandler, Disposable {
     const client = origin === "machine" ? undefined : origin.service;
     let found =
       origin === "machine"
-        ? resolveName(directory, client, name)
-        : resolveNameForTask(directory, origin, name);
+        ? resolveDnsName(directory, client, name)
+        : resolveDnsNameForTask(directory, origin, name);
     if (found.kind === "failure") {
       await waitForDirectory(
         applied,
-        (next) => resolveName(next, client, name).kind !== "failure",
+        (next) => resolveDnsName(next, client, name).kind !== "failure",
         unknownSourceWaitMs,
       );
-      found = resolveName(applied.get() ?? directory, client, name);
+      found = resolveDnsName(applied.get() ?? directory, client, name);
     }
     if (found.hidden !== undefined && client !== undefined) {
       refusals.add({ from: client.key, to: found.hidden.key, why: "no_common_network" });

@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import type { NodeId, Random, ReadableCell, ServiceKey, TaskId } from "../../../lib/index.ts";
 import {
   authorizeConnection,
-  type ConnectionVerdict,
+  type ConnectionAuthorization,
   findDestination,
 } from "../authorize-connection.ts";
 import { type DiscoveryTask, ranks } from "../discovery-table.ts";
@@ -126,7 +126,7 @@ export class ConnectionRouter {
 
   readonly admit: AdmitConnection = async (connection, nodes) => {
     const { directory, refusals, isDaemonAttached } = this.#options;
-    const authorize = (current: ServiceDirectory | undefined): ConnectionVerdict =>
+    const authorize = (current: ServiceDirectory | undefined): ConnectionAuthorization =>
       current === undefined
         ? { kind: "absent" }
         : authorizeConnection(current, connection, { nodes, isUnattended: !isDaemonAttached() });

@@ -6,8 +6,8 @@ import type { NodeId } from "../../../lib/index.ts";
 import type {
   ConnectionFailure,
   ConnectionRoute,
-  Destination,
   ServiceConnection,
+  TaskDestination,
 } from "../service-connection.ts";
 
 /** A UDP flow between one client socket and one task. */
@@ -41,7 +41,7 @@ export interface MeshTransport {
 }
 
 /** An authorized connection. `onEnd` is called once, when it closes or fails to connect. */
-export type AdmittedConnection = Destination & { readonly onEnd: () => void };
+export type AdmittedConnection = TaskDestination & { readonly onEnd: () => void };
 
 /** Authorizes a connection from a peer whose certificate identifies `peers`. */
 export type AdmitConnection = (

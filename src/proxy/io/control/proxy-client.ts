@@ -18,8 +18,8 @@ import { type DemandMetrics, proxyRevision } from "../../control-protocol.ts";
 import type { DiscoveryStatus, PolicyRefusal } from "../../discovery/index.ts";
 import { ProxyError } from "../../errors.ts";
 import type {
-  PortProblem,
   ProxyConfiguration,
+  ProxyPortProblem,
   ProxyStats,
   RoutePlan,
   RouteTable,
@@ -239,7 +239,7 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** Returns the ports that cannot be served at the moment. The proxy keeps retrying them. */
-  async problems(options: Abortable): Promise<readonly PortProblem[]> {
+  async problems(options: Abortable): Promise<readonly ProxyPortProblem[]> {
     return this.#withUnsupportedPorts(
       this.#requireSession(),
       (await this.stats(options)).problems ?? [],
@@ -248,8 +248,8 @@ export class ProxyClient implements AsyncDisposable {
 
   #withUnsupportedPorts(
     { revision }: ProxySession,
-    reported: readonly PortProblem[],
-  ): readonly PortProblem[] {
+    reported: readonly ProxyPortProblem[],
+  ): readonly ProxyPortProblem[] {
     return [
       ...reported,
       ...findUnsupportedPorts({ ...this.#options, revision }, this.#tables.newest),
@@ -353,6 +353,6 @@ export class ProxyClient implements AsyncDisposable {
 }
 
 /** Attaches to the node's proxy process, or starts it. */
-export function startProxy(options: ProxyClientOptions): Promise<ProxyClient> {
+export function startProxyClient(options: ProxyClientOptions): Promise<ProxyClient> {
   return ProxyClient.start(options);
 }

@@ -6,7 +6,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { controlProtocolVersion } from "../../control-protocol.ts";
 import { ProxyError } from "../../errors.ts";
-import type { PortProblem, ProxyConfiguration, RouteTable } from "../../index.ts";
+import type { ProxyConfiguration, ProxyPortProblem, RouteTable } from "../../index.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { HeldPorts } from "./held-ports.ts";
 
@@ -34,7 +34,7 @@ export type ProxySession = {
   version: number;
   readonly pid: number;
   /** Configured ports that could not be bound immediately. */
-  readonly problems: readonly PortProblem[];
+  readonly problems: readonly ProxyPortProblem[];
   /** The proxy's table at the time of attaching. */
   readonly table: RouteTable | undefined;
   /** Lower than `proxyRevision` if the process predates an upgrade. */

@@ -2,7 +2,7 @@
 
 import { Cell, type Logger, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import type { DiscoveryStatus } from "../../discovery/index.ts";
-import type { PortProblem, RoutePlan, TableAck } from "../../index.ts";
+import type { ProxyPortProblem, RoutePlan, TableAck } from "../../index.ts";
 import { downgradePlan } from "../../proxy-compat.ts";
 import type { ProxySession } from "./proxy-sessions.ts";
 
@@ -15,8 +15,8 @@ type SenderOptions = {
   /** Extends the port problems that the proxy reported. */
   readonly extendProblems: (
     session: ProxySession,
-    reported: readonly PortProblem[],
-  ) => readonly PortProblem[];
+    reported: readonly ProxyPortProblem[],
+  ) => readonly ProxyPortProblem[];
   readonly logger: Logger;
   readonly signal: AbortSignal;
 };

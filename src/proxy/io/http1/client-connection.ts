@@ -7,7 +7,7 @@ import { ClientSocket } from "../sockets/client-socket.ts";
 import { closeWhenIdle } from "../sockets/end-when-silent.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
 import { type ClientPhase, selectPhaseTimeout } from "./client-timeouts.ts";
-import { type Downstream, dispatch } from "./dispatch.ts";
+import { type Downstream, dispatchRequest } from "./dispatch.ts";
 import { formatClosingResponse } from "./local-response.ts";
 import { RequestBody, sendBorrowed } from "./request-body.ts";
 
@@ -195,7 +195,7 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
   }
 
   #startRequest(head: RequestHead, bytes: Buffer): void {
-    const exchange = dispatch(head, bytes, this.#downstream, this);
+    const exchange = dispatchRequest(head, bytes, this.#downstream, this);
     if (this.#isDraining || this.#downstream.context.isRetired) exchange.disableKeepAlive();
     const isComplete = exchange.isSent;
     const restStart = isComplete ? head.end + Math.max(0, head.contentLength) : head.end;

@@ -17,7 +17,7 @@ import { forwardRequest } from "./forward-request.ts";
 import { type ForwardedRequest, HttpExchange } from "./http-exchange.ts";
 import { LocalExchange } from "./local-exchange.ts";
 import type { LocalResponse } from "./local-response.ts";
-import type { RequestOrigin } from "./origin.ts";
+import type { ClientOrigin } from "./origin.ts";
 
 /** A route of the current table. */
 export type LiveRoute = RoutePolicy & {
@@ -27,12 +27,12 @@ export type LiveRoute = RoutePolicy & {
 };
 
 /** Finds the route for a request, or undefined if none matches. */
-export type RouteRequest = (host: string, target: string) => LiveRoute | undefined;
+export type RouteLookup = (host: string, target: string) => LiveRoute | undefined;
 
 /** The state that all requests of one client connection share. */
 export type Downstream = {
-  readonly origin: RequestOrigin;
-  readonly route: RouteRequest;
+  readonly origin: ClientOrigin;
+  readonly route: RouteLookup;
   readonly context: ProxyContext;
 };
 
@@ -40,7 +40,7 @@ export type Downstream = {
  * Creates the exchange for a request. `client` gets no callback until it starts the exchange.
  * `bytes` holds the head and any data read with it, and is valid only during this call.
  */
-export function dispatch(
+export function dispatchRequest(
   head: RequestHead,
   bytes: Buffer,
   downstream: Downstream,

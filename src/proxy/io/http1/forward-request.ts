@@ -2,7 +2,7 @@ import { isKeptAlive, type RequestHead, sliceForwardedFields } from "../../http/
 import { formatForwardingHeaders } from "../../middleware/forwarded.ts";
 import { singleWriteMaxBytes } from "../limits.ts";
 import type { ForwardedRequest } from "./http-exchange.ts";
-import type { RequestOrigin } from "./origin.ts";
+import type { ClientOrigin } from "./origin.ts";
 
 /**
  * Builds the request to send upstream. A short body that has fully arrived goes with the head, and
@@ -11,7 +11,7 @@ import type { RequestOrigin } from "./origin.ts";
 export function forwardRequest(
   head: RequestHead,
   bytes: Buffer,
-  origin: RequestOrigin,
+  origin: ClientOrigin,
   lines = formatPlainHead(head, origin),
 ): ForwardedRequest {
   const hasBody = head.isChunked || head.contentLength > 0;
@@ -33,7 +33,7 @@ export function forwardRequest(
 }
 
 /** Formats the request line and fields of a request without middleware. */
-function formatPlainHead(head: RequestHead, origin: RequestOrigin): string {
+function formatPlainHead(head: RequestHead, origin: ClientOrigin): string {
   return head.startLine + sliceForwardedFields(head) + formatForwardingHeaders(origin, head.host);
 }
 

@@ -22,7 +22,7 @@ import {
 import type { UpstreamConnection } from "../upstream/upstream-connection.ts";
 import type { UpstreamEndpoint } from "../upstream/upstream-endpoint.ts";
 import { UpstreamSearch } from "../upstream/upstream-search.ts";
-import type { RequestOrigin } from "./origin.ts";
+import type { ClientOrigin } from "./origin.ts";
 import { sendBorrowed } from "./request-body.ts";
 import { respondWithBorrowed } from "./response-body.ts";
 
@@ -30,7 +30,7 @@ import { respondWithBorrowed } from "./response-body.ts";
 export type ForwardedRequest = {
   /** The head, plus the body if it is short and has fully arrived. */
   readonly text: string;
-  readonly origin: RequestOrigin;
+  readonly origin: ClientOrigin;
   readonly isComplete: boolean;
   readonly isIdempotent: boolean;
   readonly isHead: boolean;
@@ -56,7 +56,7 @@ export class HttpExchange implements Exchange, ClientExchange {
   keepsAlive: boolean;
   slabIndex = 0;
   readonly #text: string;
-  readonly #origin: RequestOrigin;
+  readonly #origin: ClientOrigin;
   /** The token from the affinity cookie. */
   readonly #token: string | undefined;
   readonly #onResponse: ResponseHook | undefined;

@@ -3,7 +3,7 @@ import { ConnectionPins } from "../../balancer/connection-pins.ts";
 import type { ConnectionAddresses } from "../../http/proxy-header.ts";
 
 /** Describes the client of a connection. All its requests share one instance. */
-export type RequestOrigin = {
+export type ClientOrigin = {
   readonly address: string;
   readonly isTls: boolean;
   /**
@@ -32,7 +32,7 @@ export function getConnectionAddresses(socket: Socket): ConnectionAddresses {
   );
 }
 
-export function createRequestOrigin(socket: Socket, { isTls = false } = {}): RequestOrigin {
+export function createClientOrigin(socket: Socket, { isTls = false } = {}): ClientOrigin {
   return {
     address:
       proxiedAddresses.get(socket)?.source.address ?? unmapIpv4(socket.remoteAddress ?? "unknown"),

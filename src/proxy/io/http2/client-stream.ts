@@ -6,7 +6,7 @@ import { parseRequestHead, type RequestHead } from "../../http/http-head.ts";
 import { type FieldList, isGrpcType } from "../../http/http2-fields.ts";
 import type { Http2FloodDetector } from "../../http/http2-flood-detector.ts";
 import { formatRequestHead } from "../../http/http2-request.ts";
-import { type Downstream, dispatch } from "../http1/dispatch.ts";
+import { type Downstream, dispatchRequest } from "../http1/dispatch.ts";
 import {
   bodyStallTimeoutMs,
   lingerTimeoutMs,
@@ -156,7 +156,7 @@ export class ClientStream implements ExchangeClient {
       stream.readableLength === contentLength;
     const body: Buffer | undefined = isBuffered ? stream.read(contentLength) : undefined;
     const bytes = body === undefined ? headBytes : Buffer.concat([headBytes, body]);
-    const exchange = dispatch(head, bytes, this.#downstreamForRequest(), this);
+    const exchange = dispatchRequest(head, bytes, this.#downstreamForRequest(), this);
     this.#exchange = exchange;
     if (exchange.isSent) {
       this.#floodDetector.recordPayload(body?.length ?? 0);

@@ -3,14 +3,14 @@
 import { formatBindAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { listRoutedPorts, type RoutePlan, type ScopedPort } from "../../route-table.ts";
-import { everyAddress, type Sharing } from "../sockets/bind.ts";
+import { dualStackWildcard, type PortSharing } from "../sockets/bind.ts";
 
 /** A port as a service requests it: on one address, or on the node's listen address. */
 export type RequestedPort = Pick<ScopedPort, "port" | "address">;
 /** A requested port with the address that is bound for it. */
 export type Binding = RequestedPort & {
   readonly host: string;
-  readonly sharing?: Sharing | undefined;
+  readonly sharing?: PortSharing | undefined;
 };
 
 export function formatPortKey({ address, port }: RequestedPort): string {
@@ -21,7 +21,11 @@ export function toBinding(
   { listenAddress, isEverywhere }: ProxyConfiguration,
   { port, address }: RequestedPort,
 ): Binding {
-  return { port, address, host: address ?? (isEverywhere === true ? everyAddress : listenAddress) };
+  return {
+    port,
+    address,
+    host: address ?? (isEverywhere === true ? dualStackWildcard : listenAddress),
+  };
 }
 
 /** Returns the HTTPS port, or undefined while no route uses TLS. */
@@ -40,7 +44,7 @@ export function sharesIngressPort(
 ): boolean {
   if (port !== configuration.httpPort && port !== httpsPort) return false;
   const { host } = toBinding(configuration, { port });
-  if (address === undefined || [address, everyAddress, "::"].includes(host)) return true;
+  if (address === undefined || [address, dualStackWildcard, "::"].includes(host)) return true;
   return host === "0.0.0.0" && !address.includes(":");
 }
 

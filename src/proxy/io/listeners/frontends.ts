@@ -5,8 +5,8 @@ import { type ClientHello, normalizeHostName, toWildcardName } from "../../http/
 import { portRouteName } from "../../route-names.ts";
 import { listRoutedPorts, type RouteTable, type ScopedPort } from "../../route-table.ts";
 import type { ProxyContext } from "../context.ts";
-import type { RouteRequest } from "../http1/dispatch.ts";
-import { createRequestOrigin } from "../http1/origin.ts";
+import type { RouteLookup } from "../http1/dispatch.ts";
+import { createClientOrigin } from "../http1/origin.ts";
 import { Http2Connection } from "../http2/http2-connection.ts";
 import { RelayedConnection } from "../tcp-relay.ts";
 import type { LiveBackend, RetainBackend } from "../upstream/find-endpoint.ts";
@@ -140,8 +140,8 @@ export class Frontends {
     const serverName = hello.serverName ?? parseBindAddress(socket.localAddress ?? "") ?? "";
     // A certificate may cover names that have no route.
     if (challenge !== undefined || !this.terminatesTls(serverName)) return challenge;
-    const origin = createRequestOrigin(socket, { isTls: true });
-    const route: RouteRequest = (host, target) => this.#hosts.find(host, target);
+    const origin = createClientOrigin(socket, { isTls: true });
+    const route: RouteLookup = (host, target) => this.#hosts.find(host, target);
     const context = this.#context;
     const isMisdirected = (host: string) =>
       isShared && !this.terminatesTls(normalizeHostName(host));
@@ -161,7 +161,7 @@ export class Frontends {
     const published = () => this.#findPublished(socket, port);
     const fallback = () => published()?.live;
     const toFallback = routeTo(fallback);
-    const route: RouteRequest = (host, target) =>
+    const route: RouteLookup = (host, target) =>
       this.#hosts.find(host, target) ?? toFallback(host, target);
     const { appProtocol = "http", readsHttp2 } = published() ?? {};
     const isHttpOnly = appProtocol === "http";
@@ -172,12 +172,12 @@ export class Frontends {
     }
     if (isHttpOnly)
       return new HttpVersionSniffer(socket, {
-        origin: createRequestOrigin(socket),
+        origin: createClientOrigin(socket),
         route,
         context,
       });
     // Without ingress hosts, the service would receive this HTTP/2 connection unchanged.
-    const http2Route: RouteRequest = (host, target) => {
+    const http2Route: RouteLookup = (host, target) => {
       const found = route(host, target);
       if (found === undefined || found.backend !== fallback()) return found;
       return { ...found, backend: { ...found.backend, isH2c: true } };

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { type Logger, messageOf } from "../../../lib/index.ts";
 import { writeFileInPlaceSync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
-import type { PortProblem, ProxyConfiguration } from "../../control-protocol.ts";
+import type { ProxyConfiguration, ProxyPortProblem } from "../../control-protocol.ts";
 import type { RoutePlan } from "../../route-table.ts";
 import { desiredHttpsPort } from "./bindings.ts";
 import type { ListenerSet } from "./listener-set.ts";
@@ -15,7 +15,7 @@ import type { ListenerSet } from "./listener-set.ts";
 export class HttpsPort {
   readonly #logger: Logger;
   #port: number | undefined;
-  #problem: PortProblem | undefined;
+  #problem: ProxyPortProblem | undefined;
   /** If a service held the port, its current holder may be a container that is stopping. */
   #wasHeldByService = false;
 
@@ -28,7 +28,7 @@ export class HttpsPort {
     return this.#port;
   }
 
-  get problems(): readonly PortProblem[] {
+  get problems(): readonly ProxyPortProblem[] {
     return this.#problem === undefined ? [] : [this.#problem];
   }
 

@@ -6,9 +6,9 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { isAddressUnavailable } from "../../discovery/index.ts";
-import type { PortProblem } from "../../index.ts";
+import type { ProxyPortProblem } from "../../index.ts";
 import { shutdownDrainTimeoutMs } from "../limits.ts";
-import { everyAddress } from "../sockets/bind.ts";
+import { dualStackWildcard } from "../sockets/bind.ts";
 import { type Binding, formatPortKey } from "./bindings.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 import type { InheritedPort } from "./inherited-ports.ts";
@@ -50,7 +50,7 @@ export class ListenerSet implements AsyncDisposable {
   /** Ports that another process held at the last attempt. */
   readonly #taken = new Set<string>();
   #desired: readonly DesiredListener[] = [];
-  #problems: readonly PortProblem[] = [];
+  #problems: readonly ProxyPortProblem[] = [];
   #pass: Promise<void> = Promise.resolve();
 
   /** Inherited listeners that are not in use yet. */
@@ -66,7 +66,7 @@ export class ListenerSet implements AsyncDisposable {
     this.#inherited = inherited;
   }
 
-  get problems(): readonly PortProblem[] {
+  get problems(): readonly ProxyPortProblem[] {
     return this.#problems;
   }
 
@@ -155,7 +155,7 @@ export class ListenerSet implements AsyncDisposable {
 
   async #reconcile(): Promise<void> {
     const desiredByPort = new Map<string, DesiredListener>();
-    const problems: PortProblem[] = [];
+    const problems: ProxyPortProblem[] = [];
     for (const desired of this.#desired) {
       const other = desiredByPort.get(formatPortKey(desired));
       if (other === undefined) desiredByPort.set(formatPortKey(desired), desired);
@@ -182,7 +182,7 @@ export class ListenerSet implements AsyncDisposable {
     await this.share();
   }
 
-  async #bind(desired: DesiredListener): Promise<PortProblem | undefined> {
+  async #bind(desired: DesiredListener): Promise<ProxyPortProblem | undefined> {
     const { host, port, address, serve, sharing } = desired;
     const key = formatPortKey(desired);
     try {
@@ -205,7 +205,7 @@ export class ListenerSet implements AsyncDisposable {
 function describeConflict(
   { port, use, service }: DesiredListener,
   other: DesiredListener,
-): PortProblem {
+): ProxyPortProblem {
   const message = `Port ${port} is wanted by ${use}, but is already used by ${other.use}.`;
   return { port, ...nodeWarning("port_closed", message, { service: service ?? other.service }) };
 }
@@ -214,7 +214,7 @@ function describeBindError(
   { host, port, use, service }: DesiredListener,
   error: unknown,
 ): NodeWarning {
-  const subject = host === everyAddress ? `Port ${port}` : `Port ${port} on ${host}`;
+  const subject = host === dualStackWildcard ? `Port ${port}` : `Port ${port} on ${host}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
       return nodeWarning(

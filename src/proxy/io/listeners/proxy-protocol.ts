@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { readProxyHeader } from "../../http/proxy-header.ts";
 import type { ProxyContext } from "../context.ts";
-import { createRequestOrigin, setProxiedAddresses } from "../http1/origin.ts";
+import { createClientOrigin, setProxiedAddresses } from "../http1/origin.ts";
 import { headTimeoutMs } from "../limits.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 
@@ -16,7 +16,7 @@ export function withProxyProtocol(
 ): ServeSocket {
   const { middleware } = context;
   return (socket) =>
-    middleware.expectsHeaderAt(port) && middleware.trusts(createRequestOrigin(socket).address)
+    middleware.expectsHeaderAt(port) && middleware.trusts(createClientOrigin(socket).address)
       ? new ProxyHeaderConnection(socket, serve, context)
       : serve(socket);
 }
@@ -35,7 +35,7 @@ class ProxyHeaderConnection implements ServedConnection {
       bytes = Buffer.concat([bytes, chunk]);
       const header = readProxyHeader(bytes);
       if (header.kind === "malformed") {
-        const message = `The trusted proxy ${createRequestOrigin(socket).address} sent no PROXY header to port ${socket.localPort}. Configure it to send one, or remove the port from --proxy-protocol.`;
+        const message = `The trusted proxy ${createClientOrigin(socket).address} sent no PROXY header to port ${socket.localPort}. Configure it to send one, or remove the port from --proxy-protocol.`;
         failures.record(message, nowMs());
         socket.destroy();
       }

@@ -9,8 +9,8 @@ import {
 } from "../../http/sniff-protocol.ts";
 import type { ProxyContext } from "../context.ts";
 import { ClientConnection } from "../http1/client-connection.ts";
-import type { RouteRequest } from "../http1/dispatch.ts";
-import { createRequestOrigin, type RequestOrigin } from "../http1/origin.ts";
+import type { RouteLookup } from "../http1/dispatch.ts";
+import { type ClientOrigin, createClientOrigin } from "../http1/origin.ts";
 import { Http2Connection } from "../http2/http2-connection.ts";
 import { clientIdleTimeoutMs, headTimeoutMs, refusalMs, sniffTimeoutMs } from "../limits.ts";
 import { RelayedConnection } from "../tcp-relay.ts";
@@ -25,11 +25,11 @@ import type { ServedConnection } from "./tcp-listener.ts";
 type ServeHttpOptions = {
   /** Bytes already read from the socket. */
   readonly first?: Buffer | undefined;
-  readonly origin?: RequestOrigin | undefined;
+  readonly origin?: ClientOrigin | undefined;
 };
 
 /** Returns a router that sends every request to the port's service. */
-export function routeTo(current: () => LiveBackend | undefined): RouteRequest {
+export function routeTo(current: () => LiveBackend | undefined): RouteLookup {
   return () => {
     const backend = current();
     return backend && { backend };
@@ -38,9 +38,9 @@ export function routeTo(current: () => LiveBackend | undefined): RouteRequest {
 
 export function serveHttp(
   socket: Socket,
-  route: RouteRequest,
+  route: RouteLookup,
   context: ProxyContext,
-  { first, origin = createRequestOrigin(socket) }: ServeHttpOptions = {},
+  { first, origin = createClientOrigin(socket) }: ServeHttpOptions = {},
 ): ServedConnection {
   const connection = new ClientConnection(socket, { origin, route, context });
   connection.start(first);
@@ -49,13 +49,13 @@ export function serveHttp(
 
 /** Routing for a port that is shared with ingress hosts, or that parses HTTP/2. */
 type SharedPortRouting = {
-  readonly route: RouteRequest;
+  readonly route: RouteLookup;
   /**
    * Routes clients that send the HTTP/2 preface, which are otherwise relayed. It disables
    * server-first detection: a silent client may still request an ingress host, and HTTP/2 servers
    * speak at once.
    */
-  readonly http2Route?: RouteRequest | undefined;
+  readonly http2Route?: RouteLookup | undefined;
   /** Their middleware must apply, so anything that a server might accept as a request is parsed. */
   readonly hasHostRoutes?: boolean;
 };
@@ -82,7 +82,7 @@ function refuseLateRequest(socket: Socket, first: Buffer): void {
 export class ProtocolSniffer implements ServedConnection {
   readonly #socket: Socket;
   readonly #backend: () => LiveBackend | undefined;
-  readonly #route: RouteRequest;
+  readonly #route: RouteLookup;
   readonly #shared: SharedPortRouting | undefined;
   readonly #context: ProxyContext;
   readonly #sinceMs: number;
@@ -194,12 +194,12 @@ export class ProtocolSniffer implements ServedConnection {
     this.#delegate = serveHttp(this.#socket, this.#route, this.#context, { first });
   }
 
-  #serveHttp2(first: Buffer, route: RouteRequest): void {
+  #serveHttp2(first: Buffer, route: RouteLookup): void {
     const socket = this.#socket;
     this.#stopWaiting();
     socket.unshift(first);
     this.#delegate = new Http2Connection(socket, {
-      origin: createRequestOrigin(socket),
+      origin: createClientOrigin(socket),
       route,
       context: this.#context,
     });

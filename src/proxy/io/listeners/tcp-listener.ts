@@ -4,7 +4,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Slab } from "../../slab.ts";
 import { drainTimeoutMs, retiredIdleMs, sweepBatchSize } from "../limits.ts";
-import { adoptListener, bind, boundAddress, type Sharing } from "../sockets/bind.ts";
+import { adoptListener, bind, boundAddress, type PortSharing } from "../sockets/bind.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import { allowDeferredEnd, clearSocketReferences } from "../sockets/direct-io.ts";
 import { ioBatcher } from "../sockets/io-batcher.ts";
@@ -25,7 +25,7 @@ export type ServeSocket = (socket: Socket) => ServedConnection;
 type ListenerOptions = {
   readonly host: string;
   readonly port: number;
-  readonly sharing?: Sharing | undefined;
+  readonly sharing?: PortSharing | undefined;
   readonly serve: ServeSocket;
   readonly limit: ConnectionLimit;
   readonly inherited?: InheritedPort | undefined;

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { NodeId } from "../../../lib/index.ts";
-import type { ConnectionFailure, ConnectionRoute, Destination } from "../../discovery/index.ts";
+import type { ConnectionFailure, ConnectionRoute, TaskDestination } from "../../discovery/index.ts";
 import type {
   AdmitConnection,
   Flow,
@@ -137,7 +137,7 @@ export class LinkTransport implements MeshTransport, Disposable {
   }
 
   async #openLocalFlow(
-    task: Destination,
+    task: TaskDestination,
     listener: FlowListener,
   ): Promise<Flow | ConnectionFailure> {
     const socket = await connectUdp(task);

@@ -3,9 +3,9 @@
 
 import type { TLSSocket } from "node:tls";
 import {
-  type Frame,
   type FrameKind,
   frameKinds,
+  type MeshFrame,
   MeshFrameReader,
   streamIdMax,
 } from "../../mesh-frames.ts";
@@ -17,19 +17,19 @@ import {
   streamsPerLinkMax,
 } from "../limits.ts";
 import { LinkSocket } from "./link-socket.ts";
-import { Outbox } from "./outbox.ts";
+import { LinkOutbox } from "./outbox.ts";
 
 /** The local end of a stream on a link. */
 export interface MeshStream {
   /** Returns false if the frame violates the protocol. */
-  onFrame(frame: Frame): boolean;
+  onFrame(frame: MeshFrame): boolean;
   /** The peer reset the stream, or the link closed. The stream is already detached. */
   onReset(): void;
 }
 
 type LinkEvents = {
   /** Absent on the dialling side. Returns false if the frame violates the protocol. */
-  readonly onOpen?: (frame: Frame) => boolean;
+  readonly onOpen?: (frame: MeshFrame) => boolean;
   readonly onPong?: () => void;
   readonly onClose: () => void;
 };
@@ -39,7 +39,7 @@ const emptyPayload = new Uint8Array();
 /** A link never stops reading. Backpressure applies to individual streams. */
 export class MeshLink {
   readonly #socket: LinkSocket;
-  readonly #outbox: Outbox;
+  readonly #outbox: LinkOutbox;
   readonly #events: LinkEvents;
   readonly #streams = new Map<number, MeshStream>();
   #lastId = 0;
@@ -57,7 +57,7 @@ export class MeshLink {
       reader: new MeshFrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
       onEnd: () => this.destroy(),
     });
-    this.#outbox = new Outbox(this.#socket);
+    this.#outbox = new LinkOutbox(this.#socket);
   }
 
   /** Increases whenever data arrives. */
@@ -170,7 +170,7 @@ export class MeshLink {
     stream?.onReset();
   }
 
-  #onFrame(frame: Frame): boolean {
+  #onFrame(frame: MeshFrame): boolean {
     switch (frame.kind) {
       case frameKinds.open:
         return frame.stream > this.#lastId && this.#events.onOpen?.(frame) === true;

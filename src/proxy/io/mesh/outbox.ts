@@ -28,7 +28,7 @@ const sparesMax = 16;
 const spares: ScratchBuffer[] = [];
 
 /** Sends frames immediately when the link is quiet, and several per write under load. */
-export class Outbox {
+export class LinkOutbox {
   readonly #socket: Sink;
   readonly #queue: Batch[] = [];
   /** Control frames, which overtake data so that new streams open in time on a slow link. */

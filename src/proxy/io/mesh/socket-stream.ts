@@ -7,7 +7,7 @@ import {
   ReceiveWindow,
   type WindowBudget,
 } from "../../flow-control.ts";
-import { decodeCredit, encodeCredit, type Frame, frameKinds } from "../../mesh-frames.ts";
+import { decodeCredit, encodeCredit, frameKinds, type MeshFrame } from "../../mesh-frames.ts";
 import { slowReaderTimeoutMs } from "../limits.ts";
 import { BorrowedWriter, readBorrowed, setIdleTimeout } from "../sockets/direct-io.ts";
 import type { MeshLink, MeshStream } from "./link.ts";
@@ -47,7 +47,7 @@ export class SocketStream implements MeshStream {
     readBorrowed(socket, (chunk) => this.#send(chunk));
   }
 
-  onFrame(frame: Frame): boolean {
+  onFrame(frame: MeshFrame): boolean {
     switch (frame.kind) {
       case frameKinds.data:
         if (this.#hasPeerEnded || !this.#window.receive(frame.payload.length)) return false;

@@ -1,7 +1,7 @@
 import type { ServiceConnection } from "../../discovery/index.ts";
 import type { AdmitConnection, AdmittedConnection } from "../../discovery/io/mesh-transport.ts";
 import type { WindowBudget } from "../../flow-control.ts";
-import { type Frame, frameKinds, parseServiceConnection } from "../../mesh-frames.ts";
+import { frameKinds, type MeshFrame, parseServiceConnection } from "../../mesh-frames.ts";
 import { streamsPerLinkMax } from "../limits.ts";
 import type { MeshLink, MeshStream } from "./link.ts";
 import { SocketStream } from "./socket-stream.ts";
@@ -27,7 +27,7 @@ export class StreamAcceptor {
   }
 
   /** Returns false if the frame is malformed. */
-  onOpen({ stream: id, payload }: Frame): boolean {
+  onOpen({ stream: id, payload }: MeshFrame): boolean {
     const connection = parseServiceConnection(Buffer.from(payload).toString());
     if (connection === undefined) return false;
     if (this.#link.isFull || this.#pending >= streamsPerLinkMax)

@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { codeOf } from "../../../lib/index.ts";
-import type { Destination } from "../../discovery/index.ts";
+import type { TaskDestination } from "../../discovery/index.ts";
 import { connectTimeoutMs } from "../limits.ts";
 import { connectTcp } from "../sockets/connect-tcp.ts";
 
@@ -20,7 +20,7 @@ export class TaskConnector {
   #cursor = 0;
 
   /** Returns undefined if the task does not accept in time. */
-  async connect({ address: host, port, from }: Destination): Promise<Socket | undefined> {
+  async connect({ address: host, port, from }: TaskDestination): Promise<Socket | undefined> {
     for (let conflicts = 0; conflicts <= conflictsMax; conflicts++) {
       const source =
         from === undefined

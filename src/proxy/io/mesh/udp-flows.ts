@@ -3,9 +3,9 @@
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { isIPv6 } from "node:net";
-import type { Destination } from "../../discovery/index.ts";
+import type { TaskDestination } from "../../discovery/index.ts";
 import type { Flow, FlowListener } from "../../discovery/io/mesh-transport.ts";
-import { type Frame, frameKinds } from "../../mesh-frames.ts";
+import { frameKinds, type MeshFrame } from "../../mesh-frames.ts";
 import { queuedDatagramsMax } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 import type { MeshLink, MeshStream } from "./link.ts";
@@ -15,7 +15,7 @@ export async function connectUdp({
   address,
   port,
   from,
-}: Destination): Promise<Socket | undefined> {
+}: TaskDestination): Promise<Socket | undefined> {
   const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
   absorbErrors(socket);
   try {
@@ -72,7 +72,7 @@ export class FlowStream implements MeshStream, Flow {
     setImmediate(this.#listener.onClose);
   }
 
-  onFrame({ kind, payload }: Frame): boolean {
+  onFrame({ kind, payload }: MeshFrame): boolean {
     if (kind !== frameKinds.data) return false;
     this.#listener.onDatagram(Buffer.from(payload));
     return true;

@@ -4,7 +4,7 @@
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { AddressRanges } from "../../ip-address.ts";
 import type { Buckets } from "../../middleware/rate-limiter.ts";
-import { Quota } from "../quota.ts";
+import { ConcurrencyLimit } from "../quota.ts";
 import { PasswordVerifier } from "./password-verifier.ts";
 
 /** Each uses up to 1 MB. Further responses are sent uncompressed. */
@@ -12,7 +12,7 @@ const compressorsMax = 128;
 
 export class MiddlewareState implements Disposable {
   readonly passwords = new PasswordVerifier();
-  readonly compressors = new Quota(compressorsMax);
+  readonly compressors = new ConcurrencyLimit(compressorsMax);
   readonly #workerRole: Pick<MiddlewareState, "buckets"> | undefined;
   #trusted: AddressRanges | undefined;
   #headerPorts: readonly number[] = [];

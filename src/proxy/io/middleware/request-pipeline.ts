@@ -8,7 +8,7 @@ import { type ForwardedClient, resolveForwardedClient } from "../../middleware/f
 import { isAcmeChallenge, RouteMiddleware } from "../../middleware/route-middleware.ts";
 import type { ProxyContext } from "../context.ts";
 import type { LocalResponse } from "../http1/local-response.ts";
-import type { RequestOrigin } from "../http1/origin.ts";
+import type { ClientOrigin } from "../http1/origin.ts";
 import type { PasswordVerdict } from "./password-verifier.ts";
 import {
   authFailureResponses,
@@ -26,7 +26,7 @@ export type RoutePolicy = {
   readonly normalized?: NormalizedTarget | undefined;
 };
 
-type Source = { readonly origin: RequestOrigin; readonly context: ProxyContext };
+type Source = { readonly origin: ClientOrigin; readonly context: ProxyContext };
 
 const noMiddleware = new RouteMiddleware("/", {});
 
@@ -41,7 +41,7 @@ export class RequestPipeline {
   readonly head: RequestHead;
   readonly middleware: RouteMiddleware;
   /** The client to balance by. A trusted proxy's connection carries many clients' requests. */
-  readonly origin: RequestOrigin;
+  readonly origin: ClientOrigin;
   readonly #policy: RoutePolicy;
   readonly #context: ProxyContext;
   readonly #client: ForwardedClient;

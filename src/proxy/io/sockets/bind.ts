@@ -4,19 +4,19 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { takeInheritedSocket } from "../../../lib/io/inherited-sockets.ts";
 
 /** A bind address that stands for all IPv4 and IPv6 addresses. */
-export const everyAddress = "*";
+export const dualStackWildcard = "*";
 
 /** A worker's role on a shared port: the `first` checks that it is free, and the others `join`. */
-export type Sharing = "first" | "join";
+export type PortSharing = "first" | "join";
 
 /** Makes a server listen. Rejects if the port cannot be bound. */
 export async function bind(
   server: Server,
   host: string,
   port: number,
-  sharing?: Sharing,
+  sharing?: PortSharing,
 ): Promise<void> {
-  for (const each of host === everyAddress ? ["::", "0.0.0.0"] : [host]) {
+  for (const each of host === dualStackWildcard ? ["::", "0.0.0.0"] : [host]) {
     const open = takeInheritedSocket({ protocol: "tcp", host: each, port });
     if (open !== undefined) return await listen(server, open);
   }
@@ -28,7 +28,7 @@ export async function bind(
     });
     return;
   }
-  if (host !== everyAddress) {
+  if (host !== dualStackWildcard) {
     await listen(server, { host, port });
     return;
   }

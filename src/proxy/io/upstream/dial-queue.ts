@@ -25,7 +25,7 @@ type QueueOptions = {
  * A waiting request takes a dial slot or a freed connection, whichever comes first. A handshake
  * costs as much as dozens of requests, so dialling for each would make an overload worse.
  */
-export class DialQueue {
+export class EndpointDialQueue {
   readonly #options: QueueOptions;
   readonly #waiting = new Set<QueuedRequest>();
   #dials = 0;

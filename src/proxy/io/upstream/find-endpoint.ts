@@ -7,7 +7,7 @@ import type { RequestHistogram } from "../../../lib/stats/index.ts";
 import type { Balancer, BalancerClient } from "../../balancer/balancer.ts";
 import type { Backend } from "../../route-table.ts";
 import type { ProxyContext } from "../context.ts";
-import { createRequestOrigin } from "../http1/origin.ts";
+import { createClientOrigin } from "../http1/origin.ts";
 import { exitLagMs, findEndpointTimeoutMs, roundDelaysMs, triedEndpointsMin } from "../limits.ts";
 import type { ServiceDemand } from "./service-demand.ts";
 import type { UpstreamEndpoint } from "./upstream-endpoint.ts";
@@ -120,7 +120,7 @@ export function createRelaySearch(client: Socket, { balancer }: LiveBackend): Se
   return {
     hasLeft: () => client.destroyed,
     tried: new Set(),
-    client: balancer.hasAddressAffinity ? createRequestOrigin(client) : undefined,
+    client: balancer.hasAddressAffinity ? createClientOrigin(client) : undefined,
   };
 }
 

@@ -109,11 +109,11 @@ export class UpstreamConnection {
 
   /** Closes the connection without notifying the exchange. */
   destroy(): void {
-    const isAwaited = this.#exchange !== undefined && this.#phase !== "tunnel";
+    const awaitsResponse = this.#exchange !== undefined && this.#phase !== "tunnel";
     this.#finish();
     this.#endpoint.forget(this);
     // A remote proxy would treat EOF as a half-close and keep waiting.
-    if (isAwaited && "encrypted" in this.#socket) this.#io.reset();
+    if (awaitsResponse && "encrypted" in this.#socket) this.#io.reset();
     else this.#io.destroy();
   }
 

@@ -5,7 +5,7 @@ import type { Endpoint } from "../../index.ts";
 import { Slab } from "../../slab.ts";
 import { H2cSessionPool } from "../http2/h2c-sessions.ts";
 import { freshIdleMs, idlePerEndpointMax, upstreamIdleTimeoutMs } from "../limits.ts";
-import { DialQueue } from "./dial-queue.ts";
+import { EndpointDialQueue } from "./dial-queue.ts";
 import type { EndpointUse } from "./exchange.ts";
 import type { LocalUsage } from "./local-usage.ts";
 import type { NodeLivenessMonitor } from "./node-liveness-monitor.ts";
@@ -37,7 +37,7 @@ export class UpstreamEndpoint implements ConnectionOwner {
   readonly #pooling: Set<UpstreamEndpoint> | undefined;
   #isPooling = false;
   #h2c: H2cSessionPool | undefined;
-  #queue: DialQueue | undefined;
+  #queue: EndpointDialQueue | undefined;
   #isRetired = false;
   #demand: ServiceDemand | undefined;
 
@@ -60,9 +60,9 @@ export class UpstreamEndpoint implements ConnectionOwner {
   }
 
   /** Undefined once the endpoint is retired. */
-  get queue(): DialQueue | undefined {
+  get queue(): EndpointDialQueue | undefined {
     if (this.#isRetired) return undefined;
-    this.#queue ??= new DialQueue({
+    this.#queue ??= new EndpointDialQueue({
       uses: () => this.#uses.size,
       nowMs: () => performance.now(),
       onWaiting: (change) => this.#demand?.count(change),

@@ -7,7 +7,7 @@ import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/contai
 import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dns.ts";
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
 import { maxClusterVersion, noObservations } from "../../../../src/model/state/index.ts";
-import { resolveName } from "../../../../src/proxy/discovery/resolve-name.ts";
+import { resolveDnsName } from "../../../../src/proxy/discovery/resolve-name.ts";
 import { ServiceDirectory } from "../../../../src/proxy/discovery/service-directory.ts";
 import { planRoutes } from "../../../../src/proxy/plan-routes.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../../builders.ts";
@@ -86,7 +86,7 @@ t.test("external names go to the engine's servers unless the service has its own
   });
   t.strictSame(
     names?.services.map((client) =>
-      resolveName(new ServiceDirectory(names), client, "db.corp.test"),
+      resolveDnsName(new ServiceDirectory(names), client, "db.corp.test"),
     ),
     ["192.0.2.9", "192.0.2.1"].map((server) => ({ kind: "outside", servers: [server] })),
   );

@@ -5,7 +5,7 @@ import t from "tap";
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { proxyCommand } from "../../../../src/node/start-proxy.ts";
-import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
+import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { configuration, plan, shortDirectory, until } from "../../fixtures/harness.ts";
 import { DiscoveryFixture } from "../discovery-fixture.ts";
 
@@ -21,7 +21,7 @@ t.test(
     const socketPath = join(directory, "proxy.sock");
     const main = join(import.meta.dirname, "../../../../src/main.mjs");
     const alone = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
-    const proxy = await startProxy({
+    const proxy = await startProxyClient({
       socketPath,
       command: [...alone, ...proxyCommand(main, socketPath)],
       configuration: {

@@ -4,7 +4,7 @@ import { readProcessIdentity } from "../../../../src/features/upgrade/io/process
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
-import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
+import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
 import {
   configuration,
   freePort,
@@ -29,7 +29,7 @@ t.test(
       socketPath,
     ];
     const settings = { ...(await configuration("n1")), workers: { count: 2, isOnDemand: true } };
-    const proxy = await startProxy({
+    const proxy = await startProxyClient({
       socketPath,
       command,
       configuration: settings,

@@ -7,7 +7,7 @@ import t from "tap";
 import { silentLogger, taskId } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../../../src/proxy/control-frames.ts";
-import { startProxy } from "../../../../src/proxy/io/control/proxy-client.ts";
+import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { startProxyServer } from "../../../../src/proxy/io/proxy-process.ts";
 import type { FakeDaemonOptions } from "../../fixtures/fake-daemon-main.ts";
 import {
@@ -88,7 +88,7 @@ t.test(
     await dead;
     t.equal((await sendRequest(port)).body.toString(), "still here", "it serves without a daemon");
 
-    const next = await startProxy(clientOptions);
+    const next = await startProxyClient(clientOptions);
     t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
     t.strictSame(next.previous, { ...routes, version: 1 }, "the client reads its previous table");
     t.equal((await next.setTable(routes, { signal })).version, 2);
@@ -96,7 +96,7 @@ t.test(
     t.equal((await sendRequest(port)).status, 200, "it serves after a detach");
     t.ok(isRunning(pid));
 
-    const last = await startProxy(clientOptions);
+    const last = await startProxyClient(clientOptions);
     await last.stop();
     await until(() => !isRunning(pid), "the proxy exits after a stop");
     t.notOk(existsSync(socketPath), "the socket is removed");
@@ -114,7 +114,7 @@ t.test("a proxy without its daemon reaches a replica that another node has repla
     });
   const [old = 0, successor = 0] = backends.map((each) => each.port);
   await update("a", old);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   const port = await freePort();
   const publishedPorts = [published(port, [remote("a", "n2", other.configuration.edgePort)])];
   await client.setTable(plan({ publishedPorts }), { signal });
@@ -123,12 +123,12 @@ t.test("a proxy without its daemon reaches a replica that another node has repla
   await update("b", successor);
   backends[0]?.close();
   t.equal((await sendRequest(port)).body.toString(), "new");
-  await (await startProxy(clientOptions)).stop();
+  await (await startProxyClient(clientOptions)).stop();
 });
 
 t.test("a killed proxy is restarted with its configuration and table", async (t) => {
   const clientOptions = await options(t);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   const backend = await startBackend(t, "a");
   const port = await freePort();
@@ -145,7 +145,7 @@ t.test("a killed proxy is restarted with its configuration and table", async (t)
 
 t.test("clients of a killed proxy wait for the next one instead of being refused", async (t) => {
   const clientOptions = await options(t);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   const backend = await startBackend(t, "a");
   const port = await freePort();
@@ -194,7 +194,7 @@ function connects(port: number): Promise<boolean> {
 
 t.test("setTable coalesces tables and resolves every caller", async (t) => {
   const clientOptions = await options(t);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   const taken = await startBackend(t, "other process");
   const routes = plan({ publishedPorts: [published(taken.port, [])] });
@@ -210,7 +210,7 @@ t.test("setTable coalesces tables and resolves every caller", async (t) => {
 
 t.test("a port problem clears once the port is free", async (t) => {
   const clientOptions = await options(t);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   const taken = await startBackend(t, "other process");
   await client.setTable(plan({ publishedPorts: [published(taken.port, [])] }), { signal });
@@ -221,7 +221,7 @@ t.test("a port problem clears once the port is free", async (t) => {
 
 t.test("inUse counts in-flight requests, but not idle connections", async (t) => {
   const clientOptions = await options(t);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   const waiting: (() => void)[] = [];
   const backend = await startBackend(t, "a", (_request, response) => {
@@ -250,7 +250,7 @@ t.test("inUse counts in-flight requests, but not idle connections", async (t) =>
 
 t.test("a stopping proxy finishes in-flight requests while its successor runs", async (t) => {
   const clientOptions = await options(t);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   const { promise: requested, resolve } = Promise.withResolvers<() => void>();
   const backend = await startBackend(t, "a", (_request, response) => {
     response.write("be");
@@ -265,7 +265,7 @@ t.test("a stopping proxy finishes in-flight requests while its successor runs", 
   const finish = await requested;
   await client.stop();
   t.ok(isRunning(pid));
-  const successor = await startProxy(clientOptions);
+  const successor = await startProxyClient(clientOptions);
   t.teardown(() => successor.stop());
   await successor.setTable(routes, { signal });
   t.not(proxyPid(clientOptions.socketPath), pid);
@@ -294,7 +294,7 @@ t.test("a proxy with another protocol version is stopped and replaced", async (t
     });
   });
   await new Promise<void>((resolve) => old.listen(clientOptions.socketPath, resolve));
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   t.ok(wasStopped);
   t.equal((await client.setTable(plan(), { signal })).version, 1);
@@ -302,7 +302,7 @@ t.test("a proxy with another protocol version is stopped and replaced", async (t
 
 t.test("startProxy names the program that it cannot start", async (t) => {
   const clientOptions = await options(t);
-  await t.rejects(startProxy({ ...clientOptions, command: ["/nonexistent/skein"] }), {
+  await t.rejects(startProxyClient({ ...clientOptions, command: ["/nonexistent/skein"] }), {
     code: "proxy_unreachable",
     message: /Cannot start the proxy with \/nonexistent\/skein/,
   });
@@ -317,7 +317,7 @@ t.test("a live control socket blocks a second proxy, and a stale one does not", 
   await first[Symbol.asyncDispose]();
   const clientOptions = { ...(await options(t)), socketPath };
   const command = [process.execPath, fixture("proxy-main.ts"), socketPath];
-  const client = await startProxy({ ...clientOptions, command });
+  const client = await startProxyClient({ ...clientOptions, command });
   process.kill(proxyPid(socketPath), "SIGKILL");
   await until(() => !client.isAttached, "its socket file is left behind");
   await client.setTable(plan(), { signal });
@@ -327,7 +327,7 @@ t.test("a live control socket blocks a second proxy, and a stale one does not", 
 
 t.test("an invalid configuration is refused and changes nothing", async (t) => {
   const clientOptions = await options(t);
-  const client = await startProxy(clientOptions);
+  const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   const tls = { ...clientOptions.configuration.tls, key: "no key" };
   await t.rejects(client.configure({ ...clientOptions.configuration, tls }, { signal }), {
@@ -344,7 +344,7 @@ t.test("startProxy fails and stops the proxy if the cluster port is taken", asyn
   );
   t.teardown(() => holder.close());
   await new Promise((resolve) => holder.once("listening", resolve));
-  await t.rejects(startProxy(clientOptions), {
+  await t.rejects(startProxyClient(clientOptions), {
     code: "port_taken",
     message: new RegExp(`Port ${clientOptions.configuration.edgePort} .*taken`),
   });
@@ -356,14 +356,14 @@ t.test("a daemon that finds a hung proxy reports its pid", async (t) => {
   for (const remedy of ["SIGKILL", "SIGCONT"]) {
     void t.test(`and serves after ${remedy}`, async (t) => {
       const clientOptions = await options(t);
-      await (await startProxy(clientOptions)).detach();
+      await (await startProxyClient(clientOptions)).detach();
       const pid = proxyPid(clientOptions.socketPath);
       t.teardown(() => isRunning(pid) && process.kill(pid, "SIGKILL"));
       process.kill(pid, "SIGSTOP");
-      await (await startProxy(clientOptions)).detach();
+      await (await startProxyClient(clientOptions)).detach();
       const mark = `${clientOptions.socketPath}.hangs`;
       t.ok(existsSync(mark), "a marker records the hang for the next daemon");
-      const client = await startProxy(clientOptions);
+      const client = await startProxyClient(clientOptions);
       t.match(client.outage.get()?.message, new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
       const [backend, port] = [await startBackend(t, "back"), await freePort()];
       const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });

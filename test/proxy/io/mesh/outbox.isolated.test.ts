@@ -2,7 +2,7 @@ import { PassThrough } from "node:stream";
 import { setImmediate as endOfTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { linkBacklogFramesMax } from "../../../../src/proxy/io/limits.ts";
-import { Outbox } from "../../../../src/proxy/io/mesh/outbox.ts";
+import { LinkOutbox } from "../../../../src/proxy/io/mesh/outbox.ts";
 import { DeferredRead } from "../../../../src/proxy/io/sockets/deferred-read.ts";
 import { ioBatcher } from "../../../../src/proxy/io/sockets/io-batcher.ts";
 import {
@@ -16,8 +16,8 @@ import { until } from "../../fixtures/harness.ts";
 const { data, end, opened, pong } = frameKinds;
 const empty = new Uint8Array();
 
-function outboxOn(socket: PassThrough): Outbox {
-  return new Outbox({
+function outboxOn(socket: PassThrough): LinkOutbox {
+  return new LinkOutbox({
     get isWritable() {
       return socket.writable;
     },
@@ -27,8 +27,8 @@ function outboxOn(socket: PassThrough): Outbox {
 }
 
 /** An outbox whose writes complete immediately. */
-function instantOutbox(t: Test, onWrite: (bytes: Uint8Array) => void): Outbox {
-  return new Outbox({
+function instantOutbox(t: Test, onWrite: (bytes: Uint8Array) => void): LinkOutbox {
+  return new LinkOutbox({
     isWritable: true,
     write: (bytes, onSent) => {
       onWrite(bytes);

@@ -10,7 +10,7 @@ import {
   initialDials,
   slowOpenMs,
 } from "../../../../src/proxy/io/limits.ts";
-import { DialQueue } from "../../../../src/proxy/io/upstream/dial-queue.ts";
+import { EndpointDialQueue } from "../../../../src/proxy/io/upstream/dial-queue.ts";
 import {
   freePort,
   local,
@@ -150,7 +150,7 @@ for (const where of ["this", "another"]) {
 /** Returns the dial concurrency to a busy replica after dials with the given durations. */
 async function dialsAfter(...timesMs: readonly number[]): Promise<number> {
   let nowMs = 0;
-  const queue = new DialQueue({
+  const queue = new EndpointDialQueue({
     uses: () => burst,
     nowMs: () => nowMs,
     onWaiting: () => undefined,

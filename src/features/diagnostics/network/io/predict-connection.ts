@@ -22,7 +22,7 @@ import {
   findPolicyDenial,
   listEligibleTasks,
   ranks,
-  resolveName,
+  resolveDnsName,
   type ServiceDirectory,
   selectTargetTasks,
   serviceZone,
@@ -91,7 +91,7 @@ export function predictConnection(query: ConnectionQuery): ConnectionPrediction 
     };
   }
   if (isIpv4Literal(host)) return predictAddress(query, host);
-  const found = resolveName(directory, from, host);
+  const found = resolveDnsName(directory, from, host);
   if (found.kind === "alias") return predictExternal(query, found.name);
   if (found.kind === "addresses") {
     const [address] = found.addresses;
@@ -121,7 +121,7 @@ function findHiddenService({
   from,
   target: { host },
 }: ConnectionQuery): DiscoveryService | undefined {
-  const found = resolveName(directory, undefined, host);
+  const found = resolveDnsName(directory, undefined, host);
   const suggestion =
     found.kind === "addresses"
       ? found.addresses.flatMap((address) => directory.entries.get(address)?.service ?? [])

@@ -4,12 +4,12 @@ import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
 import {
-  bits,
-  codes,
   type DnsMessage,
+  flagBits,
   frameDnsMessage,
   readDnsFrames,
   readMessage,
+  responseCodes,
   writeMessage,
 } from "./dns-message.ts";
 
@@ -29,10 +29,10 @@ export async function queryDnsServer(
   const query = { ...original, id: randomInt(0x1_0000) };
   const reply = await queryUdp(query, options);
   if (reply === undefined) return undefined;
-  if ((reply.flags & bits.code) === codes.formErr && query.edns !== undefined) {
+  if ((reply.flags & flagBits.code) === responseCodes.formErr && query.edns !== undefined) {
     return queryDnsServer({ ...query, edns: undefined }, options);
   }
-  if (!(reply.flags & bits.truncated)) return reply;
+  if (!(reply.flags & flagBits.truncated)) return reply;
   const whole = await queryTcp(query, options).catch(() => undefined);
   return whole ?? (reply.sections?.[0]?.length ? reply : undefined);
 }
@@ -72,7 +72,10 @@ async function queryTcp(query: DnsMessage, { host, port, signal }: DnsExchangeOp
 
 function parseReply({ id, question: original }: DnsMessage, bytes: Buffer): DnsMessage | undefined {
   const reply = readMessage(bytes);
-  if (reply?.id !== id || (reply.flags & (bits.response | bits.opcode)) !== bits.response)
+  if (
+    reply?.id !== id ||
+    (reply.flags & (flagBits.response | flagBits.opcode)) !== flagBits.response
+  )
     return undefined;
   const { question } = reply;
   // An error reply need not echo the question.
@@ -86,5 +89,8 @@ function parseReply({ id, question: original }: DnsMessage, bytes: Buffer): DnsM
 
 /** Whether the reply is about the name (NOERROR or NXDOMAIN) rather than a server error. */
 export function isAnswer({ flags, edns }: DnsMessage): boolean {
-  return [codes.noError, codes.nxDomain].includes(flags & bits.code) && !edns?.upperCode;
+  return (
+    [responseCodes.noError, responseCodes.nxDomain].includes(flags & flagBits.code) &&
+    !edns?.upperCode
+  );
 }

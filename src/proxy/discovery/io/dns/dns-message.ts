@@ -7,10 +7,10 @@ import { encodeFrame, type FrameFormat, FrameReader } from "../../../../lib/fram
 export const recordTypes = { a: 1, cname: 5, ptr: 12, opt: 41, ixfr: 251, axfr: 252, any: 255 };
 export const internetClass = 1;
 
-export const codes = { noError: 0, formErr: 1, servFail: 2, nxDomain: 3, notImp: 4 };
+export const responseCodes = { noError: 0, formErr: 1, servFail: 2, nxDomain: 3, notImp: 4 };
 
 /** Masks for the header's flags field. */
-export const bits = {
+export const flagBits = {
   response: 0x8000,
   opcode: 0x7800,
   authoritative: 0x0400,
@@ -22,7 +22,7 @@ export const bits = {
   code: 0x000f,
 };
 
-export const headerBytes = 12;
+export const dnsHeaderBytes = 12;
 export const messageMaxBytes = 0xffff;
 /** The largest payload that avoids fragmentation on common paths. */
 export const datagramMaxBytes = 1232;
@@ -63,31 +63,31 @@ export type DnsMessage = {
 
 /** Returns undefined if malformed. For a truncated message, returns the complete records. */
 export function readMessage(bytes: Buffer): DnsMessage | undefined {
-  if (bytes.length < headerBytes) return undefined;
+  if (bytes.length < dnsHeaderBytes) return undefined;
   const [id, flags] = [bytes.readUInt16BE(0), bytes.readUInt16BE(2)];
   const questions = bytes.readUInt16BE(4);
   if (questions === 0) return { id, flags };
   const question = questions === 1 ? readQuestion(bytes) : undefined;
   if (question === undefined) return undefined;
-  const { isComplete, ...records } = readRecords(bytes, headerBytes + question.bytes.length);
-  return isComplete || flags & bits.truncated ? { id, flags, question, ...records } : undefined;
+  const { isComplete, ...records } = readRecords(bytes, dnsHeaderBytes + question.bytes.length);
+  return isComplete || flags & flagBits.truncated ? { id, flags, question, ...records } : undefined;
 }
 
 function readQuestion(bytes: Buffer): DnsQuestion | undefined {
   const labels: string[] = [];
-  let at = headerBytes;
+  let at = dnsHeaderBytes;
   for (let length = bytes[at]; length !== 0; length = bytes[at]) {
     if (length === undefined || length > labelMaxBytes) return undefined;
     labels.push(bytes.toString("latin1", at + 1, at + 1 + length).replaceAll(".", "\\046"));
     at += 1 + length;
-    if (at - headerBytes >= nameMaxBytes) return undefined;
+    if (at - dnsHeaderBytes >= nameMaxBytes) return undefined;
   }
   if (at + 5 > bytes.length) return undefined;
   return {
     name: labels.join("."),
     type: bytes.readUInt16BE(at + 1),
     class: bytes.readUInt16BE(at + 3),
-    bytes: bytes.subarray(headerBytes, at + 5),
+    bytes: bytes.subarray(dnsHeaderBytes, at + 5),
   };
 }
 
@@ -143,13 +143,13 @@ export function writeMessage(message: DnsMessage, maxBytes = messageMaxBytes): B
   const [answers = [], authorities = [], additionals = []] = message.sections ?? [];
   const first = message.question === undefined ? [] : [message.question.bytes];
   const last = message.edns === undefined ? [] : [writeEdns(message.edns)];
-  let remaining = maxBytes - headerBytes - (first[0]?.length ?? 0) - (last[0]?.length ?? 0);
+  let remaining = maxBytes - dnsHeaderBytes - (first[0]?.length ?? 0) - (last[0]?.length ?? 0);
   const fits = ({ length }: Buffer) => {
     remaining -= length;
     return remaining >= 0;
   };
   const needed = [first, answers.filter(fits), authorities.filter(fits)];
-  const flags = message.flags | (remaining < 0 ? bits.truncated : 0);
+  const flags = message.flags | (remaining < 0 ? flagBits.truncated : 0);
   const parts = [...needed, additionals.every(fits) ? [...additionals, ...last] : last];
   const header = encodeUint16s(message.id, flags, ...parts.map(({ length }) => length));
   return Buffer.concat([header, ...parts.flat()]);

@@ -4,18 +4,18 @@ import { randomInt } from "node:crypto";
 import packet, { type Answer } from "dns-packet";
 import type { Resolution } from "../../resolution.ts";
 import {
-  bits,
-  codes,
   type DnsMessage,
   type DnsQuestion,
   datagramMaxBytes,
-  headerBytes,
+  dnsHeaderBytes,
+  flagBits,
   internetClass,
   messageMaxBytes,
   pointerTo,
   readMessage,
   recordFieldsBytes,
   recordTypes,
+  responseCodes,
   writeMessage,
 } from "./dns-message.ts";
 import { DnsQuota, type DnsQuotaLimits } from "./dns-quota.ts";
@@ -34,9 +34,9 @@ type AnswerableResolution = Exclude<Resolution, { kind: "ignored" }>;
 
 const plainMaxBytes = 512;
 const badVersion = 1;
-const failed: Outcome = { flags: codes.servFail };
-const echoedBits = bits.opcode | bits.recursionDesired | bits.checkingDisabled;
-const forwardedBits = bits.recursionDesired | bits.checkingDisabled | bits.authentic;
+const failed: Outcome = { flags: responseCodes.servFail };
+const echoedBits = flagBits.opcode | flagBits.recursionDesired | flagBits.checkingDisabled;
+const forwardedBits = flagBits.recursionDesired | flagBits.checkingDisabled | flagBits.authentic;
 
 /** Turns the bytes of a query into the bytes of its response. */
 export class DnsResponder implements Disposable {
@@ -59,9 +59,9 @@ export class DnsResponder implements Disposable {
     source: string,
     transport: "udp" | "tcp",
   ): Promise<Buffer | undefined> {
-    if (bytes.length < headerBytes) return undefined;
+    if (bytes.length < dnsHeaderBytes) return undefined;
     const [id, flags] = [bytes.readUInt16BE(0), bytes.readUInt16BE(2)];
-    if (flags & bits.response) return undefined;
+    if (flags & flagBits.response) return undefined;
     const { question, edns: offered } = readMessage(bytes) ?? {};
     const resolution = await this.#resolveWithinQuota(question?.name ?? "", source);
     if (resolution.kind === "ignored") return undefined;
@@ -69,10 +69,10 @@ export class DnsResponder implements Disposable {
     const edns = offered && { ...offered, maxBytes: datagramMaxBytes, version: 0, upperCode };
     const outcome: Outcome =
       question === undefined
-        ? { flags: codes.formErr }
+        ? { flags: responseCodes.formErr }
         : await this.#answer({ id, flags, question, edns, source }, resolution).catch(() => failed);
     // Without the RA bit, Go and glibc treat an empty answer as a referral and skip the server.
-    const baseFlags = bits.response | bits.recursionAvailable | (flags & echoedBits);
+    const baseFlags = flagBits.response | flagBits.recursionAvailable | (flags & echoedBits);
     const maxBytes = Math.min(Math.max(offered?.maxBytes ?? 0, plainMaxBytes), datagramMaxBytes);
     return writeMessage(
       { id, flags: baseFlags | outcome.flags, question, sections: outcome.sections, edns },
@@ -99,7 +99,7 @@ export class DnsResponder implements Disposable {
     const { name } = question;
     if (query.edns?.upperCode === badVersion) return { flags: 0 };
     const isTransfer = question.type === recordTypes.axfr || question.type === recordTypes.ixfr;
-    if (query.flags & bits.opcode || isTransfer) return { flags: codes.notImp };
+    if (query.flags & flagBits.opcode || isTransfer) return { flags: responseCodes.notImp };
     switch (resolution.kind) {
       case "addresses": {
         const ttl = resolution.ttlSeconds;
@@ -123,7 +123,7 @@ export class DnsResponder implements Disposable {
       case "outside":
         return (await this.#forward(query, resolution.servers)) ?? failed;
       case "none":
-        return answerAuthoritatively(question, [], codes.nxDomain);
+        return answerAuthoritatively(question, [], responseCodes.nxDomain);
       case "failure":
         return failed;
     }
@@ -147,7 +147,7 @@ export class DnsResponder implements Disposable {
     return answerAuthoritatively(
       question,
       [alias, ...readAnswers(reply)],
-      reply.flags & (bits.code | bits.truncated),
+      reply.flags & (flagBits.code | flagBits.truncated),
     );
   }
 
@@ -165,9 +165,9 @@ export class DnsResponder implements Disposable {
 function answerAuthoritatively(
   question: DnsQuestion,
   answers: readonly Answer[],
-  flags = codes.noError,
+  flags = responseCodes.noError,
 ): Outcome {
-  return { flags: bits.authoritative | flags, sections: [writeAnswers(question, answers)] };
+  return { flags: flagBits.authoritative | flags, sections: [writeAnswers(question, answers)] };
 }
 
 function asksFor(question: DnsQuestion, type: number): boolean {
@@ -197,8 +197,8 @@ function readAnswers(message: DnsMessage): readonly Answer[] {
 
 /** Encodes answers. Each name is a pointer into the question or into the CNAME that led to it. */
 function writeAnswers(question: DnsQuestion, answers: readonly Answer[]): readonly Buffer[] {
-  const pointers = new Map([[question.name.toLowerCase(), pointerTo(headerBytes)]]);
-  let at = headerBytes + question.bytes.length;
+  const pointers = new Map([[question.name.toLowerCase(), pointerTo(dnsHeaderBytes)]]);
+  let at = dnsHeaderBytes + question.bytes.length;
   return answers.map((answer) => {
     const nameless = encodeRecord({ ...answer, name: "." }).subarray(1);
     const pointer = pointers.get(answer.name.toLowerCase());
@@ -213,5 +213,5 @@ function writeAnswers(question: DnsQuestion, answers: readonly Answer[]): readon
 }
 
 function encodeRecord(answer: Answer): Buffer {
-  return packet.encode({ answers: [answer] }).subarray(headerBytes);
+  return packet.encode({ answers: [answer] }).subarray(dnsHeaderBytes);
 }

@@ -41,14 +41,14 @@ export async function chooseDiscoveryBackend(
 
 /** Removes rules that an earlier proxy left in another backend, since they would divert traffic. */
 export async function removeOtherBackendRules(
-  kept: DiscoveryBackend,
+  active: DiscoveryBackend,
   resolver: string,
 ): Promise<void> {
   const remove = async ({ open }: (typeof firewalls)[number]) => {
     const firewall = await open(resolver);
     if ((await firewall.resolvers()).includes(resolver)) await firewall.remove(resolver);
   };
-  await Promise.allSettled(firewalls.filter(({ way }) => way !== kept).map(remove));
+  await Promise.allSettled(firewalls.filter(({ way }) => way !== active).map(remove));
 }
 
 /** Lists the resolver addresses that have rules on this host, in any backend. */
