@@ -3,7 +3,11 @@
 
 import type { NodeId } from "../../src/lib/index.ts";
 import type { PeerMessage, RaftTransport } from "../../src/raft/index.ts";
-import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
+import {
+  decodeRaftFrame,
+  encodeRaftFrame,
+  encodeRaftMessage,
+} from "../../src/raft/message-codec.ts";
 import { describeMessage } from "../raft/trace.ts";
 import type { DurableLog } from "./checker.ts";
 import type { RunnerContext } from "./context.ts";
@@ -133,7 +137,7 @@ class MessageChecker {
 }
 
 function roundTrip(messages: readonly PeerMessage[]): readonly PeerMessage[] {
-  return decodeFrame(encodeFrame(messages.map(encodeMessage)));
+  return decodeRaftFrame(encodeRaftFrame(messages.map(encodeRaftMessage)));
 }
 
 function describe(message: PeerMessage): string {

@@ -9,7 +9,7 @@ import type { PeerMessage } from "./message.ts";
 import { RaftError } from "./raft-error.ts";
 
 /** The frame size limit of the peer network. */
-export const maxFrameBytes = 4 * 2 ** 20;
+export const maxRaftFrameBytes = 4 * 2 ** 20;
 const maxMessagesPerFrame = 4_096;
 const maxRoundIdLength = 64;
 /** Truncates logged validation errors, which can quote keys of any length from the peer. */
@@ -74,12 +74,12 @@ const messageSchema = z.discriminatedUnion("kind", [
 ]);
 
 /** Encodes one message for {@link encodeFrame}. */
-export function encodeMessage(message: PeerMessage): Uint8Array {
+export function encodeRaftMessage(message: PeerMessage): Uint8Array {
   return new Uint8Array(packr.pack(toWire(message)));
 }
 
 /** Joins encoded messages into a frame. The caller enforces the frame size limit. */
-export function encodeFrame(messages: readonly Uint8Array[]): Uint8Array {
+export function encodeRaftFrame(messages: readonly Uint8Array[]): Uint8Array {
   const header = arrayHeader(messages.length);
   const size = messages.reduce((sum, { byteLength }) => sum + byteLength, header.length);
   const frame = new Uint8Array(size);
@@ -93,9 +93,12 @@ export function encodeFrame(messages: readonly Uint8Array[]): Uint8Array {
 }
 
 /** Decodes a frame from a peer. @throws RaftError `malformed_message`, `too_large`. */
-export function decodeFrame(frame: Uint8Array): readonly PeerMessage[] {
-  if (frame.byteLength > maxFrameBytes) {
-    throw new RaftError("too_large", `A Raft frame exceeds the limit of ${maxFrameBytes} bytes.`);
+export function decodeRaftFrame(frame: Uint8Array): readonly PeerMessage[] {
+  if (frame.byteLength > maxRaftFrameBytes) {
+    throw new RaftError(
+      "too_large",
+      `A Raft frame exceeds the limit of ${maxRaftFrameBytes} bytes.`,
+    );
   }
   let unpacked: unknown;
   try {

@@ -40,11 +40,11 @@ export type RaftState = {
   electionElapsedTicks: number;
   electionTimeoutTicks: number;
   heartbeatElapsedTicks: number;
-  readonly outbox: Outbox;
+  readonly outbox: RaftOutbox;
 };
 
 /** Output queued for the next `takeReady()`. */
-export type Outbox = {
+export type RaftOutbox = {
   send: Outgoing[];
   /** May hold this node's vote for itself, which is delivered once the write is durable. */
   sendAfterPersist: Outgoing[];
@@ -52,7 +52,7 @@ export type Outbox = {
   reads: ConfirmedRead[];
 };
 
-export function emptyOutbox(): Outbox {
+export function emptyOutbox(): RaftOutbox {
   return { send: [], sendAfterPersist: [], sendSnapshots: [], reads: [] };
 }
 

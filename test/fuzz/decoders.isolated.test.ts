@@ -28,7 +28,11 @@ import { ControlFrameReader, encodeControlFrame } from "../../src/proxy/control-
 import { parseRequestHead, parseResponseHead } from "../../src/proxy/http/http-head.ts";
 import { decodePreamble, encodePreamble } from "../../src/proxy/tunnel-preamble.ts";
 import { decodeConfiguration, encodeConfiguration } from "../../src/raft/configuration.ts";
-import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
+import {
+  decodeRaftFrame,
+  encodeRaftFrame,
+  encodeRaftMessage,
+} from "../../src/raft/message-codec.ts";
 import {
   decodeLeaderRequest,
   decodeLeaderResponse,
@@ -72,7 +76,7 @@ const configuration = {
   learnersNext: [],
 };
 const entry = { index: 8, term: 3, kind: "normal", data: Uint8Array.of(1, 2, 3) } as const;
-const raftFrame = encodeFrame(
+const raftFrame = encodeRaftFrame(
   [
     {
       kind: "append_request",
@@ -91,7 +95,7 @@ const raftFrame = encodeFrame(
       bytes: 9,
     } as const,
     { kind: "heartbeat", term: 4, commitIndex: 9, readContext: 1 } as const,
-  ].map(encodeMessage),
+  ].map(encodeRaftMessage),
 );
 const claim = { nodeId: nodeId("a"), status: "alive", incarnation: 3 } as const;
 const record = {
@@ -162,7 +166,7 @@ type Case = {
 };
 
 const cases: readonly Case[] = [
-  { name: "raft messages", samples: [raftFrame], decode: decodeFrame },
+  { name: "raft messages", samples: [raftFrame], decode: decodeRaftFrame },
   {
     name: "raft configurations",
     samples: [encodeConfiguration(configuration)],

@@ -5,10 +5,10 @@ import { nodeId } from "../../src/lib/index.ts";
 import { decodeFeed, encodeFeed, maxFeedFrameBytes } from "../../src/raft/followers/feed-codec.ts";
 import type { Entry } from "../../src/raft/index.ts";
 import {
-  decodeFrame,
-  encodeFrame,
-  encodeMessage,
-  maxFrameBytes,
+  decodeRaftFrame,
+  encodeRaftFrame,
+  encodeRaftMessage,
+  maxRaftFrameBytes,
 } from "../../src/raft/message-codec.ts";
 import { decodeLeaderRequest, encodeLeaderRpc, encodeProposal } from "../../src/raft/proposal.ts";
 
@@ -46,9 +46,9 @@ const decoders: readonly {
 }[] = [
   {
     name: "a Raft frame",
-    maxBytes: maxFrameBytes,
-    decode: decodeFrame,
-    good: encodeFrame(Array.from({ length: 6 }, () => encodeMessage(append))),
+    maxBytes: maxRaftFrameBytes,
+    decode: decodeRaftFrame,
+    good: encodeRaftFrame(Array.from({ length: 6 }, () => encodeRaftMessage(append))),
   },
   {
     name: "a log feed frame",
@@ -157,5 +157,5 @@ for (const { name, maxBytes, decode, good } of decoders) {
 
 t.test("the error for an invalid frame is short", async (t) => {
   const frame = packr.pack([{ kind: "timeout_now", term: 1, ...unknownKeys(10_000) }]);
-  t.throws(() => decodeFrame(frame), { code: "malformed_message", message: /^.{1,250}$/s });
+  t.throws(() => decodeRaftFrame(frame), { code: "malformed_message", message: /^.{1,250}$/s });
 });

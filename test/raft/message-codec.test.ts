@@ -5,10 +5,10 @@ import { encodeConfiguration, simpleConfiguration } from "../../src/raft/configu
 import { parseEntries } from "../../src/raft/entry-codec.ts";
 import type { PeerMessage } from "../../src/raft/index.ts";
 import {
-  decodeFrame,
-  encodeFrame,
-  encodeMessage,
-  maxFrameBytes,
+  decodeRaftFrame,
+  encodeRaftFrame,
+  encodeRaftMessage,
+  maxRaftFrameBytes,
 } from "../../src/raft/message-codec.ts";
 import {
   decodeLeaderRequest,
@@ -52,7 +52,7 @@ const messages: readonly PeerMessage[] = [
 ];
 
 t.test("every message kind survives a round trip", async (t) => {
-  const decoded = decodeFrame(encodeFrame(messages.map(encodeMessage)));
+  const decoded = decodeRaftFrame(encodeRaftFrame(messages.map(encodeRaftMessage)));
   t.equal(decoded.length, messages.length);
   for (const [position, message] of messages.entries()) {
     t.same(decoded[position], message, message.kind);
@@ -73,15 +73,18 @@ t.test("decodeFrame rejects invalid frames", async (t) => {
     ["a fractional term", packr.pack([{ kind: "timeout_now", term: 1.5 }])],
     ["an extra key", packr.pack([{ kind: "timeout_now", term: 1, force: true }])],
     ["a long round id", packr.pack([{ kind: "read_request", round: "x".repeat(65) }])],
-    ["entries with a gap", encodeFrame([encodeMessage(gap)])],
-    ["a broken configuration", encodeFrame([encodeMessage({ ...append, entries: [broken] })])],
+    ["entries with a gap", encodeRaftFrame([encodeRaftMessage(gap)])],
+    [
+      "a broken configuration",
+      encodeRaftFrame([encodeRaftMessage({ ...append, entries: [broken] })]),
+    ],
   ];
   for (const [name, frame] of cases) {
-    t.throws(() => decodeFrame(frame), { code: "malformed_message" }, name);
+    t.throws(() => decodeRaftFrame(frame), { code: "malformed_message" }, name);
   }
-  t.throws(() => decodeFrame(new Uint8Array(maxFrameBytes + 1)), { code: "too_large" });
+  t.throws(() => decodeRaftFrame(new Uint8Array(maxRaftFrameBytes + 1)), { code: "too_large" });
   const wrong = packr.pack([{ ...append, entries: Array.from({ length: 10_000 }, () => 0) }]);
-  t.throws(() => decodeFrame(wrong), { message: /^.{1,200}$/ }, "the error is short");
+  t.throws(() => decodeRaftFrame(wrong), { message: /^.{1,200}$/ }, "the error is short");
 });
 
 t.test("a proposal round-trips with its id, and a malformed one is rejected", async (t) => {
@@ -98,15 +101,17 @@ const malformed = { code: "malformed_message" };
 
 t.test("a frame holds up to 4,096 messages", async (t) => {
   const makeFrame = (count: number) =>
-    encodeFrame(new Array(count).fill(encodeMessage({ kind: "timeout_now", term: 1 })));
-  t.equal(decodeFrame(makeFrame(4_096)).length, 4_096);
-  t.throws(() => decodeFrame(makeFrame(4_097)), malformed);
+    encodeRaftFrame(new Array(count).fill(encodeRaftMessage({ kind: "timeout_now", term: 1 })));
+  t.equal(decodeRaftFrame(makeFrame(4_096)).length, 4_096);
+  t.throws(() => decodeRaftFrame(makeFrame(4_097)), malformed);
 });
 
 t.test("a decoding error names the problem and its location", async (t) => {
-  const frame = encodeFrame([1, -1].map((term) => encodeMessage({ kind: "timeout_now", term })));
-  t.throws(() => decodeFrame(frame), /invalid message at 1\.term: Too small/);
-  t.throws(() => decodeFrame(new Uint8Array(4 * 2 ** 20).fill(0xdd)), /invalid msgpack/);
+  const frame = encodeRaftFrame(
+    [1, -1].map((term) => encodeRaftMessage({ kind: "timeout_now", term })),
+  );
+  t.throws(() => decodeRaftFrame(frame), /invalid message at 1\.term: Too small/);
+  t.throws(() => decodeRaftFrame(new Uint8Array(4 * 2 ** 20).fill(0xdd)), /invalid msgpack/);
 });
 
 t.test(

@@ -10,7 +10,11 @@ import {
   type RaftTransport,
   startRaft,
 } from "../../src/raft/index.ts";
-import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
+import {
+  decodeRaftFrame,
+  encodeRaftFrame,
+  encodeRaftMessage,
+} from "../../src/raft/message-codec.ts";
 import { memoryStreamPair } from "../../src/transport/memory-stream.ts";
 
 type Listener = Parameters<RaftTransport["onMessages"]>[0];
@@ -40,9 +44,9 @@ export class MemoryRaftNetwork {
     return {
       send: (to, messages) => {
         const arriving = messages.filter((message) => !this.isLost(self, message));
-        const frame = encodeFrame(arriving.map(encodeMessage));
+        const frame = encodeRaftFrame(arriving.map(encodeRaftMessage));
         setImmediate(() => {
-          if (!isCut(to)) this.#listeners.get(to)?.(self, decodeFrame(frame));
+          if (!isCut(to)) this.#listeners.get(to)?.(self, decodeRaftFrame(frame));
         });
       },
       onMessages: (listener) => {

@@ -2,7 +2,11 @@ import t from "tap";
 import { nodeId } from "../../src/lib/index.ts";
 import type { Message } from "../../src/raft/index.ts";
 import { maxLogNumber } from "../../src/raft/log-storage.ts";
-import { decodeFrame, encodeFrame, encodeMessage } from "../../src/raft/message-codec.ts";
+import {
+  decodeRaftFrame,
+  encodeRaftFrame,
+  encodeRaftMessage,
+} from "../../src/raft/message-codec.ts";
 import { CoreCluster } from "./core-cluster.ts";
 
 const three = { voters: ["a", "b", "c"] };
@@ -106,8 +110,8 @@ t.test("no node campaigns at the last term that the log can store", async (t) =>
 });
 
 t.test("decoding rejects terms and indexes that the log cannot store", async (t) => {
-  const roundTrip = (message: Parameters<typeof encodeMessage>[0]) =>
-    decodeFrame(encodeFrame([encodeMessage(message)]));
+  const roundTrip = (message: Parameters<typeof encodeRaftMessage>[0]) =>
+    decodeRaftFrame(encodeRaftFrame([encodeRaftMessage(message)]));
   t.equal(roundTrip({ kind: "timeout_now", term: maxLogNumber }).length, 1);
   for (const message of [
     { kind: "timeout_now", term: maxLogNumber + 1 },

@@ -192,7 +192,7 @@ export function findLaterFrame(
 }
 
 /** Reads and verifies the record at `offset`. Returns undefined if it is corrupt. */
-export function readRecord(
+export function readLogRecord(
   data: Buffer,
   offset: number,
 ): { readonly record: LogRecord; readonly bytes: number } | undefined {

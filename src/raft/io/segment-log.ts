@@ -6,7 +6,7 @@ import {
   encodeSegmentFrame,
   frameHeaderBytes,
   type LogRecord,
-  readRecord,
+  readLogRecord,
 } from "./segment-frame.ts";
 import { applyMask } from "./segment-mask.ts";
 import {
@@ -160,7 +160,7 @@ export class SegmentLog {
     const records: LogRecord[] = [];
     let position = 0;
     while (position < bytes) {
-      const read = count === bytes ? readRecord(data, position) : undefined;
+      const read = count === bytes ? readLogRecord(data, position) : undefined;
       if (read === undefined) {
         throw corruptLogError(
           { path: segment.path, offset: offset + position },

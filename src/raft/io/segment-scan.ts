@@ -8,7 +8,7 @@ import {
   frameHeaderBytes,
   type LogRecord,
   readFrameHeader,
-  readRecord,
+  readLogRecord,
   readSegmentFrame,
 } from "./segment-frame.ts";
 import { applyMask, wordBytes } from "./segment-mask.ts";
@@ -221,7 +221,7 @@ function replayBody(
   const body = data.subarray(0, end - start);
   let position = offset;
   while (position < end) {
-    const read = readRecord(body, position - start);
+    const read = readLogRecord(body, position - start);
     if (read === undefined) {
       throw corruptLogError({ path: segment.path, offset: position }, "a record is unreadable");
     }

@@ -10,7 +10,12 @@ import {
 } from "../../lib/index.ts";
 import type { PeerNetwork, PeerStream } from "../../transport/index.ts";
 import type { PeerMessage } from "../message.ts";
-import { decodeFrame, encodeFrame, encodeMessage, maxFrameBytes } from "../message-codec.ts";
+import {
+  decodeRaftFrame,
+  encodeRaftFrame,
+  encodeRaftMessage,
+  maxRaftFrameBytes,
+} from "../message-codec.ts";
 import type { RaftTransport } from "../transport.ts";
 
 const messageProtocol = "/skein/raft/1";
@@ -103,7 +108,7 @@ async function receive(
   stream: PeerStream,
   listener: (messages: readonly PeerMessage[]) => void,
 ): Promise<void> {
-  for await (const frame of stream.frames()) listener(decodeFrame(frame));
+  for await (const frame of stream.frames()) listener(decodeRaftFrame(frame));
   await stream.close();
 }
 
@@ -133,7 +138,7 @@ class PeerLink {
 
   push(messages: readonly PeerMessage[]): void {
     for (const message of messages) {
-      const encoded = encodeMessage(message);
+      const encoded = encodeRaftMessage(message);
       this.#queue.push(encoded);
       this.#queuedBytes += encoded.byteLength;
     }
@@ -229,13 +234,13 @@ class PeerLink {
     while (messages.length < maxMessagesPerFrame) {
       const next = this.#queue[0];
       if (next === undefined) break;
-      if (messages.length > 0 && bytes + next.byteLength > maxFrameBytes - 16) break;
+      if (messages.length > 0 && bytes + next.byteLength > maxRaftFrameBytes - 16) break;
       this.#queue.shift();
       this.#queuedBytes -= next.byteLength;
       bytes += next.byteLength;
       messages.push(next);
     }
-    return encodeFrame(messages);
+    return encodeRaftFrame(messages);
   }
 
   #dropAll(): void {

@@ -1,6 +1,6 @@
 import t from "tap";
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
-import { encodeFrame, encodeMessage } from "../../../src/raft/message-codec.ts";
+import { encodeRaftFrame, encodeRaftMessage } from "../../../src/raft/message-codec.ts";
 import type { RaftTransport } from "../../../src/raft/transport.ts";
 import {
   findLeader,
@@ -33,7 +33,7 @@ class CountingNetwork extends MemoryRaftNetwork {
       send: (to, messages) => {
         // Exclude heartbeats, whose number per write depends on the host's speed.
         const caused = messages.filter(({ kind }) => kind !== "heartbeat");
-        if (caused.length > 0) count(encodeFrame(caused.map(encodeMessage)).byteLength);
+        if (caused.length > 0) count(encodeRaftFrame(caused.map(encodeRaftMessage)).byteLength);
         inner.send(to, messages);
       },
       onStream: (handler) =>

@@ -1,6 +1,6 @@
 import t, { type Test } from "tap";
 import { createPeerTransport, type PeerMessage } from "../../../src/raft/index.ts";
-import { encodeFrame, encodeMessage } from "../../../src/raft/message-codec.ts";
+import { encodeRaftFrame, encodeRaftMessage } from "../../../src/raft/message-codec.ts";
 import { createMemoryNetwork } from "../../../src/transport/index.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { a, b, c, entry, noAbort, recordingLogger, trackOutcome } from "../builders.ts";
@@ -20,7 +20,7 @@ function append(term: number, bytes: number): PeerMessage {
     entries: [entry(1, 1, new Uint8Array(size))],
     commitIndex: 0,
   });
-  return withPayload(2 * bytes - encodeMessage(withPayload(bytes)).length);
+  return withPayload(2 * bytes - encodeRaftMessage(withPayload(bytes)).length);
 }
 
 /** Starts a sender `a` and a receiver `b`, which records the terms in each frame. */
@@ -139,7 +139,7 @@ t.test("before a listener is registered, only each peer's newest stream is kept"
   const { network, clock, listen, frames } = start(t, { isListening: false });
   const open = async (term: number) => {
     const stream = await network.openStream(b, protocol, noAbort);
-    await stream.send(encodeFrame([encodeMessage(heartbeat(term))]), noAbort);
+    await stream.send(encodeRaftFrame([encodeRaftMessage(heartbeat(term))]), noAbort);
     await clock.advance(0);
     return { stream, end: trackOutcome(Array.fromAsync(stream.frames())) };
   };
