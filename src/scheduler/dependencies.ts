@@ -4,7 +4,7 @@ import { type DependencySpec, isJobMode, isSwitchedOff } from "../model/spec/ind
 import { isScaledToZero, type JobRun, type Service, type Task } from "../model/state/index.ts";
 import type { UnmetDependency } from "./explain/pending.ts";
 import type { PlanDraft } from "./plan-draft.ts";
-import { servedBeforeIdle } from "./scale-to-zero.ts";
+import { hasServedBeforeIdle } from "./scale-to-zero.ts";
 import { isUpToDate } from "./scheduler-view.ts";
 
 /**
@@ -19,7 +19,7 @@ export function findUnmetDependency(
   const { dependsOn = [] } = service.spec;
   if (dependsOn.length === 0) return undefined;
   const isStarted = draft.allTasksOf(key).some((task) => isUpToDate(service, task.revision));
-  if (isStarted || servedBeforeIdle(service)) return undefined;
+  if (isStarted || hasServedBeforeIdle(service)) return undefined;
   for (const each of dependsOn) {
     const unmet = checkDependency(draft, service, each);
     if (unmet !== undefined) return unmet;

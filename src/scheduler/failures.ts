@@ -135,7 +135,7 @@ export function countRestarts(
  * that its node cannot start.
  */
 export function isSkippedByRollout(view: SchedulerView, service: Service, task: Task): boolean {
-  if (runsEverywhere(service) && isNodeFault(view, service, task)) return true;
+  if (isTiedToNodes(service) && isNodeFault(view, service, task)) return true;
   const status = view.status(task);
   const { restart, healthCheck } = service.spec.template;
   const staysDown = restart.condition === "none" || healthCheck?.keepUnhealthy === true;
@@ -160,7 +160,7 @@ export function rescheduleFailedStart(draft: PlanDraft, task: Task): boolean {
   const status = view.status(task);
   const { startFailures = 0, phase } = status ?? {};
   const isDue = startFailures >= startsBeforeMove || (phase === "failed" && startFailures > 0);
-  if (!isDue || service === undefined || runsEverywhere(service)) return false;
+  if (!isDue || service === undefined || isTiedToNodes(service)) return false;
   if (!hasOtherEligibleNode(view, service, task) || !isNodeFault(view, service, task)) return false;
   const name = view.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
   draft.stop(task, notStartedReason(name, reportedFailure(status)));
@@ -180,10 +180,10 @@ function isNodeFault(view: SchedulerView, service: Service, task: Task): boolean
   const failedNodes = new Set(failed.map(({ nodeId }) => nodeId));
   // It is back on the node where it failed, so no other can take it, for example because of a
   // volume.
-  const isBack = failed.some(
+  const isOnFailedNode = failed.some(
     ({ id, slot, nodeId }) => id !== task.id && slot === task.slot && nodeId === task.nodeId,
   );
-  if (isBack && !runsEverywhere(service)) return false;
+  if (isOnFailedNode && !isTiedToNodes(service)) return false;
   const runs = sameRevision.some(
     (each) => !failedNodes.has(each.nodeId) && view.status(each)?.phase === "running",
   );
@@ -191,7 +191,7 @@ function isNodeFault(view: SchedulerView, service: Service, task: Task): boolean
 }
 
 /** Whether the service's tasks are tied to their nodes. */
-function runsEverywhere({ spec: { mode } }: Service): boolean {
+function isTiedToNodes({ spec: { mode } }: Service): boolean {
   return mode.kind === "global" || mode.kind === "global-job";
 }
 

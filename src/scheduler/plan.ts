@@ -70,7 +70,7 @@ export function plan(input: PlanInput): Plan {
   const leaderSinceMs = input.leaderSinceMs ?? Number.NEGATIVE_INFINITY;
   const view = new SchedulerView({ ...input, settings, leaderSinceMs });
   const draft = new PlanDraft(view, input.newTaskId);
-  stopLockedOut(draft);
+  stopTasksWithLockedVolumes(draft);
   stopMisplaced(draft);
   // Plan higher priorities first, so that no task is placed only to be preempted.
   const services = [...input.state.services].sort(
@@ -122,7 +122,7 @@ function prepareSlots(draft: PlanDraft, key: ServiceKey, service: Service): read
 }
 
 /** Stops tasks whose volumes are locked. Job tasks are left to finish instead. */
-function stopLockedOut(draft: PlanDraft): void {
+function stopTasksWithLockedVolumes(draft: PlanDraft): void {
   const { state } = draft.view;
   for (const lock of state.volumeLocks ?? []) {
     for (const task of tasksWithVolumes(state, lock)) {

@@ -7,7 +7,7 @@ import { isUpToDate } from "./scheduler-view.ts";
 const firstStartMs = 300_000;
 
 /** Whether the current revision served before the service scaled to zero. */
-export function servedBeforeIdle(service: Service): boolean {
+export function hasServedBeforeIdle(service: Service): boolean {
   const slept = service.scaling?.slept;
   return slept !== undefined && isUpToDate(service, slept.revision);
 }
@@ -17,7 +17,7 @@ export function servedBeforeIdle(service: Service): boolean {
  */
 export function wasWokenByUpdate(service: Service, nowMs: number): boolean {
   const { scaling, revisions } = service;
-  if (scaling?.slept === undefined || servedBeforeIdle(service)) return false;
+  if (scaling?.slept === undefined || hasServedBeforeIdle(service)) return false;
   const { index, atMs = 0 } = revisions?.at(-1) ?? {};
   return (
     index === scaling.index && nowMs < atMs + firstStartMs + activeRolloutSpec(service).monitorMs
