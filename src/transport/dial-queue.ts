@@ -23,7 +23,7 @@ export type DialTicket = {
  * Admits a few dials at a time, alternating between awaited and background ones. An awaited dial
  * therefore does not queue behind all dead nodes, and background dials do not starve.
  */
-export class DialQueue {
+export class PeerDialQueue {
   #waiting: readonly Waiter[] = [];
   #firstDials = 0;
   #retryDials = 0;

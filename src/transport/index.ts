@@ -6,7 +6,7 @@ export { PeerCodec } from "./peer-codec.ts";
 export type { PeerNetwork, PeerStream } from "./peer-network.ts";
 export {
   type CallContext,
-  describeFailure,
+  describeRpcFailure,
   fanOut,
   NotServedError,
   type RpcHost,

@@ -15,8 +15,8 @@ import {
   decodeMessage,
   encodeMessage,
   optionalDeadline,
-  type Protocol,
   type RpcHost,
+  type RpcProtocol,
   translateFailure,
 } from "./rpc.ts";
 
@@ -70,7 +70,7 @@ export type StreamClient<Request, Response> = (
   options: Abortable,
 ) => AsyncIterable<Response>;
 
-type StreamProtocol<Request, Response> = Protocol<Request, Response> & DuplexProtocol;
+type StreamProtocol<Request, Response> = RpcProtocol<Request, Response> & DuplexProtocol;
 
 /** Defines a protocol with one request and many responses. Its deadlines cover the whole call. */
 export function streamProtocol<Request, Response>(protocol: StreamProtocol<Request, Response>) {
@@ -120,7 +120,7 @@ export function serveStream<Request, Response>(
 }
 
 export type PullProtocol<Request, Response> = Pick<
-  Protocol<Request, Response>,
+  RpcProtocol<Request, Response>,
   "id" | "request" | "response"
 >;
 

@@ -13,7 +13,7 @@ import type { PeerNetwork } from "./peer-network.ts";
 
 export type RpcHost = { readonly network: PeerNetwork; readonly clock: Clock };
 
-export type Protocol<Request, Response> = {
+export type RpcProtocol<Request, Response> = {
   /** `/skein/NAME/VERSION`. A change that older nodes would misread needs a new id. */
   readonly id: string;
   /** An `undefined` request is sent as an empty body. */
@@ -39,11 +39,11 @@ export type UnaryClient<Request, Response> = (
 ) => Promise<Response>;
 
 /** Defines a protocol with one request and one response, each at most 1 MiB. */
-export function unaryProtocol<Request, Response>(protocol: Protocol<Request, Response>) {
+export function unaryProtocol<Request, Response>(protocol: RpcProtocol<Request, Response>) {
   return { kind: "unary", ...protocol } as const;
 }
 
-type UnaryProtocol<Request, Response> = Protocol<Request, Response> & { readonly kind: "unary" };
+type UnaryProtocol<Request, Response> = RpcProtocol<Request, Response> & { readonly kind: "unary" };
 
 /** Serves a protocol and returns its client. */
 export function serveUnary<Request, Response>(
@@ -128,7 +128,7 @@ export function translateFailure(error: unknown): never {
 }
 
 /** A sentence for the user on why a call failed. `subject` names the peer. */
-export function describeFailure(error: unknown, subject: string): string {
+export function describeRpcFailure(error: unknown, subject: string): string {
   if (error instanceof NotServedError) return `${subject} ${notServedText}`;
   const isUnanswered = error instanceof NetworkError && error.code !== "refused";
   return isUnanswered ? `${subject} does not respond.` : messageOf(error);

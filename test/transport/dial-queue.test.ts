@@ -1,9 +1,9 @@
 import t from "tap";
-import { DialQueue } from "../../src/transport/dial-queue.ts";
+import { PeerDialQueue } from "../../src/transport/dial-queue.ts";
 
 /** Tracks the running dials by name. */
 class Dials {
-  readonly queue = new DialQueue();
+  readonly queue = new PeerDialQueue();
   readonly running = new Map<string, () => void>();
 
   /** Queues a dial and returns the function that prioritizes it. */

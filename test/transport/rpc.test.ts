@@ -5,7 +5,7 @@ import type { Abortable } from "../../src/lib/async.ts";
 import { CodedError, type NodeId, nodeId } from "../../src/lib/index.ts";
 import {
   createMemoryNetwork,
-  describeFailure,
+  describeRpcFailure,
   fanOut,
   NotServedError,
   openDuplex,
@@ -118,7 +118,7 @@ t.test(
     const { a, b, hub } = twoNodes();
     const protocol = unaryProtocol(numbers);
     const call = () => unaryClient(a, protocol)(n2, 1, options);
-    const described = () => call().catch((error: unknown) => describeFailure(error, "n2"));
+    const described = () => call().catch((error: unknown) => describeRpcFailure(error, "n2"));
     t.equal(await described(), "n2 is still starting, or needs an upgrade.");
     await t.rejects(dial(a), NotServedError);
     serveUnary(b, protocol, () => Promise.reject(new CodedError("forbidden", "No.")));

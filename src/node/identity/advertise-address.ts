@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { isIP, isIPv4, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { splitAddress } from "../../transport/io/peer-address.ts";
+import { splitPeerAddress } from "../../transport/io/peer-address.ts";
 import { formatAddress, type Settings, wildcardHost } from "../settings.ts";
 
 const wildcards = new Set([wildcardHost, "0.0.0.0", "::"]);
@@ -51,7 +51,7 @@ export async function chooseAdvertiseAddress(
   const configured = configuredAddress(settings);
   if (configured !== undefined) return configured;
   const { port } = settings.listen;
-  const knownHost = known === undefined ? undefined : splitAddress(known).host;
+  const knownHost = known === undefined ? undefined : splitPeerAddress(known).host;
   if (knownHost !== undefined && present.includes(knownHost)) {
     return formatAddress({ host: knownHost, port });
   }
@@ -68,7 +68,7 @@ const maxPeersTried = 5;
 
 /** Returns the source address that the kernel would use to reach `address`. Sends nothing. */
 async function findSourceAddress(address: string): Promise<string | undefined> {
-  const { host, port } = splitAddress(address);
+  const { host, port } = splitPeerAddress(address);
   const family = isIP(host);
   if (family === 0) return undefined;
   const socket = createSocket(family === 4 ? "udp4" : "udp6");

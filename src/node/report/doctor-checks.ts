@@ -10,7 +10,7 @@ import {
   UnknownEndpointError,
 } from "../../proxy/io/mesh/data-path.ts";
 import { connectTcp } from "../../proxy/io/sockets/connect-tcp.ts";
-import { splitAddress } from "../../transport/io/peer-address.ts";
+import { splitPeerAddress } from "../../transport/io/peer-address.ts";
 import { computeDiskSpace } from "./host-usage.ts";
 
 /**
@@ -27,7 +27,7 @@ const syncBytes = 4_096;
 /** Tests a new TCP connection to `HOST:PORT`. */
 export async function probePort(address: string, signal: AbortSignal): Promise<PortState> {
   const { promise, resolve } = Promise.withResolvers<PortState>();
-  const { host, port } = splitAddress(address);
+  const { host, port } = splitPeerAddress(address);
   const socket = connect({ host, port });
   using _limit = onAbort(timeoutSignal(connectMs, signal), () => resolve("timed_out"));
   socket.once("connect", () => resolve("open"));
@@ -51,7 +51,7 @@ export async function probeDataPath(
   node: { readonly id: NodeId; readonly address: string },
   identity: TlsIdentity,
 ): Promise<{ readonly message: string; readonly isTimeout: boolean } | undefined> {
-  const { host, port } = splitAddress(node.address);
+  const { host, port } = splitPeerAddress(node.address);
   const connect = () => connectTcp({ host, port, timeoutMs: connectMs });
   try {
     const socket = await openTunnel(

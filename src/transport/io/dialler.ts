@@ -12,7 +12,7 @@ import {
   nodeId,
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
-import { DialQueue, type DialTicket } from "../dial-queue.ts";
+import { type DialTicket, PeerDialQueue } from "../dial-queue.ts";
 import { NetworkError } from "../errors.ts";
 import { PeerCodec } from "../peer-codec.ts";
 import type { ConnectionMonitor } from "./connection-monitor.ts";
@@ -56,7 +56,7 @@ export class Dialler {
   #credentials: Credentials;
   /** At most one dial per member. */
   readonly #inFlight = new Map<NodeId, PendingDial>();
-  readonly #queue = new DialQueue();
+  readonly #queue = new PeerDialQueue();
   /** Members whose last dial failed. */
   readonly #failedPeers = new Set<NodeId>();
 

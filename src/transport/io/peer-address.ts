@@ -3,7 +3,10 @@ import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { NetworkError } from "../errors.ts";
 
 /** Splits `HOST:PORT` or `[V6]:PORT`. @throws NetworkError `unreachable` */
-export function splitAddress(address: string): { readonly host: string; readonly port: number } {
+export function splitPeerAddress(address: string): {
+  readonly host: string;
+  readonly port: number;
+} {
   const match = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(address);
   const host = match?.[1] ?? match?.[2];
   if (host === undefined) {
@@ -14,7 +17,7 @@ export function splitAddress(address: string): { readonly host: string; readonly
 
 /** Converts `HOST:PORT` or `[V6]:PORT` to a multiaddr, with the expected peer id if given. */
 export function toMultiaddr(address: string, peer?: string): Multiaddr {
-  const { host, port } = splitAddress(address);
+  const { host, port } = splitPeerAddress(address);
   const kind = isIPv4(host) ? "ip4" : isIPv6(host) ? "ip6" : "dns";
   const suffix = peer === undefined ? "" : `/p2p/${peer}`;
   return multiaddr(`/${kind}/${host}/tcp/${port}${suffix}`);

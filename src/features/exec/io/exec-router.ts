@@ -20,7 +20,7 @@ import { nodeName, type Task, taskName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import {
   type DuplexProtocol,
-  describeFailure,
+  describeRpcFailure,
   NotServedError,
   openDuplex,
   type PeerStream,
@@ -211,7 +211,7 @@ export class ExecRouter {
       if (!isEnd(last)) throw new Error("the stream closed without a result");
     } catch (error) {
       if (error instanceof NotServedError) {
-        const message = `${describeFailure(error, `Node ${name}`)} See: skein node ls`;
+        const message = `${describeRpcFailure(error, `Node ${name}`)} See: skein node ls`;
         throw new ApiError("unreachable", message, { cause: error });
       }
       const why = messageOf(error).replaceAll(nodeId, name).replace(/\.$/, "");

@@ -8,7 +8,7 @@ import { imageManifestSchema } from "../../../model/spec/image-manifest.ts";
 import { parseImageFingerprint } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import {
-  describeFailure,
+  describeRpcFailure,
   fanOut,
   NetworkError,
   NotServedError,
@@ -137,7 +137,7 @@ export class ImagePeers {
         if (isDone) return responseSchemas[request.kind].parse(response) as ImageResponse<K>;
       }
     } catch (cause) {
-      const message = describeFailure(cause, name);
+      const message = describeRpcFailure(cause, name);
       if (cause instanceof NotServedError) throw new CodedError("conflict", message, { cause });
       if (!(cause instanceof NetworkError) || cause.code === "refused") throw cause;
       throw new CodedError("unreachable", message, { cause });

@@ -20,7 +20,7 @@ import { clusterVersionOf, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { UpgradeReportFields } from "../../../node/report/report-loop.ts";
 import {
-  describeFailure,
+  describeRpcFailure,
   NetworkError,
   NotServedError,
   serveUnary,
@@ -139,5 +139,5 @@ function throwUpgradeError(cause: unknown): never {
   if (cause instanceof NotServedError)
     throw new UpgradeError("unreachable", "Its daemon is starting.", { cause });
   const code = cause.code === "refused" ? "conflict" : "unreachable";
-  throw new UpgradeError(code, describeFailure(cause, "Its daemon"), { cause });
+  throw new UpgradeError(code, describeRpcFailure(cause, "Its daemon"), { cause });
 }

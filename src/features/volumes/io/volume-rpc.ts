@@ -4,7 +4,7 @@ import type { Abortable } from "../../../lib/async.ts";
 import { codeOf, messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
 import {
-  describeFailure,
+  describeRpcFailure,
   NetworkError,
   NotServedError,
   type PullProtocol,
@@ -41,7 +41,7 @@ export function serveVolumeRpc<Request, Response>(
       const name = nodeName(deps.state.get(), node);
       const message =
         error instanceof NotServedError
-          ? describeFailure(error, name)
+          ? describeRpcFailure(error, name)
           : `${name} cannot be reached: ${error.message}`;
       throw new ApiError("unreachable", message);
     }

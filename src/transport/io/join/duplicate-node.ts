@@ -9,7 +9,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { NodeSigner } from "../../node-signer.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import { createLibp2pHost } from "../libp2p-host.ts";
-import { splitAddress, toMultiaddr } from "../peer-address.ts";
+import { splitPeerAddress, toMultiaddr } from "../peer-address.ts";
 import type { Identity } from "../pki/identity.ts";
 import { createNodeSigner } from "../pki/node-signer.ts";
 import { sendUnaryRequest } from "../unary-request.ts";
@@ -103,7 +103,7 @@ export async function isDuplicateRunning(
 }
 
 async function speaksLibp2p(address: string): Promise<boolean> {
-  const { host, port } = splitAddress(address);
+  const { host, port } = splitPeerAddress(address);
   const socket = connect({ host, port, timeout: probeTimeoutMs });
   socket.on("timeout", () => socket.destroy());
   socket.write(`${String.fromCharCode(multistream.length)}${multistream}`);

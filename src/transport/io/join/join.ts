@@ -9,7 +9,7 @@ import { NetworkError, type NetworkErrorCode } from "../../errors.ts";
 import { PeerCodec } from "../../peer-codec.ts";
 import { type ClusterToken, decodeToken } from "../../token.ts";
 import { createLibp2pHost } from "../libp2p-host.ts";
-import { splitAddress, toMultiaddr } from "../peer-address.ts";
+import { splitPeerAddress, toMultiaddr } from "../peer-address.ts";
 import {
   type Credentials,
   caFingerprint,
@@ -175,7 +175,7 @@ async function localAddressTowards(
   port: number,
   signal: AbortSignal,
 ): Promise<string> {
-  const { host, port: seedPort } = splitAddress(seed);
+  const { host, port: seedPort } = splitPeerAddress(seed);
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   const socket = connect({ host, port: seedPort, signal });
   socket.on("error", reject);

@@ -12,7 +12,7 @@ import { codeOf, messageOf } from "../../../../lib/index.ts";
 import type { EffectiveLogLevel, LogLevelChange } from "../../../../lib/io/log-level.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
-import { describeFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";
+import { describeRpcFailure, NetworkError, type UnaryClient } from "../../../../transport/index.ts";
 import type { DebugRequest } from "./debug-protocol.ts";
 
 type DebugDeps = Pick<
@@ -83,7 +83,7 @@ export class DebugService {
       return await this.#deps.call(id, request, { signal });
     } catch (cause) {
       if (!(cause instanceof NetworkError)) throw cause;
-      throw new ApiError("unreachable", describeFailure(cause, "It"), { cause });
+      throw new ApiError("unreachable", describeRpcFailure(cause, "It"), { cause });
     }
   }
 
