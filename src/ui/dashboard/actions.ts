@@ -3,12 +3,12 @@
 import type { LiveTask } from "../../api/contract/index.ts";
 import {
   changeKinds,
+  formatLogObject,
   type KeyAction,
   keyBindings,
   listNodeChanges,
   listQueueChanges,
   listServiceChanges,
-  logObject,
   mayChange,
   resolveTaskRoute,
   toServiceParams,
@@ -91,7 +91,7 @@ export function routeForAction(
   if (action === "logs" && selected.length > 0) return { kind: "logs", objects: selected };
   if (typeof target === "number") return undefined;
   if (target.kind === "machine") {
-    const objects = [...new Set(dashboard.live.mirror.tasksOn(target.name).map(logObject))];
+    const objects = [...new Set(dashboard.live.mirror.tasksOn(target.name).map(formatLogObject))];
     if (action === "logs" && objects.length > 0) return { kind: "logs", objects };
     if (action === "why" || action === "details") return target;
     return action === "events" ? { kind: "events", object: `node/${target.name}` } : undefined;
@@ -126,7 +126,7 @@ export function routeForAction(
 export function toLogTarget(route: Extract<UiRoute, { readonly service: string }>): string {
   if (route.kind !== "task") return route.service;
   const { namespace, name: service } = toServiceParams(route.service);
-  return logObject({ namespace, service, name: route.name });
+  return formatLogObject({ namespace, service, name: route.name });
 }
 
 export function toggleItem(all: readonly string[], one: string): readonly string[] {

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import {
-  clusterName,
+  clusterLabel,
   describeConnection,
   pollMetrics,
   summarizeHealth,
@@ -37,7 +37,7 @@ export function App() {
     // Moves screen reader focus to the new screen.
     if (history.state === "inner") main.current?.focus({ preventScroll: true });
   }, [url]);
-  const title = `${headline()} · ${clusterName(live.mirror)}`;
+  const title = `${headline()} · ${clusterLabel(live.mirror)}`;
   useLayoutEffect(() => {
     document.title = title;
   }, [title]);
@@ -139,7 +139,7 @@ function TopBar({ route }: { readonly route: UiRoute }) {
     <header class="top">
       <Link to={{ kind: "overview" }} class="cluster">
         <Icon name="skein" />
-        <span>{clusterName(mirror)}</span>
+        <span>{clusterLabel(mirror)}</span>
       </Link>
       <nav aria-label="Views">
         {tabs.map(([label, to, ...below]) => (

@@ -52,11 +52,11 @@ export const formatPercentCell: (percent: MaybeNumber) => string = orPlaceholder
 );
 
 export function formatAgeCell(since: string | null, nowMs: number): string {
-  return since === null ? missingValue : formatDurationCompact(nowMs - parseTimeMs(since));
+  return since === null ? missingValue : formatDurationCompact(nowMs - parseTimestamp(since));
 }
 
 /** Parses an RFC 3339 time. */
-export function parseTimeMs(time: string): number {
+export function parseTimestamp(time: string): number {
   return Date.parse(time);
 }
 

@@ -3,7 +3,7 @@
 import type { Mirror } from "./mirror.ts";
 import { routeToTask, type UiRoute } from "./routes.ts";
 
-export type Destination = {
+export type GoToDestination = {
   /** The completed input. */
   readonly text: string;
   /** `view`, `service`, `node` and so on. */
@@ -50,12 +50,16 @@ const views: readonly View[] = [
   { names: "doctor", route: { kind: "doctor" } },
 ];
 
-type Candidate = Destination & { readonly names: readonly string[] };
+type Candidate = GoToDestination & { readonly names: readonly string[] };
 
 /**
  * Returns the matches, best first, for input such as `po`, `po shop`, `web.2`, `n1` or `logs web`.
  */
-export function findDestinations(input: string, mirror: Mirror, limit = 8): readonly Destination[] {
+export function findDestinations(
+  input: string,
+  mirror: Mirror,
+  limit = 8,
+): readonly GoToDestination[] {
   const [first = "", second] = input.trim().toLowerCase().split(/\s+/);
   const view = views.find(({ names }) => names.split(" ").includes(first));
   const isNarrowed = view !== undefined && (second !== undefined || view.route === undefined);

@@ -29,15 +29,21 @@ export {
   formatSizeCell,
   formatThroughputCell,
   missingValue,
-  parseTimeMs,
+  parseTimestamp,
   shortenImageDigest,
 } from "./formats.ts";
-export { type Destination, findDestinations, listMirrorNamespaces } from "./go-to.ts";
+export { findDestinations, type GoToDestination, listMirrorNamespaces } from "./go-to.ts";
 export { findKeyAction, type KeyAction, keyActions, keyBindings } from "./keys.ts";
-export { LogBuffer, type LogLine } from "./log-lines.ts";
+export { type BufferedLogLine, LogBuffer } from "./log-lines.ts";
 export { Mirror, newestFirst } from "./mirror.ts";
 export { type NamespaceRow, namespaceRows } from "./namespaces.ts";
-export { logObject, objectName, serviceOf, taskObject, toServiceParams } from "./objects.ts";
+export {
+  formatLogObject,
+  formatTaskObject,
+  objectName,
+  serviceOf,
+  toServiceParams,
+} from "./objects.ts";
 export {
   failurePercent,
   MetricsIndex,
@@ -57,7 +63,7 @@ export {
 } from "./routes.ts";
 export { byName, SortedRows } from "./sorted-rows.ts";
 export {
-  clusterName,
+  clusterLabel,
   computeTotals,
   describeConnection,
   describeNodeState,

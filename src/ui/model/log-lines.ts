@@ -3,7 +3,7 @@
 import type { LogEntry } from "../../api/contract/index.ts";
 
 /** `id` increases in arrival order. */
-export type LogLine = LogEntry & { readonly id: number };
+export type BufferedLogLine = LogEntry & { readonly id: number };
 
 const defaultCapacity = 10_000;
 const maxLineLength = 4_096;
@@ -15,7 +15,7 @@ const escapes = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[()][0
 /** Holds at most about 40 MB. */
 export class LogBuffer {
   /** Oldest first. Mutated in place. */
-  readonly all: LogLine[] = [];
+  readonly all: BufferedLogLine[] = [];
   /** The number of evicted lines. */
   dropped = 0;
   /** Unreachable nodes, whose lines are missing. */

@@ -27,12 +27,15 @@ export function toServiceParams(service: string): {
 }
 
 /** `task/shop/web.2`, as in events and metrics. */
-export function taskObject({ namespace, name }: Pick<LiveTask, "namespace" | "name">): string {
+export function formatTaskObject({
+  namespace,
+  name,
+}: Pick<LiveTask, "namespace" | "name">): string {
   return `task/${namespace}/${name}`;
 }
 
 /** `shop/web/2`, as in logs. It names the slot, so that a replacement's lines follow. */
-export function logObject(task: Pick<LiveTask, "namespace" | "service" | "name">): string {
+export function formatLogObject(task: Pick<LiveTask, "namespace" | "service" | "name">): string {
   return `${serviceOf(task)}/${task.name.slice(task.service.length + 1)}`;
 }
 

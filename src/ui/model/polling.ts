@@ -2,7 +2,7 @@
 
 import type { LiveTask, MetricsView, MetricValues } from "../../api/contract/index.ts";
 import { backoffMs, messageOf } from "../../lib/index.ts";
-import { formatPercentCell, parseTimeMs } from "./formats.ts";
+import { formatPercentCell, parseTimestamp } from "./formats.ts";
 import { objectName } from "./objects.ts";
 import type { Lifetime } from "./retry.ts";
 
@@ -104,6 +104,6 @@ export function pollMetrics(
     ...lifetime,
     everyMs: metricsIntervalMs,
     pauseAfter: ({ time }) =>
-      metricsIntervalMs - ((parseTimeMs(time) - samplingDelayMs) % metricsIntervalMs) + marginMs,
+      metricsIntervalMs - ((parseTimestamp(time) - samplingDelayMs) % metricsIntervalMs) + marginMs,
   });
 }

@@ -63,7 +63,7 @@ export const firstServiceHint = {
 };
 
 /** Falls back to the cluster's id. */
-export function clusterName({ cluster }: Mirror): string {
+export function clusterLabel({ cluster }: Mirror): string {
   return cluster?.name ?? cluster?.id ?? "skein";
 }
 

@@ -3,7 +3,7 @@
 
 import type { WatchDocument } from "../../api/contract/index.ts";
 import { Cell, type Clock, codeOf, messageOf, type ReadableCell } from "../../lib/index.ts";
-import { parseTimeMs } from "./formats.ts";
+import { parseTimestamp } from "./formats.ts";
 import { Mirror } from "./mirror.ts";
 import { reconnectForever } from "./retry.ts";
 
@@ -96,7 +96,7 @@ export class WatchClient {
   #apply(document: WatchDocument): void {
     const hasChanged = document.kind !== "alive" || this.connection.kind !== "live";
     this.mirror.apply(document);
-    this.#lastDocumentMs = parseTimeMs(document.time);
+    this.#lastDocumentMs = parseTimestamp(document.time);
     // Small offsets are ignored, since a delayed document would set the clock back.
     const offsetMs = this.#lastDocumentMs - this.#clock.now();
     this.#clockOffsetMs = Math.abs(offsetMs) < 2_000 ? 0 : offsetMs;

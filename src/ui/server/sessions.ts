@@ -1,5 +1,5 @@
 /** The dashboard session of a signed-in browser. */
-export type Session = {
+export type BrowserSession = {
   /** The credential that it signed in with. */
   readonly bearer: string;
   /** Only this origin may use the session. */
@@ -13,12 +13,12 @@ const maxPerBearer = 16;
 
 /** Sessions by the digest of their secrets. Kept in memory, so a restart signs everyone out. */
 export class SessionStore {
-  readonly #open = new Map<string, Session & { readonly controller: AbortController }>();
+  readonly #open = new Map<string, BrowserSession & { readonly controller: AbortController }>();
 
   /** Also ends the sessions of invalid tokens, which bounds their number. */
   begin(
     digest: string,
-    session: Omit<Session, "signal">,
+    session: Omit<BrowserSession, "signal">,
     isValid: (bearer: string) => boolean,
   ): void {
     const all = [...this.#open];
@@ -29,7 +29,7 @@ export class SessionStore {
     this.#open.set(digest, { ...session, controller, signal: controller.signal });
   }
 
-  find(digest: string): Session | undefined {
+  find(digest: string): BrowserSession | undefined {
     return this.#open.get(digest);
   }
 

@@ -3,9 +3,9 @@
 
 import type { Clock } from "../../lib/index.ts";
 import {
-  type Destination,
   findDestinations,
   findKeyAction,
+  type GoToDestination,
   type KeyAction,
   keyBindings,
   type Phrase,
@@ -29,11 +29,11 @@ import { type Line, restyle, span, wrapHanging } from "./line.ts";
 import { NavigationStack } from "./navigation-stack.ts";
 import { filterPrompt, goToPrompt, type Prompt } from "./prompts.ts";
 import type { KeyCommand, Row, ScreenContent, ShellTarget } from "./screen-content.ts";
-import type { RenderContext } from "./screen-state.ts";
+import type { ScreenContext } from "./screen-state.ts";
 import { buildScreen } from "./screens/index.ts";
 import { moveInLogs } from "./screens/logs.ts";
 
-export type TuiAppOptions = Pick<RenderContext, "qualifyCommands" | "report"> &
+export type TuiAppOptions = Pick<ScreenContext, "qualifyCommands" | "report"> &
   FeedsOptions & {
     readonly live: WatchClient;
     readonly clock: Clock;
@@ -149,7 +149,7 @@ export class TuiApp {
       : [];
   }
 
-  #context(): RenderContext {
+  #context(): ScreenContext {
     const { live, qualifyCommands, report } = this.#options;
     return {
       ...{
@@ -227,7 +227,7 @@ export class TuiApp {
     this.#prompt = undefined;
   };
 
-  readonly #onGoTo = (typed?: string, destination?: Destination): void => {
+  readonly #onGoTo = (typed?: string, destination?: GoToDestination): void => {
     this.#close();
     if (typed === undefined) return;
     if (quitWords.has(typed)) this.#options.onQuit();

@@ -16,7 +16,7 @@ export function splitWidths(width: number): { main: number; aside: number } | un
 
 export function renderBody(
   { rows, aside }: ScreenContent,
-  { cursor, marked: chosen }: ScreenState,
+  { cursor, marked: markedObjects }: ScreenState,
   { width, height }: { readonly width: number; readonly height: number },
 ): readonly Line[] {
   const selected = cursor.settle(rows, height);
@@ -26,7 +26,7 @@ export function renderBody(
     .slice(cursor.top, cursor.top + height)
     .map((row, index) => (index === 0 && row.heading) || row);
   const lines = renderRows(visible, rows[selected ?? -1]).map((line, index) => {
-    const marked = chosen.has(visible[index]?.logs ?? "") ? markSelected(line) : line;
+    const marked = markedObjects.has(visible[index]?.logs ?? "") ? markSelected(line) : line;
     if (cursor.top + index !== selected) return marked;
     return restyle(fitLine(marked, mainWidth), { colour: "plain", emphasis: "reverse" });
   });

@@ -1,5 +1,5 @@
 import {
-  clusterName,
+  clusterLabel,
   computeTotals,
   describeConnection,
   keyActions,
@@ -43,7 +43,7 @@ export function titleLine(
 ): Line {
   const { text, tone } = summarizeHealth(live, metrics);
   const left = [
-    bold(clusterName(live.mirror)),
+    bold(clusterLabel(live.mirror)),
     span(namespace ? ` (only ${namespace})` : ""),
     blank(2),
     bold(text, tone),

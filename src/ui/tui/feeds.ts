@@ -17,7 +17,7 @@ import {
   type UiRoute,
 } from "../model/index.ts";
 
-export type Client = Pick<ApiClient, "call" | "stream">;
+export type FeedClient = Pick<ApiClient, "call" | "stream">;
 export type LogsRoute = Extract<UiRoute, { readonly kind: "logs" }>;
 export type Logs = { readonly lines: LogBuffer; readonly error?: string | undefined };
 export type Events = {
@@ -26,7 +26,7 @@ export type Events = {
 };
 
 export type FeedsOptions = {
-  readonly client: Client;
+  readonly client: FeedClient;
   readonly clock: Clock;
   /** If set, only this namespace is shown. */
   readonly namespace: string | undefined;
@@ -53,7 +53,7 @@ export class Feeds {
   /** Undefined until the first response. A new `stamp` refetches at once. */
   polled<T>(
     name: string,
-    load: (client: Client, signal: AbortSignal) => Promise<T>,
+    load: (client: FeedClient, signal: AbortSignal) => Promise<T>,
     { everyMs, stamp = "" }: { readonly everyMs: number; readonly stamp?: string },
   ): Polled<T> | undefined {
     const { client, clock } = this.#options;

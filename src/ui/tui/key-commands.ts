@@ -1,11 +1,11 @@
 import type { AlertActionView, LiveNode, LiveTask } from "../../api/contract/index.ts";
 import {
   changeKinds,
+  formatLogObject,
   type KeyAction,
   keyBindings,
   listNodeChanges,
   listServiceChanges,
-  logObject,
   type Mirror,
   resolveAlertAction,
   routeToTask,
@@ -64,7 +64,7 @@ export function taskKeyCommands(task: LiveTask, mirror: Mirror): readonly KeyCom
   return [
     navigateCommand("open", routeToTask(task)),
     navigateCommand("why", { kind: "why", service, task: task.name }),
-    navigateCommand("logs", { kind: "logs", objects: [logObject(task)] }),
+    navigateCommand("logs", { kind: "logs", objects: [formatLogObject(task)] }),
     shellKeyCommand(task),
     navigateCommand("events", { kind: "events", object }),
     navigateCommand("details", { kind: "details", object: `${service}/${task.id}` }),
@@ -105,7 +105,7 @@ export function alertKeyCommand(action: AlertActionView): KeyCommand | undefined
   const label = action.label.toLowerCase();
   if (change !== undefined) return { ...changeCommand(change), label };
   if (route === undefined) return undefined;
-  const verb =
+  const keyAction =
     ({ logs: "logs", doctor: "details" } as Record<string, KeyAction>)[route.kind] ?? "why";
-  return { action: verb, label, route };
+  return { action: keyAction, label, route };
 }

@@ -1,7 +1,7 @@
 // The terminal UI's scrollable log viewport.
 
 import { formatLocalTime } from "../../lib/format-time.ts";
-import type { KeyAction, LogBuffer, LogLine } from "../model/index.ts";
+import type { BufferedLogLine, KeyAction, LogBuffer } from "../model/index.ts";
 import { type Colour, hardWrap, type Line, lineWidth, quiet, span, truncateLine } from "./line.ts";
 
 export type LogLayout = {
@@ -23,7 +23,7 @@ const colours: readonly Colour[] = ["cyan", "magenta", "blue", "good"];
 export class LogPane {
   isWrapped = true;
   hasTimes = true;
-  #top: { readonly line: LogLine; readonly part: number } | undefined;
+  #top: { readonly line: BufferedLogLine; readonly part: number } | undefined;
   #nameWidth = 0;
 
   get isFollowing(): boolean {
@@ -86,14 +86,15 @@ export class LogPane {
   }
 
   #offset(from: Position, by: number, { all }: LogBuffer, layout: LogLayout): Position {
-    const partsOf = (index: number) => this.#renderLine(all[index] as LogLine, layout).length;
+    const partsOf = (index: number) =>
+      this.#renderLine(all[index] as BufferedLogLine, layout).length;
     let [index, part] = [from.index, from.part + by];
     for (; part < 0 && index > 0; index -= 1) part += partsOf(index - 1);
     for (; index < all.length && part >= partsOf(index); index += 1) part -= partsOf(index);
     return { index, part: Math.max(0, part) };
   }
 
-  #renderLine(line: LogLine, layout: LogLayout): readonly Line[] {
+  #renderLine(line: BufferedLogLine, layout: LogLayout): readonly Line[] {
     const name = this.#nameOf(line, layout).padEnd(this.#nameWidth);
     const shade = [...line.task].reduce((sum, char) => sum + char.charCodeAt(0), 0);
     const prefix = [
@@ -110,7 +111,7 @@ export class LogPane {
     ]);
   }
 
-  #nameOf({ namespace, task, node }: LogLine, { names }: LogLayout): string {
+  #nameOf({ namespace, task, node }: BufferedLogLine, { names }: LogLayout): string {
     const name = { none: node, task: `${task} ${node}`, namespace: `${namespace}/${task} ${node}` };
     this.#nameWidth = Math.max(this.#nameWidth, name[names].length + 2);
     return name[names];

@@ -1,4 +1,4 @@
-import { type Destination, findDestinations, type Mirror } from "../model/index.ts";
+import { findDestinations, type GoToDestination, type Mirror } from "../model/index.ts";
 import { editText, type Input } from "./key-reader.ts";
 import { bold, fitLine, justify, type Line, quiet, restyle, span } from "./line.ts";
 import type { ScreenState } from "./screen-state.ts";
@@ -42,7 +42,7 @@ export function filterPrompt(screenState: ScreenState, onEnd: () => void): Promp
 /** The `:` prompt. `onEnd` gets the text and its destination, or nothing if it was cancelled. */
 export function goToPrompt(
   mirror: Mirror,
-  onEnd: (typed?: string, destination?: Destination) => void,
+  onEnd: (typed?: string, destination?: GoToDestination) => void,
 ): Prompt {
   let text = "";
   let selected = 0;

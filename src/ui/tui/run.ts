@@ -4,7 +4,7 @@ import type { Whoami } from "../../api/contract/index.ts";
 import { codeOf, messageOf, Wakeup } from "../../lib/index.ts";
 import { WatchClient } from "../model/index.ts";
 import { TuiApp, type TuiAppOptions } from "./app.ts";
-import type { Client } from "./feeds.ts";
+import type { FeedClient } from "./feeds.ts";
 import { FrameRenderer, type Size, type TerminalCapabilities } from "./frame-renderer.ts";
 import type { Input } from "./key-reader.ts";
 import type { ShellTarget } from "./screen-content.ts";
@@ -99,7 +99,7 @@ export async function runTui(options: TuiOptions): Promise<void> {
   }
 }
 
-async function fetchRole(client: Client, signal: AbortSignal): Promise<Whoami["role"]> {
+async function fetchRole(client: FeedClient, signal: AbortSignal): Promise<Whoami["role"]> {
   try {
     return (await client.call("whoami", { signal })).role;
   } catch (error) {

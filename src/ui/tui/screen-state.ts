@@ -86,7 +86,7 @@ export type CliReport =
   | { readonly kind: "doctor" };
 
 /** The inputs for rendering a screen. */
-export type RenderContext = {
+export type ScreenContext = {
   readonly mirror: Mirror;
   readonly screenState: ScreenState;
   readonly nowMs: number;

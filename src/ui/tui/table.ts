@@ -3,7 +3,7 @@
 import { blank, fitLine, type Line, lineText, lineWidth, quiet, truncateLine } from "./line.ts";
 import type { Row } from "./screen-content.ts";
 
-export type Column<T> = {
+export type TextColumn<T> = {
   readonly heading: string;
   readonly cell: (item: T) => Line;
   readonly side?: "right";
@@ -16,7 +16,7 @@ export type Column<T> = {
 };
 
 type TableOptions<T> = {
-  readonly columns: readonly Column<T>[];
+  readonly columns: readonly TextColumn<T>[];
   readonly width: number;
   /** The widest cell so far, by heading. Columns never shrink, which keeps the layout stable. */
   readonly widths: Map<string, number>;
@@ -36,12 +36,12 @@ export function table<T>(items: readonly T[], options: TableOptions<T>): readonl
     }
   };
   for (const item of items.slice(0, measuredAhead)) measure(item);
-  let laidOut: ReadonlyMap<Column<T>, number> | undefined;
+  let laidOut: ReadonlyMap<TextColumn<T>, number> | undefined;
   const layout = () => {
     laidOut ??= layOut(options);
     return laidOut;
   };
-  const renderLine = (cell: (column: Column<T>) => Line): Line =>
+  const renderLine = (cell: (column: TextColumn<T>) => Line): Line =>
     [...layout()].flatMap(([column, size], index) => [
       blank(index === 0 ? 0 : gap),
       ...fitLine((column.truncate ?? truncateLine)(cell(column), size), size, column.side),
@@ -65,9 +65,14 @@ export function table<T>(items: readonly T[], options: TableOptions<T>): readonl
 }
 
 /** Returns the visible columns with their widths. Columns that were always empty are omitted. */
-function layOut<T>({ columns, width, widths }: TableOptions<T>): ReadonlyMap<Column<T>, number> {
-  const preferred = ({ heading }: Column<T>) => Math.max(heading.length, widths.get(heading) ?? 0);
-  const minimum = (column: Column<T>) => Math.min(preferred(column), column.minWidth ?? width);
+function layOut<T>({
+  columns,
+  width,
+  widths,
+}: TableOptions<T>): ReadonlyMap<TextColumn<T>, number> {
+  const preferred = ({ heading }: TextColumn<T>) =>
+    Math.max(heading.length, widths.get(heading) ?? 0);
+  const minimum = (column: TextColumn<T>) => Math.min(preferred(column), column.minWidth ?? width);
   const totalWidth = (sizes: Iterable<number>) =>
     [...sizes].reduce((sum, size) => sum + size + gap, -gap);
   let shown = columns.filter(({ heading }) => widths.get(heading) !== 0);

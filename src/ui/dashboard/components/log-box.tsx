@@ -3,11 +3,11 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { pluralize } from "../../../lib/index.ts";
 import {
+  type BufferedLogLine,
   followLogs,
   formatSortedNames,
   LogBuffer,
   type LogInterruption,
-  type LogLine,
   type OpenLogStream,
 } from "../../model/index.ts";
 import { useDashboard } from "../context.ts";
@@ -33,19 +33,19 @@ export function LogBox(props: LogBoxProps) {
   const { lines, interruption } = useLines(props);
   const [paused, setPaused] = useState<{
     readonly of: LogBuffer;
-    readonly all: readonly LogLine[];
+    readonly all: readonly BufferedLogLine[];
     readonly count: number;
   }>();
   const isPaused = paused?.of === lines;
   const all = isPaused ? paused.all : lines.all;
   const count = lines.dropped + lines.all.length;
-  const { containerRef, shown, before, after, widthPx } = useVirtualList<LogLine, HTMLOListElement>(
-    all,
-    {
-      minRowPx: 20,
-      isAtEnd: !isPaused,
-    },
-  );
+  const { containerRef, shown, before, after, widthPx } = useVirtualList<
+    BufferedLogLine,
+    HTMLOListElement
+  >(all, {
+    minRowPx: 20,
+    isAtEnd: !isPaused,
+  });
   const box = useRef<HTMLDivElement>(null);
   const lastTop = useRef(0);
   useLayoutEffect(() => {
@@ -62,7 +62,7 @@ export function LogBox(props: LogBoxProps) {
   const hasNamespaces =
     all[0]?.namespace !== all.at(-1)?.namespace ||
     shown.some(({ namespace }) => namespace !== shown[0]?.namespace);
-  const sourceOf = ({ namespace, task }: LogLine) =>
+  const sourceOf = ({ namespace, task }: BufferedLogLine) =>
     hasNamespaces ? `${namespace}/${task}` : task;
   const widest = useRef(0);
   widest.current = Math.min(

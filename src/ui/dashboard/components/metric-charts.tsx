@@ -10,7 +10,7 @@ import {
   formatRateCell,
   formatSizeCell,
   metricsIntervalMs,
-  parseTimeMs,
+  parseTimestamp,
 } from "../../model/index.ts";
 import { useDashboard } from "../context.ts";
 import { usePolled } from "../hooks.ts";
@@ -81,7 +81,7 @@ function trimHistory({ series, from, stepMs }: MetricHistory, now: MetricValues 
     values: Array.from({ length: length - start }, (_, at) => series[name]?.[start + at] ?? null),
     now: now?.[name],
   });
-  return { seriesOf, fromMs: parseTimeMs(from) + start * stepMs, stepMs };
+  return { seriesOf, fromMs: parseTimestamp(from) + start * stepMs, stepMs };
 }
 
 /** CPU and memory charts, preceded by request charts if there is traffic. */

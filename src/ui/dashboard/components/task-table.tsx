@@ -4,9 +4,9 @@ import type { LiveService, LiveTask } from "../../../api/contract/index.ts";
 import {
   compileFilter,
   describeTaskWithAlerts,
+  formatLogObject,
   formatPendingCount,
   hasTaskProblem,
-  logObject,
   missingValue,
   routeToTask,
   searchableText,
@@ -119,8 +119,10 @@ function SelectTask({ task }: { readonly task: LiveTask }) {
       type="checkbox"
       tabIndex={-1}
       aria-label={`Select ${task.name} for logs`}
-      checked={selected.includes(logObject(task))}
-      onChange={() => updateUi(dashboard, { selected: toggleItem(selected, logObject(task)) })}
+      checked={selected.includes(formatLogObject(task))}
+      onChange={() =>
+        updateUi(dashboard, { selected: toggleItem(selected, formatLogObject(task)) })
+      }
     />
   );
 }

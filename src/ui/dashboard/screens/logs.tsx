@@ -1,7 +1,7 @@
 // The logs screen, which merges and searches the logs of any set of tasks.
 
 import { maxMatchLength } from "../../../api/contract/index.ts";
-import { listMirrorNamespaces, logObject, type UiRoute } from "../../model/index.ts";
+import { formatLogObject, listMirrorNamespaces, type UiRoute } from "../../model/index.ts";
 import { Heading } from "../components/heading.tsx";
 import { LogBox } from "../components/log-box.tsx";
 import { Link } from "../components/primitives.tsx";
@@ -51,7 +51,7 @@ function Sources({ route: { objects, namespace } }: { readonly route: LogsRoute 
     ...[...new Set(objects.map(serviceOf))].map((id) => mirror.tasksOf(id)),
   ]);
   const groups = {
-    Tasks: [...new Set(selectedTasks.flat().map(logObject))],
+    Tasks: [...new Set(selectedTasks.flat().map(formatLogObject))],
     Services: services.map(({ id }) => id),
     Namespaces: listMirrorNamespaces(mirror),
   };

@@ -6,7 +6,7 @@ import { type ChangeLine, pairChangeLines } from "../../../model/reasons/legacy/
 import {
   findServiceAlerts,
   formatImageCell,
-  parseTimeMs,
+  parseTimestamp,
   type UiRoute,
 } from "../../model/index.ts";
 import { AlertList } from "../components/alert-list.tsx";
@@ -114,7 +114,7 @@ export function ServiceScreen({ service }: { readonly service: LiveService }) {
   const revisions = history?.value ?? [];
   const markers = revisions.flatMap(({ revision, createdAt }) =>
     createdAt && revision > 1
-      ? [{ atMs: parseTimeMs(createdAt), label: `revision ${revision}` }]
+      ? [{ atMs: parseTimestamp(createdAt), label: `revision ${revision}` }]
       : [],
   );
   const changes = pairChangeLines(revisions[0]?.changes ?? [], revisions[0]?.fields);

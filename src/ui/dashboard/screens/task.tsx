@@ -3,12 +3,12 @@ import type { LiveTask, TaskView } from "../../../api/contract/index.ts";
 import {
   describeTaskWithAlerts,
   findServiceAlerts,
-  logObject,
+  formatLogObject,
+  formatTaskObject,
   missingValue,
-  parseTimeMs,
+  parseTimestamp,
   resolveTaskRoute,
   shortenImageDigest,
-  taskObject,
   type UiRoute,
 } from "../../model/index.ts";
 import { AlertList } from "../components/alert-list.tsx";
@@ -47,9 +47,9 @@ export function TaskScreen({
     return <NotFound what={`task ${route.name}`} listRoute={{ kind: "why", service }} />;
   const state = describeTaskWithAlerts(task, mirror);
   const detail = why?.value?.tasks.find(({ id }) => id === task.id);
-  const objects = [logObject(task)];
+  const objects = [formatLogObject(task)];
   // The history is kept by task name, so it includes the tasks that this one replaced.
-  const markers = [{ atMs: parseTimeMs(task.createdAt), label: "created" }];
+  const markers = [{ atMs: parseTimestamp(task.createdAt), label: "created" }];
   const unreachableNode = task.status === "unknown" ? task.node : undefined;
   return (
     <>
@@ -87,7 +87,7 @@ export function TaskScreen({
       {/* Its metrics are stored on its node. */}
       {!unreachableNode && (
         <MetricCharts
-          object={taskObject(task)}
+          object={formatTaskObject(task)}
           taskId={task.id}
           markers={markers}
           charts={workloadCharts}

@@ -8,7 +8,7 @@ import {
   type SignInMethod,
   sessionPath,
 } from "../../../api/contract/index.ts";
-import { type Session, SessionStore } from "../sessions.ts";
+import { type BrowserSession, SessionStore } from "../sessions.ts";
 import { isDashboardPath, sendDashboardFile } from "./dashboard-files.ts";
 import { sendJson, sendProblem } from "./responses.ts";
 
@@ -52,7 +52,7 @@ export class BrowserAuth {
   }
 
   /** Finds the request's session, and arranges to close the connection when the session ends. */
-  authenticate(request: IncomingMessage): Session | undefined {
+  authenticate(request: IncomingMessage): BrowserSession | undefined {
     const digest = this.#sessionDigest(request);
     const session = digest === undefined ? undefined : this.#sessions.find(digest);
     // Browsers send Origin except on same-origin reads.
@@ -132,9 +132,9 @@ function hashSecrets(cookie: string, key: string): string {
   return hash("sha256", `${cookie} ${key}`);
 }
 
-const socketSessions = new WeakMap<object, Session>();
+const socketSessions = new WeakMap<object, BrowserSession>();
 
-function closeWithSession(session: Session, { socket }: IncomingMessage): void {
+function closeWithSession(session: BrowserSession, { socket }: IncomingMessage): void {
   if (socketSessions.get(socket) === session) return;
   socketSessions.set(socket, session);
   // The socket may have been reused for another session.

@@ -4,10 +4,10 @@ import { severityMark } from "../glyphs.ts";
 import { alertKeyCommand, formatKeyHint, objectKeyCommands } from "../key-commands.ts";
 import { blank, bold, quiet, type Span, span, wrapHanging } from "../line.ts";
 import { type KeyCommand, type Row, toRows } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 
 /** Renders alerts with their cause, remedy, and suggested keys or commands. */
-export function alertRows(all: readonly AlertView[], context: RenderContext): readonly Row[] {
+export function alertRows(all: readonly AlertView[], context: ScreenContext): readonly Row[] {
   const { mirror, nowMs, width, qualifyCommands } = context;
   return all.flatMap((alert): readonly Row[] => {
     const { id, object, severity, since, cause, remedy } = alert;
@@ -41,7 +41,7 @@ export function alertRows(all: readonly AlertView[], context: RenderContext): re
  * Binds each action to a key if possible. Otherwise shows its CLI command, unless the remedy has
  * it.
  */
-function bindActions({ actions, remedy }: AlertView, { allows, screenState }: RenderContext) {
+function bindActions({ actions, remedy }: AlertView, { allows, screenState }: ScreenContext) {
   const commands: KeyCommand[] = [];
   const cliLines: string[] = [];
   for (const action of actions) {

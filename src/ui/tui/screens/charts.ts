@@ -9,7 +9,7 @@ import {
   formatRateCell,
   formatSizeCell,
   formatThroughputCell,
-  parseTimeMs,
+  parseTimestamp,
   type Tone,
 } from "../../model/index.ts";
 import { sparkline } from "../glyphs.ts";
@@ -101,7 +101,7 @@ export function chartRows(
   const step =
     changedAt === undefined
       ? -1
-      : (parseTimeMs(changedAt) - parseTimeMs(history.from)) / history.stepMs;
+      : (parseTimestamp(changedAt) - parseTimestamp(history.from)) / history.stepMs;
   const column = columns - 1 - Math.floor(Math.max(0, end - 1 - step) / perColumn);
   const mark =
     step >= 0 && column >= 0 ? [row(blank(labelWidth + column), quiet("↑ changed"))] : [];

@@ -12,14 +12,14 @@ import {
   type Row,
   type ScreenContent,
 } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { table } from "../table.ts";
 
 const maxEvents = 2_000;
 
 export function eventRows(
   events: readonly EventView[],
-  { screenState, nowMs, width }: RenderContext,
+  { screenState, nowMs, width }: ScreenContext,
 ): readonly Row[] {
   const tone = ({ type }: EventView) => (type === "Warning" ? "warning" : "plain");
   return table(events, {
@@ -52,13 +52,13 @@ function eventCommands({ object, time }: EventView): readonly KeyCommand[] {
 }
 
 /** The latest events of one object, without headings. */
-export function recentEventRows(object: string, context: RenderContext): readonly Row[] {
+export function recentEventRows(object: string, context: ScreenContext): readonly Row[] {
   return briefEventRows(context.screenState.feeds.events(object, 8)?.value?.all ?? [], context);
 }
 
 export function briefEventRows(
   events: readonly EventView[],
-  context: RenderContext,
+  context: ScreenContext,
 ): readonly Row[] {
   return eventRows(events, context)
     .slice(1)
@@ -70,7 +70,7 @@ export function unreachableRows(unreachable: readonly string[], width: number): 
   return unreachable.length === 0 ? [] : paragraph(span(text, "warning"), width);
 }
 
-export function eventsScreen(object: string | undefined, context: RenderContext): ScreenContent {
+export function eventsScreen(object: string | undefined, context: ScreenContext): ScreenContent {
   const { screenState, width } = context;
   const polled = screenState.feeds.events(object ?? "", maxEvents);
   const all = polled?.value?.all ?? [];

@@ -11,9 +11,9 @@ import {
   type ScreenContent,
   toRows,
 } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 
-function pollHistory({ id, version, rollout }: LiveService, { screenState }: RenderContext) {
+function pollHistory({ id, version, rollout }: LiveService, { screenState }: ScreenContext) {
   return screenState.feeds.polled(
     "history",
     (client, signal) => client.call("serviceHistory", { params: toServiceParams(id), signal }),
@@ -53,7 +53,7 @@ function revisionCommands(
 }
 
 /** Lists each revision with its changes. */
-export function historyScreen(service: LiveService, context: RenderContext): ScreenContent {
+export function historyScreen(service: LiveService, context: ScreenContext): ScreenContent {
   const { width, nowMs, mirror } = context;
   const rows = polledRows(pollHistory(service, context), width, (revisions) =>
     revisions.flatMap((each) =>
@@ -73,7 +73,7 @@ export function historyScreen(service: LiveService, context: RenderContext): Scr
 }
 
 /** The latest revisions, one line each. */
-export function briefHistory(service: LiveService, context: RenderContext): readonly Row[] {
+export function briefHistory(service: LiveService, context: ScreenContext): readonly Row[] {
   return (pollHistory(service, context)?.value ?? []).slice(0, 4).map((each) => ({
     key: `revision ${each.revision}`,
     draw: () =>

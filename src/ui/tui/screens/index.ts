@@ -1,7 +1,7 @@
 import { resolveTaskRoute, toServiceParams, type WatchClient } from "../../model/index.ts";
 import { quiet, span } from "../line.ts";
 import { paragraph, polledRows, type ScreenContent } from "../screen-content.ts";
-import type { CliReport, RenderContext } from "../screen-state.ts";
+import type { CliReport, ScreenContext } from "../screen-state.ts";
 import { eventsScreen } from "./events.ts";
 import { historyScreen } from "./history.ts";
 import { keysScreen } from "./keys.ts";
@@ -18,7 +18,7 @@ import { whyScreen } from "./why.ts";
 
 /** Builds the terminal UI screen for the current route. */
 export function buildScreen(
-  context: RenderContext,
+  context: ScreenContext,
   { connection }: Pick<WatchClient, "connection">,
 ): ScreenContent {
   const { mirror, width, screenState } = context;
@@ -83,7 +83,7 @@ export function buildScreen(
 /** The doctor makes every node test its disk and links, so it is not rerun while the user reads. */
 function reportScreen(
   report: CliReport,
-  { screenState, width, report: load }: RenderContext,
+  { screenState, width, report: load }: ScreenContext,
 ): ScreenContent {
   const everyMs = report.kind === "details" ? 5_000 : 3_600_000;
   const polled = screenState.feeds.polled("report", (_, signal) => load(report, signal), {

@@ -2,7 +2,7 @@ import { keyActions, keyBindings, type Mark, taskMarks } from "../../model/index
 import { markGlyph } from "../glyphs.ts";
 import { blank, bold, type Line, lineWidth, span } from "../line.ts";
 import { type ScreenContent, toRows } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 
 const columnWidth = 26;
 
@@ -22,7 +22,7 @@ function group(title: string, name: string): readonly Line[] {
 }
 
 /** The help screen for `?`: three columns that fit an 80 by 24 terminal. */
-export function keysScreen({ width }: RenderContext): ScreenContent {
+export function keysScreen({ width }: ScreenContext): ScreenContent {
   const legend = Object.entries(taskMarks).map(([mark, { text }]) => [
     markGlyph(mark as Mark),
     blank(1),

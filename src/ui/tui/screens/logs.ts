@@ -5,7 +5,7 @@ import type { Logs, LogsRoute } from "../feeds.ts";
 import { quiet, span } from "../line.ts";
 import { type LogLayout, LogPane } from "../log-pane.ts";
 import { paragraph, type Row, row, type ScreenContent, toRows } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 
 /** The initial number of lines, divided among the tasks. */
 const initialLines = 5_000;
@@ -17,7 +17,7 @@ function chooseNameDetail({ objects, namespace }: LogsRoute): LogLayout["names"]
   return namespaces.size === 1 || namespace !== undefined ? "task" : "namespace";
 }
 
-function openLogs(route: LogsRoute, context: RenderContext) {
+function openLogs(route: LogsRoute, context: ScreenContext) {
   const { mirror, screenState, width, nowMs } = context;
   const tasks = route.objects.reduce(
     (sum, object) => sum + Math.max(1, mirror.tasksOf(object).length),
@@ -42,7 +42,7 @@ function openLogs(route: LogsRoute, context: RenderContext) {
 
 function warningRows(
   { lines, error }: Logs,
-  { width, qualifyCommands }: RenderContext,
+  { width, qualifyCommands }: ScreenContext,
 ): readonly Row[] {
   const missing = `Logs of unreachable nodes are missing: ${formatSortedNames(lines.missing)}`;
   return [error, lines.missing.size > 0 ? missing : undefined].flatMap((text) =>
@@ -51,7 +51,7 @@ function warningRows(
 }
 
 /** Returns only the visible rows, since the log pane scrolls instead of the cursor. */
-export function logsScreen(route: LogsRoute, context: RenderContext): ScreenContent {
+export function logsScreen(route: LogsRoute, context: ScreenContext): ScreenContent {
   const { lines, notes, layout } = openLogs(route, context);
   const emptyText =
     layout.match === "" ? "No log lines yet." : `No lines with "${layout.match}" yet.`;
@@ -62,7 +62,7 @@ export function logsScreen(route: LogsRoute, context: RenderContext): ScreenCont
 }
 
 /** Returns false if the log pane does not handle the action. */
-export function moveInLogs(action: KeyAction, context: RenderContext): boolean {
+export function moveInLogs(action: KeyAction, context: ScreenContext): boolean {
   const { route, pane } = context.screenState;
   if (route.kind !== "logs") return false;
   const { lines, layout } = openLogs(route, context);
@@ -73,7 +73,7 @@ export function moveInLogs(action: KeyAction, context: RenderContext): boolean {
 export function logTailRows(
   route: LogsRoute,
   height: number,
-  { screenState, width, nowMs }: RenderContext,
+  { screenState, width, nowMs }: ScreenContext,
 ): readonly Row[] {
   const pane = new LogPane();
   pane.isWrapped = false;

@@ -5,7 +5,7 @@ import { describeNodeState, formatSizeCell } from "../../model/index.ts";
 import { nodeKeyCommands } from "../key-commands.ts";
 import { blank, bold, type Line, phraseSpan, quiet, span } from "../line.ts";
 import { gap, propertyRows, row, type ScreenContent, section } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { alertRows } from "./alerts.ts";
 import { chartRows } from "./charts.ts";
 import { recentEventRows } from "./events.ts";
@@ -13,7 +13,7 @@ import { describeNodeLoad } from "./nodes.ts";
 import { splitLayout } from "./split-layout.ts";
 import { taskRows } from "./tasks.ts";
 
-export function nodeScreen(node: LiveNode, outer: RenderContext): ScreenContent {
+export function nodeScreen(node: LiveNode, outer: ScreenContext): ScreenContent {
   const { mirror, screenState } = outer;
   const { id, name, role, address, version, labels } = node;
   const object = `node/${name}`;
@@ -23,7 +23,7 @@ export function nodeScreen(node: LiveNode, outer: RenderContext): ScreenContent 
     (client, signal) => client.call("getNode", { params: { node: id }, signal }),
     { everyMs: 5_000, stamp: node.eligibility },
   )?.value;
-  const main = (context: RenderContext): ScreenContent => {
+  const main = (context: ScreenContext): ScreenContent => {
     const { rows, count } = taskRows(
       { services: [], tasks: mirror.tasksOn(name) },
       metrics,

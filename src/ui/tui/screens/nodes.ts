@@ -14,7 +14,7 @@ import { loadBar } from "../glyphs.ts";
 import { nodeKeyCommands } from "../key-commands.ts";
 import { blank, type Line, phraseSpan, quiet, span } from "../line.ts";
 import { gap, type Row, row, type ScreenContent } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { table } from "../table.ts";
 
 type Load = {
@@ -46,7 +46,7 @@ export function describeNodeLoad(
   };
 }
 
-export function filterNodes({ screenState, mirror }: RenderContext): readonly LiveNode[] {
+export function filterNodes({ screenState, mirror }: ScreenContext): readonly LiveNode[] {
   return screenState.filterItems(
     mirror.nodes.all,
     (node) => searchableText.node(node, mirror),
@@ -57,7 +57,7 @@ export function filterNodes({ screenState, mirror }: RenderContext): readonly Li
 export function nodeRows(
   nodes: readonly LiveNode[],
   metrics: MetricsIndex,
-  { mirror, screenState, width }: RenderContext,
+  { mirror, screenState, width }: ScreenContext,
 ): readonly Row[] {
   const used = (what: "cpu" | "memory") => (node: LiveNode) => {
     const { bar, used: text } = describeNodeLoad(node, metrics)[what];
@@ -111,7 +111,7 @@ export function nodeRows(
   );
 }
 
-export function nodesScreen(context: RenderContext): ScreenContent {
+export function nodesScreen(context: ScreenContext): ScreenContent {
   const shown = filterNodes(context);
   const rows = nodeRows(shown, context.screenState.feeds.metrics({ of: ["nodes"] }), context);
   return {

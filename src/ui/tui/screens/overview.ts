@@ -3,7 +3,7 @@ import { firstServiceHint } from "../../model/index.ts";
 import { navigateCommand } from "../key-commands.ts";
 import { bold, quiet, span } from "../line.ts";
 import { gap, type Row, row, type ScreenContent, section } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { alertRows } from "./alerts.ts";
 import { briefEventRows } from "./events.ts";
 import { filterNodes, nodeRows } from "./nodes.ts";
@@ -11,10 +11,10 @@ import { filterServices, serviceRows } from "./services.ts";
 import { splitLayout } from "./split-layout.ts";
 
 /** The overview screen: alerts, if there are any, then services, nodes and recent events. */
-export function overviewScreen(outer: RenderContext): ScreenContent {
+export function overviewScreen(outer: ScreenContext): ScreenContent {
   const { mirror, screenState } = outer;
   const metrics = screenState.feeds.metrics({ of: ["services", "nodes"] });
-  const main = (context: RenderContext): ScreenContent => {
+  const main = (context: ScreenContext): ScreenContent => {
     const alerts = screenState.filterItems(
       mirror.alerts.all,
       ({ object, cause }) => `${object} ${cause}`,
@@ -31,7 +31,7 @@ export function overviewScreen(outer: RenderContext): ScreenContent {
       count: { shown: services.length, all: length },
     };
   };
-  const side = (context: RenderContext) => {
+  const side = (context: ScreenContext) => {
     const nodes = filterNodes(context);
     const isFiltered = screenState.filter !== "" || screenState.isProblemsOnly;
     const events = isFiltered
@@ -45,7 +45,7 @@ export function overviewScreen(outer: RenderContext): ScreenContent {
   return splitLayout(outer, main, side);
 }
 
-function queueRows({ mirror }: RenderContext): readonly Row[] {
+function queueRows({ mirror }: ScreenContext): readonly Row[] {
   const { length } = mirror.queuedChanges.all;
   if (length === 0) return [];
   const text = `▲ ${pluralize(length, "change")} queued`;

@@ -2,11 +2,11 @@ import { formatAgeCell, listQueueChanges } from "../../model/index.ts";
 import { changeCommand } from "../key-commands.ts";
 import { quiet, span } from "../line.ts";
 import { row, type ScreenContent } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { table } from "../table.ts";
 
 /** The screen of the changes that the serving node has queued until there is a quorum. */
-export function queueScreen({ mirror, screenState, width, nowMs }: RenderContext): ScreenContent {
+export function queueScreen({ mirror, screenState, width, nowMs }: ScreenContext): ScreenContent {
   if (mirror.queuedChanges.all.length === 0) return { rows: [row(quiet("No queued changes."))] };
   const rows = table(mirror.queuedChanges.all, {
     width,

@@ -18,7 +18,7 @@ import {
   type ScreenContent,
   section,
 } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { alertRows } from "./alerts.ts";
 import { chartRows } from "./charts.ts";
 import { recentEventRows } from "./events.ts";
@@ -28,11 +28,11 @@ import { tasksLine } from "./services.ts";
 import { splitLayout } from "./split-layout.ts";
 import { taskRows } from "./tasks.ts";
 
-export function serviceScreen(service: LiveService, outer: RenderContext): ScreenContent {
+export function serviceScreen(service: LiveService, outer: ScreenContext): ScreenContent {
   const { mirror, screenState } = outer;
   const { id, namespace, name, updatedAt } = service;
   const tasks = mirror.tasksOf(id);
-  const main = (context: RenderContext): ScreenContent => {
+  const main = (context: ScreenContext): ScreenContent => {
     const metrics = screenState.feeds.metrics({
       of: ["tasks", "services"],
       namespace,
@@ -68,7 +68,7 @@ export function serviceScreen(service: LiveService, outer: RenderContext): Scree
   ]);
 }
 
-function headerRows(service: LiveService, context: RenderContext): readonly Row[] {
+function headerRows(service: LiveService, context: ScreenContext): readonly Row[] {
   const { id, revision, image, endpoints, updatedAt } = service;
   const { note } = describeServiceState(service, context.mirror, context.nowMs);
   return [

@@ -19,13 +19,13 @@ import { marksLine, severityMark } from "../glyphs.ts";
 import { navigateCommand, serviceKeyCommands } from "../key-commands.ts";
 import { blank, type Line, phraseSpan, quiet, span } from "../line.ts";
 import type { Row, ScreenContent } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { table } from "../table.ts";
 
 export function filterServices(
   all: readonly LiveService[],
   metrics: MetricsIndex,
-  { screenState, mirror }: RenderContext,
+  { screenState, mirror }: ScreenContext,
 ) {
   return screenState.filterItems(
     all,
@@ -37,7 +37,7 @@ export function filterServices(
 /** `■✗◌ 1 of 3` */
 export function tasksLine(
   service: LiveService,
-  { mirror, nowMs }: RenderContext,
+  { mirror, nowMs }: ScreenContext,
   markLimit?: number,
 ): Line {
   const { count } = describeServiceState(service, mirror, nowMs);
@@ -47,7 +47,7 @@ export function tasksLine(
 export function serviceRows(
   services: readonly LiveService[],
   metrics: MetricsIndex,
-  context: RenderContext,
+  context: ScreenContext,
 ): readonly Row[] {
   const { mirror, nowMs, screenState, width } = context;
   const metricsFor = ({ id }: LiveService) => metrics.get(`service/${id}`);
@@ -115,7 +115,7 @@ export function serviceRows(
 
 export function servicesScreen(
   namespace: string | undefined,
-  context: RenderContext,
+  context: ScreenContext,
 ): ScreenContent {
   const all = context.mirror.services.all.filter(
     (each) => each.namespace === (namespace ?? each.namespace),
@@ -128,7 +128,7 @@ export function servicesScreen(
   };
 }
 
-export function namespacesScreen({ mirror, screenState, width }: RenderContext): ScreenContent {
+export function namespacesScreen({ mirror, screenState, width }: ScreenContext): ScreenContent {
   const all = namespaceRows(mirror);
   const shown = screenState.filterItems(
     all,

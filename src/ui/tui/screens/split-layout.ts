@@ -1,12 +1,12 @@
 import { splitWidths } from "../body.ts";
 import type { Row, ScreenContent } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 
 /** Lays out a main part and a side panel: side by side on a wide terminal, otherwise stacked. */
 export function splitLayout(
-  context: RenderContext,
-  main: (context: RenderContext) => ScreenContent,
-  side: (context: RenderContext) => readonly Row[],
+  context: ScreenContext,
+  main: (context: ScreenContext) => ScreenContent,
+  side: (context: ScreenContext) => readonly Row[],
 ): ScreenContent {
   const widths = splitWidths(context.width);
   const screen = main({ ...context, width: widths?.main ?? context.width });

@@ -5,8 +5,8 @@ import {
   describeTaskWithAlerts,
   formatAgeCell,
   formatImageCell,
-  logObject,
-  taskObject,
+  formatLogObject,
+  formatTaskObject,
 } from "../../model/index.ts";
 import { markGlyph } from "../glyphs.ts";
 import { navigateCommand, shellKeyCommand, taskKeyCommands } from "../key-commands.ts";
@@ -19,14 +19,14 @@ import {
   type ScreenContent,
   section,
 } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { table } from "../table.ts";
 import { chartRows } from "./charts.ts";
 import { recentEventRows } from "./events.ts";
 import { logTailRows } from "./logs.ts";
 import { splitLayout } from "./split-layout.ts";
 
-export function taskScreen(task: LiveTask, outer: RenderContext): ScreenContent {
+export function taskScreen(task: LiveTask, outer: ScreenContext): ScreenContent {
   const { mirror, screenState, nowMs } = outer;
   const { id, namespace, name, service, node, health, restarts, exitCode } = task;
   const state = describeTaskWithAlerts(task, mirror);
@@ -37,7 +37,7 @@ export function taskScreen(task: LiveTask, outer: RenderContext): ScreenContent 
       { everyMs: 5_000, stamp: `${id} ${state.text}` },
     )
     ?.value?.find((each) => each.id === id);
-  const main = (context: RenderContext): ScreenContent => ({
+  const main = (context: ScreenContext): ScreenContent => ({
     rows: [
       {
         ...row(
@@ -68,10 +68,10 @@ export function taskScreen(task: LiveTask, outer: RenderContext): ScreenContent 
         context.width,
       ),
       ...containerRows(task, detail?.containers ?? [], context),
-      ...chartRows(screenState.feeds.history(taskObject(task)), context),
+      ...chartRows(screenState.feeds.history(formatTaskObject(task)), context),
       ...section(
         "Recent logs",
-        logTailRows({ kind: "logs", objects: [logObject(task)] }, 8, context),
+        logTailRows({ kind: "logs", objects: [formatLogObject(task)] }, 8, context),
       ),
     ],
     commands: [
@@ -88,7 +88,7 @@ export function taskScreen(task: LiveTask, outer: RenderContext): ScreenContent 
 function containerRows(
   task: LiveTask,
   containers: TaskView["containers"],
-  { screenState, width }: RenderContext,
+  { screenState, width }: ScreenContext,
 ): readonly Row[] {
   if (containers.length === 0) return [];
   const rows = table(containers, {
@@ -112,7 +112,7 @@ function containerRows(
     rowOptions: ({ name: container }) => ({
       key: `container ${container}`,
       commands: () => [
-        navigateCommand("logs", { kind: "logs", objects: [logObject(task)], container }),
+        navigateCommand("logs", { kind: "logs", objects: [formatLogObject(task)], container }),
         shellKeyCommand(task, container),
       ],
     }),

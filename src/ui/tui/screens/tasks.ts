@@ -5,9 +5,9 @@ import {
   describeTaskWithAlerts,
   formatAgeCell,
   formatCpuUseCell,
+  formatLogObject,
   formatSizeCell,
   hasTaskProblem,
-  logObject,
   type MetricsIndex,
   searchableText,
 } from "../../model/index.ts";
@@ -15,8 +15,8 @@ import { markGlyph } from "../glyphs.ts";
 import { navigateCommand, serviceKeyCommands, taskKeyCommands } from "../key-commands.ts";
 import { blank, type Line, phraseSpan, quiet, span, truncateBeforeEnd } from "../line.ts";
 import type { Row, ScreenContent } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
-import { type Column, table } from "../table.ts";
+import type { ScreenContext } from "../screen-state.ts";
+import { type TextColumn, table } from "../table.ts";
 
 /** A service entry stands for its pending tasks, which have no rows of their own. */
 type Entry = LiveTask | LiveService;
@@ -27,7 +27,7 @@ const isTask = (entry: Entry): entry is LiveTask => "slot" in entry;
 export function taskRows(
   source: { readonly services: readonly LiveService[]; readonly tasks: readonly LiveTask[] },
   metrics: MetricsIndex,
-  context: RenderContext,
+  context: ScreenContext,
 ): Required<Pick<ScreenContent, "rows" | "count">> {
   const { mirror, screenState, width } = context;
   const all: readonly Entry[] = [
@@ -49,7 +49,7 @@ export function taskRows(
         isTask(entry)
           ? {
               key: entry.id,
-              logs: logObject(entry),
+              logs: formatLogObject(entry),
               commands: () => taskKeyCommands(entry, mirror),
             }
           : {
@@ -66,8 +66,8 @@ export function taskRows(
 
 function taskColumns(
   metrics: MetricsIndex,
-  { mirror, nowMs, screenState }: RenderContext,
-): readonly Column<Entry>[] {
+  { mirror, nowMs, screenState }: ScreenContext,
+): readonly TextColumn<Entry>[] {
   const { kind } = screenState.route;
   const stateOf = (task: LiveTask) => describeTaskWithAlerts(task, mirror);
   const taskCell = (text: (task: LiveTask) => string) => (entry: Entry) =>
@@ -133,7 +133,7 @@ function taskColumns(
   ];
 }
 
-export function tasksScreen(namespace: string | undefined, context: RenderContext): ScreenContent {
+export function tasksScreen(namespace: string | undefined, context: ScreenContext): ScreenContent {
   const { mirror, screenState } = context;
   const inNamespace = <T extends Entry>(all: readonly T[]) =>
     namespace === undefined ? all : all.filter((each) => each.namespace === namespace);

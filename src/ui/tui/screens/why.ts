@@ -20,7 +20,7 @@ import {
   section,
   toRows,
 } from "../screen-content.ts";
-import type { RenderContext } from "../screen-state.ts";
+import type { ScreenContext } from "../screen-state.ts";
 import { alertRows } from "./alerts.ts";
 import { unreachableRows } from "./events.ts";
 
@@ -33,7 +33,7 @@ const maxTasks = 50;
 export function whyScreen(
   service: LiveService,
   task: string | undefined,
-  context: RenderContext,
+  context: ScreenContext,
 ): ScreenContent {
   const { mirror, screenState, width } = context;
   const { id, version, unplaced, running, desired, stopping } = service;
@@ -100,7 +100,7 @@ function nodeFitRows(nodes: WhyView["nodes"], width: number): readonly Row[] {
   });
 }
 
-function placedRows(task: WhyView["tasks"][number], context: RenderContext): readonly Row[] {
+function placedRows(task: WhyView["tasks"][number], context: ScreenContext): readonly Row[] {
   const { name, node, revision, restarts, throttledPercent: throttled } = task;
   const state = describeTaskWithAlerts(task, context.mirror);
   const where = ` on ${node}, ${formatAgeCell(task.createdAt, context.nowMs)} old, revision ${revision}`;
