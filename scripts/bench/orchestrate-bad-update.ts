@@ -10,7 +10,7 @@ import {
 import { type Case, toCase } from "./report.ts";
 
 const replicas = 10;
-const livesSeconds = 3;
+const crashAfterSeconds = 3;
 const published = 8080;
 /** Long enough for three crashes and the rollback. */
 const watchedMs = 25_000;
@@ -27,7 +27,7 @@ export async function measureBadUpdate(testbed: OrchestrateTestbed): Promise<rea
     testbed.log(`crashing version: ${result.kept} kept, ${result.answeredPercent} % answered`);
   }
   const common = { better: "more", peerName: "the limit", bar: 1 } as const;
-  const name = `update of ${replicas} to a version that crashes after ${livesSeconds} s`;
+  const name = `update of ${replicas} to a version that crashes after ${crashAfterSeconds} s`;
   const least = kept.map(() => replicas - 1);
   const all = answered.map(() => 100);
   return [
@@ -49,7 +49,7 @@ async function runBadUpdate(testbed: OrchestrateTestbed) {
     await sleep(testbed.seconds * 1_000, undefined, { signal });
     const load = hosts.startLoad({ targets, intervalMs: requestEveryMs });
     await load.started;
-    await side.update({ ...spec, version: "2", crashAfterSeconds: livesSeconds });
+    await side.update({ ...spec, version: "2", crashAfterSeconds });
     await sleep(watchedMs, undefined, { signal });
     const samples = await load.stop();
     const good = samples.filter(({ status }) => status === 200).length;

@@ -52,8 +52,8 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   started.defer(() => rm(directory, { recursive: true, force: true }));
   const skein = await buildPackage(directory);
   // Swarm queries a registry for each task, even if the image is present.
-  const how = { skein, resolvConf: "nameserver 127.0.0.1\n" };
-  const hosts = started.use(await TestHosts.start(hostNumbers.length, how));
+  const hostOptions = { skein, resolvConf: "nameserver 127.0.0.1\n" };
+  const hosts = started.use(await TestHosts.start(hostNumbers.length, hostOptions));
   signal.throwIfAborted();
   const watch = started.use(new EngineWatch(hosts));
   for (const host of hostNumbers) await watch.follow(host);
