@@ -115,7 +115,7 @@ const cluster: Simulation = {
       "entries committed": result.entries,
       "containers started": result.containers,
       faults: result.faults,
-      "user actions": result.acts,
+      "user actions": result.actionCount,
       "job runs": result.runs,
       "addresses allocated": result.addresses,
       "address range wraps": result.wraps,

@@ -57,7 +57,7 @@ export class ClusterChecker {
     const { store, observations, gossip } = daemon;
     const onState = () => {
       const state = store.state.get();
-      if (clusterVersionOf(state) < 2) this.#noteUncounted(state);
+      if (clusterVersionOf(state) < 2) this.#recordUncountedTasks(state);
       this.addresses.onState(state);
       this.queuedChanges.onState(this.#cluster.committed, state);
       this.state.onState(state);
@@ -108,7 +108,7 @@ export class ClusterChecker {
     });
   }
 
-  #noteUncounted({ tasks, services }: ClusterState): void {
+  #recordUncountedTasks({ tasks, services }: ClusterState): void {
     for (const { id, service } of tasks.values())
       if (!services.has(service)) this.#uncounted.add(id);
   }

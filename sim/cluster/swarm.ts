@@ -30,7 +30,7 @@ export const faults = [
 ] as const;
 
 /** The actions of simulated users. */
-export const acts = [
+export const userActions = [
   "up",
   "update",
   "bad_update",
@@ -45,7 +45,7 @@ export const acts = [
 ] as const;
 
 export type Fault = (typeof faults)[number];
-export type UserAction = (typeof acts)[number];
+export type UserAction = (typeof userActions)[number];
 
 /** The configuration of one run. */
 export type ClusterSwarmConfig = {
@@ -58,10 +58,10 @@ export type ClusterSwarmConfig = {
   readonly timing: ClusterTiming;
   readonly conditions: NetworkConditions;
   readonly faults: readonly Fault[];
-  readonly acts: readonly UserAction[];
+  readonly actions: readonly UserAction[];
   /** The mean time between faults, and between user actions. */
   readonly faultGapMs: number;
-  readonly actGapMs: number;
+  readonly actionGapMs: number;
   readonly faultsMs: number;
   readonly maxDownMs: number;
   readonly maxPauseMs: number;
@@ -94,8 +94,8 @@ export function drawClusterSwarm(random: Random): ClusterSwarmConfig {
   const possible = faults.filter((fault) => scope === "all" || fault.startsWith("container_"));
   const hasFences = chance(0.2);
   const hasPriorities = chance(0.25);
-  const drawnActs = acts.filter(
-    (act) => chance(0.6) || (scope !== "all" && act.endsWith("update")),
+  const drawnActions = userActions.filter(
+    (action) => chance(0.6) || (scope !== "all" && action.endsWith("update")),
   );
   return {
     nodes: drawNodes(random),
@@ -122,9 +122,9 @@ export function drawClusterSwarm(random: Random): ClusterSwarmConfig {
       scope === "none"
         ? []
         : possible.filter((fault) => chance(0.4) || (hasFences && fencingFaults.has(fault))),
-    acts: drawnActs.length === 0 ? ["up", "update", "scale"] : drawnActs,
+    actions: drawnActions.length === 0 ? ["up", "update", "scale"] : drawnActions,
     faultGapMs: hasFences ? pick([4_000, 8_000]) : pick([700, 2_000, 8_000]),
-    actGapMs: pick([1_000, 3_000, 8_000]),
+    actionGapMs: pick([1_000, 3_000, 8_000]),
     faultsMs: hasFences ? pick([80_000, 110_000]) : pick([15_000, 25_000, 45_000]),
     maxDownMs: hasFences ? pick([20_000, 60_000]) : pick([1_000, 8_000, 20_000]),
     maxPauseMs: hasFences ? pick([8_000, 80_000]) : pick([1_000, 8_000]),

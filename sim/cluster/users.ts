@@ -41,11 +41,11 @@ export class Users {
   }
 
   begin(): void {
-    const ms = Math.round(2 * this.#random.next() * this.#swarm.actGapMs);
+    const ms = Math.round(2 * this.#random.next() * this.#swarm.actionGapMs);
     this.#cluster.queue.after(ms, () => {
       if (this.#isOver) return;
-      const action = this.#pick(this.#swarm.acts);
-      if (action !== undefined) this.#act(action);
+      const action = this.#pick(this.#swarm.actions);
+      if (action !== undefined) this.#perform(action);
       this.begin();
     });
   }
@@ -83,7 +83,7 @@ export class Users {
     }
   }
 
-  #act(action: UserAction): void {
+  #perform(action: UserAction): void {
     if (this.#random.next() < 0.3) this.decide();
     this.#submit(action, this.#pick(this.#cluster.awake), this.#drawCommand(action));
   }

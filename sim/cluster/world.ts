@@ -23,7 +23,7 @@ export type ClusterRunStats = {
   readonly entries: number;
   readonly containers: number;
   readonly faults: number;
-  readonly acts: number;
+  readonly actionCount: number;
   readonly runs: number;
   readonly addresses: number;
   /** How many times address allocation wrapped around. */
@@ -119,7 +119,7 @@ export async function runClusterSimulation({
     entries: cluster.committed.index,
     containers: checker.started,
     faults: nemesis.faultCount,
-    acts: users.actionCount,
+    actionCount: users.actionCount,
     runs: checker.state.jobs.runs,
     addresses: checker.addresses.allocated,
     wraps: checker.addresses.wraps,
