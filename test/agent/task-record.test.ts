@@ -147,8 +147,8 @@ t.test("recordTermination", async (t) => {
   t.test(
     "skips the backoff for the first kill within a second, and never fails on kills",
     async (t) => {
-      const startOf = (killsInARow: number, uptimeMs: number) =>
-        after(record({}, { consecutiveKills: killsInARow, backoffSteps: 1, quickFailures: 5 }), {
+      const startOf = (consecutiveKills: number, uptimeMs: number) =>
+        after(record({}, { consecutiveKills, backoffSteps: 1, quickFailures: 5 }), {
           cause: "killed",
           uptimeMs,
         }).startAtMs;

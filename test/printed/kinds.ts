@@ -118,12 +118,12 @@ function linesFor(name: string): readonly string[] {
 }
 
 /** Keeps one exact alias per resulting native command. */
-function withoutRepeats(lines: readonly string[], withRunRows: boolean): readonly string[] {
+function withoutRepeats(lines: readonly string[], includesExact: boolean): readonly string[] {
   const byMeaning = lines.flatMap((line) => {
     const translation = translateCommandLine(program, line.split(" ").slice(1));
     if (translation?.kind !== "run") return [[line, line] as const];
     const native = `skein ${translation.argv.join(" ").replace("--here ", "")}`;
-    return withRunRows && !unsupported.test(native) ? [[native, line] as const] : [];
+    return includesExact && !unsupported.test(native) ? [[native, line] as const] : [];
   });
   return [...new Map(byMeaning).values()];
 }

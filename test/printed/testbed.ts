@@ -19,7 +19,7 @@ export interface Testbed {
   /** Contains the working folders and each node's data directory. */
   readonly directory: string;
   /** `skein daemon` resolves once its node is a member, and keeps running until stopped. */
-  type(line: string, typing: RunOptions): Promise<Outcome>;
+  type(line: string, options: RunOptions): Promise<Outcome>;
   /** Stops a node's daemon. */
   stop(node: string): Promise<void>;
 }

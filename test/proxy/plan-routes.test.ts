@@ -496,14 +496,14 @@ t.test(
     const given = routingInputs([{ id: "a", node: "n2" }], { spec });
     const via = { kind: "node", nodeId: nodeId("n2"), host: "n2", port: 7946 } as const;
     const routesTo = (...ids: readonly string[]) => {
-      const backendOf = (target: number) => ({
+      const createBackend = (target: number) => ({
         service: web,
         endpoints: ids.map((id) => ({ taskId: taskId(id), target, via })),
       });
       return {
         ...planRoutes(given),
-        publishedPorts: [{ port: 8080, appProtocol: "auto", backend: backendOf(80) } as const],
-        hostRoutes: [{ host: "a.example", path: "/", backend: backendOf(81) }],
+        publishedPorts: [{ port: 8080, appProtocol: "auto", backend: createBackend(80) } as const],
+        hostRoutes: [{ host: "a.example", path: "/", backend: createBackend(81) }],
       };
     };
     const observations = { ...given.observations, reports: new Map() };

@@ -53,11 +53,8 @@ t.test(
   "a starting container's probe delay backs off to the shorter of its two intervals",
   async (t) => {
     const listDelays = (startIntervalMs: number) =>
-      [0, 1, 2, 50].map((failuresInARow) =>
-        probeDelayMs(
-          { ...spec, startIntervalMs },
-          health("starting", { consecutiveFailures: failuresInARow }),
-        ),
+      [0, 1, 2, 50].map((consecutiveFailures) =>
+        probeDelayMs({ ...spec, startIntervalMs }, health("starting", { consecutiveFailures })),
       );
     t.strictSame(listDelays(5_000), [250, 500, 1_000, 1_000]);
     t.strictSame(listDelays(600), [250, 500, 600, 600]);

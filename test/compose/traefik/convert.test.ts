@@ -1,6 +1,6 @@
 import t from "tap";
 import { convertManifest } from "../../../src/compose/traefik/convert.ts";
-import { parseValid, webFile, web as webOf } from "../parse.ts";
+import { web as compileWeb, parseValid, webFile } from "../parse.ts";
 
 const hash = "$apr1$WwleYl8i$acWLCmQnDAzJjbx.1OV2j/";
 const environment = { DOMAIN: "example.com", USERS: `ann:${hash},bob:${hash}` };
@@ -117,7 +117,7 @@ t.test("labels of other kinds are listed", async (t) => {
 });
 
 const compileRules = (entries: string) =>
-  webOf(`expose: [80]\nx-ingress: [${entries}]`, { environment }).ingress;
+  compileWeb(`expose: [80]\nx-ingress: [${entries}]`, { environment }).ingress;
 
 t.test("middlewares become equivalent x-ingress options", async (t) => {
   const written = hash.split("$").join("$$");

@@ -5,10 +5,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 import {
+  FakeInternet,
   filesIn,
   filesWithKeys,
   noPebble,
-  Outside,
   unmaskedLog,
 } from "../../features/certificates/outside.ts";
 import { notLong } from "../../tier.ts";
@@ -32,7 +32,7 @@ async function startCluster(t: Test, numbers: readonly number[]) {
   const resolvConf = `nameserver ${neighbour.address}\n`;
   const hosts = stack.use(await TestHosts.start(numbers.length, { resolvConf }));
   const setup = { address: neighbour.address, directory, ports: { dns: 53, http: 80, https: 443 } };
-  const outside = stack.use(new Outside(setup, (argv) => hosts.open(neighbour.number, argv)));
+  const outside = stack.use(new FakeInternet(setup, (argv) => hosts.open(neighbour.number, argv)));
   const point = (host: string, to: readonly number[]) =>
     outside.call(
       "point",

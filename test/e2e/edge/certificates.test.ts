@@ -8,10 +8,10 @@ import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { certificateCrypto } from "../../../src/features/certificates/io/certificate-crypto.ts";
 import {
+  FakeInternet,
   filesIn,
   filesWithKeys,
   noPebble,
-  Outside,
   unmaskedLog,
 } from "../../features/certificates/outside.ts";
 import { notLong } from "../../tier.ts";
@@ -53,7 +53,7 @@ t.test("certificates", { skip: noPebble ?? false, timeout: 300_000 }, async (t) 
   const directory = shortDirectory(t);
   const file = (name: string) => join(directory, name);
   const setup = { address: outsideAddress, directory, ports };
-  await using outside = new Outside(setup, ([node = "", ...args]) => spawn(node, args));
+  await using outside = new FakeInternet(setup, ([node = "", ...args]) => spawn(node, args));
   for (const name of ["shop.test", "*.shop.test"]) await outside.call("point", name, [address]);
   Object.assign(process.env, outside.environment, { SKEIN_BACKUP_PASSPHRASE: "open sesame" });
   const flags = [

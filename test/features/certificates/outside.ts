@@ -10,7 +10,7 @@ import type { Actions, Setup } from "./outside-main.ts";
 export const noPebble = existsSync("/usr/bin/pebble") ? undefined : "needs Debian's pebble";
 
 /** Controls the ACME issuer, DNS server and HTTP clients of outside-main.ts. */
-export class Outside implements AsyncDisposable {
+export class FakeInternet implements AsyncDisposable {
   readonly issuer: string;
   /** A hook program that sets records in that DNS server. */
   readonly dnsHook: string;

@@ -74,9 +74,9 @@ t.test("no service can refer to a missing secret or version", async (t) => {
   t.match(describeOutcome(stateAfter(set(1), use(1)), remove), "is in use by shop/web");
   t.match(describeOutcome(stateAfter(set(1), use(1), put(), remove), rollBack), /^not_found/);
   const specs = [specUsing(1), specUsing(3, "api")];
-  const supposed = stateAfter(...placeholderValueCommands(stateAfter(), specs));
+  const withPlaceholders = stateAfter(...placeholderValueCommands(stateAfter(), specs));
   t.equal(
-    describeOutcome(supposed, { kind: "put_services", specs, nowMs: 1 }),
+    describeOutcome(withPlaceholders, { kind: "put_services", specs, nowMs: 1 }),
     "accepted",
     "except in a dry run",
   );

@@ -43,8 +43,8 @@ t.test("queries go to the first upstream, with random ids and source ports", asy
   const { ask, first, second } = await startForwarder(t, () => [
     { ...records(one), questions: externalQuery.questions },
   ]);
-  const asked = query("fAr.test", "A", edns(4096, { flags: packet.DNSSEC_OK }));
-  for (const reply of await Promise.all([1, 2, 3, 4].map(() => ask(asked)))) {
+  const request = query("fAr.test", "A", edns(4096, { flags: packet.DNSSEC_OK }));
+  for (const reply of await Promise.all([1, 2, 3, 4].map(() => ask(request)))) {
     t.hasStrict(reply, {
       id: 7,
       flag_aa: false,
@@ -120,14 +120,14 @@ t.test("pending upstream queries do not block cluster names", async (t) => {
 
 t.test("a truncated answer is fetched over TCP and forwarded as far as it fits", async (t) => {
   const truncated = { flags: packet.TRUNCATED_RESPONSE };
-  const { ask, askByTcp } = await startForwarder(t, (_, by) => [
-    by === "udp" ? truncated : records(...addresses(100)),
+  const { ask, askByTcp } = await startForwarder(t, (_, transport) => [
+    transport === "udp" ? truncated : records(...addresses(100)),
   ]);
   const reply = await ask(externalQuery);
   t.same([reply.flag_tc, dataOf(reply)], [true, addresses(20)]);
   t.same((await askByTcp(externalQuery)).map(dataOf), [addresses(100)]);
-  const noTcp = await startForwarder(t, (_, by) =>
-    by === "udp" ? [{ ...truncated, ...records(one) }] : [],
+  const noTcp = await startForwarder(t, (_, transport) =>
+    transport === "udp" ? [{ ...truncated, ...records(one) }] : [],
   );
   t.hasStrict(await noTcp.ask(externalQuery), { flag_tc: true, ...records(one) });
 });
