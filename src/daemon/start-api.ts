@@ -1,5 +1,5 @@
 import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
-import type { AuditJournalWriter } from "../features/audit/io/audit-recorder.ts";
+import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
 import { startDebugging } from "../features/diagnostics/debug/io/start-debugging.ts";
 import { startDiagnostics } from "../features/diagnostics/io/start-diagnostics.ts";

@@ -12,7 +12,7 @@ import { startTrust } from "../node/pki/start-trust.ts";
 import { TokenClock } from "../node/pki/token-clock.ts";
 import { startObserving, trackLogHead } from "../node/report/start-observing.ts";
 import { startRuntime } from "../node/start-agent.ts";
-import { startBlobs } from "../node/start-content.ts";
+import { startBlobs } from "../node/start-blobs.ts";
 import { startNetwork } from "../node/start-network.ts";
 import { startNodeProxy } from "../node/start-proxy.ts";
 import { watchRoutingReadiness } from "../proxy/controller/routing-readiness.ts";

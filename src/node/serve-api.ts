@@ -4,7 +4,7 @@ import { mkdir } from "node:fs/promises";
 import { ApiError } from "../api/contract/index.ts";
 import { startApiServer } from "../api/server/io/server.ts";
 import type { NodeContext } from "./context.ts";
-import { grantSocketAccess } from "./operators.ts";
+import { grantSocketAccess } from "./operator-access.ts";
 import { resolveNodePaths, systemDataDirectory } from "./paths.ts";
 import { TokenAccess } from "./pki/token-access.ts";
 

@@ -10,7 +10,7 @@ import { blobWarnings } from "../../src/node/report/blob-warning.ts";
 import { unusedBlobTtlMs } from "../../src/transport/blobs/content-service.ts";
 import { serviceSpec, template } from "../builders.ts";
 import { describeBlob } from "../transport/blobs/members.ts";
-import { virtualCluster } from "./nodes.ts";
+import { virtualCluster } from "./virtual-cluster.ts";
 
 /** Reads the disk directly, since a lookup in the store would count as a use. */
 const fileOf = ({ paths }: NodeContext, blob: string) =>

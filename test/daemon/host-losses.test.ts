@@ -5,7 +5,7 @@ import { watchEngineNetwork } from "../../src/features/diagnostics/network/io/en
 import { watchDataDirectory } from "../../src/node/identity/data-watch.ts";
 import { matchWhole } from "../match-whole.ts";
 import { reportEntry, taskStatus } from "../model/state/reports.ts";
-import { virtualCluster } from "./nodes.ts";
+import { virtualCluster } from "./virtual-cluster.ts";
 
 t.test("deleted keys are restored; a deleted socket or Raft log raises a warning", async (t) => {
   const { open, clock } = virtualCluster(t, "a");

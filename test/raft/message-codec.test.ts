@@ -59,7 +59,7 @@ t.test("every message kind survives a round trip", async (t) => {
   }
 });
 
-t.test("decodeFrame rejects invalid frames", async (t) => {
+t.test("decodeRaftFrame rejects invalid frames", async (t) => {
   const packr = new Packr({ useRecords: false });
   const [, , , , append] = messages;
   if (append?.kind !== "append_request") throw new Error("the fifth message must be an append");

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { type CompatAlias, same } from "../hints/alias.ts";
 import { commandPath, resolveCommand } from "../session/command-tree.ts";
-import { kindPrefixPattern } from "../session/kinds.ts";
+import { kindPrefixPattern } from "../session/kind-prefix.ts";
 import { type Captured, isLiteralWord, matchWords, parseAliasPattern } from "./pattern.ts";
 import { matchFlag, splitFlags, type TranslatedFlag, translateFlag } from "./translate-flags.ts";
 

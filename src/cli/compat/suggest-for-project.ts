@@ -1,7 +1,7 @@
 import { hasDefaultManifest, type ManifestFlags } from "../project/manifest-files.ts";
 import { findProject } from "../project/project.ts";
 import { commandPath } from "../session/command-tree.ts";
-import { kindPrefixPattern } from "../session/kinds.ts";
+import { kindPrefixPattern } from "../session/kind-prefix.ts";
 import { matchServices, type Session } from "../session/session.ts";
 import { type CommandSuggestion, formatSuggestion } from "./translate.ts";
 

@@ -4,7 +4,7 @@ import type { ApiClient } from "../../api/client/client.ts";
 import { type Clock, codeOf, messageOf } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { drainNode, StuckDrainError } from "../commands/cluster/node.ts";
-import { formatStrandedData } from "../output/left-data.ts";
+import { formatStrandedData } from "../output/stranded-data.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 

@@ -3,7 +3,7 @@
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
 import { validateNamespaceName } from "../../model/state/validate-names.ts";
 import { CliError } from "./cli-error.ts";
-import { kindPrefixPattern } from "./kinds.ts";
+import { kindPrefixPattern } from "./kind-prefix.ts";
 import { matchServices, resolveService, type Session } from "./session.ts";
 import { findSidecar, serviceNamesOf } from "./sidecars.ts";
 

@@ -1,9 +1,9 @@
 // The dependencies that all connections of a proxy worker share.
 
+import type { ConcurrencyLimit } from "./concurrency-limit.ts";
 import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./listeners/key-ring.ts";
 import type { MiddlewareState } from "./middleware/middleware-state.ts";
-import type { ConcurrencyLimit } from "./quota.ts";
 import type { Dialer } from "./upstream/dialer.ts";
 import type { LocalUsage } from "./upstream/local-usage.ts";
 

@@ -20,6 +20,7 @@ import type {
 import { normalizeHostName } from "../http/client-hello.ts";
 import { emptyRouteTable, type RouteTable, withoutNodes } from "../route-table.ts";
 import type { ServingKeys } from "../serving-keys.ts";
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { FailureLog } from "./failure-log.ts";
 import { retiredMaxMs, sharedStreamsMax, sweepIntervalMs } from "./limits.ts";
@@ -35,7 +36,6 @@ import { createTlsIdentity } from "./mesh/data-path.ts";
 import { RemovalNotifier } from "./mesh/removal-notifier.ts";
 import { ServiceMesh } from "./mesh/service-mesh.ts";
 import { MiddlewareState } from "./middleware/middleware-state.ts";
-import { ConcurrencyLimit } from "./quota.ts";
 import { ioBatcher } from "./sockets/io-batcher.ts";
 import { DemandTracker } from "./upstream/demand-tracker.ts";
 import { Dialer } from "./upstream/dialer.ts";

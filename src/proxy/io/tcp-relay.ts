@@ -5,7 +5,7 @@ import { writeProxyHeader } from "../http/proxy-header.ts";
 import type { ProxyContext } from "./context.ts";
 import { getConnectionAddresses } from "./http1/origin.ts";
 import type { ServedConnection } from "./listeners/tcp-listener.ts";
-import { closeWhenIdle } from "./sockets/end-when-silent.ts";
+import { closeWhenIdle } from "./sockets/close-when-idle.ts";
 import { relay } from "./sockets/relay.ts";
 import type { EndpointUse } from "./upstream/exchange.ts";
 import {

@@ -2,7 +2,7 @@
 
 import type { LogEntry } from "../../api/contract/index.ts";
 import { codeOf, messageOf } from "../../lib/index.ts";
-import type { LogBuffer } from "./log-lines.ts";
+import type { LogBuffer } from "./log-buffer.ts";
 import { type Lifetime, reconnectForever } from "./retry.ts";
 
 /** Opens a log stream, starting with the last lines or at `since`. */

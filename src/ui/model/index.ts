@@ -34,7 +34,7 @@ export {
 } from "./formats.ts";
 export { findDestinations, type GoToDestination, listMirrorNamespaces } from "./go-to.ts";
 export { findKeyAction, type KeyAction, keyActions, keyBindings } from "./keys.ts";
-export { type BufferedLogLine, LogBuffer } from "./log-lines.ts";
+export { type BufferedLogLine, LogBuffer } from "./log-buffer.ts";
 export { Mirror, newestFirst } from "./mirror.ts";
 export { type NamespaceRow, namespaceRows } from "./namespaces.ts";
 export {

@@ -6,7 +6,7 @@ import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { bindHandlers } from "../../../src/api/server/handler.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
-import { blobHandlers } from "../../../src/node/content-handlers.ts";
+import { blobHandlers } from "../../../src/node/blob-handlers.ts";
 import { describeBlob, threeMembers } from "../../transport/blobs/members.ts";
 
 await t.test("blobs larger than the request limit can be uploaded and downloaded", async (t) => {

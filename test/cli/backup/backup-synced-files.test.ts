@@ -8,7 +8,7 @@ import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import type { BlobRef } from "../../../src/lib/blob-ref.ts";
 import { silentLogger as logger } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { blobHandlers } from "../../../src/node/content-handlers.ts";
+import { blobHandlers } from "../../../src/node/blob-handlers.ts";
 import { fakeHandlers } from "../../api/handlers.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { describeBlob, threeMembers } from "../../transport/blobs/members.ts";

@@ -28,7 +28,7 @@ import {
   parseEnvironmentFile,
 } from "../../../src/cli/install/variables.ts";
 import { randomBelow, seededRandom, silentLogger } from "../../../src/lib/index.ts";
-import { grantSocketAccess } from "../../../src/node/operators.ts";
+import { grantSocketAccess } from "../../../src/node/operator-access.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 
 /** Tests that need no systemd. test/e2e/install/service.long.test.ts covers the rest. */

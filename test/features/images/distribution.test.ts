@@ -17,7 +17,7 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import { toEngineTag } from "../../../src/model/spec/index.ts";
 import { noObservations } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
-import { virtualCluster } from "../../daemon/nodes.ts";
+import { virtualCluster } from "../../daemon/virtual-cluster.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { threeMembers } from "../../transport/blobs/members.ts";
 

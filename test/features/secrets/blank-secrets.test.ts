@@ -5,7 +5,7 @@ import { stageSecrets } from "../../../src/features/secrets/io/deploy/stage-secr
 import { startSecrets } from "../../../src/features/secrets/io/start-secrets.ts";
 import { assert } from "../../../src/lib/index.ts";
 import { quietSession } from "../../cli/views.ts";
-import { virtualCluster } from "../../daemon/nodes.ts";
+import { virtualCluster } from "../../daemon/virtual-cluster.ts";
 
 for (const kind of ["secret", "config"] as const) {
   t.test(`a blank ${kind} replaces no content, and nothing else is stored with it`, async (t) => {

@@ -3,7 +3,7 @@ import { linkSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import t from "tap";
-import { formatStrandedData } from "../../../src/cli/output/left-data.ts";
+import { formatStrandedData } from "../../../src/cli/output/stranded-data.ts";
 import { planPrune, removalRefusal } from "../../../src/features/volumes/deletion.ts";
 import { findReplacedNode } from "../../../src/features/volumes/import-effect.ts";
 import { ArchiveInventory } from "../../../src/features/volumes/io/archive-inventory.ts";

@@ -1,6 +1,6 @@
 import t from "tap";
 import { showRemoved } from "../../../src/cli/commands/cluster/namespace.ts";
-import { formatStrandedData } from "../../../src/cli/output/left-data.ts";
+import { formatStrandedData } from "../../../src/cli/output/stranded-data.ts";
 import { planPrune } from "../../../src/features/volumes/deletion.ts";
 import { neededVolumesOn, storageLeftOn } from "../../../src/model/state/index.ts";
 import { task, template } from "../../builders.ts";

@@ -2,7 +2,7 @@
 
 import type { RecoveryView } from "../../../api/contract/index.ts";
 import { markRemoteCommands } from "../../../model/reasons/legacy/errors.ts";
-import { describeStrandedData } from "../../output/left-data.ts";
+import { describeStrandedData } from "../../output/stranded-data.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm } from "../../session/confirm.ts";
 import type { Session } from "../../session/session.ts";

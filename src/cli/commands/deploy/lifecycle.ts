@@ -4,7 +4,7 @@ import type { ServiceView, VolumeView } from "../../../api/contract/index.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { findAdvice, formatAdvice } from "../../hints/advice.ts";
 import { describeChanges } from "../../output/format-changes.ts";
-import { formatStrandedData } from "../../output/left-data.ts";
+import { formatStrandedData } from "../../output/stranded-data.ts";
 import { twoNodeNotice } from "../../output/two-node-notice.ts";
 import { selectControllableServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";

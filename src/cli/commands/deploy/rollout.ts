@@ -7,7 +7,7 @@ import { listProjectServices } from "../../project/project-services.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
-import { kindPrefixPattern } from "../../session/kinds.ts";
+import { kindPrefixPattern } from "../../session/kind-prefix.ts";
 import { resolveService, type Session, show } from "../../session/session.ts";
 import { withWaitTimeout } from "../../session/wait-timeout.ts";
 

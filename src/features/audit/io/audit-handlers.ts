@@ -7,7 +7,7 @@ import { isOwnRecord } from "../../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { type Clock, deadline, raceAbort } from "../../../lib/index.ts";
 import type { AuditBackfill } from "./audit-backfill.ts";
-import type { AuditJournalWriter } from "./audit-recorder.ts";
+import type { AuditJournalWriter } from "./audit-journal-writer.ts";
 import { queryAuditLog } from "./audit-view.ts";
 
 /** How long a request waits for the backfill, which continues afterwards. */

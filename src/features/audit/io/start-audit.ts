@@ -10,8 +10,8 @@ import { openEventJournal } from "../../events/io/event-journal.ts";
 import { auditLimits } from "../index.ts";
 import { AuditBackfill } from "./audit-backfill.ts";
 import { auditHandlers } from "./audit-handlers.ts";
+import { AuditJournalWriter } from "./audit-journal-writer.ts";
 import { AuditOutbox } from "./audit-outbox.ts";
-import { AuditJournalWriter } from "./audit-recorder.ts";
 
 /** The storage format version, used as the directory name. */
 const format = "1";

@@ -4,7 +4,7 @@ import { clientIdleTimeoutMs, slowReaderTimeoutMs } from "../limits.ts";
 import type { ServedConnection } from "../listeners/tcp-listener.ts";
 import { noBytes } from "../sockets/batched-socket.ts";
 import { ClientSocket } from "../sockets/client-socket.ts";
-import { closeWhenIdle } from "../sockets/end-when-silent.ts";
+import { closeWhenIdle } from "../sockets/close-when-idle.ts";
 import type { ClientExchange, ExchangeClient, ExchangeFailure } from "../upstream/exchange.ts";
 import { type ClientPhase, selectPhaseTimeout } from "./client-timeouts.ts";
 import { type Downstream, dispatchRequest } from "./dispatch.ts";

@@ -37,8 +37,8 @@ import {
   removalNoticeProtocol,
 } from "../mesh/removal-notice.ts";
 import { serveTunnel, type TunnelTargets } from "../mesh/serve-tunnel.ts";
+import { closeWhenIdle } from "../sockets/close-when-idle.ts";
 import { closeOnError, connectTcp, connectUnix } from "../sockets/connect-tcp.ts";
-import { closeWhenIdle } from "../sockets/end-when-silent.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
 import type { ServedConnection } from "./tcp-listener.ts";

@@ -4,7 +4,7 @@
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { AddressRanges } from "../../ip-address.ts";
 import type { Buckets } from "../../middleware/rate-limiter.ts";
-import { ConcurrencyLimit } from "../quota.ts";
+import { ConcurrencyLimit } from "../concurrency-limit.ts";
 import { PasswordVerifier } from "./password-verifier.ts";
 
 /** Each uses up to 1 MB. Further responses are sent uncompressed. */

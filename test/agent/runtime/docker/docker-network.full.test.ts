@@ -1,7 +1,7 @@
 import t from "tap";
 import { buildDnsSettings } from "../../../../src/agent/runtime/io/docker/container-dns.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
-import { withVerifiedPid } from "../../../../src/agent/runtime/io/docker/streams/docker-process.ts";
+import { withVerifiedPid } from "../../../../src/agent/runtime/io/docker/streams/verify-pid.ts";
 import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import type { EngineOptions } from "../../../../src/model/spec/index.ts";

@@ -5,7 +5,7 @@ import type { Abortable, Clock } from "../../../../../lib/index.ts";
 import type { Container } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 import type { EngineRestartDetector } from "../engine-restart-detector.ts";
-import { withVerifiedPid } from "../streams/docker-process.ts";
+import { withVerifiedPid } from "../streams/verify-pid.ts";
 import { parseCreatedContainer } from "./docker-container.ts";
 import type { OwnedDockerContainers } from "./docker-lifecycle.ts";
 import type { InspectionCache } from "./inspection-cache.ts";

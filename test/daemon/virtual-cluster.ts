@@ -13,7 +13,7 @@ import {
 import type { DaemonOptions, NodeContext } from "../../src/node/context.ts";
 import { openNode } from "../../src/node/open-node.ts";
 import { readSettings } from "../../src/node/settings.ts";
-import { startBlobs } from "../../src/node/start-content.ts";
+import { startBlobs } from "../../src/node/start-blobs.ts";
 import { createMemoryNetwork } from "../../src/transport/index.ts";
 import { VirtualClock } from "../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../builders.ts";
