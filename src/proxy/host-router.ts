@@ -102,7 +102,12 @@ function matchNormalized<T>(rules: readonly Rule<T>[], target: string): Match<T>
   const { value } = rule;
   for (const loose of listLenientForms(path)) {
     if (loose.includes("/../"))
-      return { value, normalized: { refusal: "The path contains a disguised `..` segment." } };
+      return {
+        value,
+        normalized: {
+          refusal: "The path contains a disguised `..` segment. Remove it from the URL.",
+        },
+      };
     const bypassed = rules
       .slice(0, index)
       .find(({ guarded }) => guarded && loose.startsWith(guarded));

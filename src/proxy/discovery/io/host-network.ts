@@ -174,7 +174,7 @@ export class HostNetwork {
       opened.closeUnused();
     } catch (error) {
       this.#problems = [
-        `Failed to update the firewall rules for service connections: ${messageOf(error)}.`,
+        `Failed to update the firewall rules for service connections: ${messageOf(error)}. The proxy keeps retrying.`,
       ];
     }
     // Done last, since the host's rules and requests held for a new container are more urgent.

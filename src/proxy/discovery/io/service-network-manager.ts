@@ -177,7 +177,7 @@ export class ServiceNetworkManager {
       .catch((error: unknown) =>
         this.#options.logger.warn(
           { error: messageOf(error) },
-          "failed to reconcile service discovery",
+          "failed to reconcile service discovery, will retry",
         ),
       );
     return this.#steps;

@@ -44,7 +44,11 @@ export class ControlConnection implements Disposable {
     socket.once("connect", resolve);
     socket.once("error", (cause) => {
       reject(
-        new ProxyError("proxy_unreachable", `Cannot connect to the proxy at ${path}.`, { cause }),
+        new ProxyError(
+          "proxy_unreachable",
+          `Cannot connect to the proxy at ${path}. Check that the daemon is running: it starts the proxy.`,
+          { cause },
+        ),
       );
     });
     await promise;
@@ -120,5 +124,8 @@ function isResponseTo<K extends ControlRequest["kind"]>(
 }
 
 function unreachableError(): ProxyError {
-  return new ProxyError("proxy_unreachable", "The proxy process is not responding.");
+  return new ProxyError(
+    "proxy_unreachable",
+    "The proxy process is not responding. If this persists, see: skein status",
+  );
 }

@@ -313,7 +313,7 @@ export class ProxyClient implements AsyncDisposable {
         this.#session.set(undefined);
         if (signal.aborted) return;
         held = await this.#holdPorts();
-        logger.warn({}, "lost the connection to the proxy");
+        logger.warn({}, "lost the connection to the proxy, reattaching or restarting it");
         session = undefined;
       }
       const pauseMs = backoffMs(failures, { initialMs: respawnMinMs, maxMs: respawnMaxMs });
@@ -334,7 +334,10 @@ export class ProxyClient implements AsyncDisposable {
 
   #recordFailure(error: unknown): undefined {
     if (this.#stopping.signal.aborted) return;
-    this.#options.logger.error({ error: messageOf(error) }, "failed to start the proxy");
+    this.#options.logger.error(
+      { error: messageOf(error) },
+      "failed to start the proxy, will retry",
+    );
     this.#health.reportFailure(error);
   }
 

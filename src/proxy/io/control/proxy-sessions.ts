@@ -90,7 +90,10 @@ export class ProxySessions {
     } catch (error) {
       // The proxy will bind the ports itself.
       held[Symbol.dispose]();
-      logger.warn({ error: messageOf(error) }, "failed to hand over the held ports");
+      logger.warn(
+        { error: messageOf(error) },
+        "failed to hand over the held ports, the proxy binds them itself",
+      );
     } finally {
       if (child.connected) child.disconnect();
     }

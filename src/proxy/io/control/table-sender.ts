@@ -78,7 +78,10 @@ export class RouteTableSender {
       }
     } catch (error) {
       if (this.#options.signal.aborted) return;
-      this.#options.logger.warn({ error: messageOf(error) }, "failed to send the route table");
+      this.#options.logger.warn(
+        { error: messageOf(error) },
+        "failed to send the route table, reconnecting",
+      );
       // Drop the session, whose state is now unknown. The next one starts from scratch.
       session.connection[Symbol.dispose]();
     }

@@ -212,7 +212,11 @@ export class ClientConnection implements ExchangeClient, ServedConnection {
     const end = body.forward(borrowed);
     // Forwarding these bytes may have ended the exchange.
     if (this.#body !== body) return;
-    if (end === "broken") this.#refuse(400, "The request's chunked body is malformed.");
+    if (end === "broken")
+      this.#refuse(
+        400,
+        "The request's chunked body is malformed. Check the chunk sizes and line endings.",
+      );
     else if (end !== "open") {
       this.#enter("response");
       if (end < borrowed.length) this.#io.hold(borrowed.subarray(end));

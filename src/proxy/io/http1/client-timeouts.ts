@@ -45,13 +45,16 @@ const byPhase: Readonly<Record<ClientPhase, PhaseTimeout>> = {
   last: { ms: lastRequestTimeoutMs },
   head: {
     ms: headTimeoutMs,
-    refusal: { status: 408, message: "Timed out waiting for the request headers." },
+    refusal: {
+      status: 408,
+      message: "Timed out waiting for the request headers. Send the request again.",
+    },
   },
   body: {
     ms: bodyStallTimeoutMs,
     refusal: {
       status: 408,
-      message: `Timed out waiting for the request body: no data for ${formatSeconds(bodyStallTimeoutMs)}.`,
+      message: `Timed out waiting for the request body: no data for ${formatSeconds(bodyStallTimeoutMs)}. Send the request again.`,
     },
   },
   response: noTimeout,
@@ -64,7 +67,7 @@ const replicaStall: PhaseTimeout = {
   ms: replicaStallTimeoutMs,
   refusal: {
     status: 504,
-    message: `The replica did not read the request body for ${formatSeconds(replicaStallTimeoutMs)}.`,
+    message: `The replica did not read the request body for ${formatSeconds(replicaStallTimeoutMs)}. Check the service's logs.`,
   },
 };
 

@@ -57,7 +57,7 @@ export function dispatchRequest(
   const found = share === undefined ? first : { ...share, normalized: first?.normalized };
   if (found === undefined) {
     const host = head.host === "" ? "a request without a host" : head.host;
-    const message = `No route matches ${host} and this path.`;
+    const message = `No route matches ${host} and this path. Check the URL and the service's ingress rules.`;
     return new LocalExchange({ status: 404, message }, { head, bytes, context, client });
   }
   if (!canSkipMiddleware(found, downstream))
@@ -112,7 +112,7 @@ function checkAvailability({ backend, middleware }: LiveRoute): LocalResponse | 
   if (backend.balancer.size > 0 || backend.demand?.holdMs !== undefined) return undefined;
   if (middleware?.options.maintenancePage !== undefined)
     return maintenanceResponse(middleware.options);
-  const message = `Service ${backend.service} has no available replica.`;
+  const message = `Service ${backend.service} has no available replica. Try again, or check that it is running and healthy.`;
   return { status: 503, message };
 }
 

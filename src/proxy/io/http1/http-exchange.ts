@@ -249,7 +249,7 @@ export class HttpExchange implements Exchange, ClientExchange {
       (await hasEndpointDied(endpoint, this.#context));
     if (this.#isDone) return;
     if (!isAllowed) {
-      const message = `Replicas of ${service} keep closing connections without a response, and the retry budget is exhausted.`;
+      const message = `Replicas of ${service} keep closing connections without a response, and the retry budget is exhausted. Check the service's logs.`;
       this.#fail({ hasResponded: false, endsAtClose: false, message });
       return;
     }

@@ -108,7 +108,8 @@ export class ClientStream implements ExchangeClient {
     this.#stalledSinceMs = timeoutMs === undefined ? undefined : (this.#stalledSinceMs ?? nowMs);
     if (timeoutMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < timeoutMs) return;
     this.abort();
-    if (!this.hasResponded) this.#refuse(408, "Timed out waiting for the request body.");
+    if (!this.hasResponded)
+      this.#refuse(408, "Timed out waiting for the request body. Send the request again.");
     else if (stream.state.localClose) closeStream(stream);
     else abortStream(stream);
   }

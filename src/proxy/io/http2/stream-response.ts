@@ -68,13 +68,19 @@ export class StreamResponse {
       this.#stream.additionalHeaders({ ...groupFieldsByName(fields), ":status": status });
     } else if (status < 300 && this.#kind === "websocket") {
       // The client would take any 2xx status as an open WebSocket.
-      this.fail(502, `The replica responded with status ${status} instead of opening a WebSocket.`);
+      this.fail(
+        502,
+        `The replica responded with status ${status} instead of opening a WebSocket. Check that the service accepts WebSockets on this path.`,
+      );
     } else if (status >= 200 && status < 600) {
       const isEmpty =
         contentLength === 0 || status === 204 || status === 304 || !this.#stream.writable;
       this.#respond(status, fields, { isEmpty, isChunked: isChunked && !isEmpty });
     } else {
-      this.fail(502, `The replica responded with the invalid HTTP status ${status}.`);
+      this.fail(
+        502,
+        `The replica responded with the invalid HTTP status ${status}. The service must send a status from 100 to 599.`,
+      );
     }
     return end;
   }

@@ -167,7 +167,12 @@ export class ClusterPort {
         this.#passToLibp2p(socket);
         break;
       default:
-        socket.end(formatClosingResponse(400, "This port accepts only TLS and libp2p."));
+        socket.end(
+          formatClosingResponse(
+            400,
+            "This port accepts only TLS and libp2p. Use https:// for the API.",
+          ),
+        );
         linger(socket);
     }
   }
@@ -235,7 +240,12 @@ export class ClusterPort {
       void this.#passToDaemon(socket, () => this.#connectToApi(socket));
       return;
     }
-    socket.end(formatClosingResponse(503, "This node's daemon is not running."));
+    socket.end(
+      formatClosingResponse(
+        503,
+        "This node's daemon is not running. Start it, or use another node.",
+      ),
+    );
     linger(socket);
   }
 

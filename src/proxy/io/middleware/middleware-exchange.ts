@@ -180,7 +180,11 @@ export class MiddlewareExchange implements ClientExchange, ExchangeClient {
     this.#compressor = new Compressor(coding, framing, {
       respond: (data) => this.#client.respond(data),
       onDrain: () => this.#inner.clientDrained(),
-      onError: () => this.#reject({ status: 502, message: "Failed to compress the response." }),
+      onError: () =>
+        this.#reject({
+          status: 502,
+          message: "Failed to compress the response. Retry without Accept-Encoding.",
+        }),
       onClose: () => compressors.release(),
     });
     return toCompressedHead(head, coding);

@@ -22,12 +22,15 @@ export function tooManyRequests(waitMs: number): LocalResponse {
 export function contentTooLarge(maxBytes: number): LocalResponse {
   return {
     status: 413,
-    message: `The request body exceeds this route's limit of ${maxBytes} bytes.`,
+    message: `The request body exceeds this route's limit of ${maxBytes} bytes. Send less, or raise the route's max_body.`,
   };
 }
 
 export function gatewayTimeout(key: string, ms: number): LocalResponse {
-  return { status: 504, message: `The route's ${key} of ${formatSeconds(ms)} was exceeded.` };
+  return {
+    status: 504,
+    message: `The route's ${key} of ${formatSeconds(ms)} was exceeded. Try again, or raise it.`,
+  };
 }
 
 export function maintenanceResponse({ maintenancePage: text }: RouteOptions): LocalResponse {

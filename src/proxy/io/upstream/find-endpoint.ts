@@ -145,6 +145,6 @@ export function describeNoEndpoint({ service, balancer, demand }: LiveBackend) {
       }
     : {
         status: 503,
-        message: `No replica of ${service} became ready in time, or too many requests are waiting for one.`,
+        message: `No replica of ${service} became ready in time, or too many requests are waiting for one. Try again in a moment.`,
       };
 }

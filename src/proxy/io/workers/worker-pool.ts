@@ -121,7 +121,7 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
     if (this.#size.isOnDemand && !isBusy) return;
     this.#nextStartMs = nowMs + workerRetryMs;
     this.#start(this.#size.count).catch((error: unknown) =>
-      this.#logger.error({ error: messageOf(error) }, "failed to start workers"),
+      this.#logger.error({ error: messageOf(error) }, "failed to start workers, will retry"),
     );
   }
 
