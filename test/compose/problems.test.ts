@@ -250,7 +250,9 @@ const cases: readonly {
   {
     name: "one published port for two ports of the container",
     lines: 'ports: ["80:8080", "80:9090"]',
-    expected: ["c.yaml:4:24: the port 80/tcp is already used by `web`, at c.yaml:4"],
+    expected: [
+      "c.yaml:4:24: the port 80/tcp is already used by `web`, at c.yaml:4; change one of them",
+    ],
   },
   {
     name: "invalid constraints",
@@ -468,15 +470,15 @@ const files: readonly {
   api: {image: a, ports: ["8080:81", "53:53/tcp"], x-ingress: ["A.example.com:81"]}
   own: {image: a, ports: [{target: 1, published: 8080, mode: host}]}`,
     expected: [
-      "c.yaml:3:27: the port 8080/tcp is already used by `web`, at c.yaml:2",
-      "c.yaml:3:64: the route a.example.com/ is already used by `web`, at c.yaml:2",
-      "c.yaml:4:27: the port 8080/tcp is already used by `web`, at c.yaml:2",
+      "c.yaml:3:27: the port 8080/tcp is already used by `web`, at c.yaml:2; change one of them",
+      "c.yaml:3:64: the route a.example.com/ is already used by `web`, at c.yaml:2; change one of them",
+      "c.yaml:4:27: the port 8080/tcp is already used by `web`, at c.yaml:2; change one of them",
     ],
   },
   {
     name: "a duplicate key",
     text: "services:\n  web:\n    image: a\n    image: b\n",
-    expected: ["c.yaml:4:5: duplicate key `image`, first defined on line 3"],
+    expected: ["c.yaml:4:5: duplicate key `image`, first defined on line 3; remove one of them"],
   },
   {
     name: "a tab",
@@ -570,7 +572,7 @@ const files: readonly {
     text: "services:\n  a: {image: *b}\n  c: &c {image: a, x-c: *c}\n  d: {<<: 3, image: a}",
     expected: [
       "c.yaml:2:14: this alias has no preceding anchor; quote a value that starts with `*`",
-      "c.yaml:3:25: the anchor `&c` contains itself",
+      "c.yaml:3:25: the anchor `&c` contains itself; remove this alias",
       "c.yaml:4:7: `<<` must be followed by a map or a list of maps",
     ],
   },
@@ -582,7 +584,7 @@ const files: readonly {
       "{1}\n",
     expected: [
       "c.yaml:3:15: the variable `TAG` must have a value: say which",
-      "c.yaml:6:9: `${` is not followed by the name of a variable",
+      "c.yaml:6:9: `${` is not followed by the name of a variable; write `$$` for a literal dollar sign",
     ],
   },
 ];
@@ -624,7 +626,9 @@ t.test("A NUL byte in any key or value is rejected at its position", async (t) =
 t.test("Bounds", async (t) => {
   t.test("a file larger than 1 MiB is not read", async (t) => {
     const text = `services: {}\n#${"a".repeat(2 ** 20)}`;
-    t.strictSame(findProblems(text), ["c.yaml:1:1: the file is larger than 1 MiB"]);
+    t.strictSame(findProblems(text), [
+      "c.yaml:1:1: the file is larger than 1 MiB; split it into several files",
+    ]);
   });
 
   t.test("nested aliases are limited", async (t) => {

@@ -88,10 +88,17 @@ export function parseProblem(status: number, text: string): ApiError {
  */
 function errorFromStatus(status: number, text: string): ApiError {
   if (status !== problemStatus.unreachable) {
-    return new ApiError("internal", `The daemon responded with status ${status}.`);
+    return new ApiError(
+      "internal",
+      `The daemon responded with status ${status}. Check the daemon's log.`,
+    );
   }
   const reason = /^503 Service Unavailable\n([ -~]{1,200})\n?$/.exec(text)?.[1];
-  return new ApiError("unreachable", reason ?? "The daemon is unavailable (status 503).");
+  return new ApiError(
+    "unreachable",
+    reason ??
+      "The daemon is unavailable (status 503). Try again shortly, or connect to another node.",
+  );
 }
 
 /** Converts a state machine rejection to an `ApiError`. Internal codes become `conflict`. */

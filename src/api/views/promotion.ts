@@ -29,7 +29,7 @@ export function buildPromotedSpec(
   if (spec.namespace === namespace) {
     throw new ApiError(
       "invalid",
-      `Cannot promote ${spec.name}: it is already in namespace "${namespace}".`,
+      `Cannot promote ${spec.name}: it is already in namespace "${namespace}". Choose a different target namespace.`,
     );
   }
   if (target !== undefined && target.spec.mode.kind !== spec.mode.kind) {

@@ -15,7 +15,11 @@ export function checkUnique(services: readonly CompiledService[], diagnostics: D
     resource: string,
     { name, position: { file, line } }: Owner,
   ) =>
-    diagnostics.problem(at, `the ${resource} is already used by \`${name}\`, at ${file}:${line}`);
+    diagnostics.problem(
+      at,
+      `the ${resource} is already used by \`${name}\`, at ${file}:${line}`,
+      "change one of them",
+    );
   for (const { spec, ports, rules } of services) {
     const { name } = spec;
     for (const { port, position } of ports) {

@@ -36,7 +36,11 @@ export function readEnvFile(
   const values = new Map(options.before);
   const { environment, diagnostics } = options;
   if (file.text.length > maxEnvFileLength) {
-    diagnostics.problem({ file: file.name, line: 1, column: 1 }, "the file is larger than 1 MiB");
+    diagnostics.problem(
+      { file: file.name, line: 1, column: 1 },
+      "the file is larger than 1 MiB",
+      "split it into several files",
+    );
     return values;
   }
   const nul = file.text.indexOf("\0");

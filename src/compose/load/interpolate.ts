@@ -135,7 +135,11 @@ class Interpolator {
     }
     const name = this.#readName();
     if (name === undefined) {
-      throw new InterpolationError(dollar, "`${` is not followed by the name of a variable");
+      throw new InterpolationError(
+        dollar,
+        "`${` is not followed by the name of a variable",
+        "write `$$` for a literal dollar sign",
+      );
     }
     const operator = /:?[-?+]/y;
     operator.lastIndex = this.#offset;

@@ -138,6 +138,7 @@ export class TreeBuilder {
         this.#diagnostics.problem(
           keyPosition,
           `duplicate key \`${key}\`, first defined on line ${first.keyPosition.line}`,
+          "remove one of them",
         );
       }
       entries.set(key, { keyPosition, value });
@@ -182,7 +183,11 @@ export class TreeBuilder {
     const tree = this.#anchors.get(alias.source);
     if (tree !== undefined) return tree;
     if (this.#anchors.has(alias.source)) {
-      this.#diagnostics.problem(position, `the anchor \`&${alias.source}\` contains itself`);
+      this.#diagnostics.problem(
+        position,
+        `the anchor \`&${alias.source}\` contains itself`,
+        "remove this alias",
+      );
     } else {
       // Do not quote the name: it may be a secret that happens to start with `*`.
       const message = "this alias has no preceding anchor";

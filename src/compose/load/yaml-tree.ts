@@ -23,7 +23,7 @@ export function readYaml(
     : { ...original, text: original.text.replaceAll("\r", "\n") };
   const start: Position = { file: file.name, line: 1, column: 1 };
   if (file.text.length > maxFileLength) {
-    diagnostics.problem(start, "the file is larger than 1 MiB");
+    diagnostics.problem(start, "the file is larger than 1 MiB", "split it into several files");
     return undefined;
   }
   if (file.text.slice(0, 2).includes("\0")) {

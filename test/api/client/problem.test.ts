@@ -23,7 +23,7 @@ t.test("the client reports the proxy's 503 as an unreachable daemon", async (t) 
     message,
   });
   await t.rejects(callWithResponse(t, formatClosingResponse(503, "\x1b[2J")), {
-    message: /unavailable \(status 503\)\.$/,
+    message: /unavailable \(status 503\)\. Try again shortly, or connect to another node\.$/,
   });
   await t.rejects(callWithResponse(t, formatClosingResponse(500, message)), {
     code: "internal",

@@ -303,7 +303,7 @@ t.test("An invalid pod is rejected with its position", async (t) => {
     },
     {
       services: `a: {image: w, x-pod: p, depends_on: {b: ${completed}}}\n b: {image: w, x-pod: p, ports: ^['80']}`,
-      problem: "`b` is an init container, so `ports` does not apply",
+      problem: "`b` is an init container, so `ports` does not apply; remove it",
     },
     {
       services: `a: {image: w, x-pod: p, depends_on: {b: ${completed}}}\n b: {image: w, x-pod: p, restart: ^always}`,

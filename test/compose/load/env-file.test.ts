@@ -142,7 +142,7 @@ AFTER=$SET
     const readFile = () => 'A=1\nnot a line\nB=${\nC="open\n';
     t.strictSame(findProblems(webFile("env_file: a.env"), { readFile }), [
       "a.env:2:1: this is not a `KEY=value` line; put quotes around a multi-line value",
-      "a.env:3:1: `${` is not followed by the name of a variable",
+      "a.env:3:1: `${` is not followed by the name of a variable; write `$$` for a literal dollar sign",
       "a.env:4:1: the quote is not closed",
     ]);
   });

@@ -99,13 +99,13 @@ async function probe(
     if (status !== problemStatus.unreachable) return;
     throw new TransportError(
       "unreachable",
-      `${name} is reachable, but its daemon is not accepting requests.`,
+      `${name} is reachable, but its daemon is not accepting requests. Check the daemon's log there.`,
     );
   } catch (error) {
     if (!timeout.aborted) throw error;
     throw new TransportError(
       "unreachable",
-      `${name} did not respond within ${formatSeconds(timeoutMs)}.`,
+      `${name} did not respond within ${formatSeconds(timeoutMs)}. Check that the node is up and reachable.`,
     );
   }
 }

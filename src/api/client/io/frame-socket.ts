@@ -79,7 +79,7 @@ export class FrameSocket implements ExecStream {
     if (this.#failure instanceof ApiError) return this.#failure;
     return new TransportError(
       "unreachable",
-      `Lost the connection to the daemon: ${messageOf(this.#failure ?? cause)}.`,
+      `Lost the connection to the daemon: ${messageOf(this.#failure ?? cause)}. Check that it is running, then reconnect.`,
       { cause },
     );
   }

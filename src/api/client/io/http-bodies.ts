@@ -34,7 +34,7 @@ export async function* readResponseBytes(
     yield* response;
   } catch (cause) {
     if (signal.aborted) throw signal.reason;
-    const message = `Lost the connection to the daemon at ${where} before its response was complete.`;
+    const message = `Lost the connection to the daemon at ${where} before its response was complete. Check that it is running.`;
     throw new ApiError("unreachable", message, { cause });
   }
 }

@@ -56,7 +56,7 @@ export function tlsTransport(options: {
       ? error
       : new TransportError(
           "unreachable",
-          `Cannot reach the daemon at ${where}: ${messageOf(error)}`,
+          `Cannot reach the daemon at ${where} (${messageOf(error)}). Check the address, that the daemon is running, and that no firewall blocks the port.`,
           {
             cause: error,
           },

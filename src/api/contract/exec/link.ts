@@ -117,7 +117,7 @@ export class ExecLink implements ExecChannel {
       if (signal.aborted) return;
       const silentForMs = this.#clock.monotonic() - this.#lastReceivedAtMs;
       if ((this.#isReading || this.#isClosing) && silentForMs > heartbeatTimeoutMs) {
-        const message = `The exec session timed out: no heartbeat from the other side for ${formatSeconds(heartbeatTimeoutMs)}.`;
+        const message = `The exec session timed out: no heartbeat from the other side for ${formatSeconds(heartbeatTimeoutMs)}. Check the network, then reconnect.`;
         this.abort(new ApiError("timed_out", message));
         return;
       }

@@ -56,7 +56,7 @@ export class Authenticator {
     const grant = this.#resolveGrant(request);
     if (grant.role === "admin") return undefined;
     if (this.#facts === undefined)
-      throw new ApiError("forbidden", "This request requires the admin role.");
+      throw new ApiError("forbidden", "This request requires the admin role. Use an admin token.");
     const { Guard } = await import("../rbac/guard.ts");
     return new Guard(grant, this.#facts, this.#discoverOwners);
   }
@@ -66,7 +66,8 @@ export class Authenticator {
       this.#access === undefined
         ? { role: "admin" }
         : this.#access.findGrant(this.tokenIdOf(request) ?? "");
-    if (grant === undefined) throw new ApiError("unauthorized", "The token was revoked.");
+    if (grant === undefined)
+      throw new ApiError("unauthorized", "The token was revoked. Ask an admin for a new one.");
     return request.headers[roleHeader] === "viewer" ? { ...grant, role: "viewer" } : grant;
   }
 }

@@ -37,7 +37,7 @@ export class Guard {
     if (roles.indexOf(granted) < roles.indexOf(role)) {
       const needed = roles.slice(roles.indexOf(role)).join(" or ");
       throw new ForbiddenError(
-        `This request requires the role ${needed}, but the token has the role ${granted}.`,
+        `This request requires the role ${needed}, but the token has the role ${granted}. Ask an admin for a token with the required role.`,
       );
     }
     if (isClusterWide) checkClusterWide(undefined, this.#scope());

@@ -31,6 +31,8 @@ export class TokenScope extends Tenant {
   }
 
   forbidden(rest: string): ForbiddenError {
-    return new ForbiddenError(this.describeLimit(rest));
+    return new ForbiddenError(
+      `${this.describeLimit(rest)} Ask an admin for a token that covers it.`,
+    );
   }
 }

@@ -69,7 +69,11 @@ export function compileJobMode(
   if (kind === "global-job") {
     if (parallelism !== undefined) {
       const message = "a job in mode `global-job` runs on all nodes at once";
-      diagnostics.problem(job?.positionOf("parallelism") ?? service.position, message);
+      diagnostics.problem(
+        job?.positionOf("parallelism") ?? service.position,
+        message,
+        "remove `parallelism`",
+      );
     }
     return { kind, retries };
   }

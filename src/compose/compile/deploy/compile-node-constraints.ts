@@ -46,7 +46,11 @@ export function compileNodeNames(
 ): readonly Constraint[] {
   const names = service.texts("x-machines").flatMap(({ text, position }) => {
     if (/^[A-Za-z0-9](?:[A-Za-z0-9._-]{0,62})$/.test(text)) return [text];
-    diagnostics.problem(position, `\`${excerpt(text)}\` is not a valid node name`);
+    diagnostics.problem(
+      position,
+      `\`${excerpt(text)}\` is not a valid node name`,
+      "use a name that `skein node ls` lists",
+    );
     return [];
   });
   const [first, ...others] = [...new Set(names)].sort();

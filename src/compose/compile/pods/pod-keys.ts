@@ -99,11 +99,19 @@ export function checkInitContainer(
   const others = [...relations.dependsOn, ...relations.volumesFrom];
   for (const other of others) {
     if (!byName.has(other.name) || initContainers.has(other.name)) continue;
-    diagnostics.problem(other.position, `${why}, so it cannot wait for \`${other.name}\``);
+    diagnostics.problem(
+      other.position,
+      `${why}, so it cannot wait for \`${other.name}\``,
+      "remove the dependency",
+    );
   }
   for (const key of ["ports", "expose", "x-ports", "x-ingress", "healthcheck", "x-healthcheck"]) {
     if (!section.has(key)) continue;
-    diagnostics.problem(section.positionOf(key), `${why}, so \`${key}\` does not apply`);
+    diagnostics.problem(
+      section.positionOf(key),
+      `${why}, so \`${key}\` does not apply`,
+      "remove it",
+    );
   }
   if (/^(?:always|unless-stopped)$/.test(section.text("restart") ?? "")) {
     const message = `${why}, so it cannot restart after it succeeds`;

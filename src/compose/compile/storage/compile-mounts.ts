@@ -254,7 +254,11 @@ function withSource(
   }
   if (mount.kind === "image") {
     if (isImageName(text)) return { ...mount, source: text };
-    context.diagnostics.problem(position, `\`${excerpt(text)}\` is not a valid image name`);
+    context.diagnostics.problem(
+      position,
+      `\`${excerpt(text)}\` is not a valid image name`,
+      "write one such as `example/web:1.2`",
+    );
     return undefined;
   }
   if (volume !== undefined) {
