@@ -64,7 +64,7 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     section: "invariant 5",
     seeds: 300,
     file: "features/volumes/deletion.ts",
-    find: "const risk = whyMayBeLastCopy(view, volumes);",
+    find: "const risk = findLastCopyRisk(view, volumes);",
     replace: "const risk = undefined;",
   },
   {
