@@ -346,7 +346,10 @@ export class FollowLoop {
   #reportDivergence(source: NodeId): Error {
     const { logger, raft } = this.#options;
     const index = raft.commitIndex;
-    logger.error({ feeder: source, index }, "log of replication source has diverged");
+    logger.error(
+      { feeder: source, index },
+      "log of replication source has diverged; if this happens with every source, rejoin this node",
+    );
     return new SubscriptionEndedError({
       kind: "failed",
       why: "its log has diverged; if every source reports this, this node must rejoin the cluster",

@@ -446,7 +446,10 @@ class Runner implements RaftRunner {
     const target = this.#raft.mostAdvancedVoter();
     if (target === undefined || !this.#raft.transferLeadership(target)) return;
     this.#writingTicks = 0;
-    this.#options.logger.warn({ target }, "raft log write is hanging, transferring leadership");
+    this.#options.logger.warn(
+      { target },
+      "raft log write is hanging, transferring leadership; check the disk",
+    );
   }
 
   #receive(from: NodeId, messages: readonly PeerMessage[]): void {
@@ -490,7 +493,10 @@ class Runner implements RaftRunner {
     if (this.#implausibleSenders.has(from)) return;
     this.#implausibleSenders.add(from);
     const { logger } = this.#options;
-    logger.warn({ from, term, own: this.#raft.term }, "member sent an implausible term");
+    logger.warn(
+      { from, term, own: this.#raft.term },
+      "member sent an implausible term; check its daemon log",
+    );
   }
 
   async #serveRequest(from: NodeId, body: Uint8Array): Promise<Uint8Array> {
@@ -632,7 +638,7 @@ class Runner implements RaftRunner {
         const electionMs = minElectionTimeoutMs(timing);
         logger.warn(
           { tookMs, electionMs },
-          "raft log write latency is close to the election timeout",
+          "raft log write latency is close to the election timeout; reduce disk load or use a faster disk",
         );
       }
       this.#guard(whenDurable);
@@ -803,7 +809,10 @@ class Runner implements RaftRunner {
 }
 
 function stoppedError(): RaftError {
-  return new RaftError("stopped", "The Raft log on this node is closed.");
+  return new RaftError(
+    "stopped",
+    "The Raft log on this node is closed. Try again when its daemon has restarted, or use another node.",
+  );
 }
 
 function changeRejectedError(reason: "not_leader" | "pending"): RaftError {

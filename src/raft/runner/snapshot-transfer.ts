@@ -175,7 +175,7 @@ export class SnapshotReceiver {
       while (transfer.receivedBytes < data.byteLength) await this.#fetchNext(transfer, signal);
     } catch (error) {
       if (signal.aborted) return;
-      logger.warn({ from, index, error: messageOf(error) }, "snapshot transfer failed");
+      logger.warn({ from, index, error: messageOf(error) }, "snapshot transfer failed, will retry");
       this.#isRunning = false;
       onFailed?.(error);
       return;

@@ -71,7 +71,10 @@ export class Dialler {
         unauthenticatedLimits,
       );
     host.handle(helloProtocol, handler).catch((error: unknown) => {
-      logger.error({ error: messageOf(error) }, "cannot register the hello protocol");
+      logger.error(
+        { error: messageOf(error) },
+        "cannot register the hello protocol; restart the daemon",
+      );
     });
   }
 

@@ -270,7 +270,10 @@ export class Libp2pNetwork implements PeerNetwork {
       else stream.abort(new NetworkError("not_admitted", "Only members may use this protocol."));
     };
     this.#host.handle(protocol, handler, streamLimits).catch((error: unknown) => {
-      this.#options.logger.error({ protocol, error: messageOf(error) }, "cannot register protocol");
+      this.#options.logger.error(
+        { protocol, error: messageOf(error) },
+        "cannot register protocol; restart the daemon",
+      );
     });
   }
 

@@ -154,7 +154,7 @@ function toJoinError(seed: string, error: unknown): unknown {
   if (!(error instanceof NetworkError)) return error;
   const { code, remoteCode, message } = error;
   if (code === "not_admitted") {
-    const text = `${seed} is not a member of the cluster that the token is for. ${message}`;
+    const text = `${seed} is not a member of the cluster that the token is for. ${message} Check --join and --token.`;
     return new NetworkError(code, text, { cause: error });
   }
   if (code !== "refused") return error;
