@@ -83,7 +83,9 @@ async function createOrder(job: IssuanceJob, issuer: Issuer, order: HostRecord["
   await writer.write({ ...before, order, orderedAtMs }, job);
   // By now another leader may have searched for this order and concluded that it does not exist.
   if (clock.monotonic() - startedAtMs >= issuerTimeoutMs)
-    throw new Error("Committing the order took too long.");
+    throw new Error(
+      `Committing the certificate order for ${job.host} took too long. Skein retries automatically.`,
+    );
   return await issuer.order().catch(async (error: unknown) => {
     // The issuer rejected the order, so there is no lost order to search for later.
     if (codeOf(error) === "limit") await writer.write({ ...before, orderedAtMs }, job);

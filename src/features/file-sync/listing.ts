@@ -40,7 +40,8 @@ export function decodeListing(bytes: Uint8Array): readonly FileEntry[] {
   try {
     return listingSchema.parse(JSON.parse(new TextDecoder().decode(bytes))).entries;
   } catch (cause) {
-    const message = "This version of Skein cannot read the file listing.";
+    const message =
+      "This version of Skein cannot read the file listing. Upgrade the node, or deploy again with a matching CLI.";
     throw new FileSyncError("failed", message, { cause });
   }
 }

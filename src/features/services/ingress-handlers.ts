@@ -178,7 +178,7 @@ function explainListener(
     return refused(
       certificate === undefined
         ? "is not served: no node has an HTTPS port. Start the daemons with a free --https-port"
-        : "is not served: the host name has no valid certificate",
+        : "is not served: the host name has no valid certificate. See: skein certificate ls",
     );
   }
   if (refusal !== undefined) return refused(`gets 400: ${refusal}`);

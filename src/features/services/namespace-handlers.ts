@@ -105,7 +105,10 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       );
       const services = requested.filter((key) => deps.facts().state.services.has(key));
       if (services.length === 0) {
-        throw new ApiError("not_found", `None of these services exists: ${requested.join(", ")}`);
+        throw new ApiError(
+          "not_found",
+          `None of these services exists: ${requested.join(", ")}. See: skein ls`,
+        );
       }
       const preconditions = versionPrecondition(request.body.versions);
       return await remove(

@@ -95,7 +95,7 @@ function keepRecorded(
       return undefined;
     throw new ApiError(
       "conflict",
-      `${path} is part of ${alias.path}, which is used in place. Choose for both.`,
+      `${path} is part of ${alias.path}, which is used in place. Pass the same --sync or --in-place choice for both paths.`,
     );
   }
   if (node === undefined && user === undefined) return undefined;

@@ -92,7 +92,7 @@ function buildRenewalCommand(state: ClusterState, host: string, nowMs: number): 
   if (kind === "limit" && source === desired.source && retryAtMs > nowMs) {
     throw new ApiError(
       "conflict",
-      `${cause} The next order for ${host} is at ${formatIsoTime(retryAtMs)}.`,
+      `${cause} Skein orders ${host} again automatically at ${formatIsoTime(retryAtMs)}.`,
     );
   }
   return {

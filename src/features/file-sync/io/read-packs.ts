@@ -33,7 +33,7 @@ export function createPackReader(
     if (pack === undefined || bytes.offset + bytes.size > pack.size) {
       throw new FileSyncError(
         "failed",
-        `The content of "${path}" is missing from the uploaded blobs.`,
+        `The content of "${path}" is missing from the uploaded blobs. Deploy again from the project's folder.`,
       );
     }
     if (bytes.size === pack.size) return await readBlob(content, pack, options);

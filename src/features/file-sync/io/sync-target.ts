@@ -35,5 +35,8 @@ export function isReadOnlyCopy(volume: string): boolean {
 
 export function requireInsideVolume(volume: string, within: string): void {
   if (isInnerPath(within)) return;
-  throw new FileSyncError("failed", `Path "${within}" is outside volume ${volume}.`);
+  throw new FileSyncError(
+    "failed",
+    `Path "${within}" is outside volume ${volume}. Use a relative path without "..".`,
+  );
 }

@@ -88,7 +88,7 @@ export async function readJsonBlob(
   if (size <= maxImageMetadataBytes) return await json(blobs.read(digest));
   throw new CodedError(
     "too_large",
-    `The image metadata is too large: ${size} bytes, and the limit is ${maxImageMetadataBytes}.`,
+    `The image metadata is too large: ${size} bytes, and the limit is ${maxImageMetadataBytes}. Distribute this image through a registry instead.`,
   );
 }
 

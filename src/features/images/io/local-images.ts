@@ -157,7 +157,7 @@ export class LocalImages {
     if ((parseImageFingerprint(image) ?? fingerprint) !== fingerprint) {
       throw new CodedError(
         "invalid",
-        `The image received as ${image} has a different fingerprint: ${fingerprint}.`,
+        `The image received as ${image} has a different fingerprint: ${fingerprint}. Build or push it again.`,
       );
     }
     const tag = toEngineTag(image);
@@ -170,6 +170,9 @@ export class LocalImages {
   async #require(image: string, options: Abortable): Promise<LocalImage> {
     const found = await this.find(image, options);
     if (found !== undefined) return found;
-    throw new CodedError("not_found", `Image ${image} not found in the container engine.`);
+    throw new CodedError(
+      "not_found",
+      `Image ${image} not found in the container engine. Build or pull it again.`,
+    );
   }
 }

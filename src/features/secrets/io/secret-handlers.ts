@@ -79,7 +79,7 @@ export const secretHandlers: Handlers<"secrets", SecretsDeps> = {
       if (body?.kind !== "sealed") {
         throw new ApiError(
           "not_found",
-          `The ${storedValueKey(params)} has no sealed version ${version}.`,
+          `The ${storedValueKey(params)} has no sealed version ${version}. It may have changed during the backup, so run the backup again.`,
         );
       }
       return keyService.sealFor(Buffer.from(publicKey, "base64url"), params, body);

@@ -85,7 +85,10 @@ export async function surveyAndPlan(
     const cause = first
       ? `${first.path} is a directory of a node`
       : "it has to be taken over from Compose";
-    throw new ApiError("forbidden", `Only an admin may deploy ${namespace}: ${cause}.`);
+    throw new ApiError(
+      "forbidden",
+      `Only an admin may deploy ${namespace}: ${cause}. Use a token with the admin role.`,
+    );
   }
   if (state.storage === undefined && adoptions.length > 0) {
     const remedy = upgradeRemedy(storageMinVersion, {
@@ -127,7 +130,7 @@ async function collectInventories(
     if (node.id === self && !isUpdate && queryFor(node).sources.length > 0)
       throw new ApiError(
         "conflict",
-        `Cannot search ${node.name} for existing data of this project: ${messageOf(error)}`,
+        `Cannot search ${node.name} for existing data of this project: ${messageOf(error)}\nCheck its container engine, then deploy again.`,
       );
   }
   return {

@@ -52,7 +52,10 @@ export class NodeUpgrader {
       case "switch": {
         const { name, round, watchMs } = request;
         if (!this.#versions.staged().includes(name))
-          throw new UpgradeError("conflict", `${name} is not staged on this node.`);
+          throw new UpgradeError(
+            "conflict",
+            `${name} is not staged on this node. Run the upgrade again to send the package.`,
+          );
         await this.#startVerification({
           of: readPackageVersion(join(this.#versions.directory, name)),
           round,
@@ -63,7 +66,10 @@ export class NodeUpgrader {
       case "back": {
         const { previous } = this.#versions.read();
         if (previous === undefined)
-          throw new UpgradeError("conflict", "There is no upgrade to roll back.");
+          throw new UpgradeError(
+            "conflict",
+            "There is no upgrade to roll back. To change the version, upgrade to that package.",
+          );
         await this.#startVerification({ of: previous, watchMs: request.watchMs });
         break;
       }
@@ -106,7 +112,7 @@ export class NodeUpgrader {
     if (state.trial !== undefined)
       throw new UpgradeError(
         "conflict",
-        `${state.trial.of.name} is still being verified on this node.`,
+        `${state.trial.of.name} is still being verified on this node. Wait for the result, then try again.`,
       );
     if (state.current.name === verification.of.name) return;
     requireClusterVersionSupport(verification.of, this.#options.clusterVersion?.());

@@ -62,7 +62,7 @@ async function runVerification(
     if (watcher !== undefined && watcher !== process.pid) {
       throw new UpgradeError(
         "conflict",
-        `Another daemon (process ${watcher}) is verifying ${verification.of.name} with this data directory.`,
+        `Another daemon (process ${watcher}) is verifying ${verification.of.name} with this data directory. Wait for it, or stop it first.`,
       );
     }
     if (orphan !== undefined) process.kill(orphan, "SIGKILL");

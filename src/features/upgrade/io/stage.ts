@@ -64,7 +64,7 @@ export async function stageRelease(
   } catch (cause) {
     throw new UpgradeError(
       "conflict",
-      `${name}, unpacked into ${directory}, cannot be used: ${messageOf(cause)}.`,
+      `${name}, unpacked into ${directory}, cannot be used: ${messageOf(cause)}. Fix that, then run the upgrade again.`,
       { cause },
     );
   }

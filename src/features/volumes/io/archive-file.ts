@@ -81,7 +81,9 @@ export async function writeArchiveFile(
   async function failOnStall(): Promise<never> {
     while (clock.monotonic() - progressedAtMs < stallTimeoutMs)
       await clock.sleep(stallTimeoutMs / 10, { signal });
-    throw new Error(`No progress for ${stallTimeoutMs / 60_000} minutes while writing ${path}.`);
+    throw new Error(
+      `No progress for ${stallTimeoutMs / 60_000} minutes while writing ${path}. Check its disk or file server.`,
+    );
   }
 
   async function write() {

@@ -55,7 +55,7 @@ export class VolumeFiller {
     if (kind === "memory")
       throw new ApiError(
         "invalid",
-        `The ${this.#label} is in memory and starts empty every time, so it cannot be filled.`,
+        `The ${this.#label} is in memory and starts empty every time, so it cannot be filled. Use a volume on disk.`,
       );
     const isIncomplete = local.isIncomplete(name);
     // The remains of an interrupted copy can be deleted at once, because its original exists.

@@ -40,7 +40,10 @@ export async function listNodeVolumes(
     return (await Array.fromAsync(peers.list(node.id, query, { signal }))).flat();
   } catch (error) {
     throw timeout.aborted
-      ? new ApiError("timed_out", `${node.name} did not respond in time.`)
+      ? new ApiError(
+          "timed_out",
+          `${node.name} did not respond in time. Try again, or see: skein status`,
+        )
       : error;
   }
 }
@@ -143,7 +146,10 @@ export async function findSourceVolume(
   }
   if (node === undefined || view === undefined) throw volumeNotFoundError(name, node?.name);
   if (view.status !== "incomplete") return { node, view };
-  throw new ApiError("conflict", `The volume ${name} on ${node.name} is an incomplete copy.`);
+  throw new ApiError(
+    "conflict",
+    `The volume ${name} on ${node.name} is an incomplete copy. Repeat the copy or import, or select another node with ${flag}.`,
+  );
 }
 
 export function findNode({ state }: VolumeContext, text: string): ClusterNode {

@@ -46,7 +46,10 @@ export class LocalVolumes {
   get store(): VolumeStore {
     const { volumes } = this.#deps.runtime;
     if (volumes !== undefined) return volumes;
-    throw new ApiError("invalid", `${this.node} runs no container engine, so it has no volumes.`);
+    throw new ApiError(
+      "invalid",
+      `${this.node} runs no container engine, so it has no volumes. Choose another node.`,
+    );
   }
 
   /** Lists all volumes, or only the named one. */
@@ -70,10 +73,15 @@ export class LocalVolumes {
     const { state, self, catchUp, submit, recordEvent } = this.#deps;
     await catchUp(options);
     const [view] = await this.views(name, options);
-    if (view === undefined) throw new ApiError("not_found", `${this.node} has no volume ${name}.`);
+    if (view === undefined)
+      throw new ApiError("not_found", `${this.node} has no volume ${name}. See: skein volume ls`);
     const subject = `The volume ${name} on ${this.node}`;
     const lock = state.get().volumeLocks?.find(({ volumes }) => volumes.includes(name));
-    if (lock !== undefined) throw new ApiError("conflict", `${subject} is being ${lock.purpose}.`);
+    if (lock !== undefined)
+      throw new ApiError(
+        "conflict",
+        `${subject} is being ${lock.purpose}. Try again when that has finished.`,
+      );
     const refusal = view.services.length > 0 && removalRefusal([view], { hasNode: true });
     if (refusal) throw new ApiError("conflict", refusal);
     await this.erase(name, options);

@@ -230,8 +230,10 @@ export class ScheduledExports {
 
   async #checkSource({ volume, stops }: Plan, options: Abortable): Promise<void> {
     const [view] = await this.#local.views(volume, options);
-    if (view === undefined || view.status === "lost") throw new Error("Its data is missing.");
-    if (view.status === "incomplete") throw new Error("It is an incomplete copy.");
+    if (view === undefined || view.status === "lost")
+      throw new Error("Its data is missing. Restore or reset the volume.");
+    if (view.status === "incomplete")
+      throw new Error("It is an incomplete copy. Repeat the copy or import.");
     if (isLeftoverCopy(view)) throw new Error("It is no longer the current copy.");
     if (stops && view.kind === "memory") {
       throw new Error("It is in memory and would be empty after a stop: remove `stop`.");
@@ -293,7 +295,7 @@ export class ScheduledExports {
     const { directory, prefix } = this.#archiveLocation(plan);
     const names = await readdir(directory).catch((error: unknown) => {
       throw codeOf(error) === "ENOENT"
-        ? new Error(`The directory ${directory} does not exist.`)
+        ? new Error(`The directory ${directory} does not exist. Create or mount it.`)
         : error;
     });
     return names

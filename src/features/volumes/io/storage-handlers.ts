@@ -175,7 +175,7 @@ function selectLocation(
     const known = nodeNames(context, locations).join(", ") || "no node";
     throw new ApiError(
       "not_found",
-      `The cluster has ${describeData(name)} on ${known}, not on ${given}.`,
+      `The cluster has ${describeData(name)} on ${known}, not on ${given}. See: skein volume locations`,
     );
   }
   const names = nodeNames(context, candidates);

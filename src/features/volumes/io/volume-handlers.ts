@@ -186,7 +186,7 @@ async function* exportVolume(
   if (body.stop) {
     refuseForeignUser(view);
     if (view.kind === "memory")
-      throw new ApiError("invalid", `${volume} is in memory: --stop would empty it.`);
+      throw new ApiError("invalid", `${volume} is in memory: --stop would empty it. Omit --stop.`);
   }
   await using lock = body.stop
     ? await context.locks.acquire({ ...where, purpose: "exported" }, { author, signal })

@@ -76,7 +76,7 @@ export class VolumeLocks {
         revocation.abort(
           new ApiError(
             "conflict",
-            "The operation was aborted, because the cluster lost contact with this node and released its lock.",
+            "The operation was aborted, because the cluster lost contact with this node and released its lock. Try again once the node is ready.",
           ),
         ),
       () => undefined,
@@ -141,7 +141,7 @@ export class VolumeLocks {
         const name = nodeName(state.get(), task.nodeId);
         throw new ApiError(
           "timed_out",
-          `${name} did not confirm that ${fullTaskName(state.get(), task)} has stopped.`,
+          `${name} did not confirm that ${fullTaskName(state.get(), task)} has stopped. Check that node, then try again.`,
         );
       }
       changed.reset();

@@ -49,7 +49,10 @@ async function readConfig({ environment, workingDirectory }: Context): Promise<F
     return asRecord(JSON.parse((await readFile(file, "utf8")).trim() || "{}"));
   } catch (error) {
     if (codeOf(error) === "ENOENT") return {};
-    throw new DeployError("usage", `Cannot read ${file} (${codeOf(error) ?? "invalid JSON"}).`);
+    throw new DeployError(
+      "usage",
+      `Cannot read ${file} (${codeOf(error) ?? "invalid JSON"}). Fix the file, or deploy with --no-registry-auth.`,
+    );
   }
 }
 
@@ -87,7 +90,7 @@ async function runHelper(
   if (codeOf(error) === "ENOENT")
     throw new DeployError(
       "usage",
-      `The credential helper ${program}, set in Docker's config.json, is not installed.`,
+      `The credential helper ${program}, set in Docker's config.json, is not installed. Install it, or remove it from that file.`,
     );
   if (output.startsWith("credentials not found")) return undefined;
   try {

@@ -29,6 +29,6 @@ export async function readSecretFile(
 }
 
 const reasons: Readonly<Record<string, string>> = {
-  ENOENT: "there is no such file",
+  ENOENT: "there is no such file. Create it, or correct the path",
   EISDIR: "it is a directory. Declare each file in it, or mount it under `volumes`",
 };

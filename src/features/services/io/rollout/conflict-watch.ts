@@ -83,5 +83,9 @@ export class ConflictWatch {
 }
 
 function conflictError(name: string, what: string): ServiceError {
-  return new ServiceError(name, "conflict", `${name} was ${what} by another command.`);
+  return new ServiceError(
+    name,
+    "conflict",
+    `${name} was ${what} by another command. See: skein events`,
+  );
 }

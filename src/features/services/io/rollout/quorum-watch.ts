@@ -37,7 +37,7 @@ export class QuorumWatch {
     if (canElect && now() - this.#lostAt < electionGraceMs) return false;
     throw new RolloutError(
       "no_quorum",
-      `The cluster has no quorum: ${describeMissingLeader(quorum)}. Accepted changes continue once it returns.`,
+      `The cluster has no quorum: ${describeMissingLeader(quorum)}. Accepted changes continue once it returns. See: skein status`,
     );
   }
 }

@@ -51,7 +51,10 @@ export async function waitForRollout(
     if (failure !== undefined) throw failure;
     return services;
   }
-  throw new RolloutError("unreachable", "The daemon is shutting down.");
+  throw new RolloutError(
+    "unreachable",
+    "The daemon is shutting down. The accepted change continues. See: skein ls",
+  );
 }
 
 /** Combines errors. The code `failed` takes precedence over the others. */
