@@ -146,7 +146,9 @@ class RunningSchedulerLoop implements SchedulerLoop {
       logger.info({ index: outcome.index, ...counts }, "tasks updated");
     } else {
       // Throwing makes the controller plan again, with backoff.
-      throw new Error(`The plan was rejected (${outcome.code}): ${outcome.message}`);
+      throw new Error(
+        `The plan was rejected and will be recomputed (${outcome.code}): ${outcome.message}`,
+      );
     }
   }
 

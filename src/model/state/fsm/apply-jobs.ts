@@ -22,7 +22,11 @@ export function triggerJob(
   if (service === undefined)
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   if (!isJobMode(service.spec.mode)) {
-    return rejected(state, "invalid", `Service ${key} is a long-running service, not a job.`);
+    return rejected(
+      state,
+      "invalid",
+      `Service ${key} is a long-running service, not a job. To replace its tasks, restart it.`,
+    );
   }
   const runs = service.runs ?? [];
   const active = runs.find((run) => run.state === "active");
@@ -36,7 +40,12 @@ export function triggerJob(
   const next = applyServiceRunChanges(state, service, [
     { kind: "start", run: { ...run, message: "" } },
   ]);
-  if (next === undefined) return rejected(state, "stale", "Another run was started concurrently.");
+  if (next === undefined)
+    return rejected(
+      state,
+      "stale",
+      `Another run of ${key} was started concurrently. See: skein ps`,
+    );
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
@@ -50,7 +59,11 @@ export function suspendSchedule(
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const { schedule } = service.spec;
   if (schedule === undefined) {
-    return rejected(state, "invalid", `Service ${key} has no schedule (x-schedule).`);
+    return rejected(
+      state,
+      "invalid",
+      `Service ${key} has no schedule (x-schedule). Add one to its Compose file, or name a scheduled job.`,
+    );
   }
   if (schedule.isSuspended === isSuspended) return accepted(state);
   const spec = { ...service.spec, schedule: { ...schedule, isSuspended } };

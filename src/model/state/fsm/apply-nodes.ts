@@ -144,7 +144,7 @@ export function labelNode(state: ClusterState, command: CommandOf<"label_node">)
     return rejected(
       state,
       "invalid",
-      `Node ${node.name} would have ${count} assigned labels, but the limit is ${maxNodeLabels}.`,
+      `Node ${node.name} would have ${count} assigned labels, but the limit is ${maxNodeLabels}. Remove some first.`,
     );
   }
   const labels = effectiveLabels(node.labels, assignedLabels);

@@ -54,14 +54,26 @@ export function controlRollout(
   if (conflict !== undefined) return rejected(state, "conflict", conflict);
   const isPaused = service.rollout === "paused";
   if (action === "pause" && isPaused) {
-    return rejected(state, "conflict", `The rollout of ${key} is already paused.`);
+    return rejected(
+      state,
+      "conflict",
+      `The rollout of ${key} is already paused. Resume it or roll it back.`,
+    );
   }
   if (action === "pause" && !isRollingOut(state, key, service)) {
-    return rejected(state, "conflict", `No rollout of ${key} is in progress.`);
+    return rejected(
+      state,
+      "conflict",
+      `No rollout of ${key} is in progress, so there is nothing to pause. See: skein ls`,
+    );
   }
   const awaitsPromotion = service.pauseCause === "canary" || (!isPaused && hasCanary(service));
   if (action === "resume" && !isPaused && !awaitsPromotion) {
-    return rejected(state, "conflict", `The rollout of ${key} is not paused.`);
+    return rejected(
+      state,
+      "conflict",
+      `The rollout of ${key} is not paused, so there is nothing to resume. See: skein ls`,
+    );
   }
   const { pauseCause: _cause, forgivenRestarts: _forgiven, ...rest } = service;
   const changed = { ...rest, version: state.index, updatedAtMs: nowMs };

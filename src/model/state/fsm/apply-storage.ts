@@ -188,7 +188,7 @@ function adoptStorage(state: ClusterState, command: CommandOf<"adopt_storage">):
   );
   const other = locations.find((each) => each.nodeId !== nodeId && each.slot !== perNodeSlot);
   if ((isSingle || record.isSingle) && other !== undefined) {
-    const message = `The cluster records ${describeData(name)} on ${other.nodeName}, not on ${node.name}.`;
+    const message = `The cluster records ${describeData(name)} on ${other.nodeName}, not on ${node.name}. See: skein volume ls`;
     return rejected(state, "conflict", message);
   }
   let slot = 1;

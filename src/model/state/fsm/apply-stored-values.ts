@@ -74,7 +74,8 @@ export function removeValue(
 ): ApplyResult {
   const key = storedValueKey(value);
   const values = new Map(state.values);
-  if (!values.delete(key)) return rejected(state, "not_found", `The ${key} does not exist.`);
+  if (!values.delete(key))
+    return rejected(state, "not_found", `The ${key} does not exist. Check its name.`);
   // A credential can always be removed: the image may be cached or public.
   const users = value.kind === "login" ? [] : (storedValueUsers(state).get(key) ?? []);
   if (users.length === 0) return accepted(withStoredValues(state, values));
