@@ -93,7 +93,7 @@ function rejectStaleBuild(root: string): void {
   if (listFiles(root, ["src/**"]).every((name) => timeOf(name) <= builtAtMs)) return;
   throw new CliError(
     "usage",
-    `The build in ${root} is older than its sources. Run there: npm run build`,
+    `The build in ${root} is missing or older than its sources. Run there: npm run build`,
   );
 }
 

@@ -103,7 +103,7 @@ function noteLeftBehind(session: Session, views: readonly VolumeView[]): void {
     .map(({ name, node }) => `To save it: ${formatExportCommand(session, name, node)}\n`);
   if (saving.length === 0) return;
   session.note(
-    `notice: a volume with status left is the original of a copy, or is on a node that was marked failed and has returned. The latter may hold data that the copy in use lacks.\n${saving.join("")}`,
+    `notice: a volume with status left is the original of a copy, or is on a node that returned after the volume was replaced. The latter may hold data that the copy in use lacks.\n${saving.join("")}`,
   );
 }
 
