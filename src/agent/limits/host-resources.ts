@@ -60,7 +60,7 @@ function withResources(
     if (names !== undefined && names.length < count) {
       throw new CodedError(
         "resources_taken",
-        `The task needs ${count} ${kind}, but other containers on this node leave only ${names.length} free.`,
+        `The task needs ${count} ${kind}, but other containers on this node leave only ${names.length} free. Stop one of them, or reserve fewer.`,
         { details: { isNodeSpecific: true } },
       );
     }

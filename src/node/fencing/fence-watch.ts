@@ -109,7 +109,10 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       if (task === undefined) return;
       // Do not use `fencedOff`, which is stale in a daemon that has just resumed.
       if (!renewedAtMs.has(id) || stopAtMs(task) <= clock.monotonic()) {
-        throw new CodedError("no_lease", `The fenced task ${id} has no valid lease.`);
+        throw new CodedError(
+          "no_lease",
+          `The fenced task ${id} has no valid lease. Its start is retried once this node reaches the quorum.`,
+        );
       }
       const known = held.get();
       if (!usesWatchdog() || (known.get(id) ?? -Infinity) > clock.monotonic()) return;

@@ -130,10 +130,12 @@ function buildExpiryWarnings(
   const { fromMs, untilMs } = readCredentialValidity(credentials.get());
   if (untilMs - nowMs > (untilMs - fromMs) * warnBelow) return [];
   const when = new Date(untilMs).toISOString();
-  const cause = problem === undefined ? "" : ` The last attempt failed: ${problem}`;
+  const cause =
+    problem === undefined ? "" : `. The last attempt failed: ${problem.replace(/\.$/, "")}`;
   const message = (node = "This node") =>
     nowMs < untilMs
-      ? `${node}'s certificates end at ${when} and have not been renewed.${cause}`
-      : `${node}'s certificates ended at ${when}.${cause}`;
-  return [nodeWarning("node_certificate_expiring", message)];
+      ? `${node}'s certificates end at ${when} and have not been renewed${cause}`
+      : `${node}'s certificates ended at ${when}${cause}`;
+  const remedy = "Renewal is retried automatically; check that the node can reach a voter.";
+  return [nodeWarning("node_certificate_expiring", message, { remedy })];
 }

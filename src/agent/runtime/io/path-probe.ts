@@ -28,7 +28,10 @@ export async function probePath(path: string, { signal }: Abortable): Promise<Re
   limit.throwIfAborted();
   const { promise: expired, reject } = Promise.withResolvers<never>();
   using _listener = onAbort(limit, () =>
-    reject(signal.reason ?? new Error(`The filesystem of ${path} is not responding.`)),
+    reject(
+      signal.reason ??
+        new Error(`The filesystem of ${path} is not responding. Check its disk or mount.`),
+    ),
   );
   // The result of an earlier call may be from before a change that this caller has made.
   while (inFlight.has(path)) await Promise.race([inFlight.get(path), expired]);

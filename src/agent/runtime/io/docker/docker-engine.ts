@@ -132,7 +132,7 @@ export class DockerEngine implements Disposable {
     stream.destroy();
     throw new RuntimeError(
       "engine_failed",
-      `${errorPrefix}: the engine's connection is not writable.`,
+      `${errorPrefix}: the engine's connection is not writable. If a proxy serves its socket, allow connection upgrades there.`,
     );
   }
 
@@ -144,7 +144,7 @@ export class DockerEngine implements Disposable {
   #timeoutError(errorPrefix: string, timeoutMs: number, cause: unknown): RuntimeError {
     return new RuntimeError(
       "engine_unreachable",
-      `${errorPrefix}: the container engine at ${this.socketPath} did not respond within ${formatSeconds(timeoutMs)}.`,
+      `${errorPrefix}: the container engine at ${this.socketPath} did not respond within ${formatSeconds(timeoutMs)}. Check the engine's load and log.`,
       { cause },
     );
   }

@@ -279,7 +279,10 @@ class DockerRuntime implements ContainerRuntime {
       return await this.#attachRegistry.waitForContainer(taskId, { signal });
     }
     if (container.state.kind === "exited") {
-      throw new RuntimeError("invalid_request", `The container of task ${taskId} has exited.`);
+      throw new RuntimeError(
+        "invalid_request",
+        `Cannot attach to task ${taskId}: its container has exited. Read its logs instead.`,
+      );
     }
     const inspected = await this.#containers.inspect(container.id, { signal });
     return await attachToDocker(this.#engine, container.id, {
@@ -301,7 +304,7 @@ class DockerRuntime implements ContainerRuntime {
     } catch (error) {
       if (signal.aborted || this.#closing.signal.aborted) return; // The stream was closed on request.
       if (error instanceof RuntimeError) throw error;
-      const message = `The log stream of container ${containerId} ended unexpectedly.`;
+      const message = `The log stream of container ${containerId} ended unexpectedly. Check that the container engine is running, then try again.`;
       throw new RuntimeError("engine_unreachable", message, { cause: error });
     }
   }

@@ -113,7 +113,7 @@ export class ProcessPortAllocator {
     }
     throw new RuntimeError(
       "port_in_use",
-      `No free port was found between ${firstPort} and ${firstPort + portCount - 1} on this node.`,
+      `No free port was found between ${firstPort} and ${firstPort + portCount - 1} on this node. Free some ports in that range.`,
       { details: { isNodeSpecific: true } },
     );
   }

@@ -100,7 +100,7 @@ async function resolveWorkingDirectory(
   if (await isFolder(path)) return path;
   throw new RuntimeError(
     "invalid_request",
-    `The working directory ${path} of the container ${name} does not exist on this node.`,
+    `The working directory ${path} of the container ${name} does not exist on this node. Create it, or change working_dir.`,
     { details: { isNodeSpecific: true } },
   );
 }

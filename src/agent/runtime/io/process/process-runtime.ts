@@ -256,7 +256,7 @@ class ProcessRuntime implements ContainerRuntime {
     if (await monitor.waitForStart({ atMostMs: startTimeoutMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${record.name} did not start within ${formatSeconds(startTimeoutMs)}.`,
+      `The container ${record.name} did not start within ${formatSeconds(startTimeoutMs)}. Check the host's load and free disk space.`,
     );
   }
 
@@ -307,7 +307,10 @@ class ProcessRuntime implements ContainerRuntime {
         signal,
       });
     }
-    throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
+    throw new RuntimeError(
+      "invalid_request",
+      `The container ${containerId} is not running. Check its task with: skein ps`,
+    );
   }
 
   async openExec(
@@ -323,7 +326,10 @@ class ProcessRuntime implements ContainerRuntime {
         endSignal: monitor.endSignal,
       });
     }
-    throw new RuntimeError("invalid_request", `The container ${containerId} is not running.`);
+    throw new RuntimeError(
+      "invalid_request",
+      `The container ${containerId} is not running. Check its task with: skein ps`,
+    );
   }
 
   attach(): Promise<never> {
@@ -367,7 +373,7 @@ class ProcessRuntime implements ContainerRuntime {
     if (owner !== undefined && (await owner.check()).kind === "running") return owner.record;
     throw new RuntimeError(
       "invalid_request",
-      `The container ${name} cannot share the network of ${networkOf}, which is not running.`,
+      `The container ${name} cannot share the network of ${networkOf}, which is not running. Check the logs of the pod's main container.`,
     );
   }
 
@@ -383,14 +389,17 @@ class ProcessRuntime implements ContainerRuntime {
     if (await monitor.waitForExit({ atMostMs: killWaitMs, signal })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${monitor.record.id} is still running ${formatSeconds(killWaitMs)} after SIGKILL.`,
+      `The container ${monitor.record.id} is still running ${formatSeconds(killWaitMs)} after SIGKILL. Check its host for a hung disk or network mount.`,
     );
   }
 
   #require(containerId: string): ProcessMonitor {
     const monitor = this.#containers.find(containerId);
     if (monitor !== undefined) return monitor;
-    throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
+    throw new RuntimeError(
+      "not_found",
+      `Container ${containerId} not found on this node. It may have been replaced; list the current tasks with: skein ps`,
+    );
   }
 }
 

@@ -32,7 +32,10 @@ export class OwnedDockerContainers {
   async assertOwned(containerId: string, { signal }: Abortable): Promise<void> {
     if (this.#ownedIds.has(containerId)) return;
     if ((await this.inspect(containerId, { signal })) === undefined) {
-      throw new RuntimeError("not_found", `Container ${containerId} not found on this node.`);
+      throw new RuntimeError(
+        "not_found",
+        `Container ${containerId} not found on this node. It may have been replaced; list the current tasks with: skein ps`,
+      );
     }
     if (this.#ownedIds.size >= maxCachedIds) this.#ownedIds.clear();
     this.#ownedIds.add(containerId);
@@ -61,7 +64,7 @@ export class OwnedDockerContainers {
     if (await this.#waitUntil("not-running", containerId, { signal, atMostMs: killWaitMs })) return;
     throw new RuntimeError(
       "engine_failed",
-      `The container ${containerId} is still running ${formatSeconds(killWaitMs)} after SIGKILL.`,
+      `The container ${containerId} is still running ${formatSeconds(killWaitMs)} after SIGKILL. Check its host for a hung disk or network mount.`,
     );
   }
 

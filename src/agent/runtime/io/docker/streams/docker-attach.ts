@@ -53,7 +53,7 @@ export async function startWithClient(
   const client = await attachRegistry.waitForClient(request.taskId, { signal: timeout });
   signal.throwIfAborted();
   if (client === undefined) {
-    const message = `The container ${request.name} needs an attached client to start, and none attached within ${formatSeconds(clientWaitMs)}.`;
+    const message = `The container ${request.name} needs an attached client to start, and none attached within ${formatSeconds(clientWaitMs)}. Run it again, or add -d to run it without a client.`;
     throw new RuntimeError("invalid_request", message);
   }
   await attachAndStart(client, engine, { id, request }, start);

@@ -157,7 +157,8 @@ export class DockerSession implements ContainerSession {
       }
     } catch (error) {
       this.#signal.throwIfAborted();
-      const message = "The container engine closed the session unexpectedly.";
+      const message =
+        "The container engine closed the session unexpectedly. Check that it is running, then try again.";
       throw new RuntimeError("engine_unreachable", message, { cause: error });
     }
     this.#signal.throwIfAborted();

@@ -79,7 +79,7 @@ export class DockerFiles implements ContainerFiles {
       stallGuard.signal.throwIfAborted();
       throw new RuntimeError(
         "engine_failed",
-        `${errorPrefix}: the engine ended the transfer early.`,
+        `${errorPrefix}: the engine ended the transfer early. Check its log, then try again.`,
         {
           cause,
         },
@@ -157,7 +157,7 @@ function parsePathStat(header: string): ContainerPathStat {
 /** Returns a signal that also aborts when no data has passed `through` for too long. */
 function createStallGuard({ signal }: Abortable) {
   const stalled = new AbortController();
-  const message = `The copy made no progress for ${formatSeconds(stallTimeoutMs)} and was cancelled, because it blocks the container's health checks.`;
+  const message = `The copy made no progress for ${formatSeconds(stallTimeoutMs)} and was cancelled, because it blocks the container's health checks. Try again with a local file instead of a slow pipe.`;
   const timer = setTimeout(
     () => stalled.abort(new RuntimeError("invalid_request", message)),
     stallTimeoutMs,

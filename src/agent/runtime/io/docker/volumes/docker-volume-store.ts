@@ -216,7 +216,7 @@ export class DockerVolumeStore implements VolumeStore {
       signal.throwIfAborted();
       throw new RuntimeError(
         "engine_unreachable",
-        `${errorPrefix}: the engine ended the transfer early.`,
+        `${errorPrefix}: the engine ended the transfer early. Check its log, then try again.`,
         { cause },
       );
     } finally {
@@ -272,7 +272,10 @@ export class DockerVolumeStore implements VolumeStore {
   async #require(name: string, callOptions: Abortable): Promise<Volume> {
     const volume = await this.find(name, callOptions);
     if (volume !== undefined) return volume;
-    throw new RuntimeError("not_found", `Volume ${name} not found on this node.`);
+    throw new RuntimeError(
+      "not_found",
+      `Volume ${name} not found on this node. To see where volumes are: skein volume ls`,
+    );
   }
 
   /** Validates the name, because it becomes part of a request path. */
@@ -280,7 +283,10 @@ export class DockerVolumeStore implements VolumeStore {
     if (name !== "" && !name.split("/").some((part) => /^\.\.?$/.test(part))) {
       return this.#engine.docker.getVolume(encodeURIComponent(name));
     }
-    throw new RuntimeError("invalid_request", `"${name}" is not a valid volume name.`);
+    throw new RuntimeError(
+      "invalid_request",
+      `"${name}" is not a valid volume name. To list volumes: skein volume ls`,
+    );
   }
 }
 

@@ -41,7 +41,9 @@ export async function* readTarEntries(
     const end = input.offset + size;
     if ("xgLK".includes(type)) {
       if (size > maxExtensionBytes)
-        throw invalidArchiveError("has a name or attribute larger than 1 MiB");
+        throw invalidArchiveError(
+          "has a name or attribute larger than 1 MiB. Create it without that entry",
+        );
       for (const record of parseRecords(type, await input.take(size))) records.set(...record);
     } else {
       const path = records.get("path") ?? parsePath(header);
@@ -153,7 +155,9 @@ export function encodeRootEntry(
 function validateEntry({ type, path, link, records }: TarEntry): void {
   const quotePath = () => JSON.stringify(Buffer.from(path, "latin1").toString());
   if ([path, type === "1" ? link : ""].some((each) => each.split("/").includes(".."))) {
-    throw invalidArchiveError(`contains ${quotePath()}, which points outside the volume`);
+    throw invalidArchiveError(
+      `contains ${quotePath()}, which points outside the volume. Create it without ".." in its paths`,
+    );
   }
   if (!"0123456".includes(type) || records.keys().some((key) => key.startsWith("GNU.sparse."))) {
     throw invalidArchiveError(
@@ -175,7 +179,10 @@ class TarInput implements AsyncDisposable {
     while (this.offset < end) {
       if (this.#rest.length === 0) {
         const next = await this.#chunks.next();
-        if (next.done) throw invalidArchiveError(`is truncated after ${this.offset} bytes`);
+        if (next.done)
+          throw invalidArchiveError(
+            `is truncated after ${this.offset} bytes. Create or copy it again`,
+          );
         this.#rest = next.value;
       }
       const part = this.#rest.subarray(0, end - this.offset);
@@ -195,7 +202,9 @@ class TarInput implements AsyncDisposable {
     const header = await this.take(blockBytes);
     if (header.every((byte) => byte === 0)) return undefined;
     if (Number.parseInt(textAt(header, 148, 8), 8) === computeChecksum(header)) return header;
-    throw invalidArchiveError(at === 0 ? "is not a tar file" : `is corrupt at byte ${at}`);
+    throw invalidArchiveError(
+      at === 0 ? "is not a tar file" : `is corrupt at byte ${at}. Create or copy it again`,
+    );
   }
 
   /** Reads to the end, where a source such as gzip reports checksum errors. */
@@ -211,7 +220,7 @@ class TarInput implements AsyncDisposable {
 function parseSize(header: Buffer, records: Iterable<readonly [string, string]>): number {
   const size = Number(new Map(records).get("size") ?? numberAt(header, 124, 12));
   if (!Number.isSafeInteger(size) || size < 0)
-    throw invalidArchiveError("has an entry with an invalid size");
+    throw invalidArchiveError("has an entry with an invalid size. Create or copy it again");
   return size;
 }
 
@@ -233,7 +242,7 @@ function* parseRecords(type: string, body: Buffer): Generator<readonly [string, 
   for (let rest = type === "x" ? body.toString("latin1") : ""; rest !== ""; ) {
     const [start = "", length = "0", key = ""] = /^(\d+) ([^=]+)=/.exec(rest) ?? [];
     if (Number(length) <= start.length)
-      throw invalidArchiveError("has a corrupt name or attribute");
+      throw invalidArchiveError("has a corrupt name or attribute. Create or copy it again");
     yield [key, rest.slice(start.length, Number(length) - 1)];
     rest = rest.slice(Number(length));
   }
