@@ -115,7 +115,11 @@ export function writeBackup(path: string, text: string): void {
       writeFileAtomicSync(resolveSymlinks(path), text, { isShared: true });
     else writeFileInPlaceSync(path, text);
   } catch (error) {
-    throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
+    throw new CliError(
+      "failed",
+      `Cannot write ${path}: ${messageOf(error)}. Check the path, its permissions and the free space.`,
+      { cause: error },
+    );
   }
 }
 

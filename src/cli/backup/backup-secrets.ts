@@ -108,5 +108,8 @@ export async function readPassphrase(
   // Invalid UTF-8 bytes would all decode to U+FFFD, so use hex for binary files.
   const passphrase = isUtf8(bytes) ? bytes.toString().replace(/\r?\n$/, "") : bytes.toString("hex");
   if (passphrase !== "") return passphrase;
-  throw new CliError("usage", `The passphrase file ${file} is empty.`);
+  throw new CliError(
+    "usage",
+    `The passphrase file ${file} is empty. Put the passphrase in it, or name another file.`,
+  );
 }

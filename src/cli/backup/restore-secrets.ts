@@ -61,7 +61,10 @@ export async function prepareStoredValueRestore(
 function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
   const keys = lock && passphrase ? derivePassphraseKeys(passphrase, lock.salt) : undefined;
   if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
-    throw new CliError("usage", "Wrong passphrase for this backup. Nothing was changed.");
+    throw new CliError(
+      "usage",
+      "Wrong passphrase for this backup. Give the one that it was taken with. Nothing was changed.",
+    );
   }
   return keys?.seed;
 }

@@ -84,7 +84,7 @@ export class ExecByteStream implements AsyncDisposable {
     if (frame === undefined)
       throw new ApiError(
         "unreachable",
-        "The connection to the daemon was lost during the transfer.",
+        "The connection to the daemon was lost during the transfer. Check that it is running, then try again.",
       );
     this.#hasEnded = frame.kind === "error" || frame.kind === "exited";
     if (frame.kind === "error") throw new ApiError(frame.code, frame.message, frame);

@@ -80,7 +80,12 @@ export async function runExecSession(
   const combinedSignal = AbortSignal.any([signal, finished.signal]);
   const abort = () => link.abort(new CliError("interrupted", "Interrupted."));
   const failInput = (error: Error) =>
-    link.abort(new CliError("failed", `Cannot read the input (${error.message}).`));
+    link.abort(
+      new CliError(
+        "failed",
+        `Cannot read the input (${error.message}). Check what is redirected to this command.`,
+      ),
+    );
   signal.addEventListener("abort", abort, { once: true });
   const onResize = () => {
     const size = sizeOf(stdout);
@@ -143,10 +148,14 @@ async function showOutput(
         onReady();
         break;
       default:
-        throw new CliError("failed", `The daemon sent an unexpected frame of kind ${frame.kind}.`);
+        throw new CliError(
+          "failed",
+          `The daemon sent an unexpected frame of kind ${frame.kind}. Check that the CLI and the daemon have the same version.`,
+        );
     }
   }
-  const message = "The daemon closed the exec session. The result of the command is unknown.";
+  const message =
+    "The daemon closed the exec session. The result of the command is unknown. Check its effect before you run it again.";
   return { kind: "error", code: "unreachable", message };
 }
 

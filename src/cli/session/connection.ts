@@ -169,7 +169,10 @@ export function readToken(
   try {
     return readFileBounded(file).toString().trim();
   } catch (error) {
-    throw new CliError("usage", `Cannot read the token file ${file}: ${messageOf(error)}`);
+    throw new CliError(
+      "usage",
+      `Cannot read the token file ${file}: ${messageOf(error)}. Check the path and its permissions.`,
+    );
   }
 }
 

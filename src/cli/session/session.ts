@@ -50,7 +50,7 @@ export async function warnWithoutQuorum(session: Session): Promise<void> {
   if (quorum.hasQuorum) return;
   if (quorum.voters === 0) {
     session.note(
-      "not caught up: this node has not synced with its cluster yet, so the output is incomplete\n",
+      "not caught up: this node has not synced with its cluster yet, so the output is incomplete. Try again shortly, or use another node.\n",
     );
     return;
   }

@@ -172,7 +172,10 @@ async function readTarball(
       const detail = isUnpacked
         ? "it is an unpacked package, not a checkout. Name its tarball."
         : messageOf(cause).trim();
-      const reason = codeOf(cause) === "ENOENT" ? "npm is not installed." : detail;
+      const reason =
+        codeOf(cause) === "ENOENT"
+          ? "npm is not installed. Install it, or name a tarball."
+          : detail;
       throw new CliError("failed", `Cannot pack ${source}: ${reason}`, { cause });
     },
   );

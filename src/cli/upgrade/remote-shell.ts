@@ -87,7 +87,10 @@ function createRemoteRunner(rsh: string, { name, address }: NodeView, env: NodeJ
   const host = address.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
   // A node reports its own address, which must not be parsed as an option or a command.
   if (!/^[\w:][\w.:%-]*$/.test(host))
-    throw new CliError("failed", `"${host}" is not a valid host for a remote shell.`);
+    throw new CliError(
+      "failed",
+      `"${host}" is not a valid host for a remote shell. Check the node's --advertise address.`,
+    );
   const pattern = /\{(host|name)\}/.test(rsh) ? rsh : `${rsh} {host}`;
   const shell = pattern.replaceAll("{host}", host).replaceAll("{name}", name);
   return (argv: readonly string[], { signal, blobs = [] }: Parameters<UpgradeChannel>[1]) => {
@@ -95,7 +98,9 @@ function createRemoteRunner(rsh: string, { name, address }: NodeView, env: NodeJ
     const args = ["-c", `exec ${shell} "$1"`, "sh", argv.map(shellQuote).join(" ")];
     const child = execFile("/bin/sh", args, { env, signal }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout.trimEnd().split("\n").at(-1) ?? "");
-      const reason = stderr.trim() || `\`${shell}\` failed without an error message.`;
+      const reason =
+        stderr.trim() ||
+        `\`${shell}\` failed without an error message. Run it by hand to check the connection.`;
       reject(
         new CliError(
           error.code === sshFailed || signal.aborted ? "unreachable" : "conflict",

@@ -55,7 +55,8 @@ export async function awaitVerification(
   };
   const status = await retryDuringUpgrade(session, retryOptions, async (options) => {
     const now = await target.send({ kind: "look" }, options);
-    if (now.onTrial !== undefined) throw new Error("Its verification has not finished.");
+    if (now.onTrial !== undefined)
+      throw new Error("The node has not finished verifying the new version. See: skein node ls");
     return now;
   }).catch(rethrowAsNotBack(target));
   await awaitVersion(session, target, status.current.name);
@@ -67,7 +68,7 @@ function awaitVersion(session: Session, target: UpgradeTarget, version: string):
     const nodes = await session.client.call("listNodes", options);
     const node = nodes.find(({ name }) => name === target.name);
     if (node?.status !== "ready" || node.version !== version)
-      throw new Error(`The cluster does not see it running ${version}.`);
+      throw new Error(`The node is not reported as ready with ${version}. See: skein node ls`);
   }).catch(rethrowAsNotBack(target));
 }
 

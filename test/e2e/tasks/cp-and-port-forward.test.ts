@@ -120,8 +120,8 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
   await t.test("an impossible copy fails with its reason", async (t) => {
     const refusals = {
       "web:/nothing .": [6, /No such file or folder: web\.1:\/nothing/],
-      "site web:/no/folder": [6, /no folder web\.1:\/no\n/],
-      "site web:/www/index.html": [7, /is a file, and the folder site cannot/],
+      "site web:/no/folder": [6, /no folder web\.1:\/no\. Create it first/],
+      "site web:/www/index.html": [7, /is a file, and cannot be replaced by the folder site/],
       "site web:/www/index.html/a": [1, /not a directory/],
       "site web:/dev/shm": [2, /\/dev is an in-memory filesystem/],
       "pod:/scratch/a .": [2, /\/scratch is an in-memory filesystem/],
@@ -207,7 +207,7 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
       await t.rejects(get(daemons), { code: "ECONNRESET" }, "other ports of its host are refused");
       t.match(await runShell(`skein port-forward plain ${own}:80`), {
         status: 7,
-        stderr: /is taken/,
+        stderr: /is already in use/,
       });
     },
   );

@@ -58,7 +58,10 @@ export function showContext(session: Session, options: GlobalOptions): void {
   const name = selectContext(options, environment)?.name;
   const host = options.host ?? (options.context === undefined && environment["SKEIN_HOST"]);
   if (name === undefined && host) {
-    throw new CliError("not_found", `No context is in use: commands go to the host ${host}.`);
+    throw new CliError(
+      "not_found",
+      `No context is in use: commands go to the host ${host}. To use a context, drop --host and SKEIN_HOST.`,
+    );
   }
   show(session, { name: name ?? localContext }, (view) => `${view.name}\n`);
 }
@@ -122,7 +125,10 @@ function readClientToken({ environment }: Session, { tokenFile }: GlobalOptions)
 export function removeContexts(session: Session, names: readonly string[]): void {
   changeContexts(session.environment, (file) => {
     if (names.includes(localContext))
-      throw new CliError("usage", `The built-in context ${localContext} cannot be removed.`);
+      throw new CliError(
+        "usage",
+        `The built-in context ${localContext} cannot be removed. Name only contexts that you added.`,
+      );
     for (const name of names) findContext(file, name);
     const kept = Object.entries(file.contexts).filter(([name]) => !names.includes(name));
     const removesCurrent = names.includes(file.current ?? "");

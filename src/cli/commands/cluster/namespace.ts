@@ -33,7 +33,10 @@ async function findNamespace(
   const views = await client.call("listNamespaces", { signal });
   const found = views.find((view) => view.namespace === namespace);
   if (found !== undefined) return found;
-  throw new CliError("not_found", `Namespace "${namespace}" is empty or does not exist.`);
+  throw new CliError(
+    "not_found",
+    `Namespace "${namespace}" is empty or does not exist. See: skein ns ls`,
+  );
 }
 
 /** Formats the reservations of each namespace, as used/limit where there is a quota. */
@@ -73,7 +76,10 @@ export async function namespaceQuota(
   const params = { namespace };
   const quota = parseQuota(flags);
   if (flags.none === true && Object.keys(quota).length > 0) {
-    throw new CliError("usage", "--none removes the quota and cannot be combined with limits");
+    throw new CliError(
+      "usage",
+      "--none removes the quota and cannot be combined with limits. Give one or the other.",
+    );
   }
   if (flags.none !== true && Object.keys(quota).length === 0) {
     show(session, await findNamespace(session, namespace), (view) => formatNamespaceTable([view]));

@@ -53,7 +53,10 @@ export async function upgrade(
     throw new CliError("usage", "Name either a package or --rollback.");
   const watchMs = parseDurationFlag("--watch", options.watch);
   if (watchMs > maxUpgradeWatchMs)
-    throw new CliError("usage", `--watch ${options.watch} is more than 1h.`);
+    throw new CliError(
+      "usage",
+      `--watch ${options.watch} is more than 1h. Use a shorter duration.`,
+    );
   const newPackage =
     source === undefined
       ? undefined

@@ -72,6 +72,10 @@ function replaceFile(path: string, text: string): void {
   try {
     writeFileAtomicSync(realpathSync(path), text, { mode: stats.mode & 0o7777, isShared: true });
   } catch (error) {
-    throw new CliError("failed", `Cannot write ${path}: ${messageOf(error)}`, { cause: error });
+    throw new CliError(
+      "failed",
+      `Cannot write ${path}: ${messageOf(error)}. Check the path, its permissions and the free space.`,
+      { cause: error },
+    );
   }
 }

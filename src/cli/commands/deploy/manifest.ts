@@ -99,7 +99,11 @@ function inferNamespace(
   if (project !== undefined && services.some(({ namespace }) => namespace === project))
     return project;
   const [only, ...others] = [...new Set(services.map(({ namespace }) => namespace))].sort();
-  if (only === undefined) throw new CliError("not_found", "There are no services to export.");
+  if (only === undefined)
+    throw new CliError(
+      "not_found",
+      "There are no services to export. Deploy some first, or select another cluster with --context.",
+    );
   if (others.length > 0) {
     const names = [only, ...others].join(", ");
     throw new CliError(

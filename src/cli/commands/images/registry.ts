@@ -38,7 +38,10 @@ export async function logIn(
     signal,
   });
   if (verdict === "refused")
-    throw new CliError("failed", `${registry} rejected this login, so it is not stored: ${reason}`);
+    throw new CliError(
+      "failed",
+      `${registry} rejected this login, so it is not stored: ${reason}\nCheck the user name and the password.`,
+    );
   if (verdict === "unknown") session.note(`warning: the login could not be verified: ${reason}\n`);
   await storeLogin(session, loginName(registry, namespace), login);
   show(
@@ -73,7 +76,11 @@ async function readLogin(
     ? await readSecretFile(session, "-", limit)
     : await askPassword(session);
   const password = typed.toString().replace(/\r?\n$/, "");
-  if (password === "") throw new CliError("usage", "The password is empty.");
+  if (password === "")
+    throw new CliError(
+      "usage",
+      "The password is empty. Enter the password or access token for the registry.",
+    );
   return { username, password };
 }
 
@@ -83,7 +90,7 @@ async function askPassword({ note, signal }: Session): Promise<string> {
   note("Password: ");
   const { done, value } = await lines[Symbol.asyncIterator]().next();
   note("\n");
-  if (done) throw new CliError("interrupted", "Nothing is stored.");
+  if (done) throw new CliError("interrupted", "Login cancelled. Nothing is stored.");
   return value;
 }
 
@@ -121,7 +128,7 @@ export async function logOut(session: Session, address: string): Promise<void> {
   const scopes = logins.filter((each) => each.registry === registry).map((each) => each.namespace);
   if (scopes.length > 0 && !scopes.includes(namespace ?? null)) {
     const which = namespace === undefined ? "that all namespaces share" : `for ${namespace}`;
-    throw new CliError("not_found", `${registry} has no login ${which}.`);
+    throw new CliError("not_found", `${registry} has no login ${which}. See: skein registry ls`);
   }
   await client.call("removeValue", {
     params: { kind: "login", name: loginName(registry, namespace) },

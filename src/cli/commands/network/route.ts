@@ -65,7 +65,10 @@ export async function whyUrl(
   if (url === null || !/^https?:$/.test(url.protocol))
     throw new CliError("usage", `"${text}" is not an HTTP or HTTPS URL. Write https://HOST/PATH`);
   if ((flags.at ?? flags.to) !== undefined)
-    throw new CliError("usage", "--at and --to are for a service, not for a URL");
+    throw new CliError(
+      "usage",
+      "--at and --to are for a service, not for a URL. Leave them out, or name a service.",
+    );
   const query = { url: url.origin + url.pathname + url.search };
   const view = await session.client.call("whyUrl", { query, signal: session.signal });
   show(session, view, () => formatUrlView(view, session.now()));

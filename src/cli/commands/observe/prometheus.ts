@@ -31,7 +31,10 @@ export async function prometheus(
       // Write in place: the file may be owned by Prometheus or bind-mounted.
       writeFileInPlaceSync(pathOf(name), text, { mode });
     } catch (error) {
-      throw new CliError("usage", `Cannot write ${pathOf(name)}: ${messageOf(error)}`);
+      throw new CliError(
+        "usage",
+        `Cannot write ${pathOf(name)}: ${messageOf(error)}. Check the path, its permissions and the free space.`,
+      );
     }
   };
   // Write these first, so that a failure leaves no unused token.

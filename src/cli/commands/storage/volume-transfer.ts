@@ -180,7 +180,10 @@ async function* readArchive(
     else if (first.toString("latin1", 257, 262) === "ustar") yield* all();
     else throw new Error("it is not a tar archive, plain or gzip");
   } catch (error) {
-    throw new CliError("usage", `Cannot read ${file}: ${messageOf(error)}`);
+    throw new CliError(
+      "usage",
+      `Cannot read ${file}: ${messageOf(error)}. Name a readable .tar or .tar.gz file.`,
+    );
   }
 }
 

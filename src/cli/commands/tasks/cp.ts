@@ -138,15 +138,25 @@ async function statLocal(
 
 function asSource(endpoint: CopyEndpoint, typed: string): CopyEndpoint & { readonly name: string } {
   if (endpoint.kind === undefined)
-    throw new CliError("not_found", `No such file or folder: ${endpoint.text}`);
+    throw new CliError(
+      "not_found",
+      `No such file or folder: ${endpoint.text}. Check the source path.`,
+    );
   if (endpoint.kind === "other")
-    throw new CliError("usage", `${endpoint.text} is neither a file nor a folder.`);
+    throw new CliError(
+      "usage",
+      `${endpoint.text} is neither a file nor a folder. Name a regular file, a link or a folder.`,
+    );
   if (namesFolder(typed)) requireFolder(endpoint);
   return { ...endpoint, name: copyBasename(typed) };
 }
 
 function requireFolder({ kind, text }: CopyEndpoint): void {
-  if (kind !== "folder") throw new CliError("not_found", `There is no folder ${text}`);
+  if (kind !== "folder")
+    throw new CliError(
+      "not_found",
+      `There is no folder ${text}. Create it first, or check the path.`,
+    );
 }
 
 function noteSkippedTasks({ note }: Session, others: readonly TaskView[]): void {

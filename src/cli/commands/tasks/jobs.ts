@@ -142,7 +142,10 @@ export async function suspendSchedule(
 async function findJob(session: Session, name: string): Promise<Job> {
   const service = await resolveService(session, name);
   if (isJob(service)) return service;
-  throw new CliError("usage", `Service "${name}" is not a job; it runs continuously.`);
+  throw new CliError(
+    "usage",
+    `Service "${name}" is not a job; it runs continuously. See: skein job ls`,
+  );
 }
 
 function isJob(service: ServiceView): service is Job {

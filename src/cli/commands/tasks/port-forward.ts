@@ -48,7 +48,7 @@ export async function portForward(
   using local = new LocalPorts((socket, port) => {
     socket.on("error", () => undefined);
     if (open.size >= maxConnections) {
-      report(`Refused a connection: ${maxConnections} are already open.`);
+      report(`Refused a connection: ${maxConnections} are already open. Close some first.`);
       socket.resetAndDestroy();
       return;
     }
@@ -76,7 +76,7 @@ async function rejectViewer({ client, signal }: Session): Promise<void> {
   if (identity?.role !== "viewer") return;
   throw new CliError(
     "forbidden",
-    "Port forwarding requires the role deploy or admin; this token has the role viewer.",
+    "Port forwarding requires the role deploy or admin; this token has the role viewer. Ask an admin for such a token.",
   );
 }
 

@@ -28,7 +28,10 @@ export function resolveCopyDestination(
   }
   if (to.kind !== undefined && (isFolder || namesFolder(to.text))) {
     const reason = isFolder ? `cannot be replaced by the folder ${from.text}` : "not a folder";
-    throw new CliError("conflict", `${to.text} is a file, and ${reason}.`);
+    throw new CliError(
+      "conflict",
+      `${to.text} is a file, and ${reason}. Choose another destination.`,
+    );
   }
   if (!isFolder && namesFolder(to.text)) {
     throw new CliError(

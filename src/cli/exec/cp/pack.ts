@@ -78,7 +78,10 @@ class Packer {
       if (entry.destroyed) return;
     }
     if (size < header.size)
-      throw new CliError("failed", `${path} was truncated while it was being read.`);
+      throw new CliError(
+        "failed",
+        `${path} was truncated while it was being read. Copy it again when nothing is writing to it.`,
+      );
     entry.end(undefined);
     await done.promise;
   }

@@ -120,7 +120,7 @@ class Unpacker {
       if ((await lstat(path)).isDirectory()) return;
       throw new CliError(
         "conflict",
-        `${path} is a file or a link, and cannot be replaced by a folder.`,
+        `${path} is a file or a link, and cannot be replaced by a folder. Remove it, or choose another destination.`,
       );
     });
     this.#folders.add(path);
@@ -128,7 +128,10 @@ class Unpacker {
 
   async #put(path: string, make: (part: string) => Promise<void>): Promise<void> {
     const conflictError = () =>
-      new CliError("conflict", `${path} is a folder, and cannot be replaced by a file.`);
+      new CliError(
+        "conflict",
+        `${path} is a folder, and cannot be replaced by a file. Remove it, or choose another destination.`,
+      );
     if (this.#folders.has(path)) throw conflictError();
     await this.#makeFolder(dirname(path), 0o777);
     const part = join(dirname(path), `.skein-${randomBytes(8).toString("hex")}.part`);
@@ -159,6 +162,6 @@ class Unpacker {
 function pathEscapeError(name: string): CliError {
   return new CliError(
     "failed",
-    `The container's archive contains "${name}", which points outside the destination.`,
+    `The container's archive contains "${name}", which points outside the destination. The copy was stopped. To inspect the archive, copy to - and list it with tar.`,
   );
 }

@@ -67,8 +67,11 @@ function listenError(error: unknown, forward: Forward): CliError {
     case "EACCES":
       return new CliError("usage", `Only root may listen on ${address}. ${remedy}`);
     case "EADDRNOTAVAIL":
-      return new CliError("usage", `--address: this host does not have ${forward.address}`);
+      return new CliError(
+        "usage",
+        `--address: this host does not have ${forward.address}. Use one of its addresses, or localhost.`,
+      );
     default:
-      return new CliError("failed", `Cannot listen on ${address}: ${messageOf(error)}`);
+      return new CliError("failed", `Cannot listen on ${address}: ${messageOf(error)}. ${remedy}`);
   }
 }

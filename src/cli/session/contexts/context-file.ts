@@ -85,7 +85,10 @@ function takeLock(lock: string): void {
           "conflict",
           `Another command is changing the contexts. If none is: rm ${shellQuoteIfNeeded(lock)}`,
         )
-      : new CliError("failed", `Cannot write the contexts: ${messageOf(error)}`);
+      : new CliError(
+          "failed",
+          `Cannot write the contexts: ${messageOf(error)}. Make their folder writable, or set SKEIN_CONFIG to another file.`,
+        );
   }
 }
 
@@ -101,7 +104,10 @@ function readPrivateFile(path: string): string | undefined {
   try {
     const stats = fstatSync(descriptor);
     if (stats.isDirectory())
-      throw new CliError("usage", `${path} is a folder, not a contexts file.`);
+      throw new CliError(
+        "usage",
+        `${path} is a folder, not a contexts file. Remove it, or set SKEIN_CONFIG to a file.`,
+      );
     if (stats.isFile() && (stats.mode & 0o077) !== 0) {
       const problem = `${path} contains tokens, and is accessible to other users.`;
       throw new CliError("usage", `${problem} Restrict it: chmod 600 ${shellQuoteIfNeeded(path)}`);
@@ -115,7 +121,10 @@ function readPrivateFile(path: string): string | undefined {
 }
 
 function unreadableError(path: string, error: unknown): CliError {
-  return new CliError("usage", `Cannot read the contexts in ${path}: ${messageOf(error)}`);
+  return new CliError(
+    "usage",
+    `Cannot read the contexts in ${path}: ${messageOf(error)}. Fix or remove the file.`,
+  );
 }
 
 function validateContexts(value: unknown): Contexts {
