@@ -68,7 +68,11 @@ export class MemberWatch {
       const subject = { object: nodeObject(state, this.#self), node: name };
       drafts.push(
         isIsolated
-          ? { reason: "NodeIsolated", ...subject, message: `${name} cannot reach any other node.` }
+          ? {
+              reason: "NodeIsolated",
+              ...subject,
+              message: `${name} cannot reach any other node. Check its network and firewall.`,
+            }
           : {
               reason: "NodeConnected",
               ...subject,
@@ -145,6 +149,6 @@ export function quorumEvent(
     : {
         reason: "QuorumLost",
         ...subject,
-        message: `${name} has lost the quorum. Containers keep running, but changes are blocked.`,
+        message: `${name} has lost the quorum. Containers keep running, but changes are blocked. See: skein status`,
       };
 }

@@ -119,7 +119,7 @@ function findNode({ state }: ClusterFacts, text: string): ClusterNode {
   throw new ApiError(
     "not_found",
     wasRemoved
-      ? `Node ${text} was removed from the cluster.`
+      ? `Node ${text} was removed from the cluster. See: skein node ls`
       : `Node "${text}" not found. See: skein node ls`,
   );
 }

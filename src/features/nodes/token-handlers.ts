@@ -46,7 +46,7 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
       }
       const token = state.get().tokens.get(tokenId);
       if (token === undefined || token.role === "node") {
-        throw new ApiError("unauthorized", "The token was revoked.");
+        throw new ApiError("unauthorized", "The token was revoked. Ask an admin for a new one.");
       }
       const { role, namespaces, name = null, expiresAtMs } = token;
       const expiresAt = formatIsoTime(expiresAtMs);

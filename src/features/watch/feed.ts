@@ -28,7 +28,7 @@ const pauseMaxMs = 1_000;
 const controllerOptions = {
   resyncMs,
   retryMaxMs: 5_000,
-  failureMessage: "cannot refresh the watch feed",
+  failureMessage: "cannot refresh the watch feed; will retry",
 };
 const maxEvents = 100;
 /** How long the first document waits for peers' events. Later ones arrive as changes. */

@@ -182,7 +182,8 @@ t.test("cp and port-forward", { skip, timeout: 400_000 }, async (t) => {
       );
       t.match(await stop(), {
         status: 130,
-        errorOutput: /Nothing listens on port 9 of web\.1\.\n(?:.*\n)*switched to web\.\d on n1\n/,
+        errorOutput:
+          /Nothing listens on port 9 of web\.1\. Check .*\n(?:.*\n)*switched to web\.\d on n1\n/,
       });
     },
   );

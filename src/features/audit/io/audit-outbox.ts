@@ -64,7 +64,7 @@ export class AuditOutbox implements AsyncDisposable {
       reconcile: (pass) => this.#propose(pass),
       resyncMs,
       retryMaxMs,
-      failureMessage: "cannot replicate audit records yet",
+      failureMessage: "cannot replicate audit records yet; will retry",
       failureLevel: "info",
       clock,
       logger,
@@ -125,7 +125,10 @@ export class AuditOutbox implements AsyncDisposable {
       if (notes.length === 0) removeFileSync(file);
       else writeFileAtomicSync(file, JSON.stringify({ version: 1, notes }));
     } catch (error) {
-      logger.warn({ file, error: messageOf(error) }, "cannot write pending audit records");
+      logger.warn(
+        { file, error: messageOf(error) },
+        "cannot write pending audit records; keeping them in memory",
+      );
     }
   }
 

@@ -227,7 +227,10 @@ export class EventJournal implements AsyncDisposable {
         await this.#append(batch);
       } catch (error) {
         this.#lost += batch.length;
-        this.#options.logger.warn({ error: messageOf(error) }, "cannot write events");
+        this.#options.logger.warn(
+          { error: messageOf(error) },
+          "cannot write events; check the disk of the data directory",
+        );
         await this.#handle?.close().catch(() => undefined);
         this.#handle = undefined;
         return;
@@ -291,7 +294,10 @@ export class EventJournal implements AsyncDisposable {
       yield* readRecords(this.#pathOf(number));
     } catch (error) {
       if (codeOf(error) === "ENOENT") return;
-      this.#options.logger.warn({ error: messageOf(error) }, "cannot read events");
+      this.#options.logger.warn(
+        { error: messageOf(error) },
+        "cannot read events; check the disk of the data directory",
+      );
     }
   }
 

@@ -219,7 +219,7 @@ export class ExecRouter {
         ? " The outcome of the command is unknown."
         : " The command was not run.";
       const unknown = request.kind === "connect" ? "" : outcomeNote;
-      const message = `The connection to node ${name} was lost, or the node is unreachable (${why}).${unknown}`;
+      const message = `The connection to node ${name} was lost, or the node is unreachable (${why}).${unknown} See: skein status`;
       throw new ApiError("unreachable", message, { cause: error });
     } finally {
       this.#relayed -= 1;
@@ -253,7 +253,10 @@ async function forwardInput(
         await (await opening).signal?.(frame.name);
         break;
       default:
-        throw new ApiError("invalid", `Unexpected frame from the client: ${frame.kind}.`);
+        throw new ApiError(
+          "invalid",
+          `Unexpected ${frame.kind} frame: a client may send only input, input_end, resize and signal.`,
+        );
     }
   }
 }

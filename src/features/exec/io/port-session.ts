@@ -39,7 +39,7 @@ export async function openPortSession(
       : messageOf(cause);
     const message =
       codeOf(cause) === "ECONNREFUSED"
-        ? `Nothing listens on port ${port} of ${task.name}.`
+        ? `Nothing listens on port ${port} of ${task.name}. Check that this is the container's port.`
         : `Cannot connect to port ${port} of ${task.name}: ${why}.`;
     throw new ApiError("unreachable", message, { cause });
   });
