@@ -24,8 +24,8 @@ function listViews(service: string, node: string): Scene["views"] {
     ...{ service: `service/${service}`, details: `service/${service} d` },
     ...{ why: `why/${service}`, "why-then": `why/${service}?at=NOW` },
     ...{ history: `history/${service}`, task, shell: `service/${service} s` },
-    ...{ nodes: "machines", node: `machine/${node}`, doctor: "doctor" },
-    ...{ events: "events", logs: "logs", waiting: "waiting" },
+    ...{ nodes: "nodes", node: `node/${node}`, doctor: "doctor" },
+    ...{ events: "events", logs: "logs", queue: "queue" },
     ...{ "go-to": " : s h o p", keys: " ?" },
   };
 }
@@ -37,7 +37,7 @@ export const scenes: readonly Scene[] = [
     name: "healthy",
     // Charts need some history.
     begin: (shop) => shop.runTraffic(60),
-    views: { ...listViews("shop/web", "n2"), drain: "machine/n3 r" },
+    views: { ...listViews("shop/web", "n2"), drain: "node/n3 r" },
   },
   {
     name: "update",
@@ -89,7 +89,7 @@ export const scenes: readonly Scene[] = [
       await shop.killNode(4);
       await shop.waitForAlerts(hasAlertFor("node/n5"));
     },
-    views: { ...listViews("shop/web", "n5"), remove: "machine/n5 Control+d" },
+    views: { ...listViews("shop/web", "n5"), remove: "node/n5 Control+d" },
   },
   {
     name: "no-quorum",

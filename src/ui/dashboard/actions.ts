@@ -51,7 +51,7 @@ function possibleChanges(
       .filter(({ number }) => number === target)
       .flatMap(listQueueChanges);
   }
-  const node = target.kind === "machine" ? mirror.nodeNamed(target.name) : undefined;
+  const node = target.kind === "node" ? mirror.nodeNamed(target.name) : undefined;
   if (node !== undefined) return listNodeChanges(node);
   // A shortcut on a task's row must not change its whole service.
   const isService = "service" in target && target.kind !== "task";
@@ -76,7 +76,7 @@ function explainNoShell(
   { role }: Dashboard,
   target: Extract<UiRoute, { readonly service: string }>,
 ): string {
-  if (role === "viewer") return "Cannot open a shell: the viewer role does not allow it.";
+  if (role === "viewer") return "Cannot open a shell: it requires a deploy or admin token.";
   if (target.kind === "task")
     return `Cannot open a shell: ${target.name} is not reported as running.`;
   return `Cannot open a shell: no task of ${target.service} is reported as running.`;
@@ -90,7 +90,7 @@ export function routeForAction(
   const { selected } = dashboard.uiState.get();
   if (action === "logs" && selected.length > 0) return { kind: "logs", objects: selected };
   if (typeof target === "number") return undefined;
-  if (target.kind === "machine") {
+  if (target.kind === "node") {
     const objects = [...new Set(dashboard.live.mirror.tasksOn(target.name).map(formatLogObject))];
     if (action === "logs" && objects.length > 0) return { kind: "logs", objects };
     if (action === "why" || action === "details") return target;

@@ -114,7 +114,7 @@ function metricsQueryFor(route: UiRoute) {
     const [namespace, service] = route.service.split("/");
     return { of: "tasks,services", namespace, service };
   }
-  if (route.kind === "machine") return { of: "tasks,nodes", node: route.name };
+  if (route.kind === "node") return { of: "tasks,nodes", node: route.name };
   return { of: route.kind === "tasks" ? "tasks" : "services,nodes" };
 }
 
@@ -122,7 +122,7 @@ const tabs: readonly (readonly [string, UiRoute, ...UiRoute["kind"][]])[] = [
   ["Overview", { kind: "overview" }],
   ["Services", { kind: "services" }, "service", "task", "why", "history", "namespaces"],
   ["Tasks", { kind: "tasks" }],
-  ["Nodes", { kind: "machines" }, "machine", "doctor"],
+  ["Nodes", { kind: "nodes" }, "node", "doctor"],
   ["Events", { kind: "events" }],
   ["Logs", { kind: "logs", objects: [] }],
 ];
@@ -151,8 +151,8 @@ function TopBar({ route }: { readonly route: UiRoute }) {
           </Link>
         ))}
       </nav>
-      {(queuedCount > 0 || route.kind === "waiting") && (
-        <Link to={{ kind: "waiting" }} class="waiting" isCurrent={route.kind === "waiting"}>
+      {(queuedCount > 0 || route.kind === "queue") && (
+        <Link to={{ kind: "queue" }} class="queue" isCurrent={route.kind === "queue"}>
           Queued{queuedCount > 0 && <span class="count warning">{queuedCount}</span>}
         </Link>
       )}
@@ -200,7 +200,7 @@ function Banner() {
     );
   }
   // These screens already show it as an alert.
-  const hasAlert = ["overview", "machines"].includes(uiState.get().route.kind);
+  const hasAlert = ["overview", "nodes"].includes(uiState.get().route.kind);
   if (condition !== "no_quorum" || hasAlert) return null;
   const { voters, votersAlive } = mirror.cluster?.quorum ?? {};
   return (

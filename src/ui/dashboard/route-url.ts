@@ -10,15 +10,22 @@ const pathFields: Readonly<Record<UiRoute["kind"], string>> = {
   tasks: "namespace",
   service: "service",
   task: "service",
-  machines: "",
-  machine: "name",
+  nodes: "",
+  node: "name",
   events: "object",
   logs: "objects",
   history: "service",
   why: "service",
-  waiting: "",
+  queue: "",
   doctor: "",
 };
+
+/** The spellings of release 0.2, so that its bookmarks still open. */
+const legacyKinds: ReadonlyMap<string, UiRoute["kind"]> = new Map([
+  ["machines", "nodes"],
+  ["machine", "node"],
+  ["waiting", "queue"],
+]);
 
 /**
  * Formats a URL such as `#/service/shop/web`. It is a fragment, so the server serves a single page.
@@ -35,7 +42,8 @@ export function formatRouteUrl({ kind, ...fields }: UiRoute): string {
 
 /** An invalid URL leads to the overview. */
 export function parseRouteUrl(url: string): UiRoute {
-  const [, kind = "", path = "", query] = /^#\/(\w+)\/?([^?]*)\??(.*)$/.exec(url) ?? [];
+  const [, segment = "", path = "", query] = /^#\/(\w+)\/?([^?]*)\??(.*)$/.exec(url) ?? [];
+  const kind = legacyKinds.get(segment) ?? segment;
   if (!Object.hasOwn(pathFields, kind)) return { kind: "overview" };
   const field = pathFields[kind as UiRoute["kind"]];
   // Decoded as a query value, which leaves invalid escapes as they are instead of throwing.
@@ -44,7 +52,7 @@ export function parseRouteUrl(url: string): UiRoute {
     ["name", "id", "namespace", "task", "at", "container"].includes(name),
   );
   const fields = { ...Object.fromEntries(given), ...(field && main && { [field]: main }), kind };
-  const needed = [field === "service" && field, /^(task|machine)$/.test(kind) && "name"];
+  const needed = [field === "service" && field, /^(task|node)$/.test(kind) && "name"];
   if (needed.some((name) => name && !(name in fields))) return { kind: "overview" };
   const objects = main.split(",").filter((object) => object !== "");
   return (kind === "logs" ? { ...fields, objects } : fields) as UiRoute;

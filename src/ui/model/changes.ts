@@ -89,7 +89,7 @@ export function resolveAlertAction({ kind, target, replicas }: AlertActionView):
   switch (kind) {
     case "why":
       if (target.includes("/")) return { route: { kind, service: target } };
-      return { route: target === "" ? { kind: "machines" } : { kind: "machine", name: target } };
+      return { route: target === "" ? { kind: "nodes" } : { kind: "node", name: target } };
     case "logs":
       return { route: { kind, objects: [target] } };
     case "doctor":

@@ -94,7 +94,7 @@ async function draftChange(change: UiChange, context: Context): Promise<Draft> {
 }
 
 function throwNotFound(what: string): never {
-  throw new CodedError("not_found", `The ${what} no longer exists.`);
+  throw new CodedError("not_found", `The ${what} no longer exists, so nothing was changed.`);
 }
 
 /** Plans a scenario, without the moves that would happen anyway. */
@@ -154,11 +154,17 @@ async function draftRollback(
       requested === undefined && history.length > 1
         ? ": each has failed, has never run, is no longer stored, or matches the current one"
         : "";
-    throw new CodedError("not_found", `${id} has no ${which} to roll back to${why}.`);
+    throw new CodedError(
+      "not_found",
+      `${id} has no ${which} to roll back to${why}. Its history lists the revisions.`,
+    );
   }
   const { revision, hasFailed, changesBack = [], fieldsBack } = target;
   if (changesBack.length === 0) {
-    throw new CodedError("conflict", `${id} already matches revision ${revision}.`);
+    throw new CodedError(
+      "conflict",
+      `${id} already matches revision ${revision}. Choose another revision.`,
+    );
   }
   return {
     title: `Roll ${id} back from revision ${current} to ${revision}?`,

@@ -31,7 +31,7 @@ const views: readonly View[] = [
     route: { kind: "tasks" },
     forNamespace: (namespace) => ({ kind: "tasks", namespace }),
   },
-  { names: "nodes node no machines machine", route: { kind: "machines" } },
+  { names: "nodes node no machines machine", route: { kind: "nodes" } },
   { names: "namespaces namespace ns", route: { kind: "namespaces" } },
   {
     names: "events event ev",
@@ -46,7 +46,7 @@ const views: readonly View[] = [
   },
   { names: "why", forService: (service) => ({ kind: "why", service }) },
   { names: "history rs", forService: (service) => ({ kind: "history", service }) },
-  { names: "queue waiting", route: { kind: "waiting" } },
+  { names: "queue waiting", route: { kind: "queue" } },
   { names: "doctor", route: { kind: "doctor" } },
 ];
 
@@ -103,7 +103,7 @@ function allCandidates(mirror: Mirror, hasTasks: boolean): readonly Candidate[] 
     ...mirror.services.all.map(({ id, name }) =>
       candidate("service", { kind: "service", service: id }, id, name),
     ),
-    ...mirror.nodes.all.map(({ name }) => candidate("node", { kind: "machine", name }, name)),
+    ...mirror.nodes.all.map(({ name }) => candidate("node", { kind: "node", name }, name)),
     ...listMirrorNamespaces(mirror).map((namespace) =>
       candidate("namespace", { kind: "services", namespace }, namespace),
     ),

@@ -39,7 +39,7 @@ const table = {
   overview: { keys: ["1"], label: "overview", group: "views", route: { kind: "overview" } },
   services: { keys: ["2"], label: "services", group: "views", route: { kind: "services" } },
   tasks: { keys: ["3"], label: "tasks", group: "views", route: { kind: "tasks" } },
-  nodes: { keys: ["4"], label: "nodes", group: "views", route: { kind: "machines" } },
+  nodes: { keys: ["4"], label: "nodes", group: "views", route: { kind: "nodes" } },
   allEvents: { keys: ["5"], label: "events", group: "views", route: { kind: "events" } },
   allLogs: { keys: ["6"], label: "logs", group: "views", route: { kind: "logs", objects: [] } },
 

@@ -16,7 +16,7 @@ export async function reconnectForever(
   for (let retry = 0; !signal.aborted; retry += 1) {
     const startedMs = clock.monotonic();
     const error = await attempt().then(
-      () => new Error("The daemon is shutting down."),
+      () => new Error("The daemon is shutting down. The UI reconnects when it is back."),
       (thrown: unknown) => thrown,
     );
     if (signal.aborted) return;

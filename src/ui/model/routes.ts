@@ -3,7 +3,7 @@ import { objectName, serviceOf } from "./objects.ts";
 
 /**
  * A screen of the UIs, with its parameters. `service` is a key such as `shop/web`. The kinds appear
- * in dashboard URLs: `machine` is a node, and `waiting` the change queue.
+ * in dashboard URLs.
  */
 export type UiRoute =
   | { readonly kind: "overview" }
@@ -15,8 +15,8 @@ export type UiRoute =
    * `name` is like `web.2`. If the slot has two tasks, `id` picks one; the default is the newer.
    */
   | { readonly kind: "task"; readonly service: string; readonly name: string; readonly id?: string }
-  | { readonly kind: "machines" }
-  | { readonly kind: "machine"; readonly name: string }
+  | { readonly kind: "nodes" }
+  | { readonly kind: "node"; readonly name: string }
   /** `shop/web`, `shop/web.2` or `node/n1`. */
   | { readonly kind: "events"; readonly object?: string }
   /**
@@ -33,7 +33,7 @@ export type UiRoute =
   | { readonly kind: "history"; readonly service: string }
   /** `task` limits it to one task, and `at` shows a past time. */
   | { readonly kind: "why"; readonly service: string; readonly task?: string; readonly at?: string }
-  | { readonly kind: "waiting" }
+  | { readonly kind: "queue" }
   | { readonly kind: "doctor" };
 
 export function routeToTask(task: LiveTask): UiRoute {
@@ -58,8 +58,8 @@ export function resolveTaskRoute(
 export function routeToObject(object: string): UiRoute {
   const rest = objectName(object);
   if (object.startsWith("service/")) return { kind: "service", service: rest };
-  if (object.startsWith("node/")) return { kind: "machine", name: rest };
-  if (!object.startsWith("task/")) return { kind: "machines" };
+  if (object.startsWith("node/")) return { kind: "node", name: rest };
+  if (!object.startsWith("task/")) return { kind: "nodes" };
   return { kind: "task", service: rest.replace(/\.[^.]*$/, ""), name: objectName(rest) };
 }
 
@@ -74,9 +74,7 @@ export function listBreadcrumbs(route: UiRoute): readonly string[] {
       return ["services", route.service];
     case "task":
       return ["services", route.service, route.name];
-    case "machines":
-      return ["nodes"];
-    case "machine":
+    case "node":
       return ["nodes", route.name];
     case "events":
       return defined("events", route.object);
@@ -86,7 +84,7 @@ export function listBreadcrumbs(route: UiRoute): readonly string[] {
       return ["services", route.service, "history"];
     case "why":
       return defined("services", route.service, route.task, "why");
-    case "waiting":
+    case "queue":
       return ["queued changes"];
     default:
       return [route.kind];

@@ -88,7 +88,9 @@ export class WatchClient {
         await this.#clock.sleep(leftMs, { signal });
         leftMs = receivedMs + heartbeatTimeoutMs - this.#clock.monotonic();
       }
-      throw new Error(`No heartbeat for ${heartbeatTimeoutMs / 1_000} seconds.`);
+      throw new Error(
+        `The daemon has sent no heartbeat for ${heartbeatTimeoutMs / 1_000} seconds. Reconnecting.`,
+      );
     };
     await Promise.race([read(), watchHeartbeat()]).finally(() => controller.abort());
   }

@@ -197,7 +197,7 @@ export class TuiApp {
         (each) => each.action === action,
       );
       if (command !== undefined) this.#run(command);
-      else this.notify({ text: `${key} does nothing here.`, tone: "quiet" });
+      else this.notify({ text: `${key} does nothing here. Press ? for the keys.`, tone: "quiet" });
     }
   }
 

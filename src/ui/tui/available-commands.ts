@@ -17,10 +17,12 @@ export function checkKeyCommand(
   permissions: TuiPermissions,
 ): string | undefined {
   if ("route" in command) return undefined;
-  if (permissions.isReadOnly) return "This view is read-only.";
+  if (permissions.isReadOnly)
+    return "This view is read-only. Start it without --read-only to make changes.";
   const isAllowed =
     "change" in command ? mayChange(permissions, command.change) : permissions.role !== "viewer";
-  if (!isAllowed) return `The ${permissions.role} role does not allow that.`;
+  if (!isAllowed)
+    return `The ${permissions.role} role does not allow that. Use a token with a higher role.`;
   return "refusal" in command ? command.refusal : undefined;
 }
 

@@ -81,7 +81,7 @@ export function taskKeyCommands(task: LiveTask, mirror: Mirror): readonly KeyCom
 export function nodeKeyCommands(node: LiveNode): readonly KeyCommand[] {
   const object = `node/${node.name}`;
   return [
-    navigateCommand("open", { kind: "machine", name: node.name }),
+    navigateCommand("open", { kind: "node", name: node.name }),
     navigateCommand("why", { kind: "doctor" }),
     navigateCommand("events", { kind: "events", object }),
     navigateCommand("details", { kind: "details", object }),
@@ -94,9 +94,7 @@ export function objectKeyCommands(object: string, mirror: Mirror): readonly KeyC
   if (object.startsWith("service/"))
     return serviceKeyCommands(object.slice("service/".length), mirror);
   const node = mirror.nodes.all.find(({ name }) => object === `node/${name}`);
-  return node === undefined
-    ? [navigateCommand("open", { kind: "machines" })]
-    : nodeKeyCommands(node);
+  return node === undefined ? [navigateCommand("open", { kind: "nodes" })] : nodeKeyCommands(node);
 }
 
 /** Undefined for an action that needs the CLI. */

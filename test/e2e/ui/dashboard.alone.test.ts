@@ -319,7 +319,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
   });
 
   await t.test("going back restores the focused row", { timeout }, async (t) => {
-    await navigateTo(page, "#/machines");
+    await navigateTo(page, "#/nodes");
     await tab.press("j", "j", "Enter");
     await tab.waitForScreen("n2");
     await tab.press("Escape");
@@ -376,19 +376,19 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await n1.skein("node", "label", "n1", `note=${markup}`);
       const at = encodeURIComponent(new Date().toISOString());
       const views = [
-        ...["", "services", "namespaces", "tasks", "machines", "machine/n1", "events", "logs"],
-        ...["service/shop/web", "history/shop/web", `why/shop/web?at=${at}`, "waiting", "doctor"],
+        ...["", "services", "namespaces", "tasks", "nodes", "node/n1", "events", "logs"],
+        ...["service/shop/web", "history/shop/web", `why/shop/web?at=${at}`, "queue", "doctor"],
         `service/shop/${encodeURIComponent(markup)}`,
       ];
       for (const view of views) {
         await navigateTo(page, `#/${view}`);
         t.strictSame(await tab.axeViolations(), [], view);
-        if (!/^machine\/|img/.test(view)) continue;
+        if (!/^node\/|img/.test(view)) continue;
         await page.getByText(markup).first().waitFor();
         t.equal(await page.locator("#planted, main img").count(), 0, "markup is rendered as text");
       }
       await page.setViewportSize({ width: 360, height: 740 });
-      for (const view of ["", "service/shop/web", "tasks", "machines"]) {
+      for (const view of ["", "service/shop/web", "tasks", "nodes"]) {
         await navigateTo(page, `#/${view}`);
         t.equal(await page.evaluate("document.documentElement.scrollWidth"), 360, `${view} fits`);
       }
@@ -479,7 +479,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await using own = await Tab.open(browser, daemonUrl);
       await own.signIn(token);
       await waitUntilRunning(own);
-      for (const view of ["service/shop/web", "history/shop/web", "machine/n2"]) {
+      for (const view of ["service/shop/web", "history/shop/web", "node/n2"]) {
         await navigateTo(own.page, `#/${view}`);
         await own.press("=", "r", "u", "s", "Control+d", "?");
         await own.page.getByRole("dialog", { name: "Shortcuts" }).getByText("Close").click();

@@ -10,7 +10,7 @@ t.test("every route survives a round trip through its URL", async (t) => {
     { kind: "tasks", namespace: "shop" },
     { kind: "service", service: "shop/web.v2" },
     { kind: "task", service: "shop/web", name: "web.2", id: "t1" },
-    { kind: "machine", name: odd },
+    { kind: "node", name: odd },
     { kind: "events", object: "node/n1" },
     { kind: "logs", objects: [] },
     { kind: "logs", objects: [], namespace: "shop" },
@@ -33,11 +33,20 @@ t.test("a mistyped or truncated URL falls back to a valid route", async (t) => {
     "#/constructor",
     "#/service",
     "#/task/shop/web",
-    "#/machine/",
+    "#/node/",
   ];
   for (const url of invalid) t.strictSame(parseRouteUrl(url), { kind: "overview" }, url);
-  t.strictSame(parseRouteUrl("#/machine/50%?kind=logs&service=x"), {
-    kind: "machine",
+  t.strictSame(parseRouteUrl("#/node/50%?kind=logs&service=x"), {
+    kind: "node",
     name: "50%",
   });
+});
+
+t.test("the URLs of release 0.2 open the renamed routes", async (t) => {
+  t.strictSame(["#/machines", "#/machine/n1", "#/waiting", "#/machine/"].map(parseRouteUrl), [
+    { kind: "nodes" },
+    { kind: "node", name: "n1" },
+    { kind: "queue" },
+    { kind: "overview" },
+  ]);
 });

@@ -81,7 +81,10 @@ t.test("a watch times out without heartbeats, and not with them", async (t) => {
   await clock.advance(24_999);
   t.equal(live.connection.kind, "live");
   await clock.advance(1);
-  t.match(live.connection, { kind: "disconnected", reason: "No heartbeat for 25 seconds." });
+  t.match(live.connection, {
+    kind: "disconnected",
+    reason: "The daemon has sent no heartbeat for 25 seconds. Reconnecting.",
+  });
   t.ok(opened[0]?.signal.aborted);
 });
 

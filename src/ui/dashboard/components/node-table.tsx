@@ -100,7 +100,7 @@ function NodeName({ node }: { readonly node: LiveNode }) {
   const note = node.eligibility === "drain" ? "drain" : node.role === "leader" && "leader";
   return (
     <>
-      <Link to={{ kind: "machine", name: node.name }}>
+      <Link to={{ kind: "node", name: node.name }}>
         <i class={`dot ${tone}`} />
         {node.name}
       </Link>{" "}

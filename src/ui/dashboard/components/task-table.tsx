@@ -52,7 +52,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
         { title: "State", class: "short", cell: (task) => <StatusText phrase={stateOf(task)} /> },
         of !== "node" && {
           ...{ title: "Node", class: "short" },
-          cell: ({ node }) => <Link to={{ kind: "machine", name: node }}>{node}</Link>,
+          cell: ({ node }) => <Link to={{ kind: "node", name: node }}>{node}</Link>,
         },
         { title: "Revision", class: "numeric medium", cell: ({ revision }) => revision },
         {

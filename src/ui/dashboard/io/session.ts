@@ -64,7 +64,11 @@ async function requestSession<Result>(
   headers: Record<string, string>,
 ): Promise<Result> {
   const response = await fetch(sessionPath, { method, headers }).catch((cause: unknown) => {
-    throw new ApiError("unreachable", `${location.host} is not responding.`, { cause });
+    throw new ApiError(
+      "unreachable",
+      `${location.host} is not responding. Check that the daemon or \`skein ui --web\` is still running.`,
+      { cause },
+    );
   });
   if (!response.ok) throw parseProblem(response.status, await response.text());
   return (await response.json()) as Result;

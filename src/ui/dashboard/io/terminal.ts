@@ -83,7 +83,8 @@ function pipeSession(
     const exec = { command: shellCommand, environment: { TERM: "xterm-256color" }, tty: true };
     send({ kind: "request", request: { kind: "exec", ...target, ...exec } });
   };
-  socket.onclose = () => resolve("The connection was refused or lost.");
+  socket.onclose = () =>
+    resolve("The connection was refused or lost. Close the shell and open it again.");
 
   let backlogBytes = 0;
   let lastHeartbeatMs = 0;

@@ -17,7 +17,7 @@ export function DoctorScreen() {
   const [round, setRound] = useState(0);
   return (
     <>
-      <Heading breadcrumbs={[["Nodes", { kind: "machines" }]]} title="Doctor">
+      <Heading breadcrumbs={[["Nodes", { kind: "nodes" }]]} title="Doctor">
         <button type="button" class="button" onClick={() => setRound(round + 1)}>
           Run again
         </button>
@@ -74,7 +74,7 @@ function CheckedNodes({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
       columns={[
         {
           ...{ title: "Name", class: "short" },
-          cell: ({ name }) => <Link to={{ kind: "machine", name }}>{name}</Link>,
+          cell: ({ name }) => <Link to={{ kind: "node", name }}>{name}</Link>,
         },
         {
           title: "Engine",

@@ -83,7 +83,7 @@ export function NodesScreen() {
 export function NodeScreen({
   route,
 }: {
-  readonly route: Extract<UiRoute, { readonly kind: "machine" }>;
+  readonly route: Extract<UiRoute, { readonly kind: "node" }>;
 }) {
   const { mirror } = useDashboard().live;
   const { name } = route;
@@ -98,14 +98,13 @@ export function NodeScreen({
     [useDebounced(node)],
     10_000,
   );
-  if (node === undefined)
-    return <NotFound what={`node ${name}`} listRoute={{ kind: "machines" }} />;
+  if (node === undefined) return <NotFound what={`node ${name}`} listRoute={{ kind: "nodes" }} />;
   const state = describeNodeState(node, mirror);
   const pending = detail?.value?.pending ?? [];
   return (
     <>
       <Heading
-        breadcrumbs={[["Nodes", { kind: "machines" }]]}
+        breadcrumbs={[["Nodes", { kind: "nodes" }]]}
         title={name}
         line={
           <>

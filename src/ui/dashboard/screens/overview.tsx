@@ -105,7 +105,7 @@ function Nodes() {
   const shown = new Set([...new Set([...unhealthy, ...nodes])].slice(0, maxNodes));
   const all = `All ${nodes.length > maxNodes ? nodes.length : "nodes"}`;
   return (
-    <Section title="Nodes" beside={<Link to={{ kind: "machines" }}>{all}</Link>}>
+    <Section title="Nodes" beside={<Link to={{ kind: "nodes" }}>{all}</Link>}>
       <NodeTable nodes={nodes.filter((node) => shown.has(node))} />
     </Section>
   );

@@ -36,15 +36,15 @@ export function Router({ route }: { readonly route: UiRoute }) {
       );
     case "task":
       return <TaskScreen route={route} />;
-    case "machines":
+    case "nodes":
       return <NodesScreen />;
-    case "machine":
+    case "node":
       return <NodeScreen route={route} />;
     case "events":
       return <EventsScreen object={route.object} />;
     case "logs":
       return <LogsScreen route={route} />;
-    case "waiting":
+    case "queue":
       return <QueueScreen />;
     case "doctor":
       return <DoctorScreen />;

@@ -66,7 +66,7 @@ export function TaskScreen({
               <StatusText phrase={state} />
             </span>
             <span>
-              on <Link to={{ kind: "machine", name: task.node }}>{task.node}</Link>
+              on <Link to={{ kind: "node", name: task.node }}>{task.node}</Link>
               {unreachableNode && ", which is unreachable"}
             </span>
             <span>

@@ -132,7 +132,7 @@ function NodeFits({ nodes }: { readonly nodes: WhyView["nodes"] }) {
     <ul class="verdicts">
       {nodes.map(({ node, fits, message }) => (
         <li key={node} data-row>
-          <Link to={{ kind: "machine", name: node }}>{node}</Link>
+          <Link to={{ kind: "node", name: node }}>{node}</Link>
           <span class={fits ? "tag fits" : "tag"}>{fits ? "yes" : "no"}</span>
           <p>{message}</p>
         </li>

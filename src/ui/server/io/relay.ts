@@ -53,7 +53,10 @@ export async function startDashboardRelay(options: RelayOptions): Promise<AsyncD
   const admit = (request: IncomingMessage) => {
     if (auth.authenticate(request) === undefined) throw new ApiError("unauthorized", signInAgain);
     if (isReadOnly && !isReading(request)) {
-      throw new ApiError("forbidden", "The dashboard was opened with --read-only.");
+      throw new ApiError(
+        "forbidden",
+        "The dashboard was opened with --read-only. Restart it without that flag to make changes.",
+      );
     }
   };
   const handle = async (request: IncomingMessage, response: ServerResponse) => {
@@ -94,7 +97,10 @@ export async function startDashboardRelay(options: RelayOptions): Promise<AsyncD
 /** Prevents DNS rebinding. Any port is accepted, to allow tunnels. */
 function checkHost({ headers: { host = "" } }: IncomingMessage): void {
   if (/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/.test(host)) return;
-  throw new ApiError("forbidden", `The dashboard is served only as 127.0.0.1, not as "${host}".`);
+  throw new ApiError(
+    "forbidden",
+    `The dashboard is served only as 127.0.0.1, not as "${host}". Open the URL that the command printed.`,
+  );
 }
 
 /** The plan and doctor routes use POST, but change nothing. */
@@ -150,7 +156,10 @@ async function forwardExec(
   const signal = untilClosed(socket);
   const daemon = isExecUpgrade(request) ? await transport.openExecStream?.({ signal }) : undefined;
   if (daemon === undefined)
-    throw new ApiError("not_found", `No WebSocket endpoint at ${request.url}.`);
+    throw new ApiError(
+      "not_found",
+      `No WebSocket endpoint at ${request.url}. Exec sessions use /v1/console.`,
+    );
   try {
     const browser = await acceptExecStream(request, socket, head);
     await Promise.all([

@@ -44,18 +44,18 @@ export function buildScreen(
       return servicesScreen(route.namespace, context);
     case "tasks":
       return tasksScreen(route.namespace, context);
-    case "machines":
+    case "nodes":
       return nodesScreen(context);
     case "events":
       return eventsScreen(route.object, context);
     case "logs":
       return logsScreen(route, context);
-    case "waiting":
+    case "queue":
       return queueScreen(context);
     case "details":
     case "doctor":
       return reportScreen(route, context);
-    case "machine": {
+    case "node": {
       const node = mirror.nodeNamed(route.name);
       return node ? nodeScreen(node, context) : notFound(`node ${route.name}`);
     }

@@ -52,8 +52,8 @@ function queueRows({ mirror }: ScreenContext): readonly Row[] {
   return [
     {
       ...row(span(text, "warning"), quiet(`  ${mirror.queuedChanges.all[0]?.change}`)),
-      key: "waiting",
-      commands: () => [navigateCommand("open", { kind: "waiting" })],
+      key: "queue",
+      commands: () => [navigateCommand("open", { kind: "queue" })],
     },
   ];
 }

@@ -10,7 +10,7 @@ export function queueScreen({ mirror, screenState, width, nowMs }: ScreenContext
   if (mirror.queuedChanges.all.length === 0) return { rows: [row(quiet("No queued changes."))] };
   const rows = table(mirror.queuedChanges.all, {
     width,
-    widths: screenState.widthsOf("waiting"),
+    widths: screenState.widthsOf("queue"),
     columns: [
       { heading: "NO", side: "right", cell: ({ number }) => [span(String(number))] },
       { heading: "CHANGE", minWidth: 24, cell: ({ change }) => [span(change)] },

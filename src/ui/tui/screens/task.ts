@@ -75,7 +75,7 @@ export function taskScreen(task: LiveTask, outer: ScreenContext): ScreenContent 
       ),
     ],
     commands: [
-      { action: "open", label: "node", route: { kind: "machine", name: node } },
+      { action: "open", label: "node", route: { kind: "node", name: node } },
       ...taskKeyCommands(task, mirror),
     ],
   });

@@ -97,7 +97,7 @@ function taskColumns(
     {
       heading: "NODE",
       dropOrder: 6,
-      cell: taskCell(({ node }) => (kind === "machine" ? "" : node)),
+      cell: taskCell(({ node }) => (kind === "node" ? "" : node)),
     },
     {
       heading: "REV",
