@@ -250,7 +250,7 @@ t.test("alerts on three nodes", { timeout: 1_500_000 }, async (t) => {
       object: "node/n4",
       reason: "clock_wrong",
       severity: "warning",
-      cause: /^The clock of n4 is 3 h ahead of that of the others/,
+      cause: /^The clock of n4 is 3 h ahead of the other nodes/,
       remedy: /NTP/,
       statusNode: n2,
       hasOwnTime: true,
