@@ -160,7 +160,11 @@ export function compileManifest(
   const compile = (service: (typeof related)[number]) => {
     const isAwaited = awaited.has(service.name);
     const context = {
-      ...{ namespace, volumes, isAwaited, readFile, projectPath },
+      namespace,
+      volumes,
+      isAwaited,
+      readFile,
+      projectPath,
       declaredFiles: service.diagnostics === inactive ? undefined : declaredFiles,
       networkMode: memberships.get(service.name)?.mode,
       diagnostics: service.diagnostics,

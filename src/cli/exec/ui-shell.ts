@@ -33,13 +33,13 @@ export async function openShell(
       const end = await runExecSession(
         client,
         {
-          ...{
-            kind: "exec",
-            taskId: taskId(target.taskId),
-            command: shellCommand,
-            environment: {},
-          },
-          ...{ tty: true, stdin: true, ...(container === undefined ? {} : { container }) },
+          kind: "exec",
+          taskId: taskId(target.taskId),
+          command: shellCommand,
+          environment: {},
+          tty: true,
+          stdin: true,
+          ...(container === undefined ? {} : { container }),
         },
         {
           terminal: { stdin: keys, stdout, stderr },

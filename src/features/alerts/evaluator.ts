@@ -167,7 +167,10 @@ export class AlertEvaluator {
       return cached.explanations;
     }
     const { explanations, nextWakeMs = Number.POSITIVE_INFINITY } = explainPending({
-      ...{ state, observations, now: nowMs, leaderSinceMs: startedAtMs },
+      state,
+      observations,
+      now: nowMs,
+      leaderSinceMs: startedAtMs,
       silentForMs: measureEngineDowntime(context),
       only: new Set(keys),
     });

@@ -61,7 +61,9 @@ function filterStatus(view: RouteResponse<"status">, scope: TokenScope): RouteRe
   );
   return {
     ...rest,
-    ...{ services, tasks, ...(asleep && { asleep }) },
+    services,
+    tasks,
+    ...(asleep && { asleep }),
     unsettled: filterByService(view.unsettled, scope),
     // Warnings are for cluster operators, and may mention any namespace.
     warnings: [],

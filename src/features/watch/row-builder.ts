@@ -110,7 +110,9 @@ function serviceRow(
     ...pick(view, ["desired", "running", "updated", "completed", "stopping"]),
     ...pick(view, ["revision", "version", "rollout", "pauseCause"]),
     ...(view.isAsleep && { isAsleep: true }),
-    ...{ isStopped, unplaced, nextDueAt },
+    isStopped,
+    unplaced,
+    nextDueAt,
     canRollBack: rollbackTargets(service).length > 0,
   };
 }

@@ -107,8 +107,13 @@ function getFormatter(timeZone: string): Intl.DateTimeFormat {
   const formatter = new Intl.DateTimeFormat("en-US", {
     timeZone,
     hourCycle: "h23",
-    ...{ year: "numeric", month: "numeric", day: "numeric", hour: "numeric" },
-    ...{ minute: "numeric", second: "numeric", era: "short" },
+    year: "numeric",
+    month: "numeric",
+    day: "numeric",
+    hour: "numeric",
+    minute: "numeric",
+    second: "numeric",
+    era: "short",
   });
   formatters.set(timeZone, formatter);
   return formatter;

@@ -152,13 +152,11 @@ export class TuiApp {
   #context(): ScreenContext {
     const { live, qualifyCommands, report } = this.#options;
     return {
-      ...{
-        mirror: live.mirror,
-        nowMs: live.now(),
-        screenState: this.#navigation.current,
-        qualifyCommands,
-        report,
-      },
+      mirror: live.mirror,
+      nowMs: live.now(),
+      screenState: this.#navigation.current,
+      qualifyCommands,
+      report,
       ...this.#viewport,
       allows: (command) => checkKeyCommand(command, this.#permissions) === undefined,
     };

@@ -20,8 +20,18 @@ const named: Readonly<Record<string, string>> = {
 
 /** Keyed by what follows `ESC [` or `ESC O`. */
 const sequences: Readonly<Record<string, string>> = {
-  ...{ A: "up", B: "down", C: "right", D: "left", H: "home", F: "end" },
-  ...{ "1~": "home", "7~": "home", "4~": "end", "8~": "end", "5~": "pageup", "6~": "pagedown" },
+  A: "up",
+  B: "down",
+  C: "right",
+  D: "left",
+  H: "home",
+  F: "end",
+  "1~": "home",
+  "7~": "home",
+  "4~": "end",
+  "8~": "end",
+  "5~": "pageup",
+  "6~": "pagedown",
 };
 
 const [pasteStart, pasteEnd] = ["\x1b[200~", "\x1b[201~"];

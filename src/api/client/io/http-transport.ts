@@ -107,7 +107,10 @@ async function connectTls(
   const { connect } = process.getBuiltinModule("node:tls");
   const { isIP } = process.getBuiltinModule("node:net");
   const socket = connect({
-    ...{ host, port, ca, ALPNProtocols: ["http/1.1"] },
+    host,
+    port,
+    ca,
+    ALPNProtocols: ["http/1.1"],
     ...(isIP(host) === 0 ? { servername: host } : {}),
     // Explicit, so that no environment variable can switch the check off.
     rejectUnauthorized: true,

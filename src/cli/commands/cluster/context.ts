@@ -22,7 +22,9 @@ export function listContexts(session: Session): void {
   const rows = [
     { name: localContext, hosts: [], namespace: null, expiresAt: null },
     ...Object.entries(contexts).map(([name, { hosts, namespace = null, token }]) => ({
-      ...{ name, hosts, namespace },
+      name,
+      hosts,
+      namespace,
       expiresAt: token === undefined ? null : readTokenExpiry(token),
     })),
   ].map((row) => ({ ...row, isCurrent: row.name === current }));

@@ -52,7 +52,8 @@ export async function createToken(
   const ttlMs = parseTtl(options.ttl);
   const namespaces = resolveNamespaces(session, role, options);
   const body = {
-    ...{ role, ttlMs },
+    role,
+    ttlMs,
     ...(uses !== undefined && { uses }),
     ...(name !== undefined && { name }),
     ...(namespaces && { namespaces }),

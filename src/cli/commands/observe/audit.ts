@@ -37,8 +37,13 @@ export async function audit(
       ? undefined
       : new Date(parseSinceFlag(flag, text, session.now())).toISOString();
   const query = {
-    ...{ namespace, object: objects.join(","), action: action.join(","), by: by.join(",") },
-    ...{ since: parseTime("--since", since), until: parseTime("--until", until), limit },
+    namespace,
+    object: objects.join(","),
+    action: action.join(","),
+    by: by.join(","),
+    since: parseTime("--since", since),
+    until: parseTime("--until", until),
+    limit,
   };
   const view = await client.call("listAudit", { query, signal }).catch(rethrowAsOldDaemon);
   show(session, view.records, (records) => formatAuditTable(records, session.now()));

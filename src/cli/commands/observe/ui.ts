@@ -23,8 +23,12 @@ export async function ui(
   const tty = new Tty();
   try {
     await runTui({
-      ...{ client, namespace, clock: systemClock, display: tty },
-      ...{ isReadOnly: readOnly, start: screen.join(" ") },
+      client,
+      namespace,
+      clock: systemClock,
+      display: tty,
+      isReadOnly: readOnly,
+      start: screen.join(" "),
       qualifyCommands: (text) => qualifyCommands(text, targetFlags),
       report: (report, signal) => captureReport(report, { ...session, signal }),
       shell: async (target, signal) =>
@@ -45,7 +49,10 @@ async function captureReport(report: CliReport, outer: Session): Promise<string>
     printed += text;
   };
   const session: Session = {
-    ...{ ...outer, output: "table", print, note: print },
+    ...outer,
+    output: "table",
+    print,
+    note: print,
     setExitCode: () => undefined,
   };
   if (report.kind === "doctor") await (await import("./doctor.ts")).doctor(session);

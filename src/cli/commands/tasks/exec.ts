@@ -40,14 +40,12 @@ export async function exec(
     return await runExecSession(
       session.client,
       {
-        ...{
-          kind: "exec",
-          taskId: taskId(task.id),
-          command: [...command],
-          environment,
-          tty,
-          stdin,
-        },
+        kind: "exec",
+        taskId: taskId(task.id),
+        command: [...command],
+        environment,
+        tty,
+        stdin,
         ...(container === undefined ? {} : { container }),
         ...(workdir === undefined ? {} : { workingDirectory: workdir }),
         ...(user === undefined ? {} : { user }),

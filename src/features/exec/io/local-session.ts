@@ -58,7 +58,10 @@ export async function openLocalSession(
   return await runtime.openExec(
     container.id,
     {
-      ...{ argv, environment, tty, stdin },
+      argv,
+      environment,
+      tty,
+      stdin,
       ...(workingDirectory === undefined ? {} : { workingDirectory }),
       ...(user === undefined ? {} : { user }),
     },

@@ -65,7 +65,9 @@ function taskFamily(
 ): MetricFamily {
   const labelNames = ["namespace", "service", "task", "id", "node"];
   return {
-    ...{ name, help, labelNames },
+    name,
+    help,
+    labelNames,
     samples: ({ tasks }) => tasks.map((task) => [task.labels, value(task)]),
   };
 }
@@ -76,7 +78,9 @@ function serviceFamily(
   value: (service: ServiceView) => Value,
 ): MetricFamily {
   return {
-    ...{ name, help: `${help} Exported by the leader only.`, labelNames: ["namespace", "service"] },
+    name,
+    help: `${help} Exported by the leader only.`,
+    labelNames: ["namespace", "service"],
     samples: ({ services }) =>
       services.map((each) => [{ namespace: each.namespace, service: each.name }, value(each)]),
   };

@@ -118,7 +118,13 @@ async function joinThrough(
     const { publicKeyPem } = tls;
     const joinRequest: SealedJoin = {
       nodeId: identity.nodeId,
-      ...{ tokenId, secret, name, address, labels: { ...labels }, publicKeyPem, rules },
+      tokenId,
+      secret,
+      name,
+      address,
+      labels: { ...labels },
+      publicKeyPem,
+      rules,
     };
     const clusterKey = Buffer.from(token.clusterPublicKey, "base64url");
     const sealed = seal(clusterKey, packr.pack(joinRequest), joinPurpose(token.clusterId));

@@ -119,16 +119,16 @@ export function requestChart(title: string): ChartsProps["charts"] {
 export function nodeCharts({ cpu, memory }: LiveNode): ChartsProps["charts"] {
   return (seriesOf) => [
     {
-      ...{
-        title: "CPU",
-        ...seriesOf("cpuMillis"),
-        format: formatCpuUseCell,
-        top: cpu.capacityMillis,
-      },
+      title: "CPU",
+      ...seriesOf("cpuMillis"),
+      format: formatCpuUseCell,
+      top: cpu.capacityMillis,
       level: { value: cpu.reservedMillis, label: "reserved" },
     },
     {
-      ...{ title: "Memory", ...seriesOf("memoryBytes"), format: formatSizeCell },
+      title: "Memory",
+      ...seriesOf("memoryBytes"),
+      format: formatSizeCell,
       top: memory.capacityBytes,
       level: { value: memory.reservedBytes, label: "reserved" },
     },

@@ -30,13 +30,16 @@ export function NodeTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
             cell: (node) => <NodeName node={node} />,
           },
           {
-            ...{ title: "State", class: "word medium" },
+            title: "State",
+            class: "word medium",
             cell: (node) => <StatusText phrase={stateOf(node)} />,
           },
           { title: "Role", class: "short wide quiet", cell: ({ role }) => role },
           { title: "Tasks", class: "numeric few", cell: ({ tasks }) => tasks },
           {
-            ...{ title: "CPU", class: "load", order: "cpu" },
+            title: "CPU",
+            class: "load",
+            order: "cpu",
             cell: (node) =>
               node.status === "ready" ? (
                 <Gauge
@@ -55,7 +58,9 @@ export function NodeTable({ nodes }: { readonly nodes: readonly LiveNode[] }) {
               ),
           },
           {
-            ...{ title: "Memory", class: "load", order: "memory" },
+            title: "Memory",
+            class: "load",
+            order: "memory",
             cell: (node) =>
               node.status === "ready" ? (
                 <Gauge

@@ -36,7 +36,9 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
         depsOf={(service) => [metricsFor(service), noteOf(service)]}
         columns={[
           {
-            ...{ title: "Name", class: "name", order: "name" },
+            title: "Name",
+            class: "name",
+            order: "name",
             cell: ({ id }) => (
               <Link to={{ kind: "service", service: id }}>
                 <QualifiedName of={id} />
@@ -44,7 +46,8 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             ),
           },
           {
-            ...{ title: "Tasks", class: "task-status" },
+            title: "Tasks",
+            class: "task-status",
             cell: (service) => (
               <>
                 <ServiceMarks service={service} />
@@ -56,19 +59,23 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             ),
           },
           {
-            ...{ title: "Image", class: "text wide quiet" },
+            title: "Image",
+            class: "text wide quiet",
             cell: ({ image }) => <code title={image}>{lastPart(formatImageCell(image))}</code>,
           },
           {
-            ...{ title: "Endpoints", class: "text widest quiet" },
+            title: "Endpoints",
+            class: "text widest quiet",
             cell: ({ endpoints }) => endpoints.join(" ").replaceAll(/https?:\/\//g, ""),
           },
           {
-            ...{ title: "Req/s", class: "numeric medium" },
+            title: "Req/s",
+            class: "numeric medium",
             cell: (service) => formatRateCell(metricsFor(service)?.requestsPerSecond),
           },
           {
-            ...{ title: "Failed", class: "numeric medium" },
+            title: "Failed",
+            class: "numeric medium",
             cell: (service) => (
               <span class={failing.has(service.id) ? "broken" : undefined}>
                 {formatFailureRate(metricsFor(service))}
@@ -76,12 +83,14 @@ export function ServiceTable({ services }: { readonly services: readonly LiveSer
             ),
           },
           {
-            ...{ title: "p95", class: "numeric widest" },
+            title: "p95",
+            class: "numeric widest",
             cell: (service) => formatLatencyCell(metricsFor(service)?.p95Ms),
           },
           ...usageColumns(metricsFor),
           {
-            ...{ title: "Updated", class: "numeric medium quiet" },
+            title: "Updated",
+            class: "numeric medium quiet",
             cell: ({ updatedAt }) => <Age since={updatedAt} />,
           },
         ]}

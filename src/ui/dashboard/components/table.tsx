@@ -118,7 +118,9 @@ export function usageColumns<Row>(metricsFor: MetricsFor<Row>): readonly Column<
       cell: (row) => formatCpuUseCell(metricsFor(row)?.cpuMillis),
     },
     {
-      ...{ title: "Memory", class: kind, order: "memory" },
+      title: "Memory",
+      class: kind,
+      order: "memory",
       cell: (row) => formatSizeCell(metricsFor(row)?.memoryBytes),
     },
   ];

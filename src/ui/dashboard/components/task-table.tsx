@@ -41,7 +41,9 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
       columns={[
         { title: "For logs", class: "select medium", cell: (task) => <SelectTask task={task} /> },
         {
-          ...{ title: "Name", class: of === "service" ? "word" : "name long", order: "name" },
+          title: "Name",
+          class: of === "service" ? "word" : "name long",
+          order: "name",
           cell: (task) => (
             <Link to={routeToTask(task)} label={nameOf(task)}>
               <i class={`mark ${stateOf(task).mark}`} />
@@ -51,12 +53,14 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
         },
         { title: "State", class: "short", cell: (task) => <StatusText phrase={stateOf(task)} /> },
         of !== "node" && {
-          ...{ title: "Node", class: "short" },
+          title: "Node",
+          class: "short",
           cell: ({ node }) => <Link to={{ kind: "node", name: node }}>{node}</Link>,
         },
         { title: "Revision", class: "numeric medium", cell: ({ revision }) => revision },
         {
-          ...{ title: "Restarts", class: "numeric medium" },
+          title: "Restarts",
+          class: "numeric medium",
           cell: ({ restarts, status }) =>
             status === "unknown" ? (
               missingValue
@@ -66,11 +70,13 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
         },
         ...usageColumns(metricsFor),
         {
-          ...{ title: "Age", class: "numeric medium quiet" },
+          title: "Age",
+          class: "numeric medium quiet",
           cell: ({ createdAt }) => <Age since={createdAt} />,
         },
         {
-          ...{ title: "Message", class: "rest wide quiet" },
+          title: "Message",
+          class: "rest wide quiet",
           cell: ({ message }) => <span title={message}>{message}</span>,
         },
       ]}

@@ -35,7 +35,10 @@ export function fetchWithKey(key: string, request: FetchRequest): Promise<Respon
   const { method, path, body, signal } = request;
   const isJson = typeof body === "string";
   return fetch(path, {
-    ...{ method, signal, cache: "no-store", body: isJson ? body : null },
+    method,
+    signal,
+    cache: "no-store",
+    body: isJson ? body : null,
     headers: { [keyHeader]: key, ...(isJson && { "content-type": "application/json" }) },
   });
 }

@@ -85,7 +85,12 @@ async function start(key: string, preload?: Preload): Promise<void> {
   });
   const role = authMethod.takes === "ticket" && authMethod.isReadOnly ? "viewer" : granted;
   const dashboard: Dashboard = {
-    ...{ client, clock, live, isVisible, uiState, role },
+    client,
+    clock,
+    live,
+    isVisible,
+    uiState,
+    role,
     metrics: new Cell(emptyMetrics),
     seconds: new Cell(0),
     isClusterWide: namespaces === null,

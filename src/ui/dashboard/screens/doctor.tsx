@@ -73,7 +73,8 @@ function CheckedNodes({ nodes }: { readonly nodes: readonly DoctorNode[] }) {
       rows={nodes.map((node) => ({ ...node, id: node.name }))}
       columns={[
         {
-          ...{ title: "Name", class: "short" },
+          title: "Name",
+          class: "short",
           cell: ({ name }) => <Link to={{ kind: "node", name }}>{name}</Link>,
         },
         {

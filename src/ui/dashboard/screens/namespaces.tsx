@@ -20,7 +20,8 @@ export function NamespacesScreen() {
   const rows = namespaceRows(live.mirror);
   const sumColumn = (title: string, name: keyof MetricValues, format: typeof formatRateCell) =>
     ({
-      ...{ title, class: "numeric medium" },
+      title,
+      class: "numeric medium",
       cell: ({ services }) => {
         const known = services.flatMap(
           ({ id }) => metrics.get().get(`service/${id}`)?.[name] ?? [],
@@ -36,12 +37,14 @@ export function NamespacesScreen() {
         rows={rows}
         columns={[
           {
-            ...{ title: "Name", class: "name" },
+            title: "Name",
+            class: "name",
             cell: ({ id }) => <Link to={{ kind: "services", namespace: id }}>{id}</Link>,
           },
           { title: "Services", class: "short medium", cell: ({ services }) => services.length },
           {
-            ...{ title: "Running", class: "short" },
+            title: "Running",
+            class: "short",
             cell: ({ running, desired }) => (
               <span class={running === desired ? undefined : running > 0 ? "warning" : "broken"}>
                 {running} of {desired}

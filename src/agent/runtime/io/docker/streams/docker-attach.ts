@@ -26,8 +26,12 @@ export async function attachToDocker(
     errorPrefix,
     (abortSignal) =>
       engine.docker.getContainer(containerId).attach({
-        ...{ stream: true, stdin: true, stdout: true, stderr: true },
-        ...{ hijack: true, abortSignal },
+        stream: true,
+        stdin: true,
+        stdout: true,
+        stderr: true,
+        hijack: true,
+        abortSignal,
       }),
     { signal },
   );
