@@ -4,10 +4,12 @@ import t from "tap";
 
 const root = join(import.meta.dirname, "../..");
 const read = (path: string) => readFileSync(join(root, path), "utf8");
-const sources = globSync("{src,sim,scripts}/**/*.{ts,tsx}", { cwd: root }).map((path) => ({
-  path,
-  text: read(path),
-}));
+const sources = globSync("{src,sim,scripts,deploy}/**/*.{ts,tsx,yaml}", { cwd: root }).map(
+  (path) => ({
+    path,
+    text: read(path),
+  }),
+);
 
 /** The frozen words that have no ordinary use, and so should not spread from their keys. */
 const frozenWord =
