@@ -306,7 +306,11 @@ function chooseNamespace(top: Section, options: ParseManifestOptions): string {
       normalised === "" ? undefined : `write \`${normalised}\``,
     );
   } else if (written !== undefined && normalised !== written) {
-    top.diagnostics.remark(top.positionOf(key), `\`${key}\` is read as \`${normalised}\``);
+    top.diagnostics.remark(
+      top.positionOf(key),
+      `\`${key}\` is read as \`${normalised}\``,
+      "use that name in commands",
+    );
   }
   for (const candidate of [options.projectName, written, options.directory]) {
     const name = normalise(candidate ?? "");

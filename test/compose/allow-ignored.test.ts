@@ -47,11 +47,11 @@ t.test("Harmless keys are accepted with a notice, without allowIgnored", async (
     ],
     [
       "deploy: {restart_policy: {condition: always}}",
-      "`deploy.restart_policy.condition: always` is read as `any`",
+      "`deploy.restart_policy.condition: always` is read as `any`; write `any`",
     ],
     [
       "deploy: {rollback_config: {failure_action: rollback}}",
-      "`deploy.rollback_config.failure_action: rollback` is read as `pause`",
+      "`deploy.rollback_config.failure_action: rollback` is read as `pause`; write `pause`",
     ],
   ];
   for (const [lines, notice, rest] of cases) {

@@ -355,7 +355,7 @@ const cases: readonly {
     expected: [
       "c.yaml:4:19: `a= …` is not a valid environment variable name",
       "c.yaml:5:14: the label `skein.x` is reserved; use a name that does not start with `skein.`",
-      "c.yaml:6:14: `command` has an unclosed quote",
+      "c.yaml:6:14: `command` has an unclosed quote; close it, or write the arguments as a list",
       "c.yaml:7:5: unknown key `image2` in service `web`; did you mean `image`?",
       'c.yaml:8:15: `hostname` must be a host name of at most 63 letters, digits, `-`, `_` and `.`, not the string "a b"',
       'c.yaml:9:18: `stop_signal` must be a signal such as `SIGTERM`, not the string "stop!"',
@@ -564,7 +564,7 @@ const files: readonly {
     text: "services: !resett null\nname: !!binary aa\n",
     expected: [
       "c.yaml:1:11: this tag is not supported; quote a value that starts with `!`",
-      "c.yaml:2:7: the tag `!!binary` is not supported",
+      "c.yaml:2:7: the tag `!!binary` is not supported; remove it",
     ],
   },
   {
@@ -583,7 +583,7 @@ const files: readonly {
       '{TAG:?say which}"\n    user: |\n      a $$ b $1\n      c $' +
       "{1}\n",
     expected: [
-      "c.yaml:3:15: the variable `TAG` must have a value: say which",
+      "c.yaml:3:15: the variable `TAG` must have a value: say which; set it in the environment or in `.env`",
       "c.yaml:6:9: `${` is not followed by the name of a variable; write `$$` for a literal dollar sign",
     ],
   },
@@ -637,7 +637,7 @@ t.test("Bounds", async (t) => {
       return `x-l${level + 1}: &l${level + 1} [${aliases}]`;
     });
     t.strictSame(findProblems(["x-l0: &l0 [a]", ...levels].join("\n")), [
-      "c.yaml:6:11: this contains more than 100000 values with its aliases expanded",
+      "c.yaml:6:11: this contains more than 100000 values with its aliases expanded; simplify the manifest, or split it into several projects",
     ]);
   });
 
@@ -651,7 +651,7 @@ t.test("Bounds", async (t) => {
   t.test("interpolation is limited", async (t) => {
     const text = webFile(`user: "${"$BIG".repeat(1_000)}"`);
     t.strictSame(findProblems(text, { environment: { BIG: "x".repeat(10_000) } }), [
-      "c.yaml:4:428: the value is longer than 1 MiB after interpolation",
+      "c.yaml:4:428: the value is longer than 1 MiB after interpolation; mount large content as a file",
     ]);
   });
 
@@ -689,12 +689,14 @@ t.test("Bounds", async (t) => {
 
   t.test("values nested too deeply are refused", async (t) => {
     const text = `x-a: ${"[".repeat(60)}${"]".repeat(60)}`;
-    t.strictSame(findProblems(text), ["c.yaml:1:56: values are nested more than 50 deep"]);
+    t.strictSame(findProblems(text), [
+      "c.yaml:1:56: values are nested more than 50 deep; simplify the manifest, or split it into several projects",
+    ]);
   });
 
   t.test("nesting beyond the YAML parser's own limit is rejected", async (t) => {
     const text = `x-a: ${"[".repeat(5_000)}${"]".repeat(5_000)}`;
-    t.match(findProblems(text)[0], /values are nested more than 50 deep$/);
+    t.match(findProblems(text)[0], /values are nested more than 50 deep; simplify/);
   });
 
   t.test("100 files are accepted, and 101 are rejected", async (t) => {
@@ -706,7 +708,7 @@ t.test("Bounds", async (t) => {
     });
     t.strictSame(findProblems("", given(100)), []);
     t.strictSame(findProblems("", given(101)), [
-      "100.yaml:1:1: the manifest consists of more than 100 files",
+      "100.yaml:1:1: the manifest consists of more than 100 files; simplify the manifest, or split it into several projects",
     ]);
   });
 });

@@ -175,7 +175,7 @@ function checkHealthChecks({ members }: Assembled, byName: ReadonlyMap<string, M
         diagnostics.problem(position, message, "enable it, or wait for `service_started`");
       } else {
         const message = `\`${name}\` has no \`healthcheck\`: unless its image has one, it counts as healthy once it runs`;
-        diagnostics.remark(position, message);
+        diagnostics.remark(position, message, "add one to wait until it is ready");
       }
     }
   }

@@ -25,6 +25,7 @@ export function checkTemplates(spec: ServiceSpec, section: Section): void {
     diagnostics.problem(
       section.positionOf(key),
       `cannot expand the template in \`${key}\`: ${filled.message}`,
+      "correct the template, or write the value out",
     );
     return undefined;
   };
@@ -36,6 +37,7 @@ export function checkTemplates(spec: ServiceSpec, section: Section): void {
     diagnostics.notice(
       written.get(key)?.position ?? section.positionOf("env_file"),
       `\`${key}\` is passed to the container unchanged, because it is not a valid Swarm template: ${filled.message}`,
+      "ignore this if the application expands it",
     );
   }
   mapStrings(mounts, (text) => mustFill("volumes", text) ?? text);

@@ -136,7 +136,7 @@ function readValue(
 ): string {
   const { environment, diagnostics, position } = context;
   if (hasOpenQuote(raw)) {
-    diagnostics.problem(position, "the quote is not closed");
+    diagnostics.problem(position, "the quote is not closed", "end the value with the same quote");
     return "";
   }
   const single = parseSingleQuoted(raw);

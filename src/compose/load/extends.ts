@@ -95,7 +95,12 @@ export class ExtendsResolver {
     if (file === undefined) return undefined;
     if (!file.services.has(name)) {
       const message = `there is no service \`${excerpt(name)}\` in ${file.name} to extend`;
-      diagnostics.problem(given.position, message, () => didYouMean(name, file.services.keys()));
+      diagnostics.problem(
+        given.position,
+        message,
+        () =>
+          didYouMean(name, file.services.keys()) ?? "check `extends.service` and `extends.file`",
+      );
       return undefined;
     }
     const id = `${file.name}: ${name}`;

@@ -100,6 +100,7 @@ class Interpolator {
         throw new InterpolationError(
           this.#dollars - 1,
           "the value is longer than 1 MiB after interpolation",
+          "mount large content as a file",
         );
       }
     }
@@ -131,7 +132,11 @@ class Interpolator {
   }): string {
     const { dollar, isUsed, nesting } = context;
     if (nesting >= maxNesting) {
-      throw new InterpolationError(dollar, `variables are nested more than ${maxNesting} deep`);
+      throw new InterpolationError(
+        dollar,
+        `variables are nested more than ${maxNesting} deep`,
+        "use fewer nested defaults",
+      );
     }
     const name = this.#readName();
     if (name === undefined) {
@@ -153,7 +158,12 @@ class Interpolator {
       sign === "" ? "" : this.#readUntilEnd({ nesting: nesting + 1, isUsed: isOperandUsed });
     const after = this.#text.charAt(this.#offset);
     if (after !== "}") {
-      if (after === "") throw new InterpolationError(dollar, "`${` is not closed with `}`");
+      if (after === "")
+        throw new InterpolationError(
+          dollar,
+          "`${` is not closed with `}`",
+          "close it, or write `$$` for a literal dollar sign",
+        );
       const hint = "expected `}`, `-`, `?`, `+`, `:-`, `:?` or `:+`";
       throw new InterpolationError(
         dollar,
@@ -168,7 +178,11 @@ class Interpolator {
     if (isSet) return value;
     if (sign.endsWith("?") && isUsed) {
       const reason = operand === "" ? "" : `: ${operand}`;
-      throw new InterpolationError(dollar, `the variable \`${name}\` must have a value${reason}`);
+      throw new InterpolationError(
+        dollar,
+        `the variable \`${name}\` must have a value${reason}`,
+        "set it in the environment or in `.env`",
+      );
     }
     return operand;
   }

@@ -56,7 +56,7 @@ export function loadManifest(
     return { tree, environments: loader.environments };
   } catch (error) {
     if (!(error instanceof ManifestTooLargeError)) throw error;
-    context.diagnostics.problem(error.position, error.message);
+    context.diagnostics.problem(error.position, error.message, error.hint);
     return undefined;
   }
 }
@@ -144,7 +144,11 @@ class Loader {
     const paths = item instanceof Section ? item.texts("path") : [item];
     const [first] = paths;
     if (first === undefined) {
-      this.#context.diagnostics.problem(position, "the entry of `include` has no `path`");
+      this.#context.diagnostics.problem(
+        position,
+        "the entry of `include` has no `path`",
+        "write for example `path: db/compose.yaml`",
+      );
       return undefined;
     }
     const files = paths.map((path) =>

@@ -41,7 +41,7 @@ export function readReferencedFile(
 ): ManifestFile | undefined {
   const { path, position, isRequired = true, hint } = file;
   if (path === "") {
-    diagnostics.problem(position, "the file name is empty");
+    diagnostics.problem(position, "the file name is empty", "name a file, or remove the entry");
     return undefined;
   }
   const name = joinPosixPath(projectPath, path);
@@ -62,7 +62,11 @@ export function readReferencedFile(
     const { problem } = text;
     diagnostics.problem(problem.position, problem.message, problem.hint);
   } else if (text?.kind === "unreadable") {
-    diagnostics.problem(position, `\`${shown}\` cannot be read: ${text.reason}`);
+    diagnostics.problem(
+      position,
+      `\`${shown}\` cannot be read: ${text.reason}`,
+      "check the path and its permissions",
+    );
   } else if (isRequired) {
     diagnostics.problem(position, `the file \`${shown}\` does not exist`, hint);
   }

@@ -158,7 +158,7 @@ export class Section {
       if (canonical !== undefined) {
         const { prefix } = this.#options;
         const message = `\`${prefix}${key}: ${text}\` is read as \`${canonical}\``;
-        this.diagnostics.remark(position, message);
+        this.diagnostics.remark(position, message, `write \`${canonical}\``);
       }
       return values.find((word) => word === (canonical ?? text));
     });

@@ -55,7 +55,8 @@ function explain(
     case "TAG_RESOLVE_FAILED": {
       // Any other tag may really be an unquoted secret, so do not quote it.
       const tag = /^Unresolved tag: tag:yaml\.org,2002:(\w+)$/.exec(message)?.[1];
-      if (tag !== undefined) return { offset, message: `the tag \`!!${tag}\` is not supported` };
+      if (tag !== undefined)
+        return { offset, message: `the tag \`!!${tag}\` is not supported`, hint: "remove it" };
       const hint = "quote a value that starts with `!`";
       return { offset, message: "this tag is not supported", hint };
     }

@@ -43,6 +43,7 @@ export function positionAt(file: ManifestFile, lines: LineCounter, offset: numbe
 /** Aborts loading a file that exceeds a limit. `readYaml` reports it. */
 export class ManifestTooLargeError extends Error {
   readonly position: Position;
+  readonly hint = tooLargeHint;
 
   constructor(position: Position, message: string) {
     super(message);
@@ -285,6 +286,7 @@ export class TreeBuilder {
   }
 }
 
+export const tooLargeHint = "simplify the manifest, or split it into several projects";
 export const tooDeep = `values are nested more than ${maxDepth} deep`;
 export const tooManyValues = `this contains more than ${maxValues} values with its aliases expanded`;
 

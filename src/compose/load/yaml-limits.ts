@@ -8,6 +8,7 @@ import {
   maxValues,
   positionAt,
   tooDeep,
+  tooLargeHint,
   tooManyValues,
 } from "./tree-builder.ts";
 
@@ -28,6 +29,7 @@ export function findLimitViolation(file: ManifestFile): ManifestProblem | undefi
   const problemHere = (message: string) => ({
     position: positionAt(file, lines, parser.offset),
     message,
+    hint: tooLargeHint,
   });
   const counts = new Map<string, number>();
   let previous = "";

@@ -32,7 +32,7 @@ export function readYaml(
   }
   const violation = findLimitViolation(file);
   if (violation !== undefined) {
-    diagnostics.problem(violation.position, violation.message);
+    diagnostics.problem(violation.position, violation.message, violation.hint);
     return undefined;
   }
   const lines = new LineCounter();
@@ -57,7 +57,7 @@ export function readYaml(
     diagnostics.problem(tree.position, "a manifest must be a map with keys such as `services:`");
   } catch (error) {
     if (!(error instanceof ManifestTooLargeError)) throw error;
-    diagnostics.problem(error.position, error.message);
+    diagnostics.problem(error.position, error.message, error.hint);
   }
   return undefined;
 }

@@ -100,7 +100,11 @@ function routeService(service: CompiledService, routing: Routing): Section | und
     return section.withEntries(new Map([...section.entries, ...entries({ "x-ingress": ingress })]));
   }
   const message = `\`${spec.name}\` is not started and publishes no port: Skein's proxy replaces Traefik`;
-  section.diagnostics.remark(service.position, message);
+  section.diagnostics.remark(
+    service.position,
+    message,
+    "to replace its labels with `x-ingress`, run `skein convert`",
+  );
   // It stays a service, so that `up` stops a Traefik that runs already and frees its ports.
   const { image } = spec.template;
   return section.withEntries(
@@ -119,7 +123,11 @@ function report({ spec, section }: CompiledService, routing: Routing, position: 
     );
   }
   for (const { name, port, losses } of routing.accepted) {
-    for (const loss of losses) notice(`${subject} is routed without ${loss}`);
+    for (const loss of losses)
+      notice(
+        `${subject} is routed without ${loss}`,
+        "if it is needed, handle it in the application",
+      );
     if (!routing.portless.includes(name) || routing.isTraefik) continue;
     notice(
       `the router \`${name}\` of ${subject} names no port, so port ${port} is assumed`,

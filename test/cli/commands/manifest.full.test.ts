@@ -222,7 +222,7 @@ t.test("an invalid file exits with 2 and a position", async (t) => {
     [
       "10 MB",
       Buffer.alloc(10_000_000, "a"),
-      /^skein: c\.yaml:1:1: the file is larger than 1 MiB$/m,
+      /^skein: c\.yaml:1:1: the file is larger than 1 MiB; split it into smaller files$/m,
     ],
     [
       "20,000 services",
@@ -275,7 +275,7 @@ t.test("an invalid file exits with 2 and a position", async (t) => {
       sub: {},
     });
     t.strictSame((await skein(project, ["config", "-f", "c.yaml"])).stderr.split("\n"), [
-      "skein: c.yaml:2:27: `sub` cannot be read: it is a directory [EISDIR, read]",
+      "skein: c.yaml:2:27: `sub` cannot be read: it is a directory [EISDIR, read]; check the path and its permissions",
       "c.yaml:3:38: unknown key `prts` in service `b`; did you mean `ports`?",
       "latin.env:1:3: this is not UTF-8; save the file as UTF-8",
       "",

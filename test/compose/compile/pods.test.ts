@@ -196,7 +196,7 @@ t.test("`depends_on` defines the start order", async (t) => {
     const { services, notices } = parseValid(text);
     matchWhole(t, services[0]?.dependsOn, [{ service: "b", condition: "healthy" }]);
     t.strictSame(notices, [
-      "c.yaml:2:30: `b` has no `healthcheck`: unless its image has one, it counts as healthy once it runs",
+      "c.yaml:2:30: `b` has no `healthcheck`: unless its image has one, it counts as healthy once it runs; add one to wait until it is ready",
     ]);
   });
 
@@ -250,7 +250,7 @@ t.test("An invalid pod is rejected with its position", async (t) => {
   const cases: readonly Case[] = [
     {
       services: "web: {image: w, network_mode: ^'service:db'}",
-      problem: "there is no service `db`",
+      problem: "there is no service `db`; name a service of this file",
     },
     {
       services: "a: {image: w, network_mode: ^container:vpn}",
@@ -281,7 +281,7 @@ t.test("An invalid pod is rejected with its position", async (t) => {
     },
     {
       services: "a: {image: w, volumes_from: [^other]}",
-      problem: "there is no service `other`",
+      problem: "there is no service `other`; name a service of this file",
     },
     {
       services: "a: {image: w, volumes_from: [^'container:b']}",

@@ -143,7 +143,7 @@ AFTER=$SET
     t.strictSame(findProblems(webFile("env_file: a.env"), { readFile }), [
       "a.env:2:1: this is not a `KEY=value` line; put quotes around a multi-line value",
       "a.env:3:1: `${` is not followed by the name of a variable; write `$$` for a literal dollar sign",
-      "a.env:4:1: the quote is not closed",
+      "a.env:4:1: the quote is not closed; end the value with the same quote",
     ]);
   });
 });
@@ -154,7 +154,7 @@ t.test("environment", async (t) => {
     const { services, notices } = parseValid(webFile(lines), { environment: { A: "1" } });
     t.strictSame(services[0]?.template.environment, { A: "1", C: "" });
     t.strictSame(notices, [
-      "c.yaml:4:24: the variable `B` is not set in your environment, so the container does not get it",
+      "c.yaml:4:24: the variable `B` is not set in your environment, so the container does not get it; export it, or give it a value here",
     ]);
   });
 

@@ -321,7 +321,7 @@ t.test("include", async (t) => {
       /^c\.yaml:1:11: the file `none\.yaml` does not exist$/,
     ]);
     matchWhole(t, findProblems(`include: ""\n${web}`, withFiles({ ...files, "": "" })), [
-      /^c\.yaml:1:10: the file name is empty$/,
+      /^c\.yaml:1:10: the file name is empty; name a file, or remove the entry$/,
     ]);
     matchWhole(t, findProblems(`include: [{project_directory: a}]\n${web}`, withFiles(files)), [
       /has no `path`/,

@@ -13,7 +13,11 @@ export function compileArgv(
   if (tree.kind !== "scalar") return section.texts(key).map((word) => word.text);
   const split = splitShellWords(tree.text);
   if (split === undefined) {
-    diagnostics.problem(tree.position, `\`${key}\` has an unclosed quote`);
+    diagnostics.problem(
+      tree.position,
+      `\`${key}\` has an unclosed quote`,
+      "close it, or write the arguments as a list",
+    );
   }
   return split;
 }

@@ -45,12 +45,17 @@ export function compileUlimits(
       const soft = value.integer("soft");
       const hard = value.integer("hard");
       for (const key of ["soft", "hard"]) {
-        if (!value.has(key)) diagnostics.problem(value.position, `the limit has no \`${key}\``);
+        if (!value.has(key))
+          diagnostics.problem(
+            value.position,
+            `the limit has no \`${key}\``,
+            "set both `soft` and `hard`, or write one number",
+          );
       }
       if (soft === undefined || hard === undefined) continue;
       if (hard !== -1 && (soft > hard || soft === -1)) {
         const message = `the soft limit ${soft} is above the hard limit ${hard}`;
-        diagnostics.problem(value.position, message);
+        diagnostics.problem(value.position, message, "lower `soft`, or raise `hard`");
       }
       limits[name] = { soft, hard };
       continue;
@@ -171,7 +176,12 @@ function readDevicePath(
   diagnostics: Diagnostics,
 ): string | undefined {
   for (const key of ["path", other]) {
-    if (!item.has(key)) diagnostics.problem(item.position, `the entry has no \`${key}\``);
+    if (!item.has(key))
+      diagnostics.problem(
+        item.position,
+        `the entry has no \`${key}\``,
+        `set both \`path\` and \`${other}\``,
+      );
   }
   const path = item.text("path");
   if (path !== undefined && !path.startsWith("/")) item.reject("path", "an absolute path");

@@ -136,6 +136,7 @@ function inlineSeccompProfile(
     context.diagnostics.problem(
       position,
       `the seccomp profile \`${file?.name}\` is not valid JSON`,
+      "correct its syntax, or name another file",
     );
     return undefined;
   }

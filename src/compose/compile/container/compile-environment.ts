@@ -57,7 +57,7 @@ function readInlineVariables(
     }
     if (value === undefined) {
       const message = `the variable \`${key}\` is not set in your environment, so the container does not get it`;
-      diagnostics.remark(position, message);
+      diagnostics.remark(position, message, "export it, or give it a value here");
     }
     inline.set(key, value);
   }
@@ -72,7 +72,11 @@ function readEnvFiles(service: Section, context: EnvironmentContext): ReadonlyMa
     const isRequired = item instanceof Section ? (item.boolean("required") ?? true) : true;
     const isRaw = item instanceof Section && item.choice("format", ["raw"]) === "raw";
     if (item instanceof Section && !item.has("path")) {
-      context.diagnostics.problem(item.position, "the entry of `env_file` has no `path`");
+      context.diagnostics.problem(
+        item.position,
+        "the entry of `env_file` has no `path`",
+        "write for example `path: app.env`",
+      );
     }
     if (path === undefined) continue;
     const hint = "add the file, or write `{path: …, required: false}`";

@@ -57,7 +57,7 @@ export function compileMode(
   }
   if ((replicas ?? scale) === 1) {
     const message = `the replica count has no effect in mode \`${kind}\``;
-    diagnostics.remark(deploy?.positionOf("mode") ?? service.position, message);
+    diagnostics.remark(deploy?.positionOf("mode") ?? service.position, message, "remove it");
   } else if (replicas !== undefined || scale !== undefined) {
     diagnostics.problem(
       deploy?.positionOf("mode") ?? service.position,

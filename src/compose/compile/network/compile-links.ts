@@ -29,7 +29,11 @@ export function compileLinks(section: Section, known: ReadonlyMap<string, string
       const service = key === "links" ? known.get(name) : undefined;
       if (key === "links" && service === undefined) {
         const message = `there is no service \`${excerpt(name)}\` in this file to link to`;
-        diagnostics.notice(position, message, () => didYouMean(name, known.keys()));
+        diagnostics.notice(
+          position,
+          message,
+          () => didYouMean(name, known.keys()) ?? "remove the link, or use `external_links`",
+        );
       }
       return {
         target: service ?? name,

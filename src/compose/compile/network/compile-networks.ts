@@ -120,7 +120,11 @@ function compileAttachments(
     if (section.has("networks")) section.reject("network_mode", "omitted when `networks` is set");
     const key = relations.network;
     const message = `\`network_mode\` is read as the external network \`${excerpt(key)}\``;
-    diagnostics.remark(section.positionOf("network_mode"), message);
+    diagnostics.remark(
+      section.positionOf("network_mode"),
+      message,
+      "list it under `networks` to make that explicit",
+    );
     return [{ key, name: key, isExternal: true }];
   }
   return section.references("networks").map(({ name: key, position, section: entry }) => {

@@ -45,7 +45,7 @@ export function compilePod(
   ];
   if (others.length > maxPodContainers) {
     const message = `the pod \`${group.name}\` has ${others.length + 1} containers; at most ${maxPodContainers + 1} are allowed`;
-    diagnostics.problem(main.position, message);
+    diagnostics.problem(main.position, message, "move some services out of the pod");
   }
   const longRunning = [main, ...sidecars].map(({ compiled }) => compiled);
   const template: TaskTemplate = {

@@ -58,7 +58,11 @@ export function groupPods(services: readonly RelatedService[]): readonly PodGrou
     for (const { name: source, makesPod, position } of relations.volumesFrom) {
       if (!makesPod || !known.has(source) || groups.get(source) === groups.get(name)) continue;
       const message = `\`${name}\` forms a pod with \`${source}\` to share its mounts: they start together, and cannot listen on the same port`;
-      diagnostics.remark(position, message);
+      diagnostics.remark(
+        position,
+        message,
+        "to keep them apart, replace `volumes_from` with a named volume",
+      );
       join(source, name);
     }
   }
@@ -105,5 +109,9 @@ export function reportUnknownService(
   diagnostics: Diagnostics,
 ): void {
   const message = `there is no service \`${excerpt(text)}\``;
-  diagnostics.problem(position, message, () => didYouMean(text, known));
+  diagnostics.problem(
+    position,
+    message,
+    () => didYouMean(text, known) ?? "name a service of this file",
+  );
 }

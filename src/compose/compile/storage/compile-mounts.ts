@@ -76,7 +76,11 @@ function addMount(
   const first = mounts.get(target);
   if (first !== undefined && first.position.file === position.file) {
     const line = first.position.line;
-    diagnostics.notice(position, `this replaces the mount at \`${target}\` on line ${line}`);
+    diagnostics.notice(
+      position,
+      `this replaces the mount at \`${target}\` on line ${line}`,
+      "remove one of them, or change its target",
+    );
   }
   mounts.set(target, { mount: { ...mount, target }, position });
 }
@@ -153,7 +157,12 @@ function parseLongMount(item: Section, context: Context): MountSpec | undefined 
   const target = item.text("target");
   const readOnly = item.boolean("read_only") === true || kind === "image";
   for (const key of ["type", "target"]) {
-    if (!item.has(key)) context.diagnostics.problem(item.position, `the mount has no \`${key}\``);
+    if (!item.has(key))
+      context.diagnostics.problem(
+        item.position,
+        `the mount has no \`${key}\``,
+        "the long syntax needs both `type` and `target`",
+      );
   }
   if (kind === undefined || target === undefined) return undefined;
   if (source === undefined) {
