@@ -38,7 +38,9 @@ export async function prepareOwnerRestore(
       }
     } catch (error) {
       if (!["not_found", "conflict", "forbidden"].includes(codeOf(error) ?? "")) throw error;
-      note(`warning: the owners of names and ports were not restored: ${messageOf(error)}\n`);
+      note(
+        `warning: the owners of names and ports were not restored: ${messageOf(error)}\nAn admin can assign them again. See: skein owner ls\n`,
+      );
     }
   };
   return { store };

@@ -67,7 +67,7 @@ async function findChanged(
   } catch (error) {
     signal.throwIfAborted();
     session.note(
-      `warning: dependencies are used as deployed, and could not be compared with this folder: ${messageOf(error)}\n`,
+      `warning: dependencies are used as deployed, and could not be compared with this folder: ${messageOf(error)}\nTo deploy local changes: skein up\n`,
     );
     return undefined;
   }

@@ -48,7 +48,9 @@ export async function launchOneOff(
       // A failure here must not mask the exit code.
       if (end.kind === "exited" && end.exitCode !== 0) {
         await options.afterFailure?.().catch((error: unknown) => {
-          session.note(`notice: cannot check its dependencies: ${messageOf(error)}\n`);
+          session.note(
+            `notice: cannot check its dependencies: ${messageOf(error)}\nSee: skein ls\n`,
+          );
         });
       }
       return end;

@@ -8,7 +8,7 @@ const server = ["[REGISTRY]", "HOST[:PORT]", "docker.io"] as const;
 export function addRegistryCommands(program: Command): void {
   const registry = program
     .command("registry")
-    .description("manage the logins that nodes use to pull private images");
+    .description("manage the credentials that nodes use to pull private images");
   clientAction(
     registry
       .command("login")
@@ -19,7 +19,7 @@ export function addRegistryCommands(program: Command): void {
     async (session, [address], options) => (await load()).logIn(session, String(address), options),
   );
   clientAction(
-    registry.command("ls").description("list the logins, not their passwords"),
+    registry.command("ls").description("list the credentials, without passwords"),
     async (session) => (await load()).listLogins(session),
   );
   clientAction(

@@ -30,7 +30,9 @@ export async function selectVolumesToDelete(
     declares: (volume) => specs.some((spec) => isDeclaredBy(spec, volume)),
   });
   for (const { volume, why } of spared)
-    note(`warning: the volume ${volume.name} on ${volume.node} is kept: ${why}\n`);
+    note(
+      `warning: the volume ${volume.name} on ${volume.node} is kept: ${why}. Once nothing needs its data: skein volume rm VOLUME --node NODE\n`,
+    );
   return deleted;
 }
 

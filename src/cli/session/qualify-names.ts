@@ -42,7 +42,9 @@ export async function qualifyResourceName(
   const qualified = `${namespace}_${text}`;
   if (namespace === undefined || !candidates.includes(qualified)) return text;
   if (!candidates.includes(text)) return qualified;
-  session.note(`notice: using the one named exactly "${text}"; this project's is ${qualified}\n`);
+  session.note(
+    `notice: using the one named exactly "${text}"; this project's is ${qualified}. Write that name to use it.\n`,
+  );
   return text;
 }
 
@@ -58,6 +60,8 @@ export async function qualifyWriteTarget(
   const question = `This project has ${qualified}. Use it instead of creating a new "${text}"?`;
   if (session.ask !== undefined && !yes)
     return (await askYesNo(session, { question })) ? qualified : text;
-  session.note(`notice: "${text}" is new; this project's is named ${qualified}\n`);
+  session.note(
+    `notice: "${text}" is new; this project's is named ${qualified}. Write that name to use it.\n`,
+  );
   return text;
 }

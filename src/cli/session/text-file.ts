@@ -33,7 +33,10 @@ export async function readGivenFiles(
 export function requireText(text: ReadText, name: string): string {
   if (typeof text === "string") return text;
   if (text?.kind === "no_text") throw new CliError("usage", formatProblem(text.problem));
-  throw new CliError("usage", `Cannot read ${name}: ${text?.reason ?? "it does not exist"}`);
+  throw new CliError(
+    "usage",
+    `Cannot read ${name}: ${text?.reason ?? "it does not exist"}. Check the path and its permissions.`,
+  );
 }
 
 /** Returns undefined if the file does not exist. Never blocks, so it rejects pipes. */
@@ -73,7 +76,14 @@ async function readGivenFile(
 function decodeText(bytes: Buffer, name: string): string | UnreadableFile {
   if (bytes.length > maxFileLength) {
     const position = { file: name, line: 1, column: 1 };
-    return { kind: "no_text", problem: { position, message: "the file is larger than 1 MiB" } };
+    return {
+      kind: "no_text",
+      problem: {
+        position,
+        message: "the file is larger than 1 MiB",
+        hint: "split it into smaller files",
+      },
+    };
   }
   try {
     return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);

@@ -35,7 +35,8 @@ export function formatKeyHint(command: Pick<KeyCommand, "action" | "label">): Li
 export function shellKeyCommand(task: LiveTask, container?: string): KeyCommand {
   const name = `${task.namespace}/${task.name}`;
   const base = { action: "shell", label: "shell" } as const;
-  if (task.status !== "running") return { ...base, refusal: `${name} is not running.` };
+  if (task.status !== "running")
+    return { ...base, refusal: `${name} is not running. Select a running task.` };
   const title = `${container === undefined ? "" : `${container} of `}${name} on ${task.node}`;
   return { ...base, shell: { taskId: task.id, title, ...(container && { container }) } };
 }
@@ -50,7 +51,11 @@ export function serviceKeyCommands(service: string, mirror: Mirror): readonly Ke
     navigateCommand("logs", { kind: "logs", objects: [service] }),
     task
       ? shellKeyCommand(task)
-      : { action: "shell", label: "shell", refusal: `No task of ${service} is running.` },
+      : {
+          action: "shell",
+          label: "shell",
+          refusal: `No task of ${service} is running. Check its logs.`,
+        },
     navigateCommand("history", { kind: "history", service }),
     ...(live === undefined ? [] : listServiceChanges(live).map(changeCommand)),
     navigateCommand("events", { kind: "events", object: service }),

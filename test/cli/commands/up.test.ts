@@ -111,5 +111,7 @@ t.test("up names a node that could not start a service that runs elsewhere", asy
     }),
   );
   const { warnings } = await runUp(t, [], [], events);
-  t.strictSame(warnings, [`warning: n2 could not start web, which runs on other nodes: ${why}\n`]);
+  t.strictSame(warnings, [
+    `warning: n2 could not start web, which runs on other nodes: ${why}\nSee: skein events web\n`,
+  ]);
 });

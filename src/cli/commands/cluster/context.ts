@@ -80,7 +80,8 @@ export function useContext(session: Session, name: string): void {
 
 function noteEnvironmentOverride({ environment, note }: Session): void {
   const set = ["SKEIN_HOST", "SKEIN_CONTEXT", "SKEIN_DATA_DIR"].find((each) => environment[each]);
-  if (set !== undefined) note(`notice: ${set} is set and overrides the current context\n`);
+  if (set !== undefined)
+    note(`notice: ${set} is set and overrides the current context; unset it to use the context\n`);
 }
 
 /** `skein ctx add NAME HOST...` */

@@ -98,7 +98,9 @@ export async function upgrade(
     if (lock !== undefined) {
       await executePlan(session, { ...plan, newPackage, lock, watchMs });
       await upgradeLocalCli(session, newPackage).catch((error: unknown) =>
-        session.note(`warning: the local CLI was not upgraded: ${messageOf(error)}\n`),
+        session.note(
+          `warning: the local CLI was not upgraded: ${messageOf(error)}\nThe nodes are not affected. Install the same version on this host.\n`,
+        ),
       );
     }
   }
@@ -152,7 +154,10 @@ function rejectOlderDaemons(targets: readonly UpgradeTarget[], nodes: readonly N
 
 function warnOfDowngrades({ note }: Session, rows: ReturnType<typeof toRows>): void {
   for (const { name, from, to } of rows)
-    if (isOlderRelease(to, from)) note(`warning: this downgrades ${name} from ${from} to ${to}\n`);
+    if (isOlderRelease(to, from))
+      note(
+        `warning: this downgrades ${name} from ${from} to ${to}; name a newer package if that is not intended\n`,
+      );
 }
 
 function warnOfClusterVersion(session: Session, moves: Plan["changes"]): void {
@@ -161,7 +166,7 @@ function warnOfClusterVersion(session: Session, moves: Plan["changes"]): void {
   );
   if (mayRaise)
     session.note(
-      "warning: this upgrade may raise the cluster version; if so, it cannot be rolled back after the last node\n",
+      "warning: this upgrade may raise the cluster version; if so, it cannot be rolled back after the last node. To save the state beforehand: skein backup FILE\n",
     );
 }
 

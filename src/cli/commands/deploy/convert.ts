@@ -55,7 +55,10 @@ function formatReport({ converted, left }: Conversion): readonly string[] {
   return [
     ...converted.flatMap(({ service, routes, losses }) => [
       `converted: ${service}: ${routes.join(", ")}`,
-      ...losses.map((loss) => `warning: ${service} is routed without ${loss}`),
+      ...losses.map(
+        (loss) =>
+          `warning: ${service} is routed without ${loss}; if it is needed, handle it in the application`,
+      ),
     ]),
     ...left.map(({ service, what, why }) => `not converted: ${service}: ${what}: ${why}`),
     converted.length === 0

@@ -131,7 +131,7 @@ export async function up(
   const since = new Date(preparedAtMs);
   for (const { node, service, message } of await findFailedStarts(session, services, since)) {
     session.note(
-      `warning: ${node} could not start ${service}, which runs on other nodes: ${message}\n`,
+      `warning: ${node} could not start ${service}, which runs on other nodes: ${message}\nSee: skein events ${service}\n`,
     );
   }
   await warnOfStorage(session, { namespace }, applied.notices);

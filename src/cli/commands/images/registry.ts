@@ -42,7 +42,10 @@ export async function logIn(
       "failed",
       `${registry} rejected this login, so it is not stored: ${reason}\nCheck the user name and the password.`,
     );
-  if (verdict === "unknown") session.note(`warning: the login could not be verified: ${reason}\n`);
+  if (verdict === "unknown")
+    session.note(
+      `warning: the login could not be verified: ${reason}\nIt is stored anyway. If pulls fail, log in again.\n`,
+    );
   await storeLogin(session, loginName(registry, namespace), login);
   show(
     session,

@@ -61,7 +61,7 @@ export async function audit(
   if (view.isCut) session.note("older records are omitted; see --until, --tail and OBJECT\n");
   if (!view.isWhole) {
     session.note(
-      "warning: some records are missing: this node joined later or was offline, and has not fetched them from the others yet\n",
+      "warning: some records are missing: this node joined later or was offline, and has not fetched them from the others yet. Try again later, or connect to another node.\n",
     );
   }
   await warnWithoutQuorum(session);

@@ -266,7 +266,9 @@ async function noteFailingDependencies(
   const services = await client.call("listServices", { query: { namespace }, signal });
   for (const { name, troubles: [first] = [] } of services) {
     if (first === undefined || !names.has(name)) continue;
-    note(`notice: it depends on ${namespace}/${name}, which is failing: ${first.message}\n`);
+    note(
+      `notice: it depends on ${namespace}/${name}, which is failing: ${first.message}\nSee: skein events ${namespace}/${name}\n`,
+    );
   }
 }
 
