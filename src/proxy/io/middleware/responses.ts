@@ -36,7 +36,7 @@ export function gatewayTimeout(key: string, ms: number): LocalResponse {
 export function maintenanceResponse({ maintenancePage: text }: RouteOptions): LocalResponse {
   return {
     status: 503,
-    message: "This service is down for maintenance.",
+    message: "This service is down for maintenance. Try again later.",
     page: text === undefined ? undefined : { type: "text/html; charset=utf-8", text },
     fields: "Retry-After: 30\r\nCache-Control: no-store\r\n",
   };

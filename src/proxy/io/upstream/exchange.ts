@@ -104,9 +104,10 @@ export function describeUpstreamFailure(
   { kind, fault, hasResponded }: UpstreamFailure,
 ): string {
   const replica = `A replica of ${service}`;
-  if (kind === "unreachable") return `The node running a replica of ${service} stopped responding.`;
+  if (kind === "unreachable")
+    return `The node running a replica of ${service} stopped responding. Try again in a moment.`;
   if (kind === "malformed") {
-    return `${replica} sent an invalid HTTP response${fault ? `: ${fault}` : ""}.`;
+    return `${replica} sent an invalid HTTP response${fault ? `: ${fault}` : ""}. Check the service's port and protocol.`;
   }
-  return `${replica} closed the connection ${hasResponded ? "during its response" : "before responding"}.`;
+  return `${replica} closed the connection ${hasResponded ? "during its response" : "before responding"}. Check the service's logs.`;
 }
