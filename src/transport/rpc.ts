@@ -131,7 +131,9 @@ export function translateFailure(error: unknown): never {
 export function describeRpcFailure(error: unknown, subject: string): string {
   if (error instanceof NotServedError) return `${subject} ${notServedText}`;
   const isUnanswered = error instanceof NetworkError && error.code !== "refused";
-  return isUnanswered ? `${subject} does not respond.` : messageOf(error);
+  return isUnanswered
+    ? `${subject} does not respond. Check its daemon and network.`
+    : messageOf(error);
 }
 
 const codec = new PeerCodec();

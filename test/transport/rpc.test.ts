@@ -125,7 +125,7 @@ t.test(
     await t.rejects(call(), { code: "refused", remoteCode: "forbidden" });
     t.equal(await described(), "No.");
     hub.cut(n1, n2);
-    t.equal(await described(), "n2 does not respond.");
+    t.equal(await described(), "n2 does not respond. Check its daemon and network.");
   },
 );
 

@@ -160,7 +160,7 @@ t.test("debugging a cluster", { timeout: 300_000 }, async (t) => {
     t.teardown(() => n1.remove());
     t.match(await run("skein debug bundle - | tar tz"), {
       stdout: /machines\/n1\/daemon\.log/,
-      stderr: /machines\/n2 is missing: It does not respond\.\n/,
+      stderr: /machines\/n2 is missing: It does not respond\. Check its daemon and network\.\n/,
     });
     t.match(await run("skein debug log-level usual"), {
       status: 1,
