@@ -33,7 +33,7 @@ export async function startApi(context: NodeContext, started: Started): Promise<
 
 /** Starts the features that serve requests, and collects the handlers of all features. */
 function startApiFeatures(context: NodeContext, started: Started) {
-  const { events, pending, pinImage, figures: collectors } = started;
+  const { events, pending, pinImage, metrics: collectors } = started;
   const eventQueries = startEventQueries(context, events);
   const audit = startAudit(context, started.audit);
   const queue = startOfflineQueue(context, events, audit.note);

@@ -71,7 +71,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
     pinImage: images.pin,
-    figures: metrics,
+    metrics,
     explainScaling,
   };
 }

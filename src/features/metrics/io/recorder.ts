@@ -79,7 +79,7 @@ export class MetricsRecorder {
   }
 
   /** The latest reading. */
-  get machine(): HostUsage | undefined {
+  get hostUsage(): HostUsage | undefined {
     return this.#hostUsage;
   }
 

@@ -80,7 +80,7 @@ export function startMetricsSampling(context: NodeContext, agent: Agent): Metric
   return {
     read: async (options) => ({
       routes: await traffic.totals(options),
-      host: recorder.machine,
+      host: recorder.hostUsage,
       transferred: kernelCounters.readHostNetworkBytes(),
       totals: taskMeter.read(),
       isProxyUp: proxy.isAttached,
