@@ -1,6 +1,6 @@
 // Derives events from committed Raft entries, by comparing the state before and after.
 
-import { pluralize } from "../../lib/index.ts";
+import { pluralize, shellQuoteIfNeeded } from "../../lib/index.ts";
 import { describeLoss, getStoredHost, locationNodeName } from "../../model/state/index.ts";
 import { nodeEvents } from "./committed-node-events.ts";
 import { serviceEvents } from "./committed-service-events.ts";
@@ -19,7 +19,7 @@ export function deriveCommittedEvents(
   const drafts = collectDrafts(step);
   const kept = drafts.slice(0, maxEventsPerEntry);
   const omitted = drafts.length - kept.length;
-  const message = `${omitted} more events of this Raft log entry were omitted.`;
+  const message = `${omitted} more events of this Raft log entry were omitted. The change itself is complete; no action is needed.`;
   if (omitted > 0) kept.push({ reason: "EventsLost", object: clusterObject, message });
   const { index } = step.after;
   const entry = { index, timeMs, ...(actor && { asker: actor }) };
@@ -123,7 +123,7 @@ function storageEvents({ before, after }: StateTransition): readonly EventDraft[
       reason: "VolumeLost" as const,
       object: { kind: "volume" as const, name, namespace: record.namespace },
       node: locationNodeName(after, location),
-      message: `Tasks that use it cannot start: ${describeLoss(after, name, location)}.`,
+      message: `Tasks that use it cannot start: ${describeLoss(after, name, location)}. Restore the data, or start empty with: skein volume reset ${shellQuoteIfNeeded(name)}`,
     }));
   });
 }

@@ -218,7 +218,7 @@ function runEvents(
     if (was?.state === run.state) return [];
     const subject = { object, revision: run.revision };
     const began = `Run ${run.number} started (${triggers[run.trigger]}).`;
-    const ended = `Run ${run.number}: ${run.message || endTexts[run.state]}`;
+    const ended = `Run ${run.number}: ${run.message || endTexts[run.state]}${overlapHints[run.state] ?? ""}`;
     const hasBegun = was === undefined && run.state !== "skipped";
     const reason = endReasons[run.state];
     const failure = decodeStoredFailure(run.message);
@@ -237,6 +237,10 @@ const endReasons: Readonly<Record<JobRun["state"], EventDraft["reason"] | undefi
   failed: "RunFailed",
   skipped: "RunSkipped",
   replaced: "RunReplaced",
+};
+
+const overlapHints: Readonly<Partial<Record<JobRun["state"], string>>> = {
+  skipped: " If this recurs, lengthen the interval or change x-schedule.overlap.",
 };
 
 const triggers: Readonly<Record<JobRun["trigger"], string>> = {

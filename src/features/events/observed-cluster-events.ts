@@ -21,9 +21,10 @@ const memberReasons = {
 
 const memberTexts: Readonly<Record<MemberStatus, string>> = {
   alive: "is reachable again.",
-  suspect: "is not responding; requests go to other replicas, if there are any.",
+  suspect:
+    "is not responding; requests go to other replicas, if there are any. If this continues, check its daemon and network.",
   failed:
-    "was marked failed; with a quorum, its tasks are rescheduled unless it returns within their x-failover.",
+    "was marked failed; with a quorum, its tasks are rescheduled unless it returns within their x-failover. Check its daemon and network.",
   left: "has left: its daemon was stopped.",
 };
 

@@ -16,54 +16,66 @@ export const eventReasons = {
     "A service was unused for its `idle` time, and is scaled to zero until the next request.",
   ),
   ServiceWoken: normal("A service was scaled up from zero."),
-  LoadUnknown: warning("Metrics of an autoscaled service are missing, so it is not scaled down."),
+  LoadUnknown: warning(
+    "Metrics of an autoscaled service are missing, so it is not scaled down. See `skein doctor`.",
+  ),
   ServiceRestarted: normal("A user restarted a service."),
   ServiceStopped: normal("A user stopped a service."),
   ServiceStarted: normal("A stopped service was started."),
   ServiceRemoved: normal("A service was removed."),
   RolledOut: normal("All desired tasks are at the current revision."),
-  RolloutPaused: warning("A rollout was paused because new tasks failed."),
+  RolloutPaused: warning(
+    "A rollout was paused because new tasks failed. Fix the cause and deploy again, or run `skein rollback`.",
+  ),
   RolloutHalted: normal("A user paused a rollout."),
   RolloutResumed: normal("A paused rollout was resumed."),
   CanaryProven: normal("The canary was promoted, and the rollout continues."),
   CanaryWaits: normal("The canary has finished, and the rollout waits to be resumed."),
   TrafficMoved: normal("Traffic was switched to other revisions."),
-  RolledBack: warning("New tasks failed, and the previous revision was restored."),
+  RolledBack: warning(
+    "New tasks failed, and the previous revision was restored. Fix the cause and deploy again.",
+  ),
   RollbackRequested: normal("A user rolled back to an earlier revision."),
   FilesKept: warning(
-    "File sync left files in a volume unchanged, because the application also modified them or the daemon cannot remove them.",
+    "File sync left files in a volume unchanged, because the application also modified them or the daemon cannot remove them. Inspect them in a task of the service.",
   ),
   CallsRefused: warning(
-    "Networks or `x-network.allow` blocked connections to a service. The count includes DNS queries. A node reports each pair at most once a minute.",
+    "Networks or `x-network.allow` blocked connections to a service. The count includes DNS queries. A node reports each pair at most once a minute. To allow them, change those settings.",
   ),
 
   Placed: normal("A task was scheduled on a node. The message explains the choice."),
   Moved: normal("A task was created to replace one on another node."),
   Stopping: normal("A task was marked to be stopped."),
-  Pending: warning("A task cannot be scheduled. The message gives the reason for each node."),
+  Pending: warning(
+    "A task cannot be scheduled. The message gives the reason for each node. See `skein why`.",
+  ),
   BackingOff: warning("A task failed, and is rescheduled after a delay."),
 
   Started: normal("The container of a task is running."),
   StartFailed: warning("A container failed to start, and is retried."),
   Healthy: normal("A task passed its health check."),
-  Unhealthy: warning("A task failed its health check."),
+  Unhealthy: warning("A task failed its health check. See `skein logs`."),
   OOMKilled: warning(
     "A process of a task was killed for lack of memory. The message gives the limit.",
   ),
   HookFailed: warning("A `pre_stop` hook failed or timed out. The task is stopped anyway."),
   Restarted: warning("A container exited or was unhealthy, and is restarted on its node."),
   Completed: normal("A task ran to completion."),
-  Failed: warning("A task failed, and its node does not restart it."),
+  Failed: warning("A task failed, and its node does not restart it. See `skein logs`."),
   Stopped: normal("The container of a stopping task has exited."),
 
   VolumeCopied: normal("A volume was copied to another node and verified. Its tasks move there."),
   VolumeImported: normal("An archive was imported into a volume."),
   VolumeWorkFailed: warning(
-    "A volume operation failed. Its tasks restart on their original node, unless the volume is left `incomplete`.",
+    "A volume operation failed. Its tasks restart on their original node, unless the volume is left `incomplete`. Fix the cause and repeat the operation.",
   ),
   VolumeExported: normal("A scheduled volume export finished."),
-  VolumeExportFailed: warning("A scheduled volume export failed."),
-  VolumeLost: warning("Recorded data has disappeared from its node, or that node was removed."),
+  VolumeExportFailed: warning(
+    "A scheduled volume export failed. It is tried again, at the latest when it is next due.",
+  ),
+  VolumeLost: warning(
+    "Recorded data has disappeared from its node, or that node was removed. Restore it, or start empty with `skein volume reset`.",
+  ),
   VolumeRemoved: normal("A user deleted a volume on a node."),
   VolumeUnexpected: warning(
     "An external volume was missing, or a volume in use was created outside Skein with options.",
@@ -72,9 +84,11 @@ export const eventReasons = {
 
   RunStarted: normal("A job run started."),
   RunSucceeded: normal("A job run succeeded."),
-  RunFailed: warning("A job run failed."),
-  RunSkipped: warning("A scheduled run was skipped because the previous one was still active."),
-  RunReplaced: warning("A run was stopped and replaced by a newer one."),
+  RunFailed: warning("A job run failed. See `skein job runs` and `skein logs`."),
+  RunSkipped: warning(
+    "A scheduled run was skipped because the previous one was still active. To allow both, set `x-schedule.overlap`.",
+  ),
+  RunReplaced: warning("A run was stopped and replaced by a newer one. No action is needed."),
   ScheduleSuspended: normal("A job's schedule was suspended."),
   ScheduleResumed: normal("A job's schedule was resumed."),
 
@@ -97,17 +111,17 @@ export const eventReasons = {
     "A node announced that it is leaving. Daemons do not send this: expect `NodeFailed` for a stopped one, and `NodeRemoved` for an uninstalled one.",
   ),
   NodeAlive: normal("A node is reachable again."),
-  NodeIsolated: warning("A node cannot reach any other node."),
+  NodeIsolated: warning("A node cannot reach any other node. Check its network and firewall."),
   NodeConnected: normal("An isolated node can reach other nodes again."),
   DaemonStarted: normal("A node's daemon started."),
   UpgradeFailed: warning(
-    "A new version failed verification on a node, which runs the previous one again.",
+    "A new version failed verification on a node, which runs the previous one again. Check that daemon's log.",
   ),
 
   LeaderChanged: normal("A new leader was elected."),
   VotersChanged: normal("The set of voters changed."),
   VoterLimitChanged: normal("The maximum number of voters changed."),
-  QuorumLost: warning("A node cannot reach a quorum, so changes are blocked."),
+  QuorumLost: warning("A node cannot reach a quorum, so changes are blocked. See `skein status`."),
   QuorumRegained: normal("A node can reach a quorum again."),
   TokenCreated: normal("A token was created."),
   TokenRevoked: normal("A token was revoked."),
@@ -118,9 +132,13 @@ export const eventReasons = {
   CertificateFailed: warning(
     "A certificate could not be obtained. The message gives the cause and remedy.",
   ),
-  IntentQueued: warning("A change was submitted without a quorum, and is queued on one node."),
+  IntentQueued: warning(
+    "A change was submitted without a quorum, and is queued on one node. See `skein queue ls`.",
+  ),
   IntentAgreed: normal("A queued change was committed."),
-  IntentRefused: warning("A queued change was rejected because it no longer applied."),
+  IntentRefused: warning(
+    "A queued change was rejected because it no longer applied. See `skein queue ls`.",
+  ),
   IntentCancelled: normal("A user cancelled a queued change."),
   EventsLost: warning("A node dropped events because it could not record them all."),
 } as const satisfies Readonly<Record<string, ReasonInfo>>;

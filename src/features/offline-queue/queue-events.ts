@@ -50,9 +50,14 @@ export class QueueEventWatcher implements Disposable {
     this.#known = byNumber(this.#options.changes.get());
     for (const queued of this.#known.values()) {
       const previous = before.get(queued.number);
-      if (previous === undefined) this.#emit("IntentQueued", queued, "is waiting for a quorum.");
+      if (previous === undefined)
+        this.#emit(
+          "IntentQueued",
+          queued,
+          "is waiting for a quorum. It is submitted when the quorum returns. See: skein queue ls",
+        );
       if (queued.refusal !== undefined && previous?.refusal !== queued.refusal) {
-        this.#emit("IntentRefused", queued, `was refused: ${queued.refusal}`);
+        this.#emit("IntentRefused", queued, `was refused: ${queued.refusal} See: skein queue ls`);
       }
     }
     for (const queued of before.values()) {

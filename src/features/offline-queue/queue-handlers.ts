@@ -59,7 +59,7 @@ function checkOwnChange(
   const queued = queue.views().find(({ number }) => number === params.number);
   if (queued === undefined || queued.author === author) return;
   throw new ForbiddenError(
-    `Only an admin can apply or cancel change ${params.number}, because another user submitted it.`,
+    `Only an admin can apply or cancel change ${params.number}, because another user submitted it. Ask that user or an admin.`,
   );
 }
 

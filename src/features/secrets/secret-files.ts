@@ -75,7 +75,10 @@ function renderTemplate(
     const line =
       error instanceof TemplateError && error.line ? `line ${error.line}` : "the template";
     const reason = mayLeak ? `syntax error in ${line}` : messageOf(error);
-    throw new SecretsError("invalid", `Cannot render ${storedValueKey(use)}: ${reason}.`);
+    throw new SecretsError(
+      "invalid",
+      `Cannot render ${storedValueKey(use)}: ${reason}. Correct the template, then deploy again.`,
+    );
   }
 }
 

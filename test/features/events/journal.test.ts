@@ -254,7 +254,7 @@ t.test("events that overflow the write queue are counted and reported", async (t
   const lost = kept.find(({ reason }) => reason === "EventsLost");
   t.equal(
     lost?.message,
-    `${events.length - (kept.length - 1)} events could not be written and were dropped.`,
+    `${events.length - (kept.length - 1)} events could not be written and were dropped. Check the disk of the node's data directory.`,
   );
 });
 

@@ -87,7 +87,7 @@ t.test(
     });
     t.match(
       output,
-      /^warning: cannot send the credentials for d\.test .*docker-credential-gone.* not installed\. Install it.*\n$/,
+      /^warning: cannot send the credentials for d\.test .*docker-credential-gone.* not installed\. Install it.*\nIf pulls fail, .* login d\.test\n$/,
     );
   },
 );

@@ -28,10 +28,10 @@ t.test("each transition of a queued change records one event", async (t) => {
   watcher.markCancelled(3)();
   changes.set([]);
   t.strictSame(events, [
-    "IntentQueued: Queued change 2 (scale shop/web=5) is waiting for a quorum.",
-    "IntentQueued: Queued change 3 (scale shop/web=5) is waiting for a quorum.",
+    "IntentQueued: Queued change 2 (scale shop/web=5) is waiting for a quorum. It is submitted when the quorum returns. See: skein queue ls",
+    "IntentQueued: Queued change 3 (scale shop/web=5) is waiting for a quorum. It is submitted when the quorum returns. See: skein queue ls",
     "IntentAgreed: Queued change 1 (scale shop/web=5) was committed.",
-    "IntentRefused: Queued change 2 (scale shop/web=5) was refused: It has changed since.",
+    "IntentRefused: Queued change 2 (scale shop/web=5) was refused: It has changed since. See: skein queue ls",
     "IntentCancelled: Queued change 2 (scale shop/web=5) was cancelled.",
     "IntentAgreed: Queued change 3 (scale shop/web=5) was committed.",
   ]);

@@ -26,7 +26,7 @@ t.test("a template embeds its container's files, and its errors leak no secret",
   t.throws(() => render("config", "\n{{hunter2}}"), /line 2.*hunter2/);
   t.throws(
     () => render("secret", "\n{{hunter2}}"),
-    /Cannot render secret a: syntax error in line 2\.$/,
+    /Cannot render secret a: syntax error in line 2\. Correct the template, then deploy again\.$/,
   );
 });
 

@@ -83,7 +83,11 @@ export function startScaling(context: NodeContext, deps: ScalingDeps): ExplainSc
       ...shared,
       fetchLoad: (node, options) => requestLoad(node, {}, options),
       onMissing: (key, message) =>
-        events.note({ reason: "LoadUnknown", object: serviceObject(key), message }),
+        events.note({
+          reason: "LoadUnknown",
+          object: serviceObject(key),
+          message: `${message} Scale-down resumes when they return. See: skein doctor`,
+        }),
     }),
   );
   const requestDecision = serveUnary({ network, clock }, scalingProtocol, async (service) => {

@@ -255,7 +255,7 @@ export class EventJournal implements AsyncDisposable {
   }
 
   #reportLoss(): void {
-    const message = `${this.#lost} events could not be written and were dropped.`;
+    const message = `${this.#lost} events could not be written and were dropped. Check the disk of the node's data directory.`;
     this.#lost = 0;
     this.observe([{ reason: "EventsLost", object: clusterObject, message }], {
       index: this.#lastIndex,

@@ -74,9 +74,11 @@ class RefusalCounter {
 }
 
 const reasons: Readonly<Record<PolicyRefusal["why"], string>> = {
-  no_common_network: "they share no network",
-  not_allowed: "the client is not in its x-network.allow",
-  unproven: "the source node does not run the task that it claimed",
+  no_common_network: "they share no network. To allow them, add both to one network",
+  not_allowed:
+    "the client is not in its x-network.allow. To allow them, list the client's service there",
+  unproven:
+    "the source node does not run the task that it claimed. If this continues, check that node",
 };
 
 function toEventDraft(
@@ -91,7 +93,7 @@ function toEventDraft(
     // Attributed to the client, whose events a user reads when it fails.
     object: isOverflow ? clusterObject : serviceObject((isService ? from : to) as ServiceKey),
     message: isOverflow
-      ? `${summary} between other services, most recently ${pair}.`
+      ? `${summary} between other services, most recently ${pair}. Check their networks and x-network.allow.`
       : `${summary} ${pair}: ${reasons[why]}.`,
   };
 }

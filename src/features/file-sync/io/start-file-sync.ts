@@ -91,7 +91,7 @@ function startReconciler(
     events.note({
       reason: "FilesKept",
       object: serviceObject(task.service),
-      message: `files in volume ${target.volume} were kept although they differ from revision ${task.revision}: ${paths.slice(0, maxListedPaths).join(", ")}${more}`,
+      message: `files in volume ${target.volume} were kept although they differ from revision ${task.revision}: ${paths.slice(0, maxListedPaths).join(", ")}${more}. Inspect or remove them in a task of the service.`,
       node: state.get().nodes.get(self)?.name,
       revision: task.revision,
     });

@@ -35,7 +35,7 @@ export async function pinImage(
   const own = await deps.localImages.find(image, { signal }).catch((error: unknown) => {
     if (built === undefined) return undefined;
     options.warn?.(
-      `Keeping the running build, because this node cannot be checked for a newer ${image}. ${messageOf(error)}`,
+      `Keeping the running build, because this node cannot be checked for a newer ${image}. Deploy again when its engine responds. ${messageOf(error)}`,
     );
     return undefined;
   });
@@ -63,7 +63,7 @@ async function refreshPin(
   const fresh = await registries.pin(image, { ...options, isFresh: true });
   if (fresh === undefined) {
     options.warn?.(
-      `Cannot resolve ${image} in its registry, so the cluster's copy is used. The registry is unreachable, does not have the image, or rejects the credentials.`,
+      `Cannot resolve ${image} in its registry, so the cluster's copy is used. The registry is unreachable, does not have the image, or rejects the credentials. To get a newer image, fix that and deploy again.`,
     );
   } else if (!options.isDryRun) ledger.recordRefresh(fresh, clock.now());
   return fresh;

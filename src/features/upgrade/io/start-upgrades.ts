@@ -129,7 +129,7 @@ function recordVerificationFailure(
   if (failure === undefined) return;
   const state = store.state.get();
   const node = nodeName(state, self);
-  const message = `${failure}. ${node} reverted to ${version}.`;
+  const message = `${failure}. ${node} reverted to ${version}. Check its daemon's log before you upgrade again.`;
   events.note({ reason: "UpgradeFailed", object: nodeObject(state, self), node, message });
 }
 
@@ -137,7 +137,7 @@ function throwUpgradeError(cause: unknown): never {
   if (!(cause instanceof NetworkError)) throw cause;
   // The caller has ruled out a daemon that is too old.
   if (cause instanceof NotServedError)
-    throw new UpgradeError("unreachable", "Its daemon is starting.", { cause });
+    throw new UpgradeError("unreachable", "Its daemon is starting. Try again shortly.", { cause });
   const code = cause.code === "refused" ? "conflict" : "unreachable";
   throw new UpgradeError(code, describeRpcFailure(cause, "Its daemon"), { cause });
 }

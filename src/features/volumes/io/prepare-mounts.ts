@@ -131,7 +131,7 @@ async function prepareVolume(
     recordEvent(
       "VolumeUnexpected",
       name,
-      `The external volume ${name} did not exist on ${local.node}: ${spec.name} starts with a new one.`,
+      `The external volume ${name} did not exist on ${local.node}: ${spec.name} starts with a new one. If it should have data, check its name and node with: skein volume ls`,
     );
   }
   const isSameDriver = [driver.name, `${driver.name}:latest`].includes(volume.driver);

@@ -200,7 +200,7 @@ export class ScheduledExports {
     recordEvent(
       "VolumeExportFailed",
       volume,
-      `${volume} on ${nodeName(state.get(), node)} was not exported; earlier archives are kept. ${cause}`,
+      `${volume} on ${nodeName(state.get(), node)} was not exported; earlier archives are kept, and the export will be tried again. ${cause}`,
     );
   }
 

@@ -116,7 +116,7 @@ export class VolumeLocks {
       recordEvent(
         "VolumeWorkFailed",
         volume,
-        `${name} went down while ${volume} was being ${purpose}. Its tasks restart where they were.`,
+        `${name} went down while ${volume} was being ${purpose}. Its tasks restart where they were. Repeat the operation when ${name} is back.`,
       );
     }
   }

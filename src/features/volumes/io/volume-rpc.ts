@@ -42,7 +42,7 @@ export function serveVolumeRpc<Request, Response>(
       const message =
         error instanceof NotServedError
           ? describeRpcFailure(error, name)
-          : `${name} cannot be reached: ${error.message}`;
+          : `${name} cannot be reached: ${error.message.replace(/\.$/, "")}. Check its daemon and network.`;
       throw new ApiError("unreachable", message);
     }
   };

@@ -30,7 +30,7 @@ export async function checkSyncConflicts(
     previews.push({ mount, checked });
     for (const { node, reason } of checked.silent) {
       note(
-        `warning: cannot compare ${path} with the files on ${node}, so the application's changes there will be kept: ${reason}\n`,
+        `warning: cannot compare ${path} with the files on ${node}, so the application's changes there will be kept: ${reason}\nTo compare them, deploy again when ${node} responds.\n`,
       );
     }
   }

@@ -37,7 +37,7 @@ export async function uploadRegistryLogins(
     } catch (error) {
       context.signal.throwIfAborted();
       context.note(
-        `warning: cannot send the credentials for ${registry} to the cluster: ${messageOf(error)}\n`,
+        `warning: cannot send the credentials for ${registry} to the cluster: ${messageOf(error)}\nIf pulls fail, store them with: skein registry login ${registry}\n`,
       );
     }
   }

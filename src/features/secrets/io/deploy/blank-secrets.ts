@@ -31,7 +31,10 @@ export async function refuseBlankSecrets(
       refusals.push(
         `The ${storedValueKey(draft)} would lose its value: ${source} is blank. Provide the value; or, to empty it on purpose: skein ${valueCommands[kind]} set ${name} /dev/null`,
       );
-    } else context.note(`notice: the ${storedValueKey(draft)} is empty: ${source} is blank\n`);
+    } else
+      context.note(
+        `notice: the ${storedValueKey(draft)} is empty: ${source} is blank. If it needs a value, set one and deploy again.\n`,
+      );
   }
   if (refusals.length > 0) throw new DeployError("usage", refusals.join("\n"));
 }

@@ -84,7 +84,7 @@ export async function stageSecrets(
       versions.set(storedValueKey(file), preview.before.version);
       if (preview.version !== preview.before.version)
         context.note(
-          `notice: using the deployed ${storedValueKey(file)}, which differs from the local one\n`,
+          `notice: using the deployed ${storedValueKey(file)}, which differs from the local one. To deploy that: skein up\n`,
         );
       continue;
     }
@@ -98,7 +98,7 @@ export async function stageSecrets(
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;
     context.note(
-      `notice: the ${storedValueKey(file)} changes, which also updates ${others.join(", ")}\n`,
+      `notice: the ${storedValueKey(file)} changes, which also updates ${others.join(", ")}. To keep them apart, give it another name.\n`,
     );
   }
   const withVersion = (use: ValueMount) => {

@@ -64,7 +64,7 @@ export async function execInDocker(
 
 /** The error for a command that has not started, or whose exit the engine has not reported. */
 function engineTimeoutError(errorPrefix: string, cause: unknown): RuntimeError {
-  const message = `${errorPrefix}: the container engine did not respond in time.`;
+  const message = `${errorPrefix}: the container engine did not respond in time. Check the engine's load and log.`;
   return new RuntimeError("engine_unreachable", message, { cause });
 }
 
