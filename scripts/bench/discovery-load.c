@@ -119,8 +119,8 @@ int main(int argc, char **argv) {
   if (!is_server && argc != 6) errx(1, "usage: load KIND PORT THREADS [HOST SECONDS]");
   signal(SIGPIPE, SIG_IGN);
   const char *host = is_server ? "0.0.0.0" : argv[4];
-  struct addrinfo wanted = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM};
-  if (getaddrinfo(host, argv[2], &wanted, &address) != 0) errx(1, "%s is not known", host);
+  struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM};
+  if (getaddrinfo(host, argv[2], &hints, &address) != 0) errx(1, "%s is not known", host);
   if (is_server) {
     listener = new_socket();
     if (bind(listener, address->ai_addr, address->ai_addrlen) < 0) err(1, "bind");

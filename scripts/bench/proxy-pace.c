@@ -17,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { CONNECTIONS = 64, PATIENCE_SECONDS = 10 };
+enum { CONNECTIONS = 64, TIMEOUT_SECONDS = 10 };
 
 struct connection {
   int fd;
@@ -81,7 +81,7 @@ int main(int argc, char **argv) {
       ask(c, request);
     }
     int may_send = sent < total && idle_count > 0;
-    struct timespec pause = {may_send ? 0 : PATIENCE_SECONDS, 50000};
+    struct timespec pause = {may_send ? 0 : TIMEOUT_SECONDS, 50000};
     if (!ppoll(&(struct pollfd){epoll, POLLIN}, 1, &pause, NULL) && !may_send) errx(1, "no response");
     struct epoll_event events[CONNECTIONS];
     for (int i = 0, ready = epoll_wait(epoll, events, CONNECTIONS, 0); i < ready; i++) {
