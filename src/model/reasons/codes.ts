@@ -36,7 +36,7 @@ export const pendingCodes = {
 } as const;
 
 export const warningCodes = {
-  engine_away: "The container engine does not answer.",
+  engine_away: "The container engine is not responding.",
   engine_network_broken: "The engine's bridge, masquerade rule or IP forwarding is gone.",
   image_lost: "No reachable node has a built image that a service uses.",
   blob_lost: "No reachable node has the content of a config or of synced files.",

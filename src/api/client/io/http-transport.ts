@@ -198,7 +198,7 @@ export async function sendHttpRequest(
 ): Promise<TransportResponse> {
   const headers = {
     ...connection.headers,
-    // Without it a daemon answers as to a client of version 0.1.
+    // Without it, a daemon treats the client as version 0.1.
     "user-agent": "skein",
     ...(isAsViewer && { [roleHeader]: "viewer" }),
     ...(typeof body === "string" && {
