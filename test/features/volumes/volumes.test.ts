@@ -437,7 +437,7 @@ t.test(
           signal: new AbortController().signal,
         },
       );
-    await t.rejects(write("a", small), /has 1 MiB free/);
+    await t.rejects(write("a", small), /: 1 MiB free/);
     await t.resolves(write("b", other));
   },
 );
