@@ -187,7 +187,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
     const problemsWith = (change: object) => String(documented.validate({ ...listed, ...change }));
     t.match(problemsWith({ url: new URL("http://daemon/v1/private") }), "is not documented");
     t.match(problemsWith({ url: new URL("http://daemon/v1/tasks?all=1") }), "no parameter all");
-    t.match(problemsWith({ answered: listed.received.replace('"slot"', '"place"') }), "'slot'");
+    t.match(problemsWith({ received: listed.received.replace('"slot"', '"place"') }), "'slot'");
   });
 });
 
