@@ -16,7 +16,7 @@ const only = new RegExp(
 );
 const checks = (Object.keys(kinds) as KindCheck["kind"][])
   .filter((kind) => only.test(kind))
-  .map((kind) => ({ kind, withRunRows: isLong }));
+  .map((kind): KindCheck => ({ kind, includesExact: isLong }));
 
 /** One required suggestion per kind, so that the test fails if nothing is suggested. */
 const expected: Readonly<Record<string, string | undefined>> = {
@@ -46,7 +46,7 @@ t.test(
     for (const { kind, aliases, suggestions, problems } of results.flat()) {
       t.strictSame(problems, [], `${kind}: ${aliases} aliases, ${suggestions.length} suggestions`);
       t.ok(suggestions.includes(expected[kind] ?? ""), `among them: ${expected[kind]}`, {
-        offers: suggestions,
+        suggestions,
       });
     }
   },

@@ -119,7 +119,7 @@ t.test("two of three daemons are lost", { skip, timeout: 380_000 }, async (t) =>
     const unknown = await survivor.skein("rm", `${namespace}/nobody`);
     t.equal(unknown.status, 6, "an invalid change is not queued");
     const removal = await survivor.skein("rm", `${namespace}/web`);
-    t.match(removal.stderr, /number 3/);
+    t.match(removal.stderr, /as change 3/);
     const list = await survivor.skein("ls");
     t.match(list.stdout, /^1 +n1 +up queued-\d+\/api +local +\S+ +Queued: no quorum *$/m);
     const cancelled = await survivor.skein("queue", "cancel", "3");

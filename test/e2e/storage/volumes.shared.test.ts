@@ -70,7 +70,7 @@ t.test("volumes on one node", { skip: await whyNoNode(), timeout: 240_000 }, asy
     writeFileSync(at("cut.tgz"), readFileSync(at("one.tgz")).subarray(0, -10));
     await t.rejects(
       skein("volume", "import", data, at("cut.tgz"), "--replace"),
-      /exit 2: .*cannot be read/,
+      /exit 2: .*Cannot read .*cut\.tgz/,
     );
     await t.rejects(skein("volume", "import", data, at("one.tgz")), /exit 7: .*add --replace/s);
     t.equal(
