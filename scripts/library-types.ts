@@ -12,7 +12,7 @@ export async function generateLibraryTypes(typesPath: string): Promise<string> {
   const writer = new TypeWriter(schemas);
   const routes = shapes.map((shape) => `  ${shape.name}: ${formatRoute(shape, writer)};\n`);
   return [
-    (await readFile(typesPath, "utf8")).replace(/^import .*\n+/, ""),
+    (await readFile(typesPath, "utf8")).replace(/^import .*\n+/m, ""),
     "export declare const connect: Connect;",
     "export declare const SkeinError: SkeinErrorClass;",
     "export type SkeinError = InstanceType<SkeinErrorClass>;\n",

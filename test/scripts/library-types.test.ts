@@ -1,0 +1,8 @@
+import t from "tap";
+import { generateLibraryTypes } from "../../scripts/library-types.ts";
+
+t.test("the client's type declarations import no source file", async (t) => {
+  const declarations = await generateLibraryTypes();
+  t.match(declarations, /\blistServices\b/);
+  t.notMatch(declarations, /^import /m);
+});
