@@ -39,7 +39,7 @@ t.test(
     await t.test(
       "[M9] up builds a missing image, and only a different result creates a revision",
       async (t) => {
-        t.match(await up(), { status: 1, stderr: /page.*The build of app\w+ has failed/s });
+        t.match(await up(), { status: 1, stderr: /page.*The build of app\w+ failed/s });
         write("page", `first ${name}`);
         t.match(await up(), { status: 0, stderr: /building kinds-app/ });
         t.equal(await page(), `first ${name}`);

@@ -27,7 +27,7 @@ const reasonsInStatus = [
   ...reasons.slice(0, 1),
   /gone:1 cannot be pulled/,
   /reserves 1000 CPUs/,
-  /exit code 3/,
+  /with code 3/,
   /set restart: "no"/,
 ];
 

@@ -82,7 +82,7 @@ t.test("tokens and removal", { timeout: 300_000 }, async (t) => {
         ["an altered token", { SKEIN_TOKEN: altered }, 8, /./],
         ["an expired token", { SKEIN_TOKEN: expired.token }, 8, /expired/],
         ["a revoked token", { SKEIN_TOKEN: revoked.token }, 8, /revoked/],
-        ["an API token", { SKEIN_TOKEN: admin.token }, 8, /an API token, not a join token/],
+        ["an API token", { SKEIN_TOKEN: admin.token }, 8, /for API clients and cannot join/],
       ];
       for (const [name, environment, status, message] of cases) {
         const result = await tryJoin(n2, environment);

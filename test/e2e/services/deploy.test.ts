@@ -125,7 +125,7 @@ t.test("deploying to a real daemon", { timeout: 500_000 }, async (t) => {
       up("crash", crashing),
       up("nowhere", { ...healthy, deploy: { placement } }),
     ]);
-    t.match(crashed, { status: 1, stderr: /do not stay up.*hunter2/s });
+    t.match(crashed, { status: 1, stderr: /keep exiting.*hunter2/s });
     t.match(await reasons("crash"), { Progressing: "TasksFailing", ReplicaFailure: "CrashLoop" });
     const shown = JSON.stringify(await viewer.call("listServices", { signal }));
     t.match(shown, "CrashLoop");

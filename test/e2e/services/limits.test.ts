@@ -113,7 +113,9 @@ t.test("limits and hooks on the real engine", { skip, timeout: 600_000 }, async 
         await containerOf("greedy"),
       );
       t.equal(Number(nanos), Number(await docker("info", "-f", "{{.NCPU}}")) * 1e9);
-      matchWhole(t, await tasksOf("greedy"), [{ placement: /sets a limit of \d+ CPUs? for 1000/ }]);
+      matchWhole(t, await tasksOf("greedy"), [
+        { placement: /sets a limit of \d+ CPUs? instead of 1000/ },
+      ]);
     },
   );
 

@@ -31,9 +31,9 @@ t.test("explaining and predicting scheduling decisions", { skip, timeout: 380_00
     t.match(stdout, /^ {2}started {3}Fills an empty slot of the service\.$/m);
     t.match(
       stdout,
-      /^ {2}there {5}n1 had 0 of this service staying, .* No other node could take it/m,
+      /^ {2}placed {4}n1 had 0 of this service staying, .* No other node could take it/m,
     );
-    t.match(stdout, /^ {2}n1 {2}yes {2}2 of this service, 2 tasks in all/m);
+    t.match(stdout, /^ {2}n1 {2}yes {2}2 of this service, 2 tasks in total/m);
     t.notMatch(stdout, /web\.2/, "only the requested task");
     t.equal((await node.skein("why", "web.9")).status, 6);
   });
