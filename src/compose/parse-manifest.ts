@@ -109,7 +109,8 @@ export function findServices(
 function openFiles(options: ParseManifestOptions, diagnostics: Diagnostics) {
   const { files, readFile, projectPath = "" } = options;
   const start: Position = { file: files[0]?.name ?? "compose.yaml", line: 1, column: 1 };
-  if (files.length === 0) diagnostics.problem(start, "no Compose file was given");
+  if (files.length === 0)
+    diagnostics.problem(start, "no Compose file was given", "name at least one");
   const environment = { COMPOSE_PROJECT_NAME: guessProjectName(options), ...options.environment };
   const loaded = loadManifest(files, { environment, readFile, projectPath, diagnostics });
   if (loaded === undefined) return undefined;

@@ -39,8 +39,8 @@ t.test("Keys that protect data or access are rejected even with allowIgnored", a
 
 t.test("Harmless keys are accepted with a notice, without allowIgnored", async (t) => {
   const cases: readonly (readonly [lines: string, notice: string, rest?: string])[] = [
-    ["mac_address: 02:00:00:00:00:01", "`mac_address` has no effect"],
-    ["annotations: {a: b}", "`annotations` has no effect"],
+    ["mac_address: 02:00:00:00:00:01", "`mac_address` has no effect; you can remove it"],
+    ["annotations: {a: b}", "`annotations` has no effect; you can remove it"],
     [
       "volumes: ['/a:/b:z']",
       "the mount option `z` or `Z` has no effect; if SELinux is enabled, label the directory on the nodes with `chcon`",

@@ -366,10 +366,10 @@ t.test("Ineffective and ignored keys produce notices", async (t) => {
     "attach: true\nx-ingres: [a]\nx-anything: 1\ndeploy: {x-y: 1}\nuse_api_socket: true";
   const text = `version: "3"\n${webFile(lines)}`;
   t.strictSame(parseValid(text, { allowIgnored: true }).notices, [
-    "c.yaml:1:1: `version` has no effect",
+    "c.yaml:1:1: `version` has no effect; you can remove it",
     "c.yaml:5:5: `attach` has no effect; see `skein logs`",
     "c.yaml:6:5: `x-ingres` has no effect; did you mean `x-ingress`?",
-    "c.yaml:9:5: `use_api_socket` is not supported yet, and is ignored",
+    "c.yaml:9:5: `use_api_socket` is not supported yet, and is ignored; remove it",
   ]);
   t.equal(findProblems(text).length, 1);
   t.equal(
@@ -408,8 +408,8 @@ t.test("A wildcard address in a port is the same as none", async (t) => {
 t.test("An extension that export would drop produces a notice", async (t) => {
   const lines = "deploy: {x-y: 1, placement: {x-z: 1}}\nports: [{target: 80, x-a: 1}]";
   t.strictSame(parseValid(webFile(lines)).notices, [
-    "c.yaml:4:34: `deploy.placement.x-z` has no effect, and `skein config` and `skein export` omit it",
-    "c.yaml:5:26: `ports.x-a` has no effect, and `skein config` and `skein export` omit it",
+    "c.yaml:4:34: `deploy.placement.x-z` has no effect, and `skein config` and `skein export` omit it; you can remove it",
+    "c.yaml:5:26: `ports.x-a` has no effect, and `skein config` and `skein export` omit it; you can remove it",
   ]);
 });
 
@@ -494,6 +494,8 @@ services:
   });
 
   t.test("no file at all is a problem", async (t) => {
-    t.strictSame(findProblems("", { files: [] }), ["compose.yaml:1:1: no Compose file was given"]);
+    t.strictSame(findProblems("", { files: [] }), [
+      "compose.yaml:1:1: no Compose file was given; name at least one",
+    ]);
   });
 });

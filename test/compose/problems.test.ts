@@ -37,16 +37,16 @@ const cases: readonly {
     ],
   },
   {
-    name: "a key that resembles nothing gets no hint",
+    name: "a key that resembles nothing gets no suggestion",
     lines: "zzzzzz: 3",
-    expected: ["c.yaml:4:5: unknown key `zzzzzz` in service `web`"],
+    expected: ["c.yaml:4:5: unknown key `zzzzzz` in service `web`; correct or remove it"],
   },
   {
     name: "a key that every object inherits in JavaScript is unknown like any other",
     lines: "constructor: 3\n__proto__: 4",
     expected: [
-      "c.yaml:4:5: unknown key `constructor` in service `web`",
-      "c.yaml:5:5: unknown key `__proto__` in service `web`",
+      "c.yaml:4:5: unknown key `constructor` in service `web`; correct or remove it",
+      "c.yaml:5:5: unknown key `__proto__` in service `web`; correct or remove it",
     ],
   },
   {
@@ -205,13 +205,15 @@ const cases: readonly {
     name: "port ranges of different lengths",
     lines: 'ports: ["8000-8001:80-82"]',
     expected: [
-      "c.yaml:4:13: the published range 8000-8001 differs in length from the container's range; both sides of a port range must be equally long",
+      "c.yaml:4:13: the published range 8000-8001 differs in length from the container's range; make both ranges equally long",
     ],
   },
   {
     name: "a referenced file without file access",
     lines: "security_opt: [seccomp=unconfined, 'seccomp:./profile.json']",
-    expected: ["c.yaml:4:40: `./profile.json` cannot be read here; only the CLI can read files"],
+    expected: [
+      "c.yaml:4:40: `./profile.json` cannot be read here; only the CLI can read files, so deploy with `skein up`",
+    ],
   },
   {
     name: "variables written as in a map",
@@ -328,7 +330,7 @@ const cases: readonly {
       "c.yaml:4:17: `a_b.example.com` is not a valid host name; write a name such as `shop.example.com:8080`",
       "c.yaml:4:39: the ingress rule for `a.example.com` needs a port, because the service has no port; write `a.example.com:PORT`",
       "c.yaml:4:56: the ingress rule has no `host`; name the host to route",
-      "c.yaml:4:68: `/x y` is not a valid path; a path starts with `/` and has no spaces, `?` or `#`",
+      "c.yaml:4:68: `/x y` is not a valid path; write a path that starts with `/` and has no spaces, `?` or `#`",
     ],
   },
   {
@@ -353,7 +355,7 @@ const cases: readonly {
     lines:
       'environment: {a=b: 1}\nlabels: [skein.x=1]\ncommand: a "b\nimage2: x\nhostname: a b\nstop_signal: stop!\ncap_add: [no way]',
     expected: [
-      "c.yaml:4:19: `a= …` is not a valid environment variable name",
+      "c.yaml:4:19: `a= …` is not a valid environment variable name; rename the variable",
       "c.yaml:5:14: the label `skein.x` is reserved; use a name that does not start with `skein.`",
       "c.yaml:6:14: `command` has an unclosed quote; close it, or write the arguments as a list",
       "c.yaml:7:5: unknown key `image2` in service `web`; did you mean `image`?",
@@ -366,7 +368,7 @@ const cases: readonly {
     name: "a string where a map of conditions is expected",
     lines: "depends_on: {db: healthy}",
     expected: [
-      'c.yaml:4:22: `depends_on.db` contains the string "healthy" where a map is expected',
+      'c.yaml:4:22: `depends_on.db` contains the string "healthy" where a map is expected; correct or remove the entry',
     ],
   },
   {
@@ -374,7 +376,7 @@ const cases: readonly {
     lines: "environment:\n  - A=1\n  - B: 2\n  - [C]\nlabels:\n  - a: b",
     expected: [
       "c.yaml:6:9: `environment` contains a map where `KEY=value` is expected; write `B=…`",
-      "c.yaml:7:9: `environment` contains a list where `KEY=value` is expected",
+      "c.yaml:7:9: `environment` contains a list where `KEY=value` is expected; correct or remove the entry",
       "c.yaml:9:9: `labels` contains a map where `KEY=value` is expected; write `a=…`",
     ],
   },
@@ -392,9 +394,9 @@ const cases: readonly {
     name: "a list item that is not a string",
     lines: "cap_add: [{a: 1}]\nports: [[80]]\ncommand: [a, [b]]",
     expected: [
-      "c.yaml:4:15: `cap_add` contains a map where a string is expected",
-      "c.yaml:5:13: `ports` contains a list where a string is expected",
-      "c.yaml:6:18: `command` contains a list where a string is expected",
+      "c.yaml:4:15: `cap_add` contains a map where a string is expected; correct or remove the entry",
+      "c.yaml:5:13: `ports` contains a list where a string is expected; correct or remove the entry",
+      "c.yaml:6:18: `command` contains a list where a string is expected; correct or remove the entry",
     ],
   },
 ];
@@ -415,7 +417,7 @@ const files: readonly {
   {
     name: "no file content at all",
     text: "# nothing\n",
-    expected: ["c.yaml:1:1: the file is empty; it needs at least `services:`"],
+    expected: ["c.yaml:1:1: the file is empty; add `services:` with at least one service"],
   },
   {
     name: "no services",
@@ -427,7 +429,9 @@ const files: readonly {
   {
     name: "a list",
     text: "- a",
-    expected: ["c.yaml:1:1: a manifest must be a map with keys such as `services:`"],
+    expected: [
+      "c.yaml:1:1: a manifest must be a map with keys such as `services:`; check that this is a Compose file",
+    ],
   },
   {
     name: "a service without an image",
@@ -451,7 +455,7 @@ const files: readonly {
     text: `services: {_web: {image: a}, -: {image: a}, ${"a".repeat(64)}: {image: a}, a/b: {image: a}}`,
     expected: [
       "c.yaml:1:12: `_web` is not a valid service name: a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit; write `web`",
-      "c.yaml:1:30: `-` is not a valid service name: a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit",
+      "c.yaml:1:30: `-` is not a valid service name: a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit; rename the service",
       `c.yaml:1:45: \`${"a".repeat(59)}…\` is not a valid service name: a name must have at most 63 letters, digits, \`.\`, \`_\` and \`-\`, and start with a letter or digit; write \`${"a".repeat(63)}\``,
       "c.yaml:1:123: `a/b` is not a valid service name: a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit; write `a-b`",
     ],
@@ -488,12 +492,12 @@ const files: readonly {
   {
     name: "an unclosed quote is reported at its start",
     text: 'services:\n  web:\n    image: "a\n',
-    expected: ["c.yaml:3:12: the quote is not closed"],
+    expected: ["c.yaml:3:12: the quote is not closed; end the value with the same quote"],
   },
   {
     name: "an unclosed quote suppresses follow-up errors",
     text: 'services:\n  web:\n    image: "a\n    command: ["x"]\n    user: "b"\n',
-    expected: ["c.yaml:3:12: the quote is not closed"],
+    expected: ["c.yaml:3:12: the quote is not closed; end the value with the same quote"],
   },
   {
     name: "an unquoted value that contains a colon and a space",
@@ -551,7 +555,7 @@ const files: readonly {
     name: "another syntax error is reported within the file",
     text: "services:\n  web: [a\n\n",
     expected: [
-      "c.yaml:2:10: this is not valid YAML: Flow sequence in block collection must be sufficiently indented and end with a ]",
+      "c.yaml:2:10: this is not valid YAML: Flow sequence in block collection must be sufficiently indented and end with a ]; check the brackets, quotes and indentation here",
     ],
   },
   {
@@ -573,7 +577,7 @@ const files: readonly {
     expected: [
       "c.yaml:2:14: this alias has no preceding anchor; quote a value that starts with `*`",
       "c.yaml:3:25: the anchor `&c` contains itself; remove this alias",
-      "c.yaml:4:7: `<<` must be followed by a map or a list of maps",
+      "c.yaml:4:7: `<<` must be followed by a map or a list of maps; write `<<: *NAME`, with the anchor of a map",
     ],
   },
   {

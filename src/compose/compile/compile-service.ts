@@ -217,7 +217,7 @@ function checkName(name: string, position: Position, diagnostics: Diagnostics): 
   diagnostics.problem(
     position,
     `\`${excerpt(name)}\` is not a valid service name: ${serviceNameRule}`,
-    serviceName.test(suggestion) ? `write \`${suggestion}\`` : undefined,
+    serviceName.test(suggestion) ? `write \`${suggestion}\`` : "rename the service",
   );
 }
 

@@ -44,11 +44,15 @@ export function checkKey(
     const hint = advice && `${advice.charAt(0).toLowerCase()}${advice.slice(1)}`;
     const name = `\`${prefix}${key}\``;
     if (schema.status === "not-yet") {
-      diagnostics.unsupported(position, `${name} is not supported yet`, hint);
+      diagnostics.unsupported(position, `${name} is not supported yet`, hint ?? "remove it");
     } else if (schema.status === "never-ignored") {
-      diagnostics.neverIgnored(position, `${name} is not supported yet`, hint);
+      diagnostics.neverIgnored(
+        position,
+        `${name} is not supported yet`,
+        hint ?? "remove it if the service is safe without it",
+      );
     } else if (!reportedElsewhere.has(section)) {
-      diagnostics.remark(position, `${name} has no effect`, hint);
+      diagnostics.remark(position, `${name} has no effect`, hint ?? "you can remove it");
     }
   } else if (schema === undefined && key.startsWith("x-")) {
     const suggestion = Object.keys(keyTable[section]).find((known) => isExtensionTypo(key, known));
@@ -57,7 +61,7 @@ export function checkKey(
       diagnostics.notice(position, `\`${prefix}${key}\` has no effect`, hint);
     } else if (!keepsExtensions(section)) {
       const message = `\`${prefix}${key}\` has no effect, and \`skein config\` and \`skein export\` omit it`;
-      diagnostics.remark(position, message);
+      diagnostics.remark(position, message, "you can remove it");
     }
   } else if (schema === undefined) {
     // Text after a space is probably a value that lost its key, so do not quote it.
@@ -105,10 +109,10 @@ const sectionLocations: readonly (readonly [SectionName, location: string])[] = 
   ["healthcheck", "in `healthcheck`"],
 ];
 
-function hintForKey(section: SectionName, key: string): string | undefined {
+function hintForKey(section: SectionName, key: string): string {
   const [, location] =
     sectionLocations.find(([candidate]) => findKeySchema(candidate, key) !== undefined) ?? [];
   return location === undefined
-    ? didYouMean(key, Object.keys(keyTable[section]))
+    ? (didYouMean(key, Object.keys(keyTable[section])) ?? "correct or remove it")
     : `\`${key}\` belongs ${location}`;
 }

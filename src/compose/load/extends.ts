@@ -109,7 +109,7 @@ export class ExtendsResolver {
         ? "services extend each other in a cycle"
         : `more than ${maxChain} services extend each other`;
       const shown = [...at.chain.slice(-4), id].join(" -> ");
-      diagnostics.problem(given.position, `${message}: ${shown}`);
+      diagnostics.problem(given.position, `${message}: ${shown}`, "remove one `extends`");
       return undefined;
     }
     return this.#resolveService({ file, name }, at.chain);

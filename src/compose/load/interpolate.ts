@@ -164,7 +164,7 @@ class Interpolator {
           "`${` is not closed with `}`",
           "close it, or write `$$` for a literal dollar sign",
         );
-      const hint = "expected `}`, `-`, `?`, `+`, `:-`, `:?` or `:+`";
+      const hint = "write `}`, `-`, `?`, `+`, `:-`, `:?` or `:+`";
       throw new InterpolationError(
         dollar,
         `the name after \`\${\` is followed by \`${after}\``,

@@ -185,7 +185,7 @@ class Loader {
       repeated === undefined
         ? "files include each other too deeply"
         : "files include each other in a cycle";
-    this.#context.diagnostics.problem(position, `${message}: ${shown}`);
+    this.#context.diagnostics.problem(position, `${message}: ${shown}`, "remove one `include`");
     return false;
   }
 

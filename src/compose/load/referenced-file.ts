@@ -39,7 +39,7 @@ export function readReferencedFile(
   },
   { readFile, projectPath, diagnostics }: FileContext,
 ): ManifestFile | undefined {
-  const { path, position, isRequired = true, hint } = file;
+  const { path, position, isRequired = true, hint = "create it, or correct the path" } = file;
   if (path === "") {
     diagnostics.problem(position, "the file name is empty", "name a file, or remove the entry");
     return undefined;
@@ -52,7 +52,7 @@ export function readReferencedFile(
     return undefined;
   }
   if (readFile === undefined) {
-    const why = "only the CLI can read files";
+    const why = "only the CLI can read files, so deploy with `skein up`";
     diagnostics.problem(position, `\`${shown}\` cannot be read here`, why);
     return undefined;
   }

@@ -53,6 +53,7 @@ export function openSection(tree: Tree, options: SectionOptions): Section | unde
   options.diagnostics.problem(
     tree.position,
     `the value ${options.where} must be a map, not ${describeKind(tree)}`,
+    "write `key: value` lines",
   );
   return undefined;
 }
@@ -415,7 +416,11 @@ export class Section {
 
   #reportInvalidItem(key: string, item: Tree, expectedKind = "a string", hint?: string): void {
     const message = `\`${this.#options.prefix}${key}\` contains ${describeTree(item)} where ${expectedKind} is expected`;
-    this.#options.diagnostics.problem(item.position, message, hint);
+    this.#options.diagnostics.problem(
+      item.position,
+      message,
+      hint ?? "correct or remove the entry",
+    );
   }
 }
 

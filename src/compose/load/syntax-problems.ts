@@ -91,11 +91,17 @@ function explainMessage(
     const opening = findOpeningQuote(document, offset);
     const [, next = ""] = /^\s*(.*)/.exec(text.slice(offset)) ?? [];
     const continues = next.includes(text.charAt(opening)) && !/^[^\s:]+:\s/.test(next);
-    const hint = "indent its continuation line further than its key";
-    return { offset: opening, message: "the quote is not closed", ...(continues && { hint }) };
+    const hint = continues
+      ? "indent its continuation line further than its key"
+      : "end the value with the same quote";
+    return { offset: opening, message: "the quote is not closed", hint };
   }
   // After a colon, the parser's message quotes the input.
-  return { offset, message: `this is not valid YAML: ${message.replace(/:.*/s, "")}` };
+  return {
+    offset,
+    message: `this is not valid YAML: ${message.replace(/:.*/s, "")}`,
+    hint: "check the brackets, quotes and indentation here",
+  };
 }
 
 /** The rest of a line, without its comment. */
@@ -115,7 +121,7 @@ function explainMissingColon(line: string): Omit<SyntaxProblem, "offset"> {
   const isKey = Object.values(keyTable).some((schemas) => Object.hasOwn(schemas, line));
   const message = `\`${isKey ? line : redactLineValue(line)}\` is not a key-value pair`;
   if (/^[^\s:]+:\S/.test(line)) return { message, hint: "add a space after the colon" };
-  return { message, ...(isKey && { hint: `write \`${line}:\`` }) };
+  return { message, hint: isKey ? `write \`${line}:\`` : "write `key: value`" };
 }
 
 /** The parser reports an unclosed quote at the end of the value, but its start is more useful. */

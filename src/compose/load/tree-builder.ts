@@ -157,7 +157,11 @@ export class TreeBuilder {
     const sources = source.kind === "list" ? source.items : [source];
     for (const tree of sources) {
       if (tree.kind !== "map") {
-        this.#diagnostics.problem(keyPosition, "`<<` must be followed by a map or a list of maps");
+        this.#diagnostics.problem(
+          keyPosition,
+          "`<<` must be followed by a map or a list of maps",
+          "write `<<: *NAME`, with the anchor of a map",
+        );
         continue;
       }
       this.#mergedValues += tree.entries.size;
@@ -176,7 +180,7 @@ export class TreeBuilder {
       this.#rejectUnicodeSpace(node, position);
       return key;
     }
-    this.#diagnostics.problem(position, "a key must be a string");
+    this.#diagnostics.problem(position, "a key must be a string", "put it in quotes");
     return "";
   }
 

@@ -48,13 +48,17 @@ export function readYaml(
   for (const { position, message, hint } of problems) diagnostics.problem(position, message, hint);
   if (problems.length > 0) return undefined;
   if (document.contents === null) {
-    diagnostics.problem(start, "the file is empty", "it needs at least `services:`");
+    diagnostics.problem(start, "the file is empty", "add `services:` with at least one service");
     return undefined;
   }
   try {
     const tree = new TreeBuilder({ file, lines, ...options }).build(document.contents);
     if (tree.kind === "map") return tree;
-    diagnostics.problem(tree.position, "a manifest must be a map with keys such as `services:`");
+    diagnostics.problem(
+      tree.position,
+      "a manifest must be a map with keys such as `services:`",
+      "check that this is a Compose file",
+    );
   } catch (error) {
     if (!(error instanceof ManifestTooLargeError)) throw error;
     diagnostics.problem(error.position, error.message, error.hint);

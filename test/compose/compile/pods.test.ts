@@ -294,7 +294,7 @@ t.test("An invalid pod is rejected with its position", async (t) => {
     {
       services: "a: {image: w, x-pod: ^'A B'}",
       problem:
-        "`A B` is not a valid pod name; a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit",
+        "`A B` is not a valid pod name; a name must have at most 63 letters, digits, `.`, `_` and `-`, and start with a letter or digit: rename the pod",
     },
     {
       services: "a: {image: w, x-pod: p}\n b: {image: w, x-pod: ^q, network_mode: 'service:a'}",

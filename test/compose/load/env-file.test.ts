@@ -126,7 +126,7 @@ AFTER=$SET
 
   t.test("is rejected without file access", async (t) => {
     t.strictSame(findProblems(webFile("env_file: a.env")), [
-      "c.yaml:4:15: `a.env` cannot be read here; only the CLI can read files",
+      "c.yaml:4:15: `a.env` cannot be read here; only the CLI can read files, so deploy with `skein up`",
     ]);
   });
 

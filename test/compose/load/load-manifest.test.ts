@@ -199,7 +199,7 @@ t.test("extends", async (t) => {
   const wrong: readonly (readonly [text: string, problem: RegExp])[] = [
     [
       "{a: {extends: b}, b: {extends: c}, c: {extends: a}}",
-      /^c\.yaml:1:\d+: services extend each other in a cycle: c\.yaml: a -> c\.yaml: b -> c\.yaml: c -> c\.yaml: a$/,
+      /^c\.yaml:1:\d+: services extend each other in a cycle: c\.yaml: a -> c\.yaml: b -> c\.yaml: c -> c\.yaml: a; remove one `extends`$/,
     ],
     ["{a: {image: a, extends: a}}", /in a cycle/],
     [
@@ -208,7 +208,7 @@ t.test("extends", async (t) => {
     ],
     [
       "{b: {extends: {file: none.yaml, service: a}}}",
-      /^c\.yaml:1:\d+: the file `none\.yaml` does not exist$/,
+      /^c\.yaml:1:\d+: the file `none\.yaml` does not exist; create it, or correct the path$/,
     ],
     ["{b: {extends: {file: sub/base.yaml}}}", /`extends` has no `service`/],
     [
@@ -315,10 +315,10 @@ t.test("include", async (t) => {
 
   t.test("rejects cycles, missing files and entries without a path", async (t) => {
     matchWhole(t, findProblems(`include: [circle.yaml]\n${web}`, withFiles(files)), [
-      /^circle2\.yaml:1:11: files include each other in a cycle: `circle\.yaml` includes `circle2\.yaml` includes `circle\.yaml`$/,
+      /^circle2\.yaml:1:11: files include each other in a cycle: `circle\.yaml` includes `circle2\.yaml` includes `circle\.yaml`; remove one `include`$/,
     ]);
     matchWhole(t, findProblems(`include: [none.yaml]\n${web}`, withFiles(files)), [
-      /^c\.yaml:1:11: the file `none\.yaml` does not exist$/,
+      /^c\.yaml:1:11: the file `none\.yaml` does not exist; create it, or correct the path$/,
     ]);
     matchWhole(t, findProblems(`include: ""\n${web}`, withFiles({ ...files, "": "" })), [
       /^c\.yaml:1:10: the file name is empty; name a file, or remove the entry$/,

@@ -33,7 +33,11 @@ export function compileBuilds(services: readonly Service[], top: Section): reado
   const order = sortByDependencies([...builds.keys()], listBases);
   for (const { name, section } of services) {
     const report = (message: string) =>
-      section.diagnostics.problem(section.positionOf("build"), message);
+      section.diagnostics.problem(
+        section.positionOf("build"),
+        message,
+        "correct `build.additional_contexts`",
+      );
     for (const base of listBases(name).filter((each) => !builds.has(each))) {
       report(`the context \`service:${excerpt(base)}\` does not refer to a service with \`build\``);
     }

@@ -63,7 +63,7 @@ export function compileUlimits(
     const both = readInteger(value.text, { minimum: -1, maximum: Number.MAX_SAFE_INTEGER });
     if (both === undefined) {
       const message = `\`ulimits.${name}\` must be a whole number, not \`${excerpt(value.text)}\``;
-      diagnostics.problem(value.position, message, "-1 means no limit");
+      diagnostics.problem(value.position, message, "write a number, or -1 for no limit");
     } else limits[name] = { soft: both, hard: both };
   }
   return Object.keys(limits).length === 0 ? undefined : limits;

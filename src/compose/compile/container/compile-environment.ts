@@ -51,7 +51,7 @@ function readInlineVariables(
     const value = text ?? inherited;
     if (/^$|=|^\s|\s$|:\s/.test(key)) {
       const message = `\`${redactLineValue(key)}\` is not a valid environment variable name`;
-      const hint = /\s/.test(key) ? "write `KEY=value`, without spaces" : undefined;
+      const hint = /\s/.test(key) ? "write `KEY=value`, without spaces" : "rename the variable";
       diagnostics.problem(position, message, hint);
       continue;
     }

@@ -32,7 +32,9 @@ export function compileAccess(section: Section, mode: TaskTemplate["networkMode"
     diagnostics.notice(
       ports[0].position,
       `no port is published with \`network_mode: ${mode}\``,
-      mode === "host" ? "the process listens directly on the ports of its host" : undefined,
+      mode === "host"
+        ? "the process listens directly on the ports of its host, so remove `ports`"
+        : "remove `ports` or `network_mode`",
     );
   }
   if (mode === "host") return { ports: [], containerPorts: exposed, rules };

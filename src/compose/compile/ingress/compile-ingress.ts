@@ -118,7 +118,11 @@ function finishRule(
   }
   if (!plainPath.test(path)) {
     const message = `\`${excerpt(path)}\` is not a valid path`;
-    diagnostics.problem(position, message, "a path starts with `/` and has no spaces, `?` or `#`");
+    diagnostics.problem(
+      position,
+      message,
+      "write a path that starts with `/` and has no spaces, `?` or `#`",
+    );
     return undefined;
   }
   const ports = [...new Set(options.ports)];

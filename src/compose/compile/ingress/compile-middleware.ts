@@ -27,7 +27,7 @@ export function readRewrite(entry: Section, key: string): string | undefined {
   const text = entry.text(key);
   if (text === undefined) return undefined;
   if (plainPath.test(encodeNonAscii(text))) return encodeNonAscii(text);
-  entry.reject(key, "a path", "a path starts with `/` and has no spaces, `?` or `#`");
+  entry.reject(key, "a path", "write a path that starts with `/` and has no spaces, `?` or `#`");
   return undefined;
 }
 
@@ -56,7 +56,11 @@ export function readHeaders(entry: Section, key: string): RouteOptions["requestH
     const value = text.trim();
     const problem = validateHeader(name, value);
     if (problem)
-      entry.diagnostics.problem(position, `\`${excerpt(name)}\` in \`${key}\` ${problem}`);
+      entry.diagnostics.problem(
+        position,
+        `\`${excerpt(name)}\` in \`${key}\` ${problem}`,
+        "change or remove this header",
+      );
     return { name, value };
   });
   return headers.length === 0 ? undefined : headers;
@@ -147,6 +151,7 @@ export function readRanges(entry: Section, key: string): string[] | undefined {
     entry.diagnostics.problem(
       position,
       `\`${excerpt(text)}\` in \`${key}\` is not ${addressRangeSyntax}`,
+      "correct or remove the entry",
     );
   }
   return ranges.length === 0 ? undefined : ranges.map(({ text }) => text);

@@ -34,8 +34,8 @@ export function checkRoutePitfalls(
     const [found] = placeholder.exec(text) ?? [];
     if (found === undefined) continue;
     const hint = key.endsWith("headers")
-      ? "variables are not supported; replicas always get `X-Forwarded-For`, `-Proto` and `-Host`"
-      : "variables are not supported; the rest of the path and the query are appended automatically";
+      ? "variables are not supported, so remove it; replicas always get `X-Forwarded-For`, `-Proto` and `-Host`"
+      : "variables are not supported, so remove it; the rest of the path and the query are appended automatically";
     diagnostics.notice(position, `\`${excerpt(found)}\` in \`${key}\` is sent literally`, hint);
   }
 }

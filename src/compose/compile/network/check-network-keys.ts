@@ -41,7 +41,7 @@ const referenceableKeys = new Map([
   ["ipv4_address", useNameHint],
   ["ipv6_address", useNameHint],
   ["link_local_ips", useNameHint],
-  ["interface_name", "a container has one interface, `eth0`"],
+  ["interface_name", "a container has one interface, `eth0`: use that name"],
 ]);
 
 /**
@@ -80,10 +80,10 @@ export function checkNetworkKeys(
       diagnostics.notice(
         keyPosition,
         `where a service's settings refer to the value of \`${key}\`, the cluster's own address is substituted`,
-        "images and mounted files are not changed, and no process can listen on such an address",
+        "images and mounted files are not changed, and no process can listen on such an address: use service names there, and listen on `0.0.0.0`",
       );
     } else {
-      diagnostics.remark(keyPosition, `\`${key}\` has no effect`, hint);
+      diagnostics.remark(keyPosition, `\`${key}\` has no effect`, hint ?? "you can remove it");
     }
   }
   return memberships;

@@ -228,7 +228,7 @@ function compileProxyProtocol(
     item.diagnostics.problem(
       item.positionOf("x-proxy-protocol"),
       "`x-proxy-protocol` needs a plain TCP port in mode `ingress`",
-      "mode `host` preserves the client's address, and HTTP passes it in `X-Forwarded-For`",
+      "remove it: mode `host` preserves the client's address, and HTTP passes it in `X-Forwarded-For`",
     );
   }
   return { proxyProtocol };
@@ -254,7 +254,7 @@ function pairRanges(
   diagnostics.problem(
     at.position,
     `the published range ${published.first}-${published.last} differs in length from the container's range`,
-    "both sides of a port range must be equally long",
+    "make both ranges equally long",
   );
   return [];
 }
@@ -274,7 +274,7 @@ export function compileExpose(service: Section, diagnostics: Diagnostics): reado
       diagnostics.notice(
         position,
         message,
-        "other services can still reach every port that it listens on",
+        "other services can still reach every port that it listens on, so you can remove it",
       );
       return [];
     }

@@ -150,6 +150,6 @@ function reportExposure({ spec, section, ports }: CompiledService): void {
   diagnostics.notice(
     port.position,
     `a published port of \`${spec.name}\` is open to everyone, despite \`${allow ? "x-network.allow" : "internal"}\``,
-    "other services need no `ports` to reach it",
+    "other services need no `ports` to reach it, so remove the port unless it should be public",
   );
 }

@@ -45,7 +45,7 @@ export function groupPods(services: readonly RelatedService[]): readonly PodGrou
     if (pod !== undefined) {
       if (!podName.test(pod.text)) {
         const message = `\`${excerpt(pod.text)}\` is not a valid pod name`;
-        diagnostics.problem(pod.position, message, serviceNameRule);
+        diagnostics.problem(pod.position, message, `${serviceNameRule}: rename the pod`);
       }
       join(firstOfPod.get(pod.text) ?? name, name);
       firstOfPod.set(pod.text, firstOfPod.get(pod.text) ?? name);

@@ -51,6 +51,7 @@ function compileFile(
     section.diagnostics.problem(
       section.position,
       `the ${kind} \`${key}\` must have one of ${words} or \`external: true\``,
+      "set exactly one",
     );
   }
   const labels = compileLabels(section, section.diagnostics);

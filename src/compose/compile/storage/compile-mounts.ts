@@ -161,7 +161,7 @@ function parseLongMount(item: Section, context: Context): MountSpec | undefined 
       context.diagnostics.problem(
         item.position,
         `the mount has no \`${key}\``,
-        "the long syntax needs both `type` and `target`",
+        "set both `type` and `target`",
       );
   }
   if (kind === undefined || target === undefined) return undefined;
@@ -199,6 +199,7 @@ function mountOptions(
     diagnostics.problem(
       item.position,
       "a mount with `subpath` needs a `source` that contains the path",
+      "add `source`, or remove `subpath`",
     );
   }
   const memory = item.child("tmpfs");

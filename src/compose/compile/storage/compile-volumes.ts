@@ -83,7 +83,7 @@ function compileDriver(volume: Section): MountSpec["driver"] {
     volume.diagnostics.problem(
       volume.positionOf("driver_opts"),
       "the driver `local` needs both `type` and `device`",
-      "for a host directory: `{type: none, o: bind, device: /srv/data}`",
+      "for a host directory, write `{type: none, o: bind, device: /srv/data}`",
     );
   }
   return { name, options };
