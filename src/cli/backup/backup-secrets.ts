@@ -70,7 +70,9 @@ export async function saveStoredValues(
   if (isLeftOut) omitted.add(httpsKeysLabel);
   if (omitted.size > 0) {
     const names = [...omitted].join(", ");
-    session.note(`warning: not backed up without a passphrase (${passphraseRemedy}): ${names}\n`);
+    session.note(
+      `warning: not backed up without a passphrase (${passphraseRemedy}): ${names}\nTo include them, back up again with one.\n`,
+    );
   }
   return values.length === 0 && !hasHttpsKeys(https)
     ? https

@@ -42,7 +42,9 @@ export async function prepareStoredValueRestore(
   if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysLabel);
   if (locked.size > 0) {
     const names = [...locked].join(", ");
-    session.note(`warning: not restored without the passphrase (${passphraseRemedy}): ${names}\n`);
+    session.note(
+      `warning: not restored without the passphrase (${passphraseRemedy}): ${names}\nRestore with the passphrase, or create them again.\n`,
+    );
   }
   await putValues(session, decrypted, { dryRun: true });
   const resolveVersion = (use: ValueMount) => {

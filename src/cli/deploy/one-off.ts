@@ -98,7 +98,7 @@ export async function buildRunSpec(
   const located = await withRecordedDirectories(session, parsed.manifest, files);
   const synced = await syncManifestFiles(session, located, { isDryRun: false, files });
   const [spec] = await adaptToDaemon(session, synced.services);
-  if (spec === undefined) throw new CliError("failed", "There is nothing to run.");
+  if (spec === undefined) throw new CliError("failed", "There is nothing to run. Name an image.");
   return {
     ...spec,
     ...(rm ? { removedAtEnd: true as const } : {}),
@@ -121,13 +121,16 @@ function parseRestart({ restart = "no", rm = false, detach = false }: RunFlags) 
   if (!isJob && policy !== "always" && policy !== "unless-stopped") {
     throw new CliError(
       "usage",
-      `--restart takes no, on-failure[:N], always or unless-stopped, not "${restart}"`,
+      `--restart takes no, on-failure[:N], always or unless-stopped, not "${restart}". Use one of them, or leave the flag out`,
     );
   }
   if (!isJob) return { deploy: { restart_policy: { condition: "any" } } };
   const retries = policy === "no" ? 0 : Number(count ?? 3);
   if (!Number.isInteger(retries) || retries < 0) {
-    throw new CliError("usage", `--restart on-failure takes a number of retries, not "${count}"`);
+    throw new CliError(
+      "usage",
+      `--restart on-failure takes a number of retries, not "${count}". Write for example on-failure:3`,
+    );
   }
   const restartPolicy =
     retries === 0 ? { condition: "none" } : { condition: "on-failure", max_attempts: retries };

@@ -46,7 +46,7 @@ export async function checkOutdated(
     }
     if (!differing?.has(name)) continue;
     session.note(
-      `warning: ${key} is used as deployed, which differs from this folder. Only up changes it.\n`,
+      `warning: ${key} is used as deployed, which differs from this folder. To deploy local changes: skein up\n`,
     );
   }
 }

@@ -31,7 +31,9 @@ export function addClusterStateCommands(program: Command): void {
     async (session, [file], options) => {
       // Only warn: an existing scheduled backup must not start failing because of this flag.
       if (options.namespace !== undefined)
-        session.note("warning: a backup covers all namespaces; -n has no effect on it\n");
+        session.note(
+          "warning: a backup covers all namespaces; -n has no effect on it, so leave it out\n",
+        );
       await (await load.backup()).backup(session, String(file), options);
     },
   );

@@ -128,7 +128,11 @@ export function addCopyAndForwardCommands(program: Command): void {
  */
 function parseFlagsAfterService(exec: Command): void {
   const { operands, unknown } = exec.parseOptions([...stringList(exec.processedArgs[1])]);
-  if (unknown.length > 0) exec.error(`error: unknown option '${unknown[0]}'`);
-  if (operands.length === 0) exec.error("error: missing required argument 'COMMAND'");
+  if (unknown.length > 0)
+    exec.error(
+      `error: unknown option '${unknown[0]}'\n(remove it, or put it after the command to run)`,
+    );
+  if (operands.length === 0)
+    exec.error("error: missing required argument 'COMMAND'\n(add the command to run, such as sh)");
   exec.processedArgs[1] = operands;
 }

@@ -218,7 +218,10 @@ async function waitForDaemon({ apiSocket }: Paths, signal: AbortSignal): Promise
   while (!(await fetchLocalStatus(apiSocket, signal))?.nodes.total) {
     if ((await readUnitProperty("MainPID")) !== processId) {
       const output = await readLastOutput(processId).catch(messageOf);
-      throw new CliError("failed", `The daemon failed to start. ${output}`);
+      throw new CliError(
+        "failed",
+        `The daemon failed to start. ${output}\nFix the cause, then install again.`,
+      );
     }
     if (clock.monotonic() > deadlineMs) {
       throw new CliError(

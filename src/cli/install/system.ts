@@ -21,7 +21,12 @@ export function execProgram(program: string, ...args: readonly string[]): Promis
   execFile(program, args, { env, timeout: programTimeoutMs }, (error, stdout, stderr) => {
     if (error === null) return resolve(stdout.trim());
     const reason = stderr.trim() || error.message;
-    reject(new CliError("failed", `"${[program, ...args].join(" ")}" failed: ${reason}`));
+    reject(
+      new CliError(
+        "failed",
+        `"${[program, ...args].join(" ")}" failed: ${reason}\nFix the cause, then try again.`,
+      ),
+    );
   });
   return promise;
 }

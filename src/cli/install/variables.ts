@@ -29,7 +29,10 @@ export function flagsToVariables(
     const value = given.get(option.attributeName())?.toString() ?? environment[name];
     if (value === undefined) return [];
     if (/\p{Cc}/u.test(value)) {
-      throw new SettingsError("usage", `${option.long}: the value must be a single line of text`);
+      throw new SettingsError(
+        "usage",
+        `${option.long}: the value must be a single line of text. Remove line breaks and control characters`,
+      );
     }
     // A service starts in another directory.
     const isPath = name.endsWith("_DIR")

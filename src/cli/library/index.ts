@@ -37,5 +37,5 @@ function toCallArguments(
   { signal = new AbortController().signal, ...rest }: Request = {},
 ) {
   if (routeNames.includes(name)) return [name, { ...rest, signal }] as [never, never];
-  throw new CliError("usage", `Unknown route "${name}". Routes are: ${routeNames.join(", ")}`);
+  throw new CliError("usage", `Unknown route "${name}". Use one of: ${routeNames.join(", ")}`);
 }

@@ -61,7 +61,7 @@ function describeOutdatedStart(
   const source = current.find(
     ({ volume, nodes }) => nodes.length > 0 && copies.some(({ name }) => name === volume),
   );
-  if (source === undefined) return [warning];
+  if (source === undefined) return [`${warning} Check its volumes before you start it there.`];
   const {
     volume,
     nodes: [from],

@@ -81,7 +81,7 @@ function warnOfUnknownProfiles(
   for (const name of requested) {
     if (name === "*" || known.includes(name)) continue;
     const suggestion = findClosestMatch(name, known);
-    const others = known.length === 0 ? "" : `; there are: ${known.join(", ")}`;
+    const others = known.length === 0 ? "; leave it out" : `; use one of: ${known.join(", ")}`;
     const hint = suggestion === undefined ? others : `; did you mean "${suggestion}"?`;
     session.note(`warning: no service has the profile "${name}"${hint}\n`);
   }

@@ -102,5 +102,5 @@ export function parseOutputFormat({ json, output = "table" }: GlobalOptions): Se
   if (json === true) return "json";
   if (output === "wide") return "table";
   if (output === "table" || output === "json") return output;
-  throw new CliError("usage", `Unknown output format "${output}". Formats are: table, wide, json`);
+  throw new CliError("usage", `Unknown output format "${output}". Use table, wide or json`);
 }

@@ -25,7 +25,9 @@ export function selectServices(
     const known = services.map((each) => each.name);
     const suggestion = findClosestMatch(name, known);
     const remedy =
-      suggestion === undefined ? `It has: ${known.join(", ")}` : `Did you mean "${suggestion}"?`;
+      suggestion === undefined
+        ? `Name one of: ${known.join(", ")}`
+        : `Did you mean "${suggestion}"?`;
     throw new CliError("not_found", `The Compose file has no service "${name}". ${remedy}`, {
       reason: suggestion === undefined ? undefined : "has_suggestion",
     });

@@ -10,7 +10,11 @@ export function parseEnvFlags(
   for (const pair of pairs) {
     const equals = pair.indexOf("=");
     const name = equals < 0 ? pair : pair.slice(0, equals);
-    if (name === "") throw new CliError("usage", "-e takes NAME=VALUE, and NAME is missing");
+    if (name === "")
+      throw new CliError(
+        "usage",
+        "-e takes NAME=VALUE, and NAME is missing. Add the variable's name",
+      );
     const value = equals < 0 ? environment[name] : pair.slice(equals + 1);
     if (value !== undefined) variables[name] = value;
     else note(`The variable ${name} is not set here, so the command does not get it.\n`);

@@ -171,7 +171,7 @@ async function readTarball(
       const isUnpacked = existsSync(join(path, "dist")) && !existsSync(join(path, "scripts"));
       const detail = isUnpacked
         ? "it is an unpacked package, not a checkout. Name its tarball."
-        : messageOf(cause).trim();
+        : `${messageOf(cause).trim()}\nFix the cause, or name a tarball.`;
       const reason =
         codeOf(cause) === "ENOENT"
           ? "npm is not installed. Install it, or name a tarball."

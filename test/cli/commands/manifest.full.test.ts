@@ -90,7 +90,7 @@ t.test("skein config", async (t) => {
   t.test("warns about an unknown profile and continues", async (t) => {
     const cases = [
       ["debgu", 'warning: no service has the profile "debgu"; did you mean "debug"?\n'],
-      ["nope", 'warning: no service has the profile "nope"; there are: debug\n'],
+      ["nope", 'warning: no service has the profile "nope"; use one of: debug\n'],
       ["debug", ""],
       ["*", ""],
     ] as const;

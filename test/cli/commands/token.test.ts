@@ -78,7 +78,7 @@ t.test("--uses must be a whole number, and applies only to join tokens", async (
     ...{ role: "admin", ttlMs },
   });
   for (const uses of ["0", "-1", "1.5", "many", ""]) {
-    const message = `--uses takes a whole number from 1, or any, not "${uses}"`;
+    const message = `--uses takes a whole number from 1, or any, not "${uses}". Write how many nodes may join`;
     await t.rejects(create({ uses }, { isTerminal: false }), { code: "usage", message });
   }
 });

@@ -68,7 +68,7 @@ t.test("[M6] flags override variables, which override the current context", asyn
   t.throws(() => selectContext({}, { SKEIN_HOST: "n1", SKEIN_CONTEXT: "lab" }), /Unset one/);
   t.throws(
     () => selectContext({ context: "constructor" }, environment),
-    /There are: local, prod, lab/,
+    /Use one of: local, prod, lab/,
   );
   t.equal(qualifyCommands("See: skein ls", { context: "lab" }), "See: skein --context lab ls");
 });

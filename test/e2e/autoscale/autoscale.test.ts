@@ -66,7 +66,7 @@ t.test("autoscaling on the real engine", { skip, timeout: 600_000 }, async (t) =
         await output("plan", "--load", "web=70"),
         /4 replicas for 70 concurrent requests.*0 -> 4 tasks/s,
       );
-      t.match(await output("plan", "--load", "web=much"), "is not a load such as");
+      t.match(await output("plan", "--load", "web=much"), "is not a load. Write");
     },
   );
 

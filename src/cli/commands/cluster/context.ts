@@ -97,7 +97,11 @@ export function addContext(
   }
   const hosts = [...new Set(given.flatMap((each) => each.split(",")).filter(Boolean))];
   const remote = hosts.filter((host) => (parseSocketPath(host) ?? parseSshUrl(host)) === undefined);
-  if (hosts.length === 0) throw new CliError("usage", "A context needs a host: HOST or HOST:PORT");
+  if (hosts.length === 0)
+    throw new CliError(
+      "usage",
+      "A context needs a host, and none was given. Add HOST or HOST:PORT",
+    );
   for (const host of remote) parseHostAddress(host);
   const context = {
     hosts,
@@ -118,7 +122,10 @@ function readClientToken({ environment }: Session, { tokenFile }: GlobalOptions)
   const remedy = "created on a member with: `skein token create --role admin`";
   const text = readToken(tokenFile, environment)?.trim();
   if (!text) {
-    throw new CliError("usage", `Set SKEIN_TOKEN, or --token-file, to a token ${remedy}`);
+    throw new CliError(
+      "usage",
+      `No token was given. Set SKEIN_TOKEN, or --token-file, to a token ${remedy}`,
+    );
   }
   if (decodeToken(text).role !== "node") return text;
   throw new CliError("usage", `This is a join token. A context needs an API token ${remedy}`);

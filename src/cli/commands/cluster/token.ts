@@ -40,7 +40,7 @@ export async function createToken(
   const { name } = options;
   const role = roles.find((each) => each === options.role);
   if (role === undefined) {
-    throw new CliError("usage", `Unknown role "${options.role}". Roles are: ${roles.join(", ")}`);
+    throw new CliError("usage", `Unknown role "${options.role}". Use one of: ${roles.join(", ")}`);
   }
   const isInteractive = isTerminal && session.output !== "json";
   const uses = parseUses(options.uses ?? (role === "node" && isInteractive ? "1" : "any"));
@@ -86,7 +86,10 @@ export async function createToken(
 export function parseTtl(text: string): number {
   const ttlMs = parseDurationFlag("--ttl", text);
   if (ttlMs >= minTtlMs && ttlMs <= maxTtlMs) return ttlMs;
-  throw new CliError("usage", `--ttl takes a duration from 1s to 365d, not "${text}"`);
+  throw new CliError(
+    "usage",
+    `--ttl takes a duration from 1s to 365d, not "${text}". Write for example 24h`,
+  );
 }
 
 /** Returns the token's namespaces, or undefined for all. A selected namespace always limits it. */
@@ -103,7 +106,8 @@ function resolveNamespaces(
       `A token with the role ${role} applies to the whole cluster, but ${source}. Use --role deploy for a namespace, or ${remedy}`,
     );
   if (explicit.length > 0) {
-    if (allNamespaces) throw new CliError("usage", "Give either -n or --all-namespaces, not both");
+    if (allNamespaces)
+      throw new CliError("usage", "Give either -n or --all-namespaces, not both: they conflict");
     if (isLimitable) return explicit.map(validateNamespace);
     if (role === "admin") throw refuse(`-n limits it to ${explicit.join(", ")}`, "leave out -n");
     session.note(
@@ -143,7 +147,10 @@ function parseUses(text: string): number | undefined {
   if (text === "any") return undefined;
   const uses = Number(text);
   if (Number.isInteger(uses) && uses >= 1) return uses;
-  throw new CliError("usage", `--uses takes a whole number from 1, or any, not "${text}"`);
+  throw new CliError(
+    "usage",
+    `--uses takes a whole number from 1, or any, not "${text}". Write how many nodes may join`,
+  );
 }
 
 /** `skein token ls`. The cluster does not store token secrets, so none are shown. */
@@ -172,7 +179,10 @@ export async function revokeTokens(session: Session, ids: readonly string[]): Pr
   const { client, signal } = session;
   // Do not echo the argument: it may be the secret token itself.
   if (!ids.every((id) => /^[\w-]{1,64}$/.test(id)))
-    throw new CliError("usage", "Name a token by its id, as listed by: skein token ls");
+    throw new CliError(
+      "usage",
+      "This is not a token id. Name a token by its id, as listed by: skein token ls",
+    );
   const ownId = (await client.call("whoami", { signal }).catch(() => undefined))?.tokenId;
   for (const id of ids.toSorted((a, b) => Number(a === ownId) - Number(b === ownId))) {
     await client.call("revokeToken", { params: { id }, signal }).catch(async (error: unknown) => {

@@ -50,7 +50,10 @@ export async function upgrade(
 ): Promise<void> {
   const { dryRun = false, rollback = false, rsh = options.ssh ? "ssh" : undefined } = options;
   if ((source === undefined) !== rollback)
-    throw new CliError("usage", "Name either a package or --rollback.");
+    throw new CliError(
+      "usage",
+      "Name either a package or --rollback. The command needs exactly one of them.",
+    );
   const watchMs = parseDurationFlag("--watch", options.watch);
   if (watchMs > maxUpgradeWatchMs)
     throw new CliError(

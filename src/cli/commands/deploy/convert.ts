@@ -71,7 +71,10 @@ function formatReport({ converted, left }: Conversion): readonly string[] {
 function replaceFile(path: string, text: string): void {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (!stats?.isFile())
-    throw new CliError("usage", "--write needs a file. Without it the result is printed");
+    throw new CliError(
+      "usage",
+      "--write needs a file. Name one, or leave the flag out to print the result",
+    );
   try {
     writeFileAtomicSync(realpathSync(path), text, { mode: stats.mode & 0o7777, isShared: true });
   } catch (error) {

@@ -220,13 +220,13 @@ export function parseScaleArgument(text: string): {
 } {
   const match = /^([^=]+)=(\d+)$/.exec(text);
   if (match?.[1] === undefined) {
-    throw new CliError("usage", `"${text}" is not SERVICE=NUMBER, for example web=5`);
+    throw new CliError("usage", `"${text}" is not SERVICE=NUMBER. Write for example web=5`);
   }
   const replicas = Number(match[2]);
   if (replicas > maxReplicas) {
     throw new CliError(
       "usage",
-      `"${text}" is too many: a service has at most ${maxReplicas} tasks`,
+      `"${text}" is too many: a service has at most ${maxReplicas} tasks. Use a smaller number`,
     );
   }
   return { name: match[1], replicas };

@@ -126,5 +126,5 @@ function printManifest(session: Session, manifest: RenderedManifest, isJson: boo
 function parseFormat(session: Session, format: string | undefined): "yaml" | "json" {
   if (format === undefined) return session.output === "json" ? "json" : "yaml";
   if (format === "yaml" || format === "json") return format;
-  throw new CliError("usage", `Unknown manifest format "${format}". Formats are: yaml, json`);
+  throw new CliError("usage", `Unknown manifest format "${format}". Use yaml or json`);
 }

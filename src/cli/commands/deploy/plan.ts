@@ -157,7 +157,7 @@ function parseLoad(text: string) {
   if (service === undefined) {
     throw new CliError(
       "usage",
-      `"${text}" is not a load such as web=200 (concurrent requests) or web=3cpu`,
+      `"${text}" is not a load. Write for example web=200 (concurrent requests) or web=3cpu`,
     );
   }
   return { service, concurrency: Number(requests), cpuMillis: Number(cpus) * 1_000 };
@@ -171,5 +171,5 @@ function parseNodeSize(text: string): { readonly cpuMillis: number; readonly mem
   if (cpuMillis !== undefined && memoryBytes !== undefined && memoryBytes > 0) {
     return { cpuMillis, memoryBytes };
   }
-  throw new CliError("usage", `"${text}" is not a node size such as 4cpu/8g`);
+  throw new CliError("usage", `"${text}" is not a node size. Write for example 4cpu/8g`);
 }

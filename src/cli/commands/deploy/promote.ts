@@ -24,7 +24,7 @@ export async function promote(
   if (to === undefined) {
     throw new CliError(
       "usage",
-      "Name the target namespace, for example: --to prod\nTo promote a canary, use `rollout resume`. For Raft voters, see: skein voters",
+      "--to is missing. Name the target namespace, for example: --to prod\nTo promote a canary, use `rollout resume`. For Raft voters, see: skein voters",
     );
   }
   const { client, signal, output } = session;

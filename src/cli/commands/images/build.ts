@@ -63,7 +63,7 @@ function selectBuilds(
       const others = builds.map(({ service }) => service).join(", ") || "none";
       throw new CliError(
         "not_found",
-        `There is no service "${name}" with \`build\`. Services that have it: ${others}`,
+        `There is no service "${name}" with \`build\`. Add that key, or name another. Services that have it: ${others}`,
       );
     }
     for (const context of Object.values(found.keys.additional_contexts))

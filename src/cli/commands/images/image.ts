@@ -31,7 +31,8 @@ export async function listImages(session: Session): Promise<void> {
       ]),
     ),
   );
-  for (const { node, message } of failures) session.note(`warning: ${node}: ${message}\n`);
+  for (const { node, message } of failures)
+    session.note(`warning: ${node}: ${message}\nIts images are not listed. See: skein node ls\n`);
 }
 
 /** `skein image push IMAGE`: distributes the local image, or else a node's copy. */
@@ -42,7 +43,10 @@ export async function pushImage(
 ): Promise<void> {
   const { client, signal } = session;
   if (!isImageName(name))
-    throw new CliError("usage", `"${name}" is not the name of an image, such as example/web:1.2`);
+    throw new CliError(
+      "usage",
+      `"${name}" is not the name of an image. Write for example example/web:1.2`,
+    );
   const local = isPinned(name)
     ? undefined
     : await findLocalImage(session, name).catch(() => undefined);

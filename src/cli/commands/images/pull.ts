@@ -25,7 +25,7 @@ export async function pull(
   if (image !== undefined) {
     throw new CliError(
       "usage",
-      `${image} need not be pulled: each node pulls the images of its tasks. This command takes services of the Compose file.`,
+      `${image} need not be pulled: each node pulls the images of its tasks. This command takes services of the Compose file: name one, or none for all.`,
     );
   }
   const files = { ...(await loadManifestFiles(session, flags)), services: names };

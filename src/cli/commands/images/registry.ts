@@ -29,7 +29,7 @@ export async function logIn(
     // Do not echo the address: it may be `USER:PASSWORD@HOST`.
     throw new CliError(
       "usage",
-      "Name the registry as in image names: HOST[:PORT], such as registry.example.com:5000",
+      "Invalid registry address. Name the registry as in image names: HOST[:PORT], such as registry.example.com:5000",
     );
   }
   const login = await readLogin(session, registry, options);

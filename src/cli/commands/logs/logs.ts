@@ -188,7 +188,7 @@ function parseTail({ tail }: LogsOptions): number | undefined {
   if (lines <= maxTail) return lines;
   throw new CliError(
     "usage",
-    `--tail takes a whole number from 0 to ${maxTail}, or all, not "${tail}"`,
+    `--tail takes a whole number from 0 to ${maxTail}, or all, not "${tail}". Write for example --tail 100`,
   );
 }
 

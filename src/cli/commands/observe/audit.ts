@@ -30,7 +30,10 @@ export async function audit(
   const { client, namespace, signal } = session;
   const limit = tail === undefined ? defaultTail : Number(tail);
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= maxTail)) {
-    throw new CliError("usage", `--tail takes a whole number from 1 to ${maxTail}, not "${tail}"`);
+    throw new CliError(
+      "usage",
+      `--tail takes a whole number from 1 to ${maxTail}, not "${tail}". Write for example --tail 100`,
+    );
   }
   const parseTime = (flag: string, text: string | undefined) =>
     text === undefined

@@ -70,7 +70,7 @@ export async function logLevel(
   if (forMs !== undefined && (level === null || forMs === 0 || forMs > weekMs)) {
     throw new CliError(
       "usage",
-      `--for takes up to 7d, and one of the levels ${logLevels.join(", ")}`,
+      `--for takes up to 7d, and one of the levels ${logLevels.join(", ")}. Correct the duration or the level, or leave --for out`,
     );
   }
   const query = { nodes: flags.node?.join(",") ?? "" };

@@ -10,7 +10,10 @@ import { type Session, show } from "../../session/session.ts";
 export async function whyAt(session: Session, name: string, at: string): Promise<void> {
   const atMs = parseTimeFlag("--at", at, session.now());
   if (atMs > session.now()) {
-    throw new CliError("usage", `"${at}" is in the future. --at takes a time in the past`);
+    throw new CliError(
+      "usage",
+      `"${at}" is in the future. --at takes a time in the past: write for example -10m`,
+    );
   }
   // `NAMESPACE/NAME` overrides `-n` and SKEIN_NAMESPACE.
   const namespace = name.includes("/") ? undefined : session.namespace;

@@ -43,7 +43,10 @@ export async function setStoredValue(
     ...(templateDriver !== undefined && { isTemplate: parseTemplateDriver(templateDriver) }),
   };
   if (file === "-" && process.stdin.isTTY) {
-    throw new CliError("usage", `Name the file that holds the ${subject}, or pipe its value in.`);
+    throw new CliError(
+      "usage",
+      `No value was given. Name the file that holds the ${subject}, or pipe its value in.`,
+    );
   }
   const readOptions = { what: `the ${subject}`, maxBytes: maxValueBytes[kind] };
   const bytes = await readSecretFile(session, file, readOptions);
@@ -106,13 +109,17 @@ async function noteCertificate({ client, signal, note }: Session, name: string):
 
 function parseLabel(text: string): readonly [string, string] {
   const [key = "", ...rest] = text.split("=");
-  if (key === "") throw new CliError("usage", `--label takes KEY=VALUE, not "${text}"`);
+  if (key === "")
+    throw new CliError("usage", `--label takes KEY=VALUE, not "${text}". Add the key`);
   return [key, rest.join("=")];
 }
 
 function parseTemplateDriver(driver: string): boolean {
   if (driver === "golang" || driver === "none") return driver === "golang";
-  throw new CliError("usage", `--template-driver takes golang or none, not "${driver}"`);
+  throw new CliError(
+    "usage",
+    `--template-driver takes golang or none, not "${driver}". Use one of them, or leave the flag out`,
+  );
 }
 
 export async function listStoredValues(session: Session, kind: StoredValueKind): Promise<void> {

@@ -65,7 +65,7 @@ export async function once(
   const { client, signal } = session;
   const { detach = false, rm = !detach } = options;
   const problem = options.name === undefined ? undefined : validateServiceName(options.name);
-  if (problem !== undefined) throw new CliError("usage", `--name ${problem}.`);
+  if (problem !== undefined) throw new CliError("usage", `--name ${problem}. Choose another name.`);
   const streams = resolveStreams(options);
   const changes = parseOverrides(
     session,
@@ -75,7 +75,8 @@ export async function once(
   const { files, manifest } = await readProject(session, text, options);
   const { namespace } = manifest;
   const [target] = selectServices(manifest, [text]);
-  if (target === undefined) throw new CliError("failed", "There is nothing to run.");
+  if (target === undefined)
+    throw new CliError("failed", "There is nothing to run. Name a service of the Compose file.");
   const { needsConfirmation } = await announceDeployTarget(session, files, manifest);
   if (needsConfirmation) await confirm(session, { yes: options.yes, question: "Run it anyway?" });
 
@@ -291,7 +292,10 @@ function parseOverrides(
 ): Partial<TaskTemplate> {
   const program = entrypoint === undefined ? undefined : splitShellWords(entrypoint);
   if (entrypoint !== undefined && program === undefined) {
-    throw new CliError("usage", `--entrypoint has an unclosed quote: ${entrypoint}`);
+    throw new CliError(
+      "usage",
+      `--entrypoint has an unclosed quote: ${entrypoint}\nClose the quote, or remove it.`,
+    );
   }
   return {
     environment: parseEnvFlags(env, session),

@@ -16,7 +16,10 @@ export function parseListenAddresses(text: string): readonly Address[] {
   return [...new Set(text.split(","))].flatMap((host): readonly Address[] => {
     if (host === "localhost") return [{ host: "127.0.0.1" }, { host: "::1", isOptional: true }];
     if (isIP(host) !== 0) return [{ host }];
-    throw new CliError("usage", `--address takes IP addresses and localhost, not "${host}"`);
+    throw new CliError(
+      "usage",
+      `--address takes IP addresses and localhost, not "${host}". Write for example 127.0.0.1`,
+    );
   });
 }
 

@@ -38,5 +38,5 @@ export function findContext({ contexts }: Contexts, name: string): Context {
   const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (context !== undefined) return context;
   const known = [localContext, ...Object.keys(contexts)].join(", ");
-  throw new CliError("usage", `There is no context "${name}". There are: ${known}`);
+  throw new CliError("usage", `There is no context "${name}". Use one of: ${known}`);
 }
