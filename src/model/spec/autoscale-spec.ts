@@ -30,10 +30,10 @@ export const autoscaleSpec = z
     /** With `min` 0: how long a request may wait for the first replica to start. */
     holdMs: time.max(maxHoldMs),
   })
-  .refine(({ min, max }) => min <= max, "`min` must not exceed `max`")
+  .refine(({ min, max }) => min <= max, "`min` must not exceed `max`; lower `min` or raise `max`")
   .refine(
     ({ windowMs, cooldownMs }) => windowMs <= cooldownMs,
-    "`windowMs` must not exceed `cooldownMs`",
+    "`windowMs` must not exceed `cooldownMs`; shorten the window or lengthen the cooldown",
   );
 
 export type AutoscaleSpec = z.infer<typeof autoscaleSpec>;

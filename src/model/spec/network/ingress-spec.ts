@@ -21,7 +21,10 @@ const headerRules = z
     z.strictObject({
       name: text
         .regex(headerNamePattern)
-        .refine((name) => !framingHeaderPattern.test(name), "can only be set by the proxy"),
+        .refine(
+          (name) => !framingHeaderPattern.test(name),
+          "can only be set by the proxy; remove this header",
+        ),
       value: text.regex(headerValuePattern),
     }),
   )

@@ -47,7 +47,9 @@ export function expandTaskTemplate(
   const mustExpand = (key: string, text: string) => {
     const expanded = tryExpand(text, getContext);
     if (typeof expanded === "string") return expanded;
-    throw new TemplateError(`Cannot expand \`${key}\`: ${expanded.message}`);
+    throw new TemplateError(
+      `Cannot expand \`${key}\`: ${expanded.message}. Correct the template, then deploy again.`,
+    );
   };
   return {
     ...template,

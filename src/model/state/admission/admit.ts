@@ -94,7 +94,10 @@ export function admit(
     case "note_deed":
       return undefined;
     default:
-      return forbidden(`Only an admin may submit the command ${command.kind}.`);
+      return forbidden(
+        `Only an admin may submit the command ${command.kind}.`,
+        "Use an admin token.",
+      );
   }
 }
 
@@ -175,7 +178,10 @@ export function checkOwner(tenant: Tenant, resource: Ownable) {
 /** `name` is a volume, a host path, or the key of a service for its anonymous volumes. */
 function checkStorage(tenant: Tenant, name: string) {
   if (name.startsWith("/"))
-    return forbidden(`${name} is a host path, which requires an admin token.`);
+    return forbidden(
+      `${name} is a host path, which requires an admin token.`,
+      "Use one, or name a volume.",
+    );
   return name.includes("/")
     ? checkNamespace(tenant, name.slice(0, name.indexOf("/")))
     : checkOwner(tenant, { kind: "volume", name });
@@ -192,6 +198,7 @@ export function checkValueChange(tenant: Tenant, value: StoredValueName): Denial
           tenant.describeLimit(
             `and a service in another namespace uses the ${storedValueKey(value)}`,
           ),
+          "Ask an admin to make this change.",
         );
       const spec = value.kind === "login" ? undefined : state.services.get(service)?.spec;
       return spec && checkPrivileges(`change what ${service} reads`, findPrivilegedSettings(spec));
@@ -201,7 +208,10 @@ export function checkValueChange(tenant: Tenant, value: StoredValueName): Denial
 
 function checkQuotaKept({ quotas }: ClusterState, namespace: string) {
   if (!quotas.has(namespace)) return undefined;
-  return forbidden(`Only an admin may remove ${namespace}, because that also removes its quota.`);
+  return forbidden(
+    `Only an admin may remove ${namespace}, because that also removes its quota.`,
+    "Ask an admin, or remove only its services.",
+  );
 }
 
 function checkOwnedCount({ owners, state }: Tenant, specs: readonly ServiceSpec[]) {

@@ -18,7 +18,12 @@ import { specsOf } from "./owners.ts";
 import { boundPorts, hostVolumesOf, type ResourceUse, resourceUses } from "./resource-uses.ts";
 import type { Tenant } from "./tenant.ts";
 
-export type Denial = { readonly code: "forbidden" | "port_taken"; readonly message: string };
+export type Denial = {
+  readonly code: "forbidden" | "port_taken";
+  readonly message: string;
+  /** The next step, which the API appends. `apply` returns only the message. */
+  readonly remedy?: string;
+};
 
 /** A service under admission review, and the tenant that submits it. */
 type Review = {
@@ -46,20 +51,24 @@ export const policies: readonly Policy[] = [
   ),
 ];
 
-export function forbidden(message: string): Denial {
-  return { code: "forbidden", message };
+export function forbidden(message: string, remedy?: string): Denial {
+  return { code: "forbidden", message, ...(remedy && { remedy }) };
 }
 
 export function checkNamespace(tenant: Tenant, namespace: string): Denial | undefined {
   return tenant.has(namespace)
     ? undefined
-    : forbidden(tenant.describeLimit(`not for "${namespace}"`));
+    : forbidden(
+        tenant.describeLimit(`not for "${namespace}"`),
+        "Ask an admin for a token that covers it.",
+      );
 }
 
 export function checkPrivileges(action: string, privileges: readonly string[]): Denial | undefined {
   if (privileges.length === 0) return undefined;
   return forbidden(
     `Only an admin may ${action}: it gains access outside its containers through ${privileges.join(", ")}.`,
+    "Ask an admin, or remove those settings.",
   );
 }
 
@@ -186,5 +195,6 @@ function checkPriority({ tenant, spec }: Review) {
     tenant.describeLimit(
       `and a priority above 0 would let ${serviceKeyOf(spec)} preempt other services`,
     ),
+    "Lower it, or ask an admin to deploy it.",
   );
 }
