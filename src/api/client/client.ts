@@ -98,7 +98,10 @@ export class ApiClient {
   async openExecStream(options: Abortable): Promise<ExecStream> {
     const stream = await this.transport.openExecStream?.(options);
     if (stream === undefined)
-      throw new ApiError("internal", "This transport does not support exec sessions.");
+      throw new ApiError(
+        "internal",
+        "This transport does not support exec sessions. Use one that implements openExecStream.",
+      );
     return stream;
   }
 
@@ -111,7 +114,10 @@ export class ApiClient {
   async *download(blob: BlobRef, { signal }: Abortable): AsyncIterable<Uint8Array> {
     const { bytes } = await this.#sendBlobRequest(blob, { method: "GET", body: undefined, signal });
     if (bytes === undefined)
-      throw new ApiError("internal", "This transport does not support binary responses.");
+      throw new ApiError(
+        "internal",
+        "This transport does not support binary responses. Use a socket, TLS or SSH transport.",
+      );
     yield* bytes;
   }
 
@@ -165,7 +171,8 @@ function buildPath(pattern: string, params: object, query: object): string {
   const path = pattern.replace(/:(\w+)/g, (_, name: string) => {
     const value = values.get(name);
     // Reachable only from untyped callers.
-    if (value === undefined) throw new ApiError("invalid", `${pattern} needs params.${name}.`);
+    if (value === undefined)
+      throw new ApiError("invalid", `${pattern} needs params.${name}. Add it to the request.`);
     return encodeURIComponent(String(value));
   });
   const pairs = Object.entries(query).filter(([, value]) => value !== undefined);

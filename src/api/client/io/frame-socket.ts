@@ -13,7 +13,7 @@ const format: FrameFormat = {
     error: (length) =>
       new ApiError(
         "invalid",
-        `The exec stream announced a frame of ${length} bytes; the limit is ${maxExecFrameBytes}.`,
+        `The exec stream announced a frame of ${length} bytes; the limit is ${maxExecFrameBytes}. Check that the client and the daemon run the same version.`,
       ),
   },
 };

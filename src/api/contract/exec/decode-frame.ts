@@ -108,7 +108,11 @@ function decodeJson<Schema extends z.ZodType>(schema: Schema, body: Buffer): z.i
 }
 
 function invalidFrame(description: string, cause?: unknown): ApiError {
-  return new ApiError("invalid", `Exec protocol error: received a frame ${description}.`, {
-    cause,
-  });
+  return new ApiError(
+    "invalid",
+    `Exec protocol error: received a frame ${description}. Check that the client and the daemon run the same version.`,
+    {
+      cause,
+    },
+  );
 }

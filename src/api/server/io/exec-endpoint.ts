@@ -96,13 +96,19 @@ async function runSession(
   };
   lifetime.addEventListener("abort", scheduleClose, { once: true });
   const timer = setTimeout(
-    () => link.abort(new Error("Timed out waiting for the request frame.")),
+    () =>
+      link.abort(
+        new Error("Timed out waiting for the request frame. Send it right after connecting."),
+      ),
     requestTimeoutMs,
   );
   try {
     const first = await link.next().finally(() => clearTimeout(timer));
     if (first?.kind !== "request")
-      throw new ApiError("invalid", "An exec session must start with a request frame.");
+      throw new ApiError(
+        "invalid",
+        "An exec session must start with a request frame. Reconnect and send that frame first.",
+      );
     (await authenticator.createGuard(request))?.checkExecAccess(first.request.taskId);
     await open(first.request, link, { ...authenticator.identifyCaller(request), signal: lifetime });
   } catch (error) {

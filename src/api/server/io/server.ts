@@ -139,7 +139,10 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     const code = toProblemCode(error);
     // A request that was aborted because its client disconnected is not a failure.
     if (code === "internal" && !reply.raw.destroyed) {
-      logger.error({ error: messageOf(error), url: request.url }, "request failed");
+      logger.error(
+        { error: messageOf(error), url: request.url },
+        "request failed; if this recurs, report it with the output of `skein debug bundle`",
+      );
     }
     const detail = error instanceof z.ZodError ? formatValidationError(error) : messageOf(error);
     await sendProblem(reply, code, detail, toErrorFields(error));

@@ -54,7 +54,7 @@ export function checkExecAccess(scope: TokenScope, taskId: TaskId): void {
   const template = service?.templates.get(task.revision);
   if (service === undefined || template === undefined) {
     throw new ForbiddenError(
-      `Cannot exec into a task of ${task.service}: the service was removed, so this requires the admin role.`,
+      `Cannot exec into a task of ${task.service}: the service was removed, so this requires the admin role. Use an admin token.`,
     );
   }
   enforce(
@@ -72,5 +72,6 @@ export function checkOwnership(scope: TokenScope, resource: Ownable): void {
 
 function enforce(denial: Denial | undefined): void {
   if (denial === undefined) return;
-  throw denial.code === "forbidden" ? new ForbiddenError(denial.message) : rejectionError(denial);
+  const message = denial.remedy ? `${denial.message} ${denial.remedy}` : denial.message;
+  throw denial.code === "forbidden" ? new ForbiddenError(message) : rejectionError(denial);
 }
