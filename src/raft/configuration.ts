@@ -5,7 +5,7 @@ import type { NodeId } from "../lib/index.ts";
 import { nodeId } from "../lib/index.ts";
 import { PeerCodec } from "../transport/index.ts";
 import type { Configuration, Entry } from "./log-storage.ts";
-import { RaftError } from "./raft-error.ts";
+import { malformedMessageError, RaftError } from "./raft-error.ts";
 
 /** Maximum number of members in one configuration. */
 export const maxMembers = 1_000;
@@ -127,7 +127,7 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
   try {
     parts = packr.unpack(data);
   } catch (cause) {
-    throw new RaftError("malformed_message", "Cannot decode a configuration entry.", { cause });
+    throw malformedMessageError("Cannot decode a configuration entry.", { cause });
   }
   return parseConfiguration(parts);
 }
@@ -135,7 +135,7 @@ export function decodeConfiguration(data: Uint8Array): Configuration {
 /** Checks the shape that {@link encodeConfiguration} packs. */
 export function parseConfiguration(parts: unknown): Configuration {
   if (!Array.isArray(parts) || parts.length !== 4) {
-    throw new RaftError("malformed_message", "A configuration must have four lists of members.");
+    throw malformedMessageError("A configuration must have four lists of members.");
   }
   return {
     voters: parseMembers(parts[0]),
@@ -147,11 +147,11 @@ export function parseConfiguration(parts: unknown): Configuration {
 
 function parseMembers(value: unknown): readonly NodeId[] {
   if (!Array.isArray(value) || value.length > maxMembers) {
-    throw new RaftError("malformed_message", `Expected a list of at most ${maxMembers} members.`);
+    throw malformedMessageError(`Expected a list of at most ${maxMembers} members.`);
   }
   return value.map((name: unknown) => {
     if (typeof name !== "string" || name.length === 0 || name.length > maxNodeIdLength) {
-      throw new RaftError("malformed_message", "A member id is empty, too long or not a string.");
+      throw malformedMessageError("A member id is empty, too long or not a string.");
     }
     return nodeId(name);
   });

@@ -2,7 +2,7 @@
 
 import { decodeConfiguration } from "./configuration.ts";
 import { type Entry, type EntryId, maxLogNumber } from "./log-storage.ts";
-import { RaftError } from "./raft-error.ts";
+import { malformedMessageError, RaftError } from "./raft-error.ts";
 
 const maxEntries = 65_536;
 const kinds: readonly unknown[] = ["normal", "configuration", "empty"] satisfies Entry["kind"][];
@@ -18,10 +18,7 @@ export function entryToWire({ kind, index, term, data }: Entry): readonly unknow
  */
 export function parseEntries(value: unknown): readonly Entry[] {
   if (!Array.isArray(value) || value.length > maxEntries) {
-    throw new RaftError(
-      "malformed_message",
-      `Expected a list of at most ${maxEntries} entries from the peer.`,
-    );
+    throw malformedMessageError(`Expected a list of at most ${maxEntries} entries from the peer.`);
   }
   return value.map(parseEntry);
 }
@@ -33,7 +30,7 @@ function parseEntry(value: unknown): Entry {
       return { kind, index, term, data };
     }
   }
-  throw new RaftError("malformed_message", "A peer sent a malformed entry.");
+  throw malformedMessageError("A peer sent a malformed entry.");
 }
 
 /** Checks that entries are contiguous and their configurations decode, as the log assumes. */
@@ -45,7 +42,7 @@ export function assertEntriesContiguous(
   let { index, term } = previous;
   for (const entry of entries) {
     if (entry.index !== index + 1 || entry.term < term || entry.term > maxTerm) {
-      throw new RaftError("malformed_message", `Entry ${entry.index} does not follow ${index}.`);
+      throw malformedMessageError(`Entry ${entry.index} does not follow ${index}.`);
     }
     if (entry.kind === "configuration") decodeConfiguration(entry.data);
     ({ index, term } = entry);

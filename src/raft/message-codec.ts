@@ -6,14 +6,14 @@ import { parseConfiguration } from "./configuration.ts";
 import { assertEntriesContiguous, entryToWire, parseEntries } from "./entry-codec.ts";
 import { maxLogNumber } from "./log-storage.ts";
 import type { PeerMessage } from "./message.ts";
-import { RaftError } from "./raft-error.ts";
+import { malformedMessageError, RaftError } from "./raft-error.ts";
 
 /** The frame size limit of the peer network. */
 export const maxRaftFrameBytes = 4 * 2 ** 20;
 const maxMessagesPerFrame = 4_096;
 const maxRoundIdLength = 64;
 /** Truncates logged validation errors, which can quote keys of any length from the peer. */
-const maxErrorLength = 160;
+const maxErrorLength = 120;
 
 /** Enough for 4 MiB of empty entries at five values each. */
 const packr = new PeerCodec({ maxValues: 2 ** 20 });
@@ -97,18 +97,18 @@ export function decodeRaftFrame(frame: Uint8Array): readonly PeerMessage[] {
   if (frame.byteLength > maxRaftFrameBytes) {
     throw new RaftError(
       "too_large",
-      `A Raft frame exceeds the limit of ${maxRaftFrameBytes} bytes.`,
+      `A Raft frame exceeds the limit of ${maxRaftFrameBytes} bytes. If this persists, check that all nodes run the same version.`,
     );
   }
   let unpacked: unknown;
   try {
     unpacked = packr.unpack(frame);
   } catch (cause) {
-    throw new RaftError("malformed_message", "A peer sent invalid msgpack.", { cause });
+    throw malformedMessageError("A peer sent invalid msgpack.", { cause });
   }
   if (!Array.isArray(unpacked) || unpacked.length > maxMessagesPerFrame) {
     const text = `Expected a list of at most ${maxMessagesPerFrame} messages from the peer.`;
-    throw new RaftError("malformed_message", text);
+    throw malformedMessageError(text);
   }
   return unpacked.map(parseMessage);
 }
@@ -119,8 +119,8 @@ function parseMessage(value: unknown, position: number): PeerMessage {
   if (!parsed.success) {
     const [problem] = parsed.error.issues;
     const where = `${[position, ...(problem?.path ?? [])].join(".")}: ${problem?.message}`;
-    const text = `A peer sent an invalid message at ${where.slice(0, maxErrorLength)}`;
-    throw new RaftError("malformed_message", text);
+    const text = `A peer sent an invalid message at ${where.slice(0, maxErrorLength)}.`;
+    throw malformedMessageError(text);
   }
   const message = parsed.data;
   if (message.kind === "append_request") {

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { PeerCodec } from "../transport/index.ts";
 import { maxLogNumber } from "./log-storage.ts";
-import { RaftError } from "./raft-error.ts";
+import { malformedMessageError, RaftError } from "./raft-error.ts";
 
 /** Size limit of one proposal, which must fit into a forwarding request of 1 MiB. */
 export const maxProposalBytes = 2 ** 20 - 16 * 2 ** 10;
@@ -86,8 +86,7 @@ export function decodeLeaderRequest(body: Uint8Array): LeaderRequest {
   const request = parse(requestSchema, body);
   const isReadable =
     request.kind !== "propose" || request.proposals.every((p) => decodeProposal(p) !== undefined);
-  if (!isReadable)
-    throw new RaftError("malformed_message", "A peer forwarded a malformed proposal.");
+  if (!isReadable) throw malformedMessageError("A peer forwarded a malformed proposal.");
   return request;
 }
 
@@ -100,7 +99,7 @@ function parse<Value>(schema: z.ZodType<Value>, body: Uint8Array): Value {
   try {
     return schema.parse(packr.unpack(body));
   } catch (cause) {
-    throw new RaftError("malformed_message", "Cannot decode a peer's request or response.", {
+    throw malformedMessageError("Cannot decode a peer's request or response.", {
       cause,
     });
   }

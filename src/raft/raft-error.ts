@@ -29,3 +29,8 @@ export type RaftErrorCode =
   | "stopped";
 
 export class RaftError extends CodedError<RaftErrorCode> {}
+
+export function malformedMessageError(problem: string, options?: ErrorOptions): RaftError {
+  const remedy = "If this persists, check that all nodes run the same version.";
+  return new RaftError("malformed_message", `Raft message rejected: ${problem} ${remedy}`, options);
+}

@@ -7,7 +7,7 @@ import { PeerCodec } from "../../transport/index.ts";
 import { parseConfiguration } from "../configuration.ts";
 import { assertEntriesContiguous, entryToWire, parseEntries } from "../entry-codec.ts";
 import { type Entry, type EntryId, maxLogNumber, type SnapshotMeta } from "../log-storage.ts";
-import { RaftError } from "../raft-error.ts";
+import { malformedMessageError, RaftError } from "../raft-error.ts";
 
 /** Fits 1 MiB of entries, or one larger entry, plus the other fields. */
 export const maxFeedFrameBytes = 2 * 2 ** 20;
@@ -109,10 +109,7 @@ export function decodeFeed(bytes: Uint8Array): FeedFrame {
   const frame = parse(frameSchema, bytes, maxFeedFrameBytes);
   if (frame.kind === "entries") checkEntries(frame);
   if (frame.kind === "snapshot" && frame.meta.term > frame.term) {
-    throw new RaftError(
-      "malformed_message",
-      "A replication source offered a snapshot from a future term.",
-    );
+    throw malformedMessageError("A replication source offered a snapshot from a future term.");
   }
   return frame;
 }
@@ -127,21 +124,21 @@ function checkEntries({
   assertEntriesContiguous(previous, entries, { maxTerm: term });
   const { index } = entries.at(-1) ?? previous;
   if (index > commitIndex) {
-    throw new RaftError(
-      "malformed_message",
-      `A replication source sent uncommitted entry ${index}.`,
-    );
+    throw malformedMessageError(`A replication source sent uncommitted entry ${index}.`);
   }
 }
 
 function parse<Value>(schema: z.ZodType<Value>, frame: Uint8Array, maxBytes: number): Value {
   if (frame.byteLength > maxBytes) {
-    throw new RaftError("too_large", `A log feed frame exceeds the limit of ${maxBytes} bytes.`);
+    throw new RaftError(
+      "too_large",
+      `A log feed frame exceeds the limit of ${maxBytes} bytes. The follower subscribes again automatically.`,
+    );
   }
   try {
     return schema.parse(packr.unpack(frame));
   } catch (cause) {
-    throw new RaftError("malformed_message", "Cannot decode a log feed frame.", { cause });
+    throw malformedMessageError("Cannot decode a log feed frame.", { cause });
   }
 }
 

@@ -129,7 +129,10 @@ export class FeedServer {
       const { awaitedSinceTick } = subscriber;
       if (awaitedSinceTick !== undefined && this.#tick - awaitedSinceTick > timeoutTicks) {
         subscriber.end(
-          new RaftError("stopped", `Node ${subscriber.node} stopped reading the log feed.`),
+          new RaftError(
+            "stopped",
+            `Node ${subscriber.node} stopped reading the log feed. It subscribes again automatically.`,
+          ),
         );
       } else if (this.#tick - subscriber.sentAtTick >= this.#heartbeatTicks) subscriber.wake();
     }
@@ -140,7 +143,9 @@ export class FeedServer {
     if (this.#options.signal.aborted) throw stoppedError();
     this.#subscribers
       .get(from)
-      ?.end(new RaftError("stopped", `Node ${from} opened a new subscription.`));
+      ?.end(
+        new RaftError("stopped", `Node ${from} opened a new subscription. No action is needed.`),
+      );
     const subscriber = new Subscriber(from, stream, this.#tick);
     this.#subscribers.set(from, subscriber);
     const frames = stream.frames()[Symbol.asyncIterator]();
@@ -150,7 +155,9 @@ export class FeedServer {
       const position = decodeFollow(first.value);
       subscriber.awaitedSinceTick = undefined;
       const ending = drainFrames(frames).then(() =>
-        subscriber.end(new RaftError("stopped", `Node ${from} ended its subscription.`)),
+        subscriber.end(
+          new RaftError("stopped", `Node ${from} ended its subscription. No action is needed.`),
+        ),
       );
       await this.#feed(subscriber, position);
       subscriber.awaitedSinceTick = this.#tick;
@@ -261,7 +268,10 @@ function finalFrame(frame: FeedFrame, position: EntryId): NextFrame {
 }
 
 function stoppedError(): RaftError {
-  return new RaftError("stopped", "The Raft log on this node is closed.");
+  return new RaftError(
+    "stopped",
+    "The Raft log on this node is closed. Followers switch to another source automatically.",
+  );
 }
 
 /** Waits for the stream to end, discarding any frames after the subscription. */

@@ -13,7 +13,7 @@ import {
 } from "../../lib/index.ts";
 import type { PeerStream } from "../../transport/index.ts";
 import type { Raft } from "../raft.ts";
-import { RaftError } from "../raft-error.ts";
+import { malformedMessageError, RaftError } from "../raft-error.ts";
 import { SnapshotReceiver } from "../runner/snapshot-transfer.ts";
 import type { RaftTiming } from "../timing.ts";
 import type { RaftTransport } from "../transport.ts";
@@ -72,7 +72,9 @@ class SubscriptionEndedError extends Error {
   readonly endReason: EndReason;
 
   constructor(endReason: EndReason) {
-    super(`The log subscription ended: ${endReason.kind}.`);
+    super(
+      `The log subscription ended: ${endReason.kind}. The follower subscribes again if it needs to.`,
+    );
     this.endReason = endReason;
   }
 }
@@ -232,7 +234,9 @@ export class FollowLoop {
       return { kind: "failed", why: messageOf(error) };
     } finally {
       this.#attempt = undefined;
-      stream?.abort(new RaftError("stopped", "The follower ended its subscription."));
+      stream?.abort(
+        new RaftError("stopped", "The follower ended its subscription. No action is needed."),
+      );
       onChange();
     }
   }
@@ -296,8 +300,7 @@ export class FollowLoop {
         },
       }),
     );
-    if (result === "gap")
-      throw new RaftError("malformed_message", `Node ${source} skipped entries.`);
+    if (result === "gap") throw malformedMessageError(`Node ${source} skipped entries.`);
     attempt.sourceCommitIndex = frame.commitIndex;
     const allowedTicks = Math.ceil((missedHeartbeats * frame.heartbeatMs) / timing.tickMs);
     // Ticks may be delivered up to one heartbeat interval late.

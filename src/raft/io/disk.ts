@@ -105,7 +105,8 @@ export async function writeFully(
   while (written < data.byteLength) {
     const rest = written === 0 ? data : data.subarray(written);
     const count = await disk.write(descriptor, rest, offset + written);
-    if (count === 0) throw new Error("The write made no progress.");
+    if (count === 0)
+      throw new Error("The write made no progress. Check the disk of the data directory.");
     written += count;
   }
 }

@@ -268,7 +268,10 @@ class FileLogStorage implements LogStorage {
 
   #assertUsable(): void {
     if (this.#isClosed) {
-      throw new StorageError("storage_closed", `The Raft log in ${this.#directory} is closed.`);
+      throw new StorageError(
+        "storage_closed",
+        `The Raft log in ${this.#directory} is closed. It reopens when the daemon restarts.`,
+      );
     }
     if (this.#failure !== undefined) throw this.#failure;
   }

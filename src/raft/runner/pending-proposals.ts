@@ -77,7 +77,9 @@ export class PendingProposals {
       return Promise.reject(new RaftError("overloaded", text));
     }
     if (givenId !== undefined && this.#pending.has(givenId)) {
-      return Promise.reject(new RaftError("overloaded", `Proposal ${givenId} is already pending.`));
+      return Promise.reject(
+        new RaftError("overloaded", `Proposal ${givenId} is already pending. Wait for its result.`),
+      );
     }
     this.#count += 1;
     const id = givenId ?? `${session}:${this.#count.toString(36)}`;
@@ -112,7 +114,13 @@ export class PendingProposals {
     for (const request of this.#requests) {
       const isStale =
         request.untilTick < this.#tick || !isSameLeadership(request.leadership, leadership);
-      if (isStale) request.abort.abort(new RaftError("leadership_lost", "The leader changed."));
+      if (isStale)
+        request.abort.abort(
+          new RaftError(
+            "leadership_lost",
+            "The leader changed. The proposal is retried automatically.",
+          ),
+        );
     }
     if (leadership === undefined) return;
     const due = [...this.#pending.values()].filter(

@@ -281,13 +281,16 @@ class Runner implements RaftRunner {
     if (this.#raft.leader !== undefined) {
       throw new RaftError(
         "has_quorum",
-        "The cluster has a leader, so there is nothing to recover.",
+        "The cluster has a leader, so there is nothing to recover. Check its nodes with: skein status",
       );
     }
     const index = this.#raft.lastIndex + 2;
     const id = randomName(this.#options.random, 16);
     this.#raft.recover({ learners, data: encodeProposal({ id, data }) });
-    this.#options.logger.warn({ index, learners }, "forcing recovery without a quorum");
+    this.#options.logger.warn(
+      { index, learners },
+      "forcing recovery without a quorum; check the result with `skein status`",
+    );
     this.#pump();
     const combined = AbortSignal.any([signal, this.#stop.signal]);
     await whenCell(this.#status, ({ appliedIndex }) => appliedIndex >= index, { signal: combined });
@@ -326,7 +329,10 @@ class Runner implements RaftRunner {
     if (target === undefined || !this.#raft.transferLeadership(target)) return undefined;
     this.#pump();
     const timeoutMs = 2 * timing.electionTicks * timing.tickMs;
-    const reason = new RaftError("leadership_lost", "The leadership transfer timed out.");
+    const reason = new RaftError(
+      "leadership_lost",
+      "The leadership transfer timed out. If this persists, run: skein doctor",
+    );
     const hasMoved = ({ leader }: RaftStatus) => leader !== undefined && leader !== self;
     try {
       const combined = AbortSignal.any([signal, this.#stop.signal]);
@@ -796,7 +802,10 @@ class Runner implements RaftRunner {
     if (this.#stop.signal.aborted) return;
     const text = `The Raft log has stopped: ${messageOf(error)}. Restart the node.`;
     this.#halt(new RaftError("storage_failed", text, { cause: error }));
-    this.#options.logger.error({ error: messageOf(error) }, "raft stopped");
+    this.#options.logger.error(
+      { error: messageOf(error) },
+      "raft stopped; fix the cause, then restart the daemon",
+    );
     this.#options.onFatal(error);
   }
 

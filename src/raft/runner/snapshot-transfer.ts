@@ -11,7 +11,7 @@ import {
 import type { EntryId } from "../log-storage.ts";
 import type { SnapshotOffer } from "../message.ts";
 import { decodeLeaderResponse, encodeLeaderRpc, type LeaderResponse } from "../proposal.ts";
-import { RaftError } from "../raft-error.ts";
+import { malformedMessageError, RaftError } from "../raft-error.ts";
 import type { Snapshot } from "../raft-log.ts";
 import type { RaftTransport } from "../transport.ts";
 
@@ -142,10 +142,13 @@ export class SnapshotReceiver {
     if (offer.bytes > maxSnapshotBytes) {
       logger.error(
         { from, bytes: offer.bytes, maxSnapshotBytes },
-        "snapshot exceeds the size limit, this node cannot catch up",
+        "snapshot exceeds the size limit, this node cannot catch up; remove unused services, secrets and configs",
       );
       onFailed?.(
-        new RaftError("too_large", `The snapshot from ${from} is too large: ${offer.bytes} bytes.`),
+        new RaftError(
+          "too_large",
+          `The snapshot from ${from} is too large: ${offer.bytes} bytes. Remove unused services, secrets and configs.`,
+        ),
       );
       return;
     }
@@ -156,7 +159,9 @@ export class SnapshotReceiver {
       current.offer.meta.term === offer.meta.term &&
       current.offer.bytes === offer.bytes;
     if (isSame && this.#isRunning) return;
-    this.#running.abort(new RaftError("stopped", "Another snapshot was offered."));
+    this.#running.abort(
+      new RaftError("stopped", "Another snapshot was offered. No action is needed."),
+    );
     this.#running = new AbortController();
     const transfer: Transfer = isSame
       ? { ...current, offer }
@@ -232,10 +237,7 @@ export class SnapshotReceiver {
     const hasValidSize =
       decoded.data.byteLength > 0 && receivedBytes + decoded.data.byteLength <= data.byteLength;
     if (!hasValidSize)
-      throw new RaftError(
-        "malformed_message",
-        `Node ${from} sent a snapshot chunk of invalid size.`,
-      );
+      throw malformedMessageError(`Node ${from} sent a snapshot chunk of invalid size.`);
     return decoded.data;
   }
 }

@@ -421,7 +421,7 @@ t.test("a violated invariant stops the log and is reported once", async (t) => {
   const outcome = propose("x");
   for (let times = 0; times < 2; times += 1) await receive({ ...heartbeat(1), commitIndex: 9 });
   t.strictSame(
-    [await outcome(), fatal.length, logged("raft stopped")],
+    [await outcome(), fatal.length, logged("raft stopped; fix the cause, then restart the daemon")],
     ["storage_failed", 1, [{ error: fatal[0] }]],
   );
 });
