@@ -168,7 +168,10 @@ class RunningGossip implements Gossip {
   publish(body: Uint8Array): void {
     if (body.length > maxRecordBytes) {
       const sizes = { bytes: body.length, maxBytes: maxRecordBytes };
-      this.#options.logger.error(sizes, "record too large, keeping the previous one");
+      this.#options.logger.error(
+        sizes,
+        "record too large, keeping the previous one; this is a bug, report it with the output of `skein debug bundle`",
+      );
       return;
     }
     const unsigned = { ...this.#ownRecordId.next(), body };
@@ -402,7 +405,10 @@ class RunningGossip implements Gossip {
         this.#recordTable.put(record);
       } else if (!this.#forgers.has(from)) {
         this.#forgers.add(from);
-        logger.warn({ from, owner }, "record rejected: invalid owner signature");
+        logger.warn(
+          { from, owner },
+          "record rejected: invalid owner signature; check the sender's daemon log",
+        );
       }
     }
     this.#update();

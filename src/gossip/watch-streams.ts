@@ -50,7 +50,10 @@ export class WatchStreams {
     // Only the connection may have failed. A new stream shows whether the member is unreachable.
     const isAcked = await (await this.#open(node, signal)).ping(ping, signal);
     if (!isAcked)
-      throw new NetworkError("timed_out", `The new ping stream to node ${node} also broke.`);
+      throw new NetworkError(
+        "timed_out",
+        `The new ping stream to node ${node} also broke. The next probe opens another.`,
+      );
   }
 
   /** Whether a stream is open, so that the member's exit would be noticed immediately. */
@@ -169,5 +172,8 @@ class PingStream {
 /** @throws NetworkError `too_large` */
 function checkFrameSize(frame: Uint8Array): Uint8Array {
   if (frame.byteLength <= maxPingBytes) return frame;
-  throw new NetworkError("too_large", `Ping of ${frame.byteLength} bytes exceeds the size limit.`);
+  throw new NetworkError(
+    "too_large",
+    `Ping of ${frame.byteLength} bytes exceeds the size limit. If this persists, check that all nodes run the same version.`,
+  );
 }

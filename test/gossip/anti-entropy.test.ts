@@ -36,7 +36,7 @@ t.test(
     await clock.advance(1);
     t.equal(a.exchanges.length, 2);
     t.strictSame(logged("anti-entropy sync failed"), [
-      { node: "a", error: "Node a did not respond in time." },
+      { node: "a", error: "Node a did not respond in time. Check its daemon and network." },
     ]);
   },
 );
