@@ -37,7 +37,11 @@ export class NetworkError extends CodedError<NetworkErrorCode> {
 /** The error for an aborted call to `peer`: `timed_out` for a timeout, else the signal's reason. */
 export function toAbortError({ reason }: AbortSignal, peer: NodeId): unknown {
   return isTimeout(reason)
-    ? new NetworkError("timed_out", `Node ${peer} did not respond in time.`, { cause: reason })
+    ? new NetworkError(
+        "timed_out",
+        `Node ${peer} did not respond in time. Check its daemon and network.`,
+        { cause: reason },
+      )
     : reason;
 }
 

@@ -18,7 +18,7 @@ export const peerFrameFormat: FrameFormat = {
     error: (length) =>
       new NetworkError(
         "too_large",
-        `The peer announced a frame of ${length} bytes, but the limit is ${maxFrameBytes}.`,
+        `The peer announced a frame of ${length} bytes, but the limit is ${maxFrameBytes}. The stream is dropped. If this persists, check that all nodes run the same version.`,
       ),
   },
 };

@@ -59,13 +59,16 @@ function assertBounded(bytes: Uint8Array, maxValues: number): void {
     }
     values += header.values;
     if (values > maxValues) {
-      throw new NetworkError("too_large", `A peer's message has more than ${maxValues} values.`);
+      throw new NetworkError(
+        "too_large",
+        `A peer's message has more than ${maxValues} values. If this persists, check that all nodes run the same version.`,
+      );
     }
     open.push(header.values);
     if (open.length > maxDepth) {
       throw new NetworkError(
         "too_large",
-        `A peer's message is nested more than ${maxDepth} levels deep.`,
+        `A peer's message is nested more than ${maxDepth} levels deep. If this persists, check that all nodes run the same version.`,
       );
     }
   }
@@ -125,7 +128,10 @@ function readLongHeader(view: DataView, offset: number, first: number): ValueHea
     default:
       break;
   }
-  throw new NetworkError("too_large", `A peer's message has a value of unsupported type ${first}.`);
+  throw new NetworkError(
+    "too_large",
+    `A peer's message has a value of unsupported type ${first}. If this persists, check that all nodes run the same version.`,
+  );
 }
 
 function scalar(bytes: number): ValueHeader {

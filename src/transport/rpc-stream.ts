@@ -36,7 +36,8 @@ export function serveDuplex(
 ): void {
   let active = 0;
   network.handleStream(id, async (from, stream) => {
-    if (active >= maxConcurrent) throw new Error(`Too many concurrent calls of ${id}.`);
+    if (active >= maxConcurrent)
+      throw new Error(`Too many concurrent calls of ${id}. Try again shortly.`);
     active += 1;
     try {
       await handler(stream, from);
@@ -181,7 +182,10 @@ async function* pull(
       yield frame.answer;
       await stream.send(encodeMessage("next"), { signal });
     }
-    throw new NetworkError("unreachable", "The stream ended unexpectedly.");
+    throw new NetworkError(
+      "unreachable",
+      "The stream ended unexpectedly. Check the other node's daemon, then try again.",
+    );
   } finally {
     reset(stream);
   }

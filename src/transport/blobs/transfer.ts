@@ -121,7 +121,10 @@ export async function* downloadBlob(
   if (isThere === false) throw new ContentError("not_found", "The node does not have the blob.");
   if (remaining <= 0) return;
   await requestBlobVerification(node, digest, context); // Its copy may be truncated.
-  throw new NetworkError("unreachable", `The transfer ended ${remaining} bytes early.`);
+  throw new NetworkError(
+    "unreachable",
+    `The transfer ended ${remaining} bytes early. If this persists, run: skein doctor`,
+  );
 }
 
 /** Aborts a stream that is idle for too long or abandoned before its end. */
@@ -163,7 +166,7 @@ class IdleWatchdog implements Disposable {
     }
     throw new NetworkError(
       "timed_out",
-      `The transfer made no progress for ${formatSeconds(idleTimeoutMs)}.`,
+      `The transfer made no progress for ${formatSeconds(idleTimeoutMs)}. If this persists, run: skein doctor`,
     );
   }
 }

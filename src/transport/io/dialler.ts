@@ -188,21 +188,33 @@ export class Dialler {
     const { isRemoved, isCommittedMember, now, certify } = this.#options;
     const membership = readMembership(text, this.#credentials.clusterPublicKey);
     if (membership.nodeId !== peer) {
-      throw new NetworkError("not_admitted", "The membership certificate belongs to another node.");
+      throw new NetworkError(
+        "not_admitted",
+        "The membership certificate belongs to another node. The peer must join with its own data directory.",
+      );
     }
     if (isRemoved(peer)) {
-      throw new CodedError(removedCode, `Node ${peer} was removed from the cluster.`);
+      throw new CodedError(
+        removedCode,
+        `Node ${peer} was removed from the cluster. It must join again as a new node.`,
+      );
     }
     if (isCommittedMember(peer)) return;
     if (isMembershipExpired(membership, now())) {
-      throw new NetworkError("not_admitted", `The membership certificate of ${peer} has expired.`);
+      throw new NetworkError(
+        "not_admitted",
+        `The membership certificate of ${peer} has expired. Check the clocks; if they are right, that node must join again.`,
+      );
     }
     certify(nodeId(peer));
   }
 }
 
 function noAddressError(node: NodeId): NetworkError {
-  return new NetworkError("unreachable", `The address of node ${node} is unknown.`);
+  return new NetworkError(
+    "unreachable",
+    `The address of node ${node} is unknown. Check that its daemon is running.`,
+  );
 }
 
 /** Errors that come from this host or a router, not from the peer's host. */

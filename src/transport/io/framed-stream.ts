@@ -178,7 +178,7 @@ export class FramedStream implements PeerStream {
 function brokenStreamError(peer: NodeId, cause: unknown): NetworkError {
   return new NetworkError(
     "unreachable",
-    `The stream with node ${peer} broke: ${messageOf(cause).replace(/\.$/, "")}.`,
+    `The stream with node ${peer} broke: ${messageOf(cause).replace(/\.$/, "")}. If this persists, check its daemon and network.`,
     { cause },
   );
 }

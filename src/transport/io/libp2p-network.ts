@@ -157,7 +157,7 @@ export class Libp2pNetwork implements PeerNetwork {
       const match = /\/tcp\/(\d+)/.exec(address.toString());
       if (match?.[1] !== undefined) return Number(match[1]);
     }
-    throw new Error("libp2p is not listening on any port");
+    throw new Error("libp2p is not listening on any port; check --listen");
   }
 
   /** The underlying libp2p node. The join protocol uses it to serve unauthenticated peers. */
@@ -256,7 +256,12 @@ export class Libp2pNetwork implements PeerNetwork {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing.abort(new NetworkError("unreachable", "This node is stopping."));
+    this.#closing.abort(
+      new NetworkError(
+        "unreachable",
+        "This node is stopping. Use another node, or wait for its restart.",
+      ),
+    );
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     await this.#connector.done;
     await this.#host.stop();
@@ -267,7 +272,13 @@ export class Libp2pNetwork implements PeerNetwork {
     const handler = async (stream: Stream, { remotePeer }: Connection): Promise<void> => {
       const peer = remotePeer.toString();
       if (this.#parts.isAdmitted(peer)) await serve(stream, nodeId(peer));
-      else stream.abort(new NetworkError("not_admitted", "Only members may use this protocol."));
+      else
+        stream.abort(
+          new NetworkError(
+            "not_admitted",
+            "Only members may use this protocol. Join the cluster first.",
+          ),
+        );
     };
     this.#host.handle(protocol, handler, streamLimits).catch((error: unknown) => {
       this.#options.logger.error(
@@ -348,7 +359,7 @@ export class Libp2pNetwork implements PeerNetwork {
    */
   #dropStaleConnections({ id, direction, remotePeer, timeline }: Connection): void {
     if (direction !== "inbound") return;
-    const reason = new NetworkError("unreachable", "The peer has reconnected.");
+    const reason = new NetworkError("unreachable", "The peer has reconnected. Try again.");
     for (const other of this.#host.getConnections(remotePeer)) {
       const isOld = timeline.open - other.timeline.open > simultaneousDialMs;
       if (other.id !== id && isOld) other.abort(reason);

@@ -10,7 +10,10 @@ export function splitPeerAddress(address: string): {
   const match = /^(?:\[([^\]]+)\]|([^:]+)):(\d{1,5})$/.exec(address);
   const host = match?.[1] ?? match?.[2];
   if (host === undefined) {
-    throw new NetworkError("unreachable", `Invalid address "${address}": expected HOST:PORT.`);
+    throw new NetworkError(
+      "unreachable",
+      `Invalid address "${address}": expected HOST:PORT. Check --join and --advertise.`,
+    );
   }
   return { host, port: Number(match?.[3]) };
 }

@@ -72,10 +72,14 @@ export function toStreamError(
   { peer, protocol }: { readonly peer: string; readonly protocol: string },
 ): NetworkError {
   if (error instanceof Error && error.name === "UnsupportedProtocolError") {
-    return new NetworkError("refused", `Node ${peer} does not serve ${protocol}.`, {
-      cause: error,
-      remoteCode: "not_served",
-    });
+    return new NetworkError(
+      "refused",
+      `Node ${peer} does not serve ${protocol}. Wait for it to start, or upgrade it.`,
+      {
+        cause: error,
+        remoteCode: "not_served",
+      },
+    );
   }
   return new NetworkError("unreachable", `Node ${peer} did not respond: ${messageOf(error)}`, {
     cause: error,

@@ -95,7 +95,11 @@ class FileBlobStore implements BlobStore {
     } catch (cause) {
       if (codeOf(cause) !== "ENOENT") throw cause;
       this.#stored.delete(digest);
-      throw new ContentError("not_found", `This node does not have ${digest}.`, { cause });
+      throw new ContentError(
+        "not_found",
+        `This node does not have ${digest}. Upload it again, or use another node.`,
+        { cause },
+      );
     }
   }
 

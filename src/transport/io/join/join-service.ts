@@ -112,7 +112,10 @@ export class JoinService {
     });
     network.handle(renewProtocol, async (from, body) => {
       if (!isMember(from))
-        throw new CodedError("not_admitted", "Only members can renew certificates.");
+        throw new CodedError(
+          "not_admitted",
+          "Only members can renew certificates. Join the cluster again with a new token.",
+        );
       const { publicKeyPem } = renewSchema.parse(packr.unpack(body));
       return packr.pack(await this.#issue(from, publicKeyPem));
     });
@@ -164,7 +167,10 @@ export class JoinService {
       requests.set(connection, count);
       if (count > maxRequestsPerConnection) {
         connection.abort(
-          new NetworkError("not_admitted", "Too many join requests on one connection."),
+          new NetworkError(
+            "not_admitted",
+            "Too many join requests on one connection. Reconnect and try again.",
+          ),
         );
         return Promise.resolve();
       }
@@ -220,7 +226,10 @@ export class JoinService {
     const { publicKeyPem, ...admission } = sealedJoinSchema.parse(packr.unpack(opened));
     // Prevents a forwarding member from substituting another node for the request's author.
     if (admission.nodeId !== joiner) {
-      throw new CodedError("not_admitted", "The join request belongs to another node.");
+      throw new CodedError(
+        "not_admitted",
+        "The join request belongs to another node. Send it from the joining node.",
+      );
     }
     // Sign before committing, since signing may fail or be slow. The commit spends a use of the
     // token, and the new member is then disconnected if it does not respond to pings.
@@ -249,7 +258,10 @@ export class JoinService {
     const key = clusterKey();
     if (kind === "has") return packr.pack({ hasKey: key !== undefined });
     if (!keyHolders().includes(from)) {
-      throw new CodedError("not_admitted", "Only voters hold the cluster key.");
+      throw new CodedError(
+        "not_admitted",
+        "Only voters hold the cluster key. A node receives it when it becomes a voter.",
+      );
     }
     if (key === undefined) throw noKeyError();
     const { publicKey } = peerIdFromString(from);
@@ -286,7 +298,7 @@ export class JoinService {
     const reasons = problems.length === 0 ? "" : ` ${problems.join(" ")}`;
     throw new CodedError(
       "no_quorum",
-      `No voter that holds the cluster key is reachable.${reasons}`,
+      `No voter that holds the cluster key is reachable. Check that the voters are up.${reasons}`,
     );
   }
 }
@@ -300,7 +312,10 @@ const retryableCodes: ReadonlySet<string> = new Set([
 ]);
 
 function noKeyError(): CodedError<string> {
-  return new CodedError("no_cluster_key", "This node does not hold the cluster key.");
+  return new CodedError(
+    "no_cluster_key",
+    "This node does not hold the cluster key. Try another voter.",
+  );
 }
 
 function keyPurpose(clusterId: string): string {

@@ -70,10 +70,14 @@ export function decodeClusterKey(
     }
     return key;
   } catch (error) {
-    throw new NetworkError("refused", "The received cluster key is invalid.", {
-      cause: error,
-      remoteCode: "no_cluster_key",
-    });
+    throw new NetworkError(
+      "refused",
+      "The received cluster key is invalid. This node requests it again automatically.",
+      {
+        cause: error,
+        remoteCode: "no_cluster_key",
+      },
+    );
   }
 }
 

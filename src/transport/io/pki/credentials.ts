@@ -177,9 +177,13 @@ export function checkTlsKey(publicKeyPem: string): void {
     const { asymmetricKeyDetails } = createPublicKey(publicKeyPem);
     if (asymmetricKeyDetails?.namedCurve !== "prime256v1") throw new Error("it is not on P-256");
   } catch (error) {
-    throw new NetworkError("not_admitted", "The node's TLS key is not a valid P-256 public key.", {
-      cause: error,
-    });
+    throw new NetworkError(
+      "not_admitted",
+      "The node's TLS key is not a valid P-256 public key. Join again with an empty data directory.",
+      {
+        cause: error,
+      },
+    );
   }
 }
 
