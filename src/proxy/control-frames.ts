@@ -11,7 +11,10 @@ const format: FrameFormat = {
   limit: {
     // Fits a route table of about 100,000 endpoints.
     maxBytes: 32 * 2 ** 20,
-    error: (length) => new Error(`A control frame of ${length} bytes exceeds the size limit.`),
+    error: (length) =>
+      new Error(
+        `A control frame of ${length} bytes exceeds the size limit. Check that the daemon and its proxy run the same version.`,
+      ),
   },
 };
 

@@ -80,7 +80,7 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
     reconcile,
     resyncMs: idleMs,
     retryMaxMs: 1_000,
-    failureMessage: "failed to count in-flight requests",
+    failureMessage: "failed to count in-flight requests; will retry",
     clock,
     logger,
   });

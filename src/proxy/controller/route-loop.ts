@@ -110,7 +110,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     if (!sameValue(routes, confirmed)) {
       const ack = await proxy.setTable(table, { signal });
       if (ack.problems.length > 0 && !sameValue(ack.problems, problems.get())) {
-        logger.warn({ problems: ack.problems }, "some ports cannot be served");
+        logger.warn({ problems: ack.problems }, "some ports cannot be served; see `skein status`");
       }
       setProblems(ack.problems);
       confirmed = routes;
@@ -131,7 +131,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     reconcile,
     resyncMs: 10_000,
     retryMaxMs: 2_000,
-    failureMessage: "failed to update the route table",
+    failureMessage: "failed to update the route table; will retry",
     clock,
     logger,
   });

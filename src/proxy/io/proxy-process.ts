@@ -168,7 +168,10 @@ async function handleControlRequest(
       try {
         await pool.configure(request.configuration);
       } catch (error) {
-        logger.error({ error: messageOf(error) }, "failed to apply the configuration");
+        logger.error(
+          { error: messageOf(error) },
+          "failed to apply the configuration; the daemon will retry",
+        );
         throw error;
       }
       return { kind: "configure", problems: engine.problems };

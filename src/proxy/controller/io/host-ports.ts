@@ -71,7 +71,7 @@ export function watchPortAddresses(
     watch: [selectChanges(state, ({ services }) => [services])],
     reconcile,
     retryMaxMs: pollMs,
-    failureMessage: "failed to check publish addresses",
+    failureMessage: "failed to check publish addresses; will retry",
   });
   return known;
 }

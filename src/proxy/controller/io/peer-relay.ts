@@ -48,7 +48,9 @@ export async function startPeerRelay(options: PeerRelayOptions): Promise<AsyncDi
 
   serveDuplex({ network, clock }, peerRelayProtocol, async (stream) => {
     if (sockets.size >= maxRelays)
-      throw new Error("This node has reached its limit of relayed connections.");
+      throw new Error(
+        "This node has reached its limit of relayed connections. To find the broken direct link, run: skein doctor",
+      );
     const socket = connect({ ...clusterPort, allowHalfOpen: true, noDelay: true });
     track(socket);
     await pipeBoth(socket, stream, signal);

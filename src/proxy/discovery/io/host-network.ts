@@ -239,7 +239,7 @@ function describeFailures(
 ): readonly string[] {
   const messages = failures.map(
     ({ servicePort: { address, port, protocol }, reason }) =>
-      `Port ${port}/${protocol} of ${entries.get(address)?.service.key} is unreachable from this node: ${reason}.`,
+      `Port ${port}/${protocol} of ${entries.get(address)?.service.key} is unreachable from this node: ${reason}. Fix that, or give the service another port.`,
   );
   return [...new Set(messages)];
 }

@@ -92,7 +92,11 @@ function serve(socket: Socket, handle: ControlHandler): void {
     const request = controlRequestSchema.safeParse(body);
     const handling = request.success
       ? handle(request.data).catch((error: unknown) => refusal(messageOf(error)))
-      : Promise.resolve(refusal("The proxy does not support this control request."));
+      : Promise.resolve(
+          refusal(
+            "The proxy does not support this control request. Restart the proxy to run the installed version.",
+          ),
+        );
     const sent = handling.then((result) => {
       if (!socket.destroyed) socket.write(encodeControlFrame({ id, body: result }));
     });

@@ -278,7 +278,10 @@ export class ProxyClient implements AsyncDisposable {
   /** Detaches from the proxy, which keeps serving its last table. */
   async detach(): Promise<void> {
     this.#stopping.abort(
-      new ProxyError("proxy_unreachable", "The daemon detached from its proxy."),
+      new ProxyError(
+        "proxy_unreachable",
+        "The daemon detached from its proxy. It reattaches when it restarts.",
+      ),
     );
     this.#session.get()?.connection[Symbol.dispose]();
     await this.#done;

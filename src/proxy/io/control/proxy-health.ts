@@ -90,7 +90,7 @@ export class ProxyHealth {
     } catch (error) {
       this.#options.logger.warn(
         { error: messageOf(error) },
-        "failed to update the hung proxy marker",
+        "failed to update the hung proxy marker; check the data directory's disk space and permissions",
       );
     }
   }

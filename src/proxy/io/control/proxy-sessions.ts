@@ -138,7 +138,8 @@ export class ProxySessions {
         { kind: "configure", configuration },
         { signal },
       );
-      if (problems.length > 0) logger.warn({ problems }, "some ports cannot be served");
+      if (problems.length > 0)
+        logger.warn({ problems }, "some ports cannot be served; see `skein status`");
       const table = hello.tableVersion > 0 ? await readTable(connection, signal) : undefined;
       logger.info({ pid: hello.pid, tableVersion: hello.tableVersion }, "proxy attached");
       const { revision = 1, pid } = hello;

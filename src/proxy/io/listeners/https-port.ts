@@ -60,7 +60,7 @@ export class HttpsPort {
     } catch (error) {
       this.#logger.warn(
         { error: messageOf(error) },
-        "failed to record that the HTTPS port is taken",
+        "failed to record that the HTTPS port is taken; check the data directory's disk space and permissions",
       );
       return false;
     }

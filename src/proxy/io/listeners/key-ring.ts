@@ -100,7 +100,10 @@ export class KeyRing {
         ...(this.#ticketKeys.length > 0 && { ticketKeys: this.#ticketKeys }),
       });
     } catch (error) {
-      this.#logger.error({ host: name, error: messageOf(error) }, "failed to load certificate");
+      this.#logger.error(
+        { host: name, error: messageOf(error) },
+        "failed to load certificate; check it with `skein certificate ls`",
+      );
       return "unusable";
     }
   }

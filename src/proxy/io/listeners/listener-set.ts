@@ -233,7 +233,7 @@ function describeBindError(
     default:
       return nodeWarning(
         "port_closed",
-        `${subject}, wanted by ${use}, cannot be bound: ${messageOf(error)}.`,
+        `${subject}, wanted by ${use}, cannot be bound: ${messageOf(error)}. Check the address, or choose another port.`,
         { service },
       );
   }

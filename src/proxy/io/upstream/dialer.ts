@@ -34,7 +34,8 @@ export class Dialer {
     }: { readonly nodeId: NodeId; readonly host: string; readonly port: number },
     removedNodes: readonly NodeId[],
   ): Promise<void> {
-    if (this.#identity === undefined) throw new Error("The proxy has no node certificate yet.");
+    if (this.#identity === undefined)
+      throw new Error("The proxy has no node certificate yet. Check that its daemon is running.");
     const connect = () => connectTcp({ host, port, timeoutMs: connectTimeoutMs });
     await sendRemovalNotice({ nodeId, host, port, connect }, removedNodes, this.#identity);
   }
@@ -49,14 +50,17 @@ export class Dialer {
       return connectTcp({ host, port, timeoutMs: connectTimeoutMs });
     }
     if (this.#identity === undefined) {
-      return Promise.reject(new Error("The proxy has no node certificate yet."));
+      return Promise.reject(
+        new Error("The proxy has no node certificate yet. Check that its daemon is running."),
+      );
     }
     return openTunnel(this.#toNodeAddress(via), { taskId, target, service }, this.#identity);
   }
 
   /** Opens the connection for a mesh link. Rejects if the node is unreachable. */
   async dialMesh(node: NodeRoute): Promise<TLSSocket> {
-    if (this.#identity === undefined) throw new Error("The proxy has no node certificate yet.");
+    if (this.#identity === undefined)
+      throw new Error("The proxy has no node certificate yet. Check that its daemon is running.");
     return await connectNode(this.#toNodeAddress(node), this.#identity, {
       protocols: meshProtocols,
       // A proxy without this protocol has already failed the handshake.

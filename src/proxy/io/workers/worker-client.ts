@@ -21,7 +21,10 @@ export class WorkerClient {
       }
     });
     thread.on("error", (error: Error) =>
-      logger.error({ error: error.stack }, "worker thread failed"),
+      logger.error(
+        { error: error.stack },
+        "worker thread failed; if this recurs, report it with the output of `skein debug bundle`",
+      ),
     );
     thread.once("exit", () => {
       onExit();
