@@ -270,7 +270,10 @@ export class ActionRunner {
     const code = codeOf(error);
     // A failed start may quote the command. With these fields, a debug bundle redacts the line.
     const failure = action.kind === "start" ? toStartFailure(error) : { message };
-    logger.warn({ task: taskId, action: action.kind, code, ...failure }, "action failed");
+    logger.warn(
+      { task: taskId, action: action.kind, code, ...failure },
+      "action failed; if this persists, see `skein status`",
+    );
     if (action.kind === "start" && !this.#isTransient(taskId, code)) {
       this.#engineErrorSinceMs.delete(taskId);
       return {

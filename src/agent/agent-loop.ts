@@ -153,7 +153,7 @@ class RunningAgent implements Agent {
       reconcile: ({ signal }) => this.#reconcile(signal),
       resyncMs,
       retryMaxMs,
-      failureMessage: "agent pass failed",
+      failureMessage: "agent pass failed; will retry",
       clock,
       logger,
     });

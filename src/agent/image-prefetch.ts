@@ -109,7 +109,7 @@ async function fetchImage(
     } catch (error) {
       signal.throwIfAborted();
       const message = messageOf(error);
-      logger.warn({ image, message, retryInMs: delayMs }, "image prefetch failed");
+      logger.warn({ image, message, retryInMs: delayMs }, "image prefetch failed; will retry");
       // An unreachable engine does not count as a failure of the image.
       const isNodeError = ["engine_unreachable", "stopped"].includes(codeOf(error) ?? "");
       if (!isNodeError) failures += 1;

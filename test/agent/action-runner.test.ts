@@ -255,5 +255,9 @@ t.test("a persistent engine error", async (t) => {
 t.test("logs every start, stop and failure", async (t) => {
   const { perform, logged } = createRunner({}, { remove: "engine_failed" });
   for (const action of [start(), stop({ isKept: true }), stop({})]) await perform(action);
-  t.strictSame(logged, ["container started", "container stopped", "action failed"]);
+  t.strictSame(logged, [
+    "container started",
+    "container stopped",
+    "action failed; if this persists, see `skein status`",
+  ]);
 });

@@ -101,7 +101,7 @@ t.test("the engine counts as down 15 s after the first failed listing began", as
     const { agent, clock, warnings } = await startInstrumentedAgent(t, harness);
     await clock.advance(listMs);
     t.equal(agent.isEngineDown.get(), listMs === 15_000);
-    t.strictSame([agent.statuses.get(), warnings], [[], ["agent pass failed"]]);
+    t.strictSame([agent.statuses.get(), warnings], [[], ["agent pass failed; will retry"]]);
   }
 });
 

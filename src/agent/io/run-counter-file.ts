@@ -17,7 +17,10 @@ export function openRunCounterFile(file: string, logger: Logger): RunCounters {
       const text = JSON.stringify({ version: 1, notes: Object.fromEntries(counters) });
       writeFileAtomicSync(file, text, { isVolatile: true });
     } catch (error) {
-      logger.warn({ file, reason: messageOf(error) }, "cannot write container run counters");
+      logger.warn(
+        { file, reason: messageOf(error) },
+        "cannot write container run counters, keeping them in memory; check the data directory's disk space and permissions",
+      );
     }
   };
   return {
@@ -38,7 +41,10 @@ function read(file: string, logger: Logger): readonly [string, number][] {
     return Object.entries(fileSchema.parse(JSON.parse(readFileSync(file, "utf8"))).notes);
   } catch (error) {
     if (codeOf(error) !== "ENOENT")
-      logger.warn({ file, reason: messageOf(error) }, "cannot read container run counters");
+      logger.warn(
+        { file, reason: messageOf(error) },
+        "cannot read container run counters, starting without them; no action is needed",
+      );
     return [];
   }
 }

@@ -23,5 +23,8 @@ export type RuntimeErrorCode =
 export class RuntimeError extends CodedError<RuntimeErrorCode, FailureCode, FailureDetails> {}
 
 export function stillRunningError(containerId: string): RuntimeError {
-  return new RuntimeError("still_running", `The container ${containerId} is still running.`);
+  return new RuntimeError(
+    "still_running",
+    `The container ${containerId} is still running. Stop it first.`,
+  );
 }

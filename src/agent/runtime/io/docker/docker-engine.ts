@@ -106,7 +106,10 @@ export class DockerEngine implements Disposable {
     try {
       combined.throwIfAborted();
       const stream = await raceAbort(open(combined), combined);
-      if (!(stream instanceof Readable)) throw new TypeError("The engine did not return a stream.");
+      if (!(stream instanceof Readable))
+        throw new TypeError(
+          "The engine did not return a stream. Check the engine's log, then try again.",
+        );
       // Readers get errors from the iterator. Without a listener, an abort between reads would
       // crash the process.
       stream.on("error", () => undefined);
@@ -137,7 +140,12 @@ export class DockerEngine implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#closed.abort(new RuntimeError("engine_unreachable", "The runtime has been closed."));
+    this.#closed.abort(
+      new RuntimeError(
+        "engine_unreachable",
+        "The runtime has been closed. Try again when the daemon has restarted.",
+      ),
+    );
     this.#agent.destroy();
   }
 

@@ -76,7 +76,7 @@ export async function followEvents(
     } catch (error) {
       if (signal.aborted) return;
       if (failures === 0)
-        logger.warn({ reason: messageOf(error) }, "container engine disconnected");
+        logger.warn({ reason: messageOf(error) }, "container engine disconnected; will reconnect");
     }
     listener.onDisconnect();
     const retryInMs = backoffMs(failures, { initialMs: retryMinMs, maxMs: retryMaxMs });

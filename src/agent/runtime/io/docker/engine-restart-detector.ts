@@ -194,7 +194,10 @@ export class EngineRestartDetector {
       await writeFileAtomic(file, JSON.stringify(record));
     } catch (error) {
       // A full disk must not make listings fail.
-      logger.warn({ reason: messageOf(error) }, "cannot save the causes of container exits");
+      logger.warn(
+        { reason: messageOf(error) },
+        "cannot save the causes of container exits; check the data directory's disk space and permissions",
+      );
     }
   }
 }

@@ -55,7 +55,10 @@ export class ProcessContainers implements AsyncDisposable {
     this.#onChange = options.onChange;
     this.#watcher = watch(options.folder, { persistent: false }, () => {
       this.refresh().catch((error: unknown) =>
-        this.#warn(error, "cannot read the containers directory"),
+        this.#warn(
+          error,
+          "cannot read the containers directory; check the data directory's disk space and permissions",
+        ),
       );
     });
     this.#polling = this.#poll();
@@ -172,7 +175,7 @@ export class ProcessContainers implements AsyncDisposable {
         monitor.log.touch();
         await monitor
           .check()
-          .catch((error: unknown) => this.#warn(error, "cannot check container"));
+          .catch((error: unknown) => this.#warn(error, "cannot check container; will retry"));
       }
     }
   }

@@ -167,7 +167,14 @@ export class ProcessMonitor {
     if (state.kind === "exited") {
       this.#ending.abort();
       this.close();
-      await this.log.finish().catch((error: unknown) => this.#warn(error, "log is incomplete"));
+      await this.log
+        .finish()
+        .catch((error: unknown) =>
+          this.#warn(
+            error,
+            "log is incomplete; check the data directory's disk space and permissions",
+          ),
+        );
     }
     this.#wake();
     this.#onChange();
@@ -205,12 +212,12 @@ export class ProcessMonitor {
       this.#watcher.on("error", () => this.close());
     } catch (error) {
       // The host is out of inotify watches. Polling continues without them.
-      this.#warn(error, "cannot watch the container directory");
+      this.#warn(error, "cannot watch the container directory; check the host's inotify limits");
     }
   }
 
   #changed(): void {
-    this.check().catch((error: unknown) => this.#warn(error, "cannot check container"));
+    this.check().catch((error: unknown) => this.#warn(error, "cannot check container; will retry"));
   }
 
   #warn(error: unknown, message: string): void {

@@ -73,7 +73,7 @@ export class ProcessOrphans {
     const { processId } = program;
     this.#logger.warn(
       { processId, service, for: name },
-      "stopping a program of a former identity of this node",
+      "stopping a program of a former identity of this node; no action is needed",
     );
     await signalGroup(program, "SIGTERM");
     const deadlineMs = this.#clock.monotonic() + graceMs;

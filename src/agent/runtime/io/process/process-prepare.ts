@@ -84,7 +84,7 @@ async function tryPrepareResolver(
   } catch (error) {
     logger.warn(
       { container: name, reason: messageOf(error) },
-      "started without service discovery, which needs root or user namespaces",
+      "started without service discovery, which needs root or user namespaces; enable those, or run the daemon as root",
     );
     return undefined;
   }

@@ -360,7 +360,7 @@ class ProcessRuntime implements ContainerRuntime {
     if (owner === undefined) return;
     throw new RuntimeError(
       "invalid_request",
-      `The name ${name} is already in use by container ${owner.record.id}.`,
+      `The name ${name} is already in use by container ${owner.record.id}. If this persists, restart the service.`,
     );
   }
 

@@ -50,7 +50,10 @@ export class DockerOrphans {
       const found = await this.find(options);
       if (found.length === 0) return;
       const containers = found.map(containerDisplayName);
-      this.#logger.warn({ containers }, "containers of a former identity of this node are running");
+      this.#logger.warn(
+        { containers },
+        "containers of a former identity of this node are running; stop them with `docker stop` if they are not needed",
+      );
     } catch (error) {
       if (!options.signal.aborted)
         this.#logger.debug({ reason: messageOf(error) }, "search for orphaned containers failed");
@@ -114,7 +117,7 @@ export class DockerOrphans {
     const errorPrefix = `Cannot stop container ${containerDisplayName(container)}, which a former identity of this node left running`;
     this.#logger.warn(
       { container: containerDisplayName(container), for: name },
-      "stopping a container of a former identity of this node",
+      "stopping a container of a former identity of this node; its data is kept, no action is needed",
     );
     try {
       await this.#engine.call(

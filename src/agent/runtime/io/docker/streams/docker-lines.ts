@@ -15,7 +15,10 @@ export async function* readLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<
       pending = pending.subarray(end + 1);
       if (line !== "") yield line;
     }
-    if (pending.length > maxLineBytes) throw new Error("The engine sent a line longer than 1 MiB.");
+    if (pending.length > maxLineBytes)
+      throw new Error(
+        "The engine sent a line longer than 1 MiB. Check the engine's log, then try again.",
+      );
   }
   const rest = pending.toString("utf8").trim();
   if (rest !== "") yield rest;

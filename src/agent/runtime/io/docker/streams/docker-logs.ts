@@ -16,7 +16,10 @@ const format: FrameFormat = {
   limit: {
     // A larger length means that the reader has lost the frame boundaries.
     maxBytes: 4 * 2 ** 20,
-    error: (length) => new Error(`The engine sent an oversized log frame (${length} bytes).`),
+    error: (length) =>
+      new Error(
+        `The engine sent an oversized log frame (${length} bytes). Check the engine's log, then try again.`,
+      ),
   },
 };
 

@@ -105,7 +105,7 @@ export class RetainedVolumes {
       if (codeOf(error) !== "ENOENT") {
         this.#logger.warn(
           { reason: messageOf(error) },
-          "cannot read the owners of anonymous volumes",
+          "cannot read the owners of anonymous volumes; if a task starts with an empty one, find the old one with `docker volume ls`",
         );
       }
       return new Map();
@@ -120,7 +120,7 @@ export class RetainedVolumes {
       // A full disk must not prevent the removal of containers.
       this.#logger.warn(
         { reason: messageOf(error) },
-        "cannot save the owners of anonymous volumes",
+        "cannot save the owners of anonymous volumes; check the data directory's disk space and permissions",
       );
     }
   }

@@ -203,7 +203,9 @@ class TarInput implements AsyncDisposable {
     if (header.every((byte) => byte === 0)) return undefined;
     if (Number.parseInt(textAt(header, 148, 8), 8) === computeChecksum(header)) return header;
     throw invalidArchiveError(
-      at === 0 ? "is not a tar file" : `is corrupt at byte ${at}. Create or copy it again`,
+      at === 0
+        ? "is not a tar file. Create it with tar"
+        : `is corrupt at byte ${at}. Create or copy it again`,
     );
   }
 
