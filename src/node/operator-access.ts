@@ -15,7 +15,10 @@ export async function grantSocketAccess(
   logger: Logger,
 ): Promise<void> {
   const warn = (error: unknown) =>
-    logger.warn({ path, reason: messageOf(error) }, "cannot grant operator access to the socket");
+    logger.warn(
+      { path, reason: messageOf(error) },
+      "cannot grant operator access to the socket; check --operator and --operator-group",
+    );
   await chmod(dirname(path), 0o711);
   // Node cannot resolve user names.
   if (operator !== undefined) await runTool("chown", [operator, path]).catch(warn);

@@ -80,7 +80,7 @@ const settingsSchema = z.strictObject({
     context.addIssue(
       ms === undefined
         ? invalidDuration(source, text)
-        : `${source}: must be at least 10s, not "${text}"`,
+        : `${source}: must be at least 10s, not "${text}". Give a longer duration`,
     );
     return z.NEVER;
   }),
@@ -255,7 +255,10 @@ function parseTrustedProxies(
 ): Pick<Settings, "trustedProxies" | "proxyProtocolPorts"> {
   const trustedProxies = splitList(ranges).map((each) => {
     if (isAddressRange(each.trim())) return each.trim();
-    throw new SettingsError("usage", `--trusted-proxy: "${each}" is not ${addressRangeSyntax}`);
+    throw new SettingsError(
+      "usage",
+      `--trusted-proxy: "${each}" is not ${addressRangeSyntax}. Correct or remove it`,
+    );
   });
   const proxyProtocolPorts = splitList(ports).map((each) => {
     const port = readPort(each.trim());
@@ -279,7 +282,7 @@ function readWorkers(text: string): Pick<Settings, "proxyWorkers"> {
     return { proxyWorkers: Number(text) };
   throw new SettingsError(
     "usage",
-    `--proxy-workers: "${text}" is not auto or a number from 1 to ${proxyWorkersMax}`,
+    `--proxy-workers: "${text}" is not auto or a number from 1 to ${proxyWorkersMax}. Write one of those`,
   );
 }
 
@@ -341,7 +344,10 @@ function parseLabels(pairs: readonly string[]): Record<string, string> {
   for (const pair of pairs) {
     const match = labelPattern.exec(pair);
     if (match?.[1] === undefined) {
-      throw new SettingsError("usage", `--label: "${pair}" is not NAME=VALUE`);
+      throw new SettingsError(
+        "usage",
+        `--label: "${pair}" is not NAME=VALUE. Write a label such as zone=a`,
+      );
     }
     labels[match[1]] = match[2] ?? "";
   }

@@ -40,7 +40,7 @@ export async function startBlobs(
     delayMs: debounceMs,
     resyncMs,
     retryMaxMs,
-    failureMessage: "blob replication failed",
+    failureMessage: "blob replication failed; will retry",
     clock,
     logger: logger.child({ part: "content" }),
     signal,

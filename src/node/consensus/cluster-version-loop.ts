@@ -43,7 +43,7 @@ export function startClusterVersionLoop(options: ClusterVersionLoopOptions): Asy
   const controller = startController({
     reconcile,
     retryMaxMs: 5_000,
-    failureMessage: "cannot raise the cluster version",
+    failureMessage: "cannot raise the cluster version; will retry",
     clock,
     logger,
   });

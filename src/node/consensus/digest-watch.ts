@@ -29,7 +29,10 @@ export function watchDigests({
       else if (differing.get(node) !== digest.index) {
         differing.set(node, digest.index);
         const fields = { node: nameOf(self), other: nameOf(node), index: digest.index };
-        logger.error(fields, "replicated state differs between nodes");
+        logger.error(
+          fields,
+          "replicated state differs between nodes; see `skein status` for the fix",
+        );
       }
     }
     for (const node of differing.keys()) if (!reports.has(node)) differing.delete(node);

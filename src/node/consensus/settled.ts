@@ -36,7 +36,7 @@ export function watchSettled(options: {
       if (remainingMs <= 0) {
         logger.warn(
           { graceMs: settleTimeoutMs },
-          "no leader found, acting on the last committed state",
+          "no leader found, acting on the last committed state; check that a majority of the voters is up",
         );
         settled.set(true);
         return;
@@ -52,6 +52,8 @@ export function watchSettled(options: {
     }
   }
 
-  wait().catch((error: unknown) => logger.error({ error }, "catching up with the leader failed"));
+  wait().catch((error: unknown) =>
+    logger.error({ error }, "catching up with the leader failed; restart the daemon"),
+  );
   return settled;
 }

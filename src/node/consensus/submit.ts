@@ -30,7 +30,8 @@ export function createSubmit(
     // A queued change may be in the log already. Only the state machine can tell, so it decides.
     const isReplay = queuedAtMs !== undefined && clusterVersionOf(facts.state) >= storageMinVersion;
     const denial = isReplay ? undefined : admitToken(tokenId, command, facts);
-    if (denial !== undefined) return { kind: "rejected", ...denial };
+    if (denial !== undefined)
+      return { kind: "rejected", code: denial.code, message: denial.message };
     const authority = tokenId === undefined ? undefined : { tokenId, nowMs: tokenNow(tokenId) };
     const origin = { self, author, from, queuedAtMs };
     const actor = author === "" ? undefined : resolveActor(facts.state, origin);

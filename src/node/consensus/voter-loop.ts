@@ -66,7 +66,7 @@ export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
     reconcile,
     resyncMs,
     retryMaxMs: 5_000,
-    failureMessage: "cannot change voters",
+    failureMessage: "cannot change voters; will retry",
     clock,
     logger,
   });

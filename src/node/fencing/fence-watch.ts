@@ -129,7 +129,10 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     if (next.symmetricDifference(fencedOff.get()).size > 0) {
       const newlyExpired = expired.filter((id) => renewedAtMs.has(id) && !fencedOff.get().has(id));
       if (newlyExpired.length > 0)
-        logger.warn({ tasks: newlyExpired }, "lease not renewed, stopping fenced tasks");
+        logger.warn(
+          { tasks: newlyExpired },
+          "lease not renewed, stopping fenced tasks; check this node's connection to the voters",
+        );
       fencedOff.set(next);
     }
     const later = tasks.map(stopAtMs).filter((atMs) => atMs > now);
@@ -169,7 +172,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     reconcile,
     resyncMs: idleMs,
     retryMaxMs: renewMs,
-    failureMessage: "fencing failed",
+    failureMessage: "fencing failed; will retry",
     failureLevel: "error",
     clock,
     logger,
@@ -184,7 +187,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
       held.set(next);
     },
     retryMaxMs: 5_000,
-    failureMessage: "the fence watchdog could not be updated",
+    failureMessage: "the fence watchdog could not be updated; will retry",
     failureLevel: "error",
     clock,
     logger,

@@ -46,7 +46,10 @@ export function startWatchdog(options: {
       .filter(({ taskId }) => isExpired(taskId))
       .map(async ({ taskId, kill }) => {
         await kill();
-        logger.warn({ task: taskId }, "lease expired, container killed");
+        logger.warn(
+          { task: taskId },
+          "lease expired, container killed; check this node's daemon and its connection to the voters",
+        );
       });
     // One failure must not cancel the other kills.
     await Promise.allSettled(kills);
@@ -62,7 +65,7 @@ export function startWatchdog(options: {
       controller.wakeAfter(leftMs > 0 ? leftMs : sweepIntervalMs);
     },
     retryMaxMs: 1_000,
-    failureMessage: "fenced containers could not be killed",
+    failureMessage: "fenced containers could not be killed; will retry",
     failureLevel: "error",
     clock,
     logger,

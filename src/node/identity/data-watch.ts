@@ -45,7 +45,7 @@ export function watchDataDirectory(context: Context): { readonly warnings: Warni
       reconcile,
       resyncMs: checkEveryMs,
       retryMaxMs: checkEveryMs,
-      failureMessage: "cannot repair the data directory",
+      failureMessage: "cannot repair the data directory; will retry",
       clock,
       logger,
     }),
@@ -57,7 +57,7 @@ function restoreKeys({ paths: { data }, identity, trust, logger }: Context): voi
   const restore = (file: string, save: () => void) => {
     if (existsSync(join(data, file))) return;
     save();
-    logger.warn({ file }, "deleted file restored");
+    logger.warn({ file }, "deleted file restored; check what deletes files in the data directory");
   };
   restore(identityFileName, () => saveIdentity(data, identity.privateKey));
   restore(credentialsFileName, () => saveCredentials(data, trust.credentials.get()));

@@ -63,9 +63,15 @@ async function removeContainers(runtime: ContainerRuntime, logger: Logger): Prom
   const signal = timeoutSignal(cleanupTimeoutMs);
   try {
     const containers = await runtime.list({ signal });
-    logger.warn({ containers: containers.length }, "removing this node's containers");
+    logger.warn(
+      { containers: containers.length },
+      "removing this node's containers; no action is needed",
+    );
     await Promise.all(containers.map(({ id }) => runtime.remove(id, { signal })));
   } catch (error) {
-    logger.error({ error: messageOf(error) }, "some containers could not be removed");
+    logger.error(
+      { error: messageOf(error) },
+      "some containers could not be removed; remove them manually",
+    );
   }
 }

@@ -98,7 +98,7 @@ export function startCertificateLoop(options: CertificateLoopOptions): Certifica
     reconcile,
     resyncMs: Math.min(maxPollMs, scaledIntervalMs),
     retryMaxMs: Math.min(retryMaxMs, scaledIntervalMs),
-    failureMessage: "cannot renew the node's certificates",
+    failureMessage: "cannot renew the node's certificates; will retry",
     clock,
     logger,
   });

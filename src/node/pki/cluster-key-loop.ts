@@ -78,7 +78,7 @@ export function startClusterKeyLoop(options: ClusterKeyLoopOptions): ClusterKeyL
     reconcile,
     resyncMs,
     retryMaxMs,
-    failureMessage: "no cluster key yet",
+    failureMessage: "no cluster key yet; will retry",
     failureLevel: "debug",
     clock,
     logger,
