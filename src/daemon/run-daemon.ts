@@ -87,7 +87,7 @@ export async function runDaemon(settings: Settings, launched: LaunchInfo): Promi
     if (hasStarted) {
       logger.error(
         { code: codeOf(error), error: messageOf(error) },
-        "daemon exiting after a fatal error",
+        "daemon exiting after a fatal error; fix the cause, then start it again",
       );
     }
     throw hasStarted ? error : wrapStartupError(error, settings);
