@@ -94,7 +94,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
       reconcile: ({ signal }) => this.#reconcile(signal),
       resyncMs,
       retryMaxMs,
-      failureMessage: "scheduler pass failed",
+      failureMessage: "scheduler pass failed; will retry",
       clock,
       logger,
     });

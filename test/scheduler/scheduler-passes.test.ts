@@ -177,7 +177,7 @@ t.test("a rejected plan is logged as a failed pass", async (t) => {
   await using harness = await startLeader(new PlanFixture(), {
     submit: async () => ({ kind: "rejected", code: "stale", message: "Changed." }),
   });
-  t.strictSame(harness.logged, ["scheduler pass failed"]);
+  t.strictSame(harness.logged, ["scheduler pass failed; will retry"]);
 });
 
 t.test("a disposed loop leaves no timer", async (t) => {
