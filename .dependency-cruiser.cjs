@@ -460,6 +460,7 @@ const mayImport = {
     "compose",
     "api/contract",
     "api/client",
+    "features/events",
     "features/volumes",
     "features/upgrade",
     "ui/model",

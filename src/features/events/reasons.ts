@@ -25,7 +25,8 @@ export const eventReasons = {
   ServiceRemoved: normal("A service was removed."),
   RolledOut: normal("All desired tasks are at the current revision."),
   RolloutPaused: warning(
-    "A rollout was paused because new tasks failed. Fix the cause and deploy again, or run `skein rollback`.",
+    "A rollout was paused because new tasks failed.",
+    "Fix the cause and deploy again, or run `skein rollback`.",
   ),
   RolloutHalted: normal("A user paused a rollout."),
   RolloutResumed: normal("A paused rollout was resumed."),
@@ -33,7 +34,8 @@ export const eventReasons = {
   CanaryWaits: normal("The canary has finished, and the rollout waits to be resumed."),
   TrafficMoved: normal("Traffic was switched to other revisions."),
   RolledBack: warning(
-    "New tasks failed, and the previous revision was restored. Fix the cause and deploy again.",
+    "New tasks failed, and the previous revision was restored.",
+    "Fix the cause and deploy again.",
   ),
   RollbackRequested: normal("A user rolled back to an earlier revision."),
   FilesKept: warning(
@@ -47,21 +49,40 @@ export const eventReasons = {
   Moved: normal("A task was created to replace one on another node."),
   Stopping: normal("A task was marked to be stopped."),
   Pending: warning(
-    "A task cannot be scheduled. The message gives the reason for each node. See `skein why`.",
+    "A task cannot be scheduled. The message gives the reason for each node.",
+    "Skein keeps retrying. To see what the task needs, run `skein why`.",
   ),
-  BackingOff: warning("A task failed, and is rescheduled after a delay."),
+  BackingOff: warning(
+    "A task failed, and is rescheduled after a delay.",
+    "Skein keeps retrying. If this continues, find the cause with `skein ps` and `skein logs`.",
+  ),
 
   Started: normal("The container of a task is running."),
-  StartFailed: warning("A container failed to start, and is retried."),
+  StartFailed: warning(
+    "A container failed to start, and is retried.",
+    "Skein retries. If this continues, fix the cause in the Compose file or on the node.",
+  ),
   Healthy: normal("A task passed its health check."),
-  Unhealthy: warning("A task failed its health check. See `skein logs`."),
+  Unhealthy: warning(
+    "A task failed its health check.",
+    "Check `skein logs`, then fix the program or its health check.",
+  ),
   OOMKilled: warning(
     "A process of a task was killed for lack of memory. The message gives the limit.",
   ),
-  HookFailed: warning("A `pre_stop` hook failed or timed out. The task is stopped anyway."),
-  Restarted: warning("A container exited or was unhealthy, and is restarted on its node."),
+  HookFailed: warning(
+    "A `pre_stop` hook failed or timed out. The task is stopped anyway.",
+    "Fix the `pre_stop` hook and deploy again.",
+  ),
+  Restarted: warning(
+    "A container exited or was unhealthy, and is restarted on its node.",
+    "If this recurs, find the cause with `skein logs`.",
+  ),
   Completed: normal("A task ran to completion."),
-  Failed: warning("A task failed, and its node does not restart it. See `skein logs`."),
+  Failed: warning(
+    "A task failed, and its node does not restart it.",
+    "Find the cause with `skein logs`, fix it, and deploy again.",
+  ),
   Stopped: normal("The container of a stopping task has exited."),
 
   VolumeCopied: normal("A volume was copied to another node and verified. Its tasks move there."),
@@ -84,7 +105,10 @@ export const eventReasons = {
 
   RunStarted: normal("A job run started."),
   RunSucceeded: normal("A job run succeeded."),
-  RunFailed: warning("A job run failed. See `skein job runs` and `skein logs`."),
+  RunFailed: warning(
+    "A job run failed.",
+    "Find the cause with `skein job runs` and `skein logs`, then run the job again.",
+  ),
   RunSkipped: warning(
     "A scheduled run was skipped because the previous one was still active. To allow both, set `x-schedule.overlap`.",
   ),
@@ -145,12 +169,29 @@ export const eventReasons = {
 
 export type EventReason = keyof typeof eventReasons;
 
-type ReasonInfo = { readonly type: EventType; readonly description: string };
+type ReasonInfo = {
+  readonly type: EventType;
+  readonly description: string;
+  /** The next step, for warnings whose message cannot include it because version 0.2 parses it. */
+  readonly remedy?: string | undefined;
+};
+
+/** Accepts any string, since a newer daemon may send reasons that are not in the table. */
+export function findEventRemedy(reason: string): string | undefined {
+  return Object.hasOwn(eventReasons, reason)
+    ? eventReasons[reason as EventReason].remedy
+    : undefined;
+}
+
+/** Returns the description, followed by the remedy if there is one. */
+export function describeEventReason({ description, remedy }: ReasonInfo): string {
+  return remedy === undefined ? description : `${description} ${remedy}`;
+}
 
 function normal(description: string): ReasonInfo {
   return { type: "Normal", description };
 }
 
-function warning(description: string): ReasonInfo {
-  return { type: "Warning", description };
+function warning(description: string, remedy?: string): ReasonInfo {
+  return { type: "Warning", description, remedy };
 }

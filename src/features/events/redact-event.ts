@@ -4,7 +4,7 @@ import type { EventView } from "../../api/contract/index.ts";
 import { redactMessage } from "../../api/views/redact.ts";
 import { mask } from "../../model/reasons/mask.ts";
 import { type Audience, redactPending } from "../../model/reasons/redact.ts";
-import { type EventReason, eventReasons } from "./reasons.ts";
+import { describeEventReason, type EventReason, eventReasons } from "./reasons.ts";
 
 /**
  * Whether an event without `failure` or `pending` keeps its message. False where the message can
@@ -108,7 +108,9 @@ export function redactEvent(event: EventView, audience: Audience): EventView {
   }
   if (!Object.hasOwn(eventReasons, event.reason)) return { ...event, message: mask };
   const reason = event.reason as EventReason;
-  return isMessagePublic[reason] ? event : { ...event, message: eventReasons[reason].description };
+  return isMessagePublic[reason]
+    ? event
+    : { ...event, message: describeEventReason(eventReasons[reason]) };
 }
 
 export function redactEvents<View extends { readonly events: EventView[] }>(

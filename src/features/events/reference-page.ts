@@ -1,9 +1,9 @@
-import { eventReasons } from "./reasons.ts";
+import { describeEventReason, eventReasons } from "./reasons.ts";
 
 /** Renders `docs/reference/events.md` from the table of event reasons. */
 export function renderEventReference(): string {
   const rows = Object.entries(eventReasons).map(
-    ([reason, { type, description }]) => `| \`${reason}\` | ${type} | ${description} |\n`,
+    ([reason, info]) => `| \`${reason}\` | ${info.type} | ${describeEventReason(info)} |\n`,
   );
   return `# Events
 

@@ -1,6 +1,7 @@
 // Implements `skein events`, which lists or follows cluster events.
 
 import type { EventsView, EventView } from "../../../api/contract/index.ts";
+import { findEventRemedy } from "../../../features/events/reasons.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
 import { formatActor } from "../../output/format-actor.ts";
 import { parseSinceFlag } from "../../output/parse-time.ts";
@@ -36,6 +37,7 @@ export async function events(
     ? objects
     : await Promise.all(objects.map((text) => qualifyEventObject(session, text)));
   const query = buildQuery(session, resolved, options);
+  const notedReasons = new Set<string>();
   if (!options.follow) {
     const view = await client.call("listEvents", { query, signal });
     session.print(
@@ -43,6 +45,7 @@ export async function events(
         ? `${JSON.stringify(view.events, undefined, 2)}\n`
         : new EventTable(session.now()).format(view.events),
     );
+    noteRemedies(session, view, notedReasons);
     noteOmissions(session, view);
     return;
   }
@@ -54,6 +57,7 @@ export async function events(
           ? view.events.map((event) => `${JSON.stringify(event)}\n`).join("")
           : shown.format(view.events),
       );
+      noteRemedies(session, view, notedReasons);
       noteOmissions(session, view);
     }
   } catch (error) {
@@ -88,6 +92,17 @@ function buildQuery(session: Session, objects: readonly string[], options: Event
       ? {}
       : { since: new Date(parseSinceFlag("--since", since, session.now())).toISOString() }),
   };
+}
+
+/** Prints each reason's remedy once. `noted` holds the reasons of earlier batches. */
+function noteRemedies(session: Session, view: EventsView, noted: Set<string>): void {
+  if (session.output === "json") return;
+  for (const { reason } of view.events) {
+    const remedy = findEventRemedy(reason);
+    if (remedy === undefined || noted.has(reason)) continue;
+    noted.add(reason);
+    session.note(`${reason}: ${remedy}\n`);
+  }
 }
 
 function noteOmissions(session: Session, { unreachable, isCut }: EventsView): void {
