@@ -94,7 +94,10 @@ async function draftChange(change: UiChange, context: Context): Promise<Draft> {
 }
 
 function throwNotFound(what: string): never {
-  throw new CodedError("not_found", `The ${what} no longer exists, so nothing was changed.`);
+  throw new CodedError(
+    "not_found",
+    `The ${what} no longer exists, so nothing was changed. Select another one.`,
+  );
 }
 
 /** Plans a scenario, without the moves that would happen anyway. */
@@ -120,7 +123,7 @@ async function draftScale(
   if (!Number.isInteger(replicas) || replicas < 0 || replicas > maxUiReplicas) {
     throw new CodedError(
       "invalid",
-      `The replica count must be a whole number from 0 to ${maxUiReplicas}.`,
+      `The replica count must be a whole number from 0 to ${maxUiReplicas}. Enter one in that range.`,
     );
   }
   const params = toServiceParams(id);

@@ -61,7 +61,11 @@ export function describePlanEffect(
     ...moves,
     ...(isComplete
       ? []
-      : [warningPhrase("The simulation was cut short: more changes would follow.")]),
+      : [
+          warningPhrase(
+            "The simulation reached its limit, so more changes would follow. If you confirm, check the tasks afterwards.",
+          ),
+        ]),
   ];
 }
 

@@ -88,7 +88,9 @@ function inline(tag: "script" | "style", source: string) {
   // Browsers hash the parsed text, in which line endings are normalized.
   const text = source.replaceAll(/\r\n?/g, "\n");
   if (/<(\/script|\/style|!--)/i.test(text))
-    throw new Error(`The dashboard's inline ${tag} contains markup.`);
+    throw new Error(
+      `The dashboard's inline ${tag} contains markup. Escape closing tags and HTML comments in its source.`,
+    );
   const digest = `'sha256-${hash("sha256", text, "base64")}'`;
   return { element: `<${tag}>${text}</${tag}>`, digest };
 }

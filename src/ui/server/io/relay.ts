@@ -140,7 +140,10 @@ async function readBody(request: IncomingMessage): Promise<string | undefined> {
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
     size += (chunk as Buffer).byteLength;
     if (size > maxRequestBytes) {
-      throw new ApiError("too_large", `The request exceeds the limit of ${maxRequestBytes} bytes.`);
+      throw new ApiError(
+        "too_large",
+        `The request exceeds the limit of ${maxRequestBytes} bytes. Use the CLI for larger requests.`,
+      );
     }
     chunks.push(chunk as Buffer);
   }
