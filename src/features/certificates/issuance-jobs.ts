@@ -84,7 +84,10 @@ export class IssuanceJobs {
       () => writer.record.problem?.kind === "setup",
       (error: unknown) => {
         if (!signal.aborted)
-          logger.warn({ host, error: messageOf(error) }, "failed to obtain certificate");
+          logger.warn(
+            { host, error: messageOf(error) },
+            "failed to obtain certificate; will retry",
+          );
         return !signal.aborted;
       },
     );

@@ -241,6 +241,7 @@ const endReasons: Readonly<Record<JobRun["state"], EventDraft["reason"] | undefi
 
 const overlapHints: Readonly<Partial<Record<JobRun["state"], string>>> = {
   skipped: " If this recurs, lengthen the interval or change x-schedule.overlap.",
+  replaced: " No action is needed.",
 };
 
 const triggers: Readonly<Record<JobRun["trigger"], string>> = {

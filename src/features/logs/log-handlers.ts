@@ -117,5 +117,8 @@ function checkContainer(state: ClusterState, key: ServiceKey, name: string | und
   );
   if (name === undefined || names.has(name) || templates.length === 0) return;
   const known = names.size === 0 ? "its tasks have one container" : [...names].join(", ");
-  throw new ApiError("not_found", `${key} has no container "${name}": ${known}.`);
+  throw new ApiError(
+    "not_found",
+    `${key} has no container "${name}": ${known}. Correct or omit --container.`,
+  );
 }

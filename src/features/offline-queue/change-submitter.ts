@@ -186,7 +186,10 @@ export class ChangeSubmitter implements AsyncDisposable {
       logger.info({ number, index: outcome.index }, "queued change committed");
     } else {
       queue.markRefused(queued, { code: outcome.code, message: outcome.message });
-      logger.warn({ number, code: outcome.code }, "queued change refused");
+      logger.warn(
+        { number, code: outcome.code },
+        "queued change refused; apply it anyway or cancel it",
+      );
     }
   }
 }

@@ -81,7 +81,7 @@ function checkPorts(spec: ServiceSpec, reserved: readonly ReservedPort[]): void 
     if (fault !== undefined)
       throw new ApiError(
         "invalid",
-        `Port ${formatPortSpec(port)} of service ${serviceKeyOf(spec)}: ${fault}.`,
+        `Port ${formatPortSpec(port)} of service ${serviceKeyOf(spec)}: ${fault}. Correct it, and deploy again.`,
       );
   }
   for (const port of spec.ports.filter(({ protocol, among }) => protocol === "tcp" && !among)) {

@@ -141,7 +141,7 @@ function explainPublishedPort({ state, observations }: ClusterFacts, url: URL, p
   const claim = claims.find(({ address = host }) => isName || address === host);
   if (claim === undefined)
     return refused(
-      `No route matches, and ${first.key} publishes port ${port} only on ${first.address}.`,
+      `No route matches, and ${first.key} publishes port ${port} only on ${first.address}. Use that address.`,
     );
   const { key, service, address } = claim;
   const isReady = tasksOf(state, key).some((task) => {
@@ -192,7 +192,8 @@ function explainRoute(
   target: string,
   url: URL,
 ): Outcome {
-  if (options.isInMaintenance) return refused("gets 503: `maintenance` is set");
+  if (options.isInMaintenance)
+    return refused("gets 503: `maintenance` is set. To serve requests, remove it and deploy again");
   const middleware = new RouteMiddleware(path, options);
   const loop = middleware.detectLoop(target, { host: url.host, isTls: url.protocol === "https:" });
   if (loop !== undefined) return refused(`gets 404: ${loop}`);

@@ -42,7 +42,9 @@ export const planHandlers: Handlers<"plan", Deps> = {
       authorize: ({ query, body }, scope) => {
         if (body.takeover) scope.requireNamespace(body.takeover.namespace);
         if (body.takeover?.adoptions.length)
-          throw new ForbiddenError("Planning a takeover requires a token with the admin role.");
+          throw new ForbiddenError(
+            "Planning a takeover requires a token with the admin role. Use one, or ask an admin.",
+          );
         // Learning that a spec would change nothing reveals the service's hidden values.
         checkValueAccess(scope, query.values === "true" || body.services.length > 0);
         checkSpec(scope, ...body.services);

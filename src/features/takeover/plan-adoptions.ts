@@ -45,7 +45,7 @@ export function planAdoptions(project: TakeoverProject): {
       found.push({ name: serviceKeyOf(spec), node, imageVolumes });
     else if (imageVolumes.length > 0) {
       warnings.push(
-        `${spec.name} starts with empty anonymous volumes, because it is not a service with one replica. Those of Compose stay on ${node}: ${formatList(imageVolumes.map(({ name }) => name))}`,
+        `${spec.name} starts with empty anonymous volumes, because it is not a service with one replica. If it needs their data, copy that into named volumes. Those of Compose stay on ${node}: ${formatList(imageVolumes.map(({ name }) => name))}`,
       );
     }
     for (const adoption of found) {
@@ -122,7 +122,10 @@ function compareWithRecord(
   if (isSame || (isUnrelated && holder && findUnmetConstraint(spec, holder))) return {};
   const where = locationNodeName(state, first);
   const both = `has ${describeData(name)} on ${where}, and Compose has another copy on ${node}`;
-  if (!isRunning && !isUnrelated) return { warning: `the cluster ${both}, which is not used` };
+  if (!isRunning && !isUnrelated)
+    return {
+      warning: `the cluster ${both}, which is not used. No action is needed unless that copy is newer`,
+    };
   const remedy = isUnrelated
     ? `Choose the node of ${spec.name} with \`x-machines\`.`
     : `To keep the cluster's copy, stop Compose first. To keep Compose's, first run: skein volume reset ${name} --node ${where}`;

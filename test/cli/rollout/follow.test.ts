@@ -317,7 +317,7 @@ t.test("a service that depends on a failed job is not awaited", async (t) => {
   await t.rejects(followRollout(session, new Set(["migrate", "web"]), update), {
     code: "failed",
     message:
-      /^Run 1 of migrate failed: no table\. .*web.* waits until a run of migrate succeeds\.$/s,
+      /^Run 1 of migrate failed: no table\. .*web.* waits until a run of migrate succeeds\. Fix that job, and run it again\.$/s,
   });
   t.notMatch(notes.join(""), "no table", "the cause is printed once");
 });

@@ -67,7 +67,7 @@ export class AuditBackfill {
     }
     if (missing.length > 0 && unreachable.length > 0) {
       throw new Error(
-        `Part of the audit log may be on unreachable nodes: ${unreachable.join(", ")}.`,
+        `Part of the audit log may be on unreachable nodes: ${unreachable.join(", ")}. Skein fetches it when they return.`,
       );
     }
     // Records that no peer has predate the audit log, or were lost with their nodes.

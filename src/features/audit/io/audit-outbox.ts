@@ -127,7 +127,7 @@ export class AuditOutbox implements AsyncDisposable {
     } catch (error) {
       logger.warn(
         { file, error: messageOf(error) },
-        "cannot write pending audit records; keeping them in memory",
+        "cannot write pending audit records; keeping them in memory; check the disk of the data directory",
       );
     }
   }
@@ -138,7 +138,10 @@ export class AuditOutbox implements AsyncDisposable {
       return fileSchema.parse(JSON.parse(readFileSync(file, "utf8"))).notes;
     } catch (error) {
       if (codeOf(error) !== "ENOENT")
-        logger.warn({ file, error: messageOf(error) }, "cannot read pending audit records");
+        logger.warn(
+          { file, error: messageOf(error) },
+          "cannot read pending audit records, so the audit log may lack them; check the disk of the data directory",
+        );
       return [];
     }
   }

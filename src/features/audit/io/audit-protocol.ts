@@ -70,7 +70,7 @@ export function serveAudit(
       const records = frame.records.flatMap((value) => parseEvent(value) ?? []);
       await onRecords(records.filter((record) => isInIndexRanges(missing, record)));
     }
-    throw new CodedError("incomplete", `The response from ${node} was incomplete.`);
+    throw new CodedError("incomplete", `The response from ${node} was incomplete. Try again.`);
   };
 }
 

@@ -52,7 +52,10 @@ export class ChallengePublisher {
     this.#options = options;
     this.#notify = serveUnary(options, challengeProtocol, async (update, context) => {
       if (!options.voters().includes(context.from)) {
-        throw new CodedError("forbidden", "Only a voter can publish ACME challenges.");
+        throw new CodedError(
+          "forbidden",
+          "Only a voter can publish ACME challenges. No action is needed if the voters have just changed.",
+        );
       }
       await this.#apply(update, context);
       return true as const;

@@ -35,7 +35,10 @@ export async function presentDnsChallenge(
       // The next leader resumes the order with this record.
       if (signal.aborted) return;
       await run("cleanup").catch((error: unknown) => {
-        logger.warn({ name, error: messageOf(error) }, "DNS hook failed to remove its record");
+        logger.warn(
+          { name, error: messageOf(error) },
+          "DNS hook failed to remove its record; delete the TXT record manually",
+        );
       });
     },
   };

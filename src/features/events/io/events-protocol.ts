@@ -103,7 +103,7 @@ export function serveEvents(host: RpcHost, journal: EventJournal): FetchEvents {
       }
       if (events.length > selection.limit) break;
     }
-    throw new CodedError("incomplete", `The response from ${node} was incomplete.`);
+    throw new CodedError("incomplete", `The response from ${node} was incomplete. Try again.`);
   };
 }
 

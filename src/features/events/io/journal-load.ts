@@ -35,7 +35,11 @@ export async function loadJournal(directory: string, logger: Logger): Promise<Jo
         if (record?.kind === "summary") summary = record.summary;
       }
     }
-    if (damaged > 0) logger.warn({ path, damaged }, "skipped corrupt events");
+    if (damaged > 0)
+      logger.warn(
+        { path, damaged },
+        "skipped corrupt events, which stay missing from this node's history; if this recurs without a crash, check the disk",
+      );
     if (summary === undefined) continue;
     files = [...summary.files.filter((each) => numbers.includes(each.number)), ...files];
     break;

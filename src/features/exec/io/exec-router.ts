@@ -121,7 +121,7 @@ export class ExecRouter {
     const names = listContainerNames(task, this.#options.state.get());
     if (container !== undefined && !names.includes(container)) {
       const name = taskName(this.#options.state.get(), task);
-      const message = `Task ${name} has no container "${container}", only ${names.map((each) => `"${each}"`).join(", ")}.`;
+      const message = `Task ${name} has no container "${container}", only ${names.map((each) => `"${each}"`).join(", ")}. Choose one with --container.`;
       throw new ApiError("not_found", message);
     }
     return task;

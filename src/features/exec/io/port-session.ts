@@ -40,7 +40,7 @@ export async function openPortSession(
     const message =
       codeOf(cause) === "ECONNREFUSED"
         ? `Nothing listens on port ${port} of ${task.name}. Check that this is the container's port.`
-        : `Cannot connect to port ${port} of ${task.name}: ${why}.`;
+        : `Cannot connect to port ${port} of ${task.name}: ${why}. Check the task and its node, then try again.`;
     throw new ApiError("unreachable", message, { cause });
   });
   socket.allowHalfOpen = true;

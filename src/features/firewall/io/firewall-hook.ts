@@ -61,7 +61,11 @@ export class FirewallHook {
       const outcome = error.killed ? "timed out after one minute" : (error.code ?? error.signal);
       const detail =
         stderr.trim().split("\n").at(-1)?.slice(0, 200) || "run it manually to see why";
-      reject(new Error(`The firewall hook ${this.#program} failed (${outcome}): ${detail}`));
+      reject(
+        new Error(
+          `The firewall hook ${this.#program} failed (${outcome}): ${detail}. Fix the hook; the daemon keeps retrying.`,
+        ),
+      );
     });
     // The hook is not required to read its input.
     child.stdin?.on("error", () => undefined).end(`${input}\n`);

@@ -75,7 +75,7 @@ export class ImageLedger {
   #warn(error: unknown): void {
     this.#logger.warn(
       { file: this.#file, reason: messageOf(error) },
-      "cannot access image ledger; some images may never be cleaned up",
+      "cannot access image ledger; some images may never be cleaned up; check the file and its disk",
     );
   }
 }

@@ -97,7 +97,10 @@ export class MetricsRecorder {
     for (let waitMs = firstMs; ; waitMs = stepMs + firstMs - ((clock.now() + firstMs) % stepMs)) {
       await clock.sleep(waitMs, { slackMs, signal });
       await this.#sample({ signal }).catch((error: unknown) =>
-        logger.warn({ error: messageOf(error) }, "cannot sample metrics"),
+        logger.warn(
+          { error: messageOf(error) },
+          "cannot sample metrics; will retry at the next interval",
+        ),
       );
     }
   }

@@ -45,8 +45,8 @@ export function startOfflineQueue(
     onFatal,
     onDamaged: (movedTo) => {
       damaged = (node = "this node") =>
-        `The changes queued on ${node} are unreadable; the file was moved to ${movedTo}.`;
-      log.error({ movedTo }, "queued changes unreadable");
+        `The changes queued on ${node} are unreadable; the file was moved to ${movedTo}. Submit them again.`;
+      log.error({ movedTo }, "queued changes unreadable; submit them again");
     },
   });
   const submitter = resources.use(

@@ -20,7 +20,7 @@ export function createTemplatePrestart(
     const spec = task && state.services.get(task.service)?.spec;
     const facts = taskTemplateContext(state, request.taskId, platform);
     if (spec === undefined || facts === undefined)
-      throw new Error("The task's service was removed.");
+      throw new Error("The task's service was removed. No action is needed.");
     const filled = expandTaskTemplate(request.template, () => facts);
     return { ...request, template: substituteClusterAddresses(state, spec, filled) };
   };

@@ -68,7 +68,10 @@ export class GrantedKeys {
       if (this.#grants.size === 0) removeFileSync(this.#file);
       else writeFileAtomicSync(this.#file, JSON.stringify(Object.fromEntries(this.#grants)));
     } catch (error) {
-      this.#logger.warn({ error: messageOf(error) }, "failed to save key cache");
+      this.#logger.warn(
+        { error: messageOf(error) },
+        "failed to save key cache, so a restart may need a voter for keys; check the disk of the data directory",
+      );
     }
   }
 }

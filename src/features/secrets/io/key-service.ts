@@ -143,7 +143,7 @@ export class KeyService {
     if (envelope === undefined) {
       throw new SecretsError(
         "not_found",
-        `That version of ${storedValueKey(value)} is no longer stored.`,
+        `That version of ${storedValueKey(value)} is no longer stored. Deploy again to use the current one.`,
       );
     }
     if (other !== undefined) {
@@ -153,7 +153,10 @@ export class KeyService {
       );
     }
     if (from !== network.self && !keysNeededOn(state, from).has(key)) {
-      throw new SecretsError("forbidden", `No task on ${nodeName(state, from)} uses it.`);
+      throw new SecretsError(
+        "forbidden",
+        `No task on ${nodeName(state, from)} uses it. A task that was just placed there retries automatically.`,
+      );
     }
     return resealKey(value, key, { seed, publicKey: publicKeyOf(from) });
   }

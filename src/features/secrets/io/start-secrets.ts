@@ -73,7 +73,10 @@ export function startSecrets(context: NodeContext) {
     const facts = taskTemplateContext(state.get(), taskId, engine);
     // Files written for a stopped task would never be cleaned up.
     if (facts === undefined || !mayStartContainers(state.get().tasks.get(taskId))) {
-      throw new SecretsError("not_found", "The task was stopped while it was starting.");
+      throw new SecretsError(
+        "not_found",
+        "The task was stopped while it was starting. No action is needed.",
+      );
     }
     const container = labels[containerLabels.container] ?? "";
     const paths = memory.write(taskId, container, renderSecretFiles(uses, template, facts));
@@ -133,7 +136,10 @@ function startCleanup(
       grants.prune(state.get(), self);
       memory.retain((task) => mayStartContainers(state.get().tasks.get(task)));
     } catch (error) {
-      logger.warn({ error: messageOf(error) }, "failed to remove secret files of stopped tasks");
+      logger.warn(
+        { error: messageOf(error) },
+        "failed to remove secret files of stopped tasks; will retry at the next state change",
+      );
     }
   };
   resources.defer(coalesceChanges([state, isSettled], cleanUp, { delayMs: coalesceMs, clock }));

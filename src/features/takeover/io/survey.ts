@@ -101,7 +101,7 @@ export async function surveyAndPlan(
     );
   }
   if (isUpdate || unreachable.length === 0 || mounts.length + body.paths.length === 0) return plan;
-  const warning = `${unreachable.join(", ")} could not be searched for existing data of this project`;
+  const warning = `${unreachable.join(", ")} could not be searched for existing data of this project. If Compose ran it there, bring the node back and check which data the services use`;
   return { ...plan, warnings: [...plan.warnings, warning] };
 }
 

@@ -47,7 +47,10 @@ async function takeOver(request: RouteRequest<"takeOver">, { state, submit, peer
       peers.act(requireNodeId(state.get(), node), action, { signal }),
     ).catch((error: unknown) => [{ error: messageOf(error) }]);
     if (result.error !== undefined)
-      throw new ApiError("conflict", `Cannot ${what} on ${node}: ${result.error}`);
+      throw new ApiError(
+        "conflict",
+        `Cannot ${what} on ${node}: ${result.error}\nCheck that node and its container engine, then deploy again.`,
+      );
   };
   for (const adoption of body.adoptions) {
     const { name, node, mayCreate } = adoption;

@@ -24,7 +24,8 @@ async function run([verb, first = "", ...rest]: readonly string[]): Promise<stri
     const { cwd, args, env } = readDaemonInvocation(Number(first));
     return resolve(cwd, resolveDataDirectory(args, env));
   }
-  if (verb !== "launch") throw new Error("This program is internal to `skein upgrade`.");
+  if (verb !== "launch")
+    throw new Error("This program is internal to `skein upgrade`. Run that command instead.");
   await launchDaemon(first, rest);
   return execProgram(originalProgramPath(first), rest);
 }

@@ -98,7 +98,10 @@ export function startUpgrades(
     // Every daemon that supports upgrades reports its proxy's pid.
     const peerReport = context.observations.get().reports.get(node);
     if (node !== network.self && peerReport !== undefined && peerReport.proxyPid === undefined) {
-      throw new UpgradeError("not_found", "Its daemon is too old to upgrade itself.");
+      throw new UpgradeError(
+        "not_found",
+        "Its daemon is too old to upgrade itself. Install the new version on that node manually.",
+      );
     }
     return await call(node, body, { signal }).catch(throwUpgradeError);
   };
@@ -114,7 +117,10 @@ export function startUpgrades(
 
   const onError = (error: unknown) => {
     if (signal.aborted) return;
-    logger.warn({ error: messageOf(error) }, "failed to activate this version");
+    logger.warn(
+      { error: messageOf(error) },
+      "failed to activate this version; fix the cause, then upgrade again or restart the daemon",
+    );
     verification?.report({ kind: "unwell", reason: messageOf(error) });
   };
   whenCell(context.hasStarted, Boolean, { signal }).then(activate).catch(onError);

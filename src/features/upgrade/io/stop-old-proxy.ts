@@ -34,7 +34,10 @@ export async function stopBetweenRequests(
   const options = { detached: true, stdio: "ignore", env: toolEnvironment() } as const;
   const [status] = await once(spawn("/bin/sh", ["-c", steps.join("; ")], options), "exit");
   if (status !== 0)
-    logger.warn({ status }, "requests could not be held back while the proxy stopped");
+    logger.warn(
+      { status },
+      "requests could not be held back while the proxy stopped; some may have failed, but no action is needed",
+    );
 }
 
 /**
@@ -64,7 +67,7 @@ export async function delayNewConnections(
       (error: unknown) =>
         logger.warn(
           { error: messageOf(error) },
-          "new connections may fail while the proxy restarts",
+          "new connections may fail while the proxy restarts; no action is needed",
         ),
     );
   await nft(remove + add);

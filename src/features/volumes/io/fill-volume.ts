@@ -97,7 +97,7 @@ export class VolumeFiller {
         (cause: unknown) =>
           deps.logger.warn(
             { volume: name, reason: messageOf(cause) },
-            "failed to remove incomplete volume",
+            "failed to remove incomplete volume; remove it manually, or repeat the copy or import",
           ),
       );
       throw error;
@@ -186,7 +186,9 @@ export class VolumeFiller {
         `the archive has the files of ${this.#label} one level too deep, in ${[...top]}/. Create it from inside that directory`,
       );
     }
-    this.#options.report({ warning: `the archive has none of the files that ${this.#label} had` });
+    this.#options.report({
+      warning: `the archive has none of the files that ${this.#label} had. Check that it is the right archive`,
+    });
   }
 
   async #verify(options: Abortable): Promise<void> {

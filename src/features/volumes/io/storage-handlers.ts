@@ -63,7 +63,9 @@ function checkOwnStorage(
   scope: TokenScope,
 ) {
   if (name.startsWith("/"))
-    throw new ForbiddenError(`${name} is a host path, which requires a token with the admin role.`);
+    throw new ForbiddenError(
+      `${name} is a host path, which requires a token with the admin role. Use one, or ask an admin.`,
+    );
   if (name.includes("/")) scope.requireNamespace(name.slice(0, name.indexOf("/")));
   else checkOwnership(scope, { kind: "volume", name });
 }

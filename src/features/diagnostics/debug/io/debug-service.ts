@@ -124,7 +124,7 @@ export class DebugService {
     } catch (error) {
       const isOld = codeOf(error) === "proxy_refused";
       const problem = isOld
-        ? "Its proxy still runs the version from before the upgrade."
+        ? "Its proxy still runs the version from before the upgrade. Try again once it has been replaced. See: skein status"
         : messageOf(error);
       return { ...own, proxy: null, problem };
     }

@@ -224,7 +224,7 @@ function findBrokenDataPaths(checked: readonly NamedResult[]): Finding[] {
       problem(
         `Requests cannot be proxied from ${from} to tasks on ${first.to}: ${first.why}`,
         first.isDataPathTimeout
-          ? `The proxy on ${first.to} is hung or overloaded, or the network drops large packets.`
+          ? `The proxy on ${first.to} is hung or overloaded, or the network drops large packets. Check that node's load and proxy log, and the network's MTU.`
           : `Compare the nodes' clocks, since certificates are validated against them. If they agree, check the proxy's log on ${first.to}.`,
       ),
     ];

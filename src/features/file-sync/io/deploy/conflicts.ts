@@ -75,18 +75,23 @@ function reportPreviews(
   const keeps = onConflict === "keep";
   warn(
     "conflicts",
-    () => `changed on both sides; the application's version ${keeps ? "stays" : "is replaced"}`,
+    () =>
+      `changed on both sides; the application's version ${keeps ? "stays" : "is replaced"}, as chosen with --on-conflict`,
   );
   warn(
     "withheld",
     (files) =>
-      `this ${keeps ? "keeps" : "deletes or replaces"} ${files} of which the volume may have the only copy`,
+      `this ${keeps ? "keeps" : "deletes or replaces"} ${files} of which the volume may have the only copy, as chosen with --on-conflict`,
   );
   warn(
     "deleted",
     (files) => `this deletes ${files} from a writable volume, which a rollback undoes`,
   );
-  warn("replaced", (files) => `this replaces ${files} from an earlier deployment`);
+  warn(
+    "replaced",
+    (files) =>
+      `this replaces ${files} from an earlier deployment; no action is needed if that is intended`,
+  );
 }
 
 function formatPaths({ mount, checked }: Preview, kind: keyof SyncFindings): readonly string[] {

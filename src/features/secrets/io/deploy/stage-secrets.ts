@@ -93,7 +93,7 @@ export async function stageSecrets(
     // No service changes, so the output would not mention it otherwise.
     if (!isStaged && before !== undefined && version !== before.version) {
       const what = `${storedValueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
-      context.note(`notice: the ${what}; this changes no service\n`);
+      context.note(`notice: the ${what}; this changes no service, and needs no action\n`);
     }
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;

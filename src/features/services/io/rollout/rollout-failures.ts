@@ -74,7 +74,7 @@ function dependencyFailedError({ name, running, updated }: ServiceView, job: str
   return new ServiceError(
     name,
     "not_placeable",
-    `${summary} waits until a run of ${job} succeeds.`,
+    `${summary} waits until a run of ${job} succeeds. Fix that job, and run it again.`,
   );
 }
 

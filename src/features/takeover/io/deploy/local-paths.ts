@@ -79,7 +79,7 @@ function parseChoices(
     const known = locals.map((each) => each.path).join(", ") || "none";
     throw new DeployError(
       "usage",
-      `--${choice} ${text} matches no relative mount source. The file has: ${known}`,
+      `--${choice} ${text} matches no relative mount source. Correct or omit it. The file has: ${known}`,
     );
   };
   const choices = [...inPlace.map(parse("in-place")), ...sync.map(parse("sync"))];
