@@ -107,7 +107,7 @@ export const eventReasons = {
   RunSucceeded: normal("A job run succeeded."),
   RunFailed: warning(
     "A job run failed.",
-    "Find the cause with `skein job runs` and `skein logs`, then run the job again.",
+    "Find the cause with `skein logs`, then run the job again.",
   ),
   RunSkipped: warning(
     "A scheduled run was skipped because the previous one was still active. To allow both, set `x-schedule.overlap`.",

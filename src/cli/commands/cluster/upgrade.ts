@@ -50,10 +50,7 @@ export async function upgrade(
 ): Promise<void> {
   const { dryRun = false, rollback = false, rsh = options.ssh ? "ssh" : undefined } = options;
   if ((source === undefined) !== rollback)
-    throw new CliError(
-      "usage",
-      "Name either a package or --rollback. The command needs exactly one of them.",
-    );
+    throw new CliError("usage", "Name either a package or --rollback.");
   const watchMs = parseDurationFlag("--watch", options.watch);
   if (watchMs > maxUpgradeWatchMs)
     throw new CliError(

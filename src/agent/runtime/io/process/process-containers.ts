@@ -175,7 +175,9 @@ export class ProcessContainers implements AsyncDisposable {
         monitor.log.touch();
         await monitor
           .check()
-          .catch((error: unknown) => this.#warn(error, "cannot check container; will retry"));
+          .catch((error: unknown) =>
+            this.#warn(error, "cannot read a container's process state; will retry"),
+          );
       }
     }
   }

@@ -105,7 +105,7 @@ export class RetainedVolumes {
       if (codeOf(error) !== "ENOENT") {
         this.#logger.warn(
           { reason: messageOf(error) },
-          "cannot read the owners of anonymous volumes; if a task starts with an empty one, find the old one with `docker volume ls`",
+          "cannot read the owners of anonymous volumes; if a task starts with an empty one, its data may be in an unused Docker volume",
         );
       }
       return new Map();
