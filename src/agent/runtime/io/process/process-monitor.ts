@@ -217,7 +217,9 @@ export class ProcessMonitor {
   }
 
   #changed(): void {
-    this.check().catch((error: unknown) => this.#warn(error, "cannot check container; will retry"));
+    this.check().catch((error: unknown) =>
+      this.#warn(error, "cannot read a container's process state; will retry"),
+    );
   }
 
   #warn(error: unknown, message: string): void {
