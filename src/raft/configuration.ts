@@ -5,7 +5,7 @@ import type { NodeId } from "../lib/index.ts";
 import { nodeId } from "../lib/index.ts";
 import { PeerCodec } from "../transport/index.ts";
 import type { Configuration, Entry } from "./log-storage.ts";
-import { malformedMessageError, RaftError } from "./raft-error.ts";
+import { malformedMessageError } from "./raft-error.ts";
 
 /** Maximum number of members in one configuration. */
 export const maxMembers = 1_000;

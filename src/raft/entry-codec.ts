@@ -2,7 +2,7 @@
 
 import { decodeConfiguration } from "./configuration.ts";
 import { type Entry, type EntryId, maxLogNumber } from "./log-storage.ts";
-import { malformedMessageError, RaftError } from "./raft-error.ts";
+import { malformedMessageError } from "./raft-error.ts";
 
 const maxEntries = 65_536;
 const kinds: readonly unknown[] = ["normal", "configuration", "empty"] satisfies Entry["kind"][];
