@@ -21,14 +21,6 @@ export function rejected(
   return { state, outcome: { kind: "rejected", code, message, ...fields } };
 }
 
-export function withEntry<Key, Value>(
-  map: ReadonlyMap<Key, Value>,
-  key: Key,
-  value: Value,
-): ReadonlyMap<Key, Value> {
-  return new Map(map).set(key, value);
-}
-
 /** Sets a task's desired state to stopped. An already stopped task keeps its index and reason. */
 export function markStopped(task: Task, index: number, stopReason: string): Task {
   if (task.desired === "stopped") return task;

@@ -244,13 +244,6 @@ export function serviceKeyOf(spec: ServiceSpec): ServiceKey {
   return serviceKey(spec.namespace, spec.name);
 }
 
-/** The tasks of one service, ordered by slot, then id. */
-export function tasksOf(state: ClusterState, service: ServiceKey): readonly Task[] {
-  const tasks: Task[] = [];
-  for (const task of state.tasks.values()) if (task.service === service) tasks.push(task);
-  return tasks.sort((a, b) => a.slot - b.slot || compareText(a.id, b.id));
-}
-
 /** The template that a task was created from. */
 export function templateOf(state: ClusterState, task: Task): TaskTemplate | undefined {
   return state.services.get(task.service)?.templates.get(task.revision);

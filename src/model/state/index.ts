@@ -21,6 +21,7 @@ export {
   roles,
   type TokenRefusal,
 } from "./authority.ts";
+export { changedServices, changedStatuses } from "./changed-services.ts";
 export {
   activeRolloutSpec,
   type ClusterNode,
@@ -38,7 +39,6 @@ export {
   serviceKeyOf,
   type Token,
   type TrafficState,
-  tasksOf,
   templateOf,
 } from "./cluster-state.ts";
 export {
@@ -212,6 +212,14 @@ export {
   type TaskPhase,
   type TaskStatus,
 } from "./task.ts";
+export {
+  inCreationOrder,
+  stoppedTasks,
+  tasksByNode,
+  tasksByService,
+  tasksOf,
+  tasksOnNode,
+} from "./task-indexes.ts";
 export { containerNames, fullTaskName, nodeName, taskName } from "./task-name.ts";
 export { taskTemplateContext } from "./task-template-context.ts";
 export { engineVolumesOf, locationsOfVolume, recordNameOf } from "./volumes/engine-volumes.ts";

@@ -149,12 +149,26 @@ export type Observations = {
 
 export const noObservations: Observations = { members: new Map(), reports: new Map() };
 
+const noStatuses: readonly TaskStatus[] = [];
+const statusIndexes = new WeakMap<readonly TaskStatus[], ReadonlyMap<TaskId, TaskStatus>>();
+
+/** The task statuses of a report. Reports that share their task list share the result. */
+export function statusesById(report: NodeReport | undefined): ReadonlyMap<TaskId, TaskStatus> {
+  const tasks = report?.tasks ?? noStatuses;
+  let index = statusIndexes.get(tasks);
+  if (index === undefined) {
+    index = new Map(tasks.map((status) => [status.taskId, status]));
+    statusIndexes.set(tasks, index);
+  }
+  return index;
+}
+
 /** The status of one task as its node last reported it. */
 export function statusOf(
   observations: Observations,
   task: { readonly id: TaskId; readonly nodeId: NodeId },
 ): TaskStatus | undefined {
-  return observations.reports.get(task.nodeId)?.tasks.find((each) => each.taskId === task.id);
+  return statusesById(observations.reports.get(task.nodeId)).get(task.id);
 }
 
 export function memberStatus(observations: Observations, node: NodeId): MemberStatus {

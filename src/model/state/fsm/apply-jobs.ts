@@ -1,14 +1,9 @@
 // Applies the commands that start and end job runs and suspend schedules.
 
 import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.ts";
+import { withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode } from "../../spec/index.ts";
-import {
-  type ApplyResult,
-  accepted,
-  type CommandOf,
-  rejected,
-  withEntry,
-} from "../apply-result.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange } from "../job-run.ts";
 import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";

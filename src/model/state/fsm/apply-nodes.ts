@@ -1,13 +1,8 @@
 // Applies the commands for bootstrap, cluster version, node membership and tokens.
 
 import type { NodeId, TaskId } from "../../../lib/index.ts";
-import {
-  type ApplyResult,
-  accepted,
-  type CommandOf,
-  rejected,
-  withEntry,
-} from "../apply-result.ts";
+import { withEntry } from "../../../lib/persistent-map.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import {
   type ClusterNode,
   type ClusterState,

@@ -1,24 +1,19 @@
 // Maintains a service's revision history and applies rollbacks.
 
+import { withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode, type TaskTemplate } from "../../spec/index.ts";
-import {
-  type ApplyResult,
-  accepted,
-  type CommandOf,
-  rejected,
-  withEntry,
-} from "../apply-result.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import {
   type ClusterState,
   type RevisionRecord,
   type Service,
   serviceKeyOf,
-  tasksOf,
 } from "../cluster-state.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
+import { tasksOf } from "../task-indexes.ts";
 import {
   clusterVersionOf,
   firstNeverRanMinVersion,

@@ -1,13 +1,9 @@
 import type { ServiceKey } from "../../../lib/index.ts";
-import {
-  type ApplyResult,
-  accepted,
-  type CommandOf,
-  rejected,
-  withEntry,
-} from "../apply-result.ts";
-import { activeRolloutSpec, type ClusterState, type Service, tasksOf } from "../cluster-state.ts";
+import { withEntry } from "../../../lib/persistent-map.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import { activeRolloutSpec, type ClusterState, type Service } from "../cluster-state.ts";
 import { areRevisionsEquivalent } from "../revision-equivalence.ts";
+import { tasksOf } from "../task-indexes.ts";
 import { addRevision, setRevisionFailed, templatesBefore } from "./apply-rollback.ts";
 import type { RolloutChange } from "./command.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";

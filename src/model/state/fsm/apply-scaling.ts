@@ -1,11 +1,6 @@
+import { withEntry } from "../../../lib/persistent-map.ts";
 import type { AutoscaleSpec } from "../../spec/index.ts";
-import {
-  type ApplyResult,
-  accepted,
-  type CommandOf,
-  rejected,
-  withEntry,
-} from "../apply-result.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import {
   autoscaleOf,

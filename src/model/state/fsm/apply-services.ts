@@ -1,6 +1,7 @@
 // Applies the commands that create, update, scale and remove services.
 
 import type { ServiceKey, TaskId } from "../../../lib/index.ts";
+import { withEntry } from "../../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import {
   type ApplyResult,
@@ -8,7 +9,6 @@ import {
   type CommandOf,
   markStopped,
   rejected,
-  withEntry,
 } from "../apply-result.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";

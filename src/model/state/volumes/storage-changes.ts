@@ -2,8 +2,9 @@
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { networkShareId } from "../../spec/index.ts";
-import { type ClusterNode, type ClusterState, tasksOf } from "../cluster-state.ts";
+import { type ClusterNode, type ClusterState } from "../cluster-state.ts";
 import { desiredReplicas } from "../scaling.ts";
+import { tasksOf } from "../task-indexes.ts";
 import { currentUsers, storageOf } from "./storage.ts";
 import {
   allStorageMounts,

@@ -2,9 +2,10 @@
 
 import { type MountSpec, mountsOf } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf } from "../apply-result.ts";
-import { type ClusterState, tasksOf, templateOf } from "../cluster-state.ts";
+import { type ClusterState, templateOf } from "../cluster-state.ts";
 import { applyClaim } from "../fsm/apply-storage.ts";
 import type { Task } from "../task.ts";
+import { tasksOf } from "../task-indexes.ts";
 import { addLegacyLocations } from "./legacy-locations.ts";
 import { findLocation } from "./storage.ts";
 import { withRecords } from "./storage-changes.ts";

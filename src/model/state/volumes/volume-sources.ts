@@ -1,6 +1,7 @@
 import { serviceKey } from "../../../lib/index.ts";
-import { type ClusterState, tasksOf } from "../cluster-state.ts";
+import { type ClusterState } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
+import { tasksOf } from "../task-indexes.ts";
 
 /**
  * The tasks whose volumes `volumes_from` may take from a service, the preferred one first. Of a job,
