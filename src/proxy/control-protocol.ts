@@ -7,6 +7,7 @@ import {
   discoveryBackends,
   discoveryStatusSchema,
   discoveryTableSchema,
+  localityTiersSchema,
   refusalsSchema,
 } from "./discovery/index.ts";
 import type { RouteTable } from "./route-table.ts";
@@ -112,6 +113,7 @@ const endpointSchema = z.object({
 const balancingSchema = z.object({
   ...balanceSpec.shape,
   affinity: z.enum(["cookie", "address"]).optional(),
+  tiers: localityTiersSchema.optional(),
   canary: z.object({ taskIds: z.array(text).readonly(), share: z.number() }).optional(),
 });
 

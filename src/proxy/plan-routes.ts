@@ -24,7 +24,7 @@ import {
   type Task,
   templateOf,
 } from "../model/state/index.ts";
-import { planDiscovery } from "./discovery/index.ts";
+import { planDiscovery, planLocalityTiers } from "./discovery/index.ts";
 import { createNoTlsPredicate, findHttpsPortHolder } from "./plan-https.ts";
 import { planMetering } from "./plan-metering.ts";
 import { isRelayedPort, isRoutedPort } from "./route-names.ts";
@@ -78,7 +78,7 @@ export function planRoutes(inputs: RoutingInputs): RoutePlan {
     const planBackend = (target: number, affinity: Balancing["affinity"]): Backend => {
       const endpoints = selectEndpoints(byTarget.get(target) ?? []);
       const protocol = usesH2c(spec, target) && { isH2c: true };
-      return withBalancing({ service, ...protocol, endpoints }, inputs.state, affinity);
+      return withBalancing({ service, ...protocol, endpoints }, inputs, affinity);
     };
     for (const port of spec.ports.filter(isRoutedPort)) {
       const route = planPortRoute(port, planBackend(port.target, port.isSticky && "address"));
@@ -301,15 +301,22 @@ function selectSortedTasks(
   return [...tasks.values()].filter(predicate).sort((a, b) => compareText(a.id, b.id));
 }
 
-/** Adds the service's load balancing settings, affinity and canary share to a backend. */
+/** Adds the service's load balancing settings, affinity, locality and canary share to a backend. */
 function withBalancing(
   backend: Backend,
-  state: ClusterState,
+  { state, self }: RoutingInputs,
   affinity: Balancing["affinity"],
 ): Backend {
   const canary = planCanary(backend, state);
+  const service = state.services.get(backend.service);
+  const tasks = backend.endpoints.map(({ taskId, via }) => ({
+    id: taskId,
+    nodeId: via.kind === "node" ? via.nodeId : self,
+  }));
+  const tiers = planLocalityTiers(service, tasks, { state, self });
   const balancing = {
-    ...state.services.get(backend.service)?.spec.balance,
+    ...service?.spec.balance,
+    ...(tiers && { tiers }),
     ...(affinity && { affinity }),
     ...(canary && { canary }),
   };

@@ -3,7 +3,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
 import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
-import { type DiscoveryTable, withoutTasks } from "./discovery/index.ts";
+import { type DiscoveryTable, type LocalityTiers, withoutTasks } from "./discovery/index.ts";
 
 /** A replica that can receive traffic. */
 export type Endpoint = {
@@ -30,6 +30,7 @@ export type Endpoint = {
 /** Load balancing settings that differ from the defaults. */
 export type Balancing = BalanceSpec & {
   readonly affinity?: "cookie" | "address" | undefined;
+  readonly tiers?: LocalityTiers | undefined;
   /** The canary endpoints and their share of requests, from 0 to 1. */
   readonly canary?: { readonly taskIds: readonly string[]; readonly share: number } | undefined;
 };

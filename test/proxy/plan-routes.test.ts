@@ -593,3 +593,11 @@ t.test("planRoutes gives a canary its weight, or else its share of the tasks", a
     "a canary without stable replicas needs no split",
   );
 });
+
+t.test("planRoutes prefers local replicas, and keeps the others as fallbacks", async (t) => {
+  const spec = serviceSpec({ ports: [port(8080)], balance: { locality: "node" } });
+  const replicas = ["n2", "n1"].map((node, i) => ({ id: `t${i}`, node }));
+  const backend = planRoutes(routingInputs(replicas, { spec })).publishedPorts[0]?.backend;
+  t.strictSame(backend?.balancing?.tiers, [["t1"]]);
+  t.equal(backend?.endpoints.length, 2);
+});

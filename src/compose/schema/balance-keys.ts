@@ -1,6 +1,6 @@
 // Key schema of `x-balance`, the load balancing options.
 
-import { balanceStrategies } from "../../model/spec/limits.ts";
+import { balanceLocalities, balanceStrategies } from "../../model/spec/limits.ts";
 import { boolean, choice, duration, integer, type SectionSchema, supported } from "./key-schema.ts";
 
 export const xBalanceKeys: SectionSchema = {
@@ -8,6 +8,11 @@ export const xBalanceKeys: SectionSchema = {
     choice(balanceStrategies),
     "round-robin",
     "`least-loaded` (the default) compares the next replica with another and picks the one with fewer requests in flight. `round-robin` ignores load.",
+  ),
+  locality: supported(
+    choice(balanceLocalities),
+    "node",
+    "`node` sends traffic to replicas on the node where it starts or enters the cluster, or else to those in that node's `zone`. `zone` prefers the whole zone. Other replicas are used if none of these is healthy. Also applies to service connections. Default: all replicas get traffic.",
   ),
   prefer_local: supported(
     { kind: "number", minimum: 0, maximum: 100 },

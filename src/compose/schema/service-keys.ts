@@ -169,7 +169,7 @@ const supportedServiceKeys: SectionSchema = {
   "x-balance": supported(
     section("x-balance"),
     "{slow_start: 1m}",
-    "How external traffic is balanced over the replicas.",
+    "How traffic is balanced over the replicas.",
   ),
   "x-autoscale": supported(
     section("x-autoscale"),

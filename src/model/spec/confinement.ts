@@ -221,6 +221,7 @@ export const specRules: FieldRules<ServiceSpec> = {
   failover: allow("afterMs", "reconnect", "isFenced"),
   balance: allow(
     "strategy",
+    "locality",
     "preferLocal",
     "slowStartMs",
     "maxFails",

@@ -24,3 +24,4 @@ export function clampCpuLimit(capacityMillis: number, requestedMillis: number): 
 }
 
 export const balanceStrategies = ["least-loaded", "round-robin"] as const;
+export const balanceLocalities = ["node", "zone"] as const;

@@ -18,7 +18,7 @@ export type BalancerClient = {
 
 /**
  * Chooses among a backend's endpoints. In order of precedence: cookie or address affinity if
- * configured, the canary share, the replica that the connection is pinned to, and load.
+ * configured, the canary share, the replica that the connection is pinned to, locality, and load.
  */
 export class Balancer<E extends Replica> {
   readonly #stable: ReplicaPool<E>;

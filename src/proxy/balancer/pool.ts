@@ -2,6 +2,8 @@
 
 import { type Random, randomBelow, seededRandom } from "../../lib/index.ts";
 import { type BalanceSpec, defaultBalance } from "../../model/spec/network/balance-spec.ts";
+import { groupByLocality } from "../discovery/index.ts";
+import type { Balancing } from "../route-table.ts";
 import type { EndpointHealth } from "./endpoint-health.ts";
 
 /** The properties of an endpoint that load balancing uses. */
@@ -13,6 +15,9 @@ export type Replica = {
   readonly health: EndpointHealth;
 };
 
+/** Replicas at the same distance, and their round-robin position. */
+type Tier<E> = { readonly replicas: readonly E[]; cursor: number };
+
 /** The fraction of its share that a new replica starts with. */
 const slowStartMinWeight = 0.1;
 
@@ -22,13 +27,14 @@ const slowStartMinWeight = 0.1;
  */
 export class ReplicaPool<E extends Replica> {
   readonly #random: Random;
+  readonly #start: number;
   #replicas: readonly E[] = [];
   #members: ReadonlySet<Replica> | undefined;
   #spec: BalanceSpec = {};
-  #cursor: number;
+  #tiers: readonly Tier<E>[] = [];
 
   constructor(start: number) {
-    this.#cursor = start;
+    this.#start = start;
     this.#random = seededRandom(start);
   }
 
@@ -40,7 +46,11 @@ export class ReplicaPool<E extends Replica> {
     return this.#spec.slowStartMs ?? defaultBalance.slowStartMs;
   }
 
-  replace(replicas: readonly E[], spec: BalanceSpec): void {
+  replace(replicas: readonly E[], spec: Balancing): void {
+    this.#tiers = groupByLocality(replicas, spec.tiers, ({ taskId }) => taskId).map((group, i) => ({
+      replicas: group,
+      cursor: this.#tiers[i]?.cursor ?? this.#start,
+    }));
     this.#replicas = replicas;
     this.#members = undefined;
     this.#spec = spec;
@@ -51,19 +61,41 @@ export class ReplicaPool<E extends Replica> {
     return this.#members.has(replica);
   }
 
-  /** Picks a replica that is neither ejected nor in `tried`. */
+  /** Picks a replica that is neither ejected nor in `tried`, from the nearest tier that has one. */
   pick(nowMs: number, tried?: ReadonlySet<E>): E | undefined {
-    const count = this.#replicas.length;
+    for (const tier of this.#tiers) {
+      const chosen = this.#pickFrom(tier, nowMs, tried);
+      if (chosen !== undefined) return chosen;
+    }
+    return undefined;
+  }
+
+  /** Picks the untried replica whose ejection ends first. */
+  pickEjected(tried?: ReadonlySet<E>): E | undefined {
+    let best: E | undefined;
+    for (const { replicas, cursor } of this.#tiers) {
+      for (let i = 0; i < replicas.length; i += 1) {
+        const each = replicas[(cursor + i) % replicas.length];
+        if (each === undefined || tried?.has(each)) continue;
+        if (best === undefined || each.health.skipUntilMs < best.health.skipUntilMs) best = each;
+      }
+    }
+    return best;
+  }
+
+  #pickFrom(tier: Tier<E>, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {
+    const { replicas } = tier;
+    const count = replicas.length;
     for (let i = 0; i < count; i += 1) {
-      const index = (this.#cursor + i) % count;
-      const candidate = this.#usable(index, nowMs, tried);
+      const index = (tier.cursor + i) % count;
+      const candidate = this.#usable(replicas[index], nowMs, tried);
       if (candidate === undefined) continue;
       // Advance past the candidate, so that the successor of a skipped replica is not favoured.
-      this.#cursor = (index + 1) % count;
+      tier.cursor = (index + 1) % count;
       const other = (index + 1 + randomBelow(this.#random, count - 1)) % count;
       const chosen = this.#pickBetter(
         candidate,
-        this.#usable(other, nowMs, tried) ?? candidate,
+        this.#usable(replicas[other], nowMs, tried) ?? candidate,
         nowMs,
       );
       chosen.health.recordPick(nowMs);
@@ -72,20 +104,7 @@ export class ReplicaPool<E extends Replica> {
     return undefined;
   }
 
-  /** Picks the untried replica whose ejection ends first. */
-  pickEjected(tried?: ReadonlySet<E>): E | undefined {
-    const count = this.#replicas.length;
-    let best: E | undefined;
-    for (let i = 0; i < count; i += 1) {
-      const each = this.#replicas[(this.#cursor + i) % count];
-      if (each === undefined || tried?.has(each)) continue;
-      if (best === undefined || each.health.skipUntilMs < best.health.skipUntilMs) best = each;
-    }
-    return best;
-  }
-
-  #usable(index: number, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {
-    const replica = this.#replicas[index];
+  #usable(replica: E | undefined, nowMs: number, tried: ReadonlySet<E> | undefined): E | undefined {
     return replica?.health.isEjected(nowMs) === false && !tried?.has(replica) ? replica : undefined;
   }
 

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
+import { localityTiersSchema } from "./locality.ts";
 
 /** The service discovery part of a route table. Its keys are part of the control protocol. */
 
@@ -79,6 +80,8 @@ const serviceSchema = z.object({
   isMetered: optionalTrue,
   /** It can scale to zero. Connections to these ports are held until a task listens. */
   wakesAt: z.object({ tcp: ports, udp: ports }).optional(),
+  /** Among tasks of the same rank, the nearest get the connections. */
+  tiers: localityTiersSchema.optional(),
   /** Its slots, named by number or by node. */
   places: z.array(z.object({ name: text, address })).readonly(),
   tasks: z.array(taskSchema).readonly(),

@@ -19,6 +19,12 @@ export {
   ranks,
 } from "./discovery-table.ts";
 export { findBridges } from "./host-routes.ts";
+export {
+  groupByLocality,
+  type LocalityTiers,
+  localityTiersSchema,
+  planLocalityTiers,
+} from "./locality.ts";
 export { commonNetworks, findPolicyDenial } from "./network-policy.ts";
 export {
   diffNftTables,

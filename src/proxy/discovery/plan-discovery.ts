@@ -3,7 +3,9 @@
 import { type NodeId, nodeId, type TaskId } from "../../lib/index.ts";
 import { expandOrKeep, hasSwarmTemplate } from "../../model/spec/index.ts";
 import {
+  activeRolloutSpec,
   addressSlotKey,
+  areRevisionsEquivalent,
   availabilityOf,
   type ClusterState,
   compareText,
@@ -24,6 +26,7 @@ import {
 } from "../../model/state/index.ts";
 import { describeServices, normalizeDnsName } from "./describe-services.ts";
 import { type DiscoveryTable, type DiscoveryTask, ranks } from "./discovery-table.ts";
+import { planLocalityTiers } from "./locality.ts";
 import { planScaleFromZero } from "./scale-from-zero.ts";
 
 export type DiscoveryInputs = {
@@ -58,6 +61,7 @@ export function planDiscovery(inputs: DiscoveryInputs): DiscoveryTable | undefin
     return {
       ...description,
       ...(service && planScaleFromZero(service)),
+      ...(service && planLocality(service, tasks, inputs)),
       address: numberToIpv4(first + entry.own),
       places: [...addresses].map(([slot, address]) => ({
         name: nodeName(state, nodeId(slot)),
@@ -82,6 +86,18 @@ export function planDiscovery(inputs: DiscoveryInputs): DiscoveryTable | undefin
     services: services.sort((a, b) => compareText(a.key, b.key)),
     nodes: [...others].sort(compareText).flatMap((node) => routeToNode(inputs, node) ?? []),
   };
+}
+
+/** A canary suspends the preference, which would give it all of a node's connections or none. */
+function planLocality(service: Service, tasks: readonly Task[], inputs: DiscoveryInputs) {
+  const isOutdated = ({ desired, revision }: Task) =>
+    desired === "running" && !areRevisionsEquivalent(service, revision, service.revision);
+  const hasCanary =
+    service.promotedRevision !== service.revision &&
+    activeRolloutSpec(service).strategy?.kind === "canary" &&
+    tasks.some(isOutdated);
+  const tiers = hasCanary ? undefined : planLocalityTiers(service, tasks, inputs);
+  return tiers && { tiers };
 }
 
 /** Expands a host name template for one task. */

@@ -2,6 +2,7 @@
 
 import { type Random, randomBelow } from "../../lib/index.ts";
 import { type DiscoveryTask, type IpProtocol, ranks } from "./discovery-table.ts";
+import { groupByLocality } from "./locality.ts";
 import { type DirectoryEntry, listListeningTasks, selectTargetTasks } from "./service-directory.ts";
 
 export type RoundRobinTarget = {
@@ -30,12 +31,17 @@ export class TaskRoundRobin {
     if (first === undefined) return;
     rotation.cursor += 1;
     yield first;
-    // Start at random. Otherwise the failed task's successor would get a double share.
-    const start = randomBelow(this.#random, tasks.length);
     const spare = listListeningTasks(entry, target.protocol, target.port).filter(
       (task) => (task.rank ?? 0) <= ((first.rank ?? 0) | ranks.unattended),
     );
-    const others = new Set([...tasks.slice(start), ...tasks, ...spare]);
+    const groups = [tasks, ...groupByLocality(spare, entry.service.tiers, ({ id }) => id)];
+    // Start at random. Otherwise the failed task's successor would get a double share.
+    const others = new Set(
+      groups.flatMap((group) => [
+        ...group.slice(randomBelow(this.#random, group.length)),
+        ...group,
+      ]),
+    );
     others.delete(first);
     yield* others;
   }

@@ -11,6 +11,7 @@ import {
   type NodeRoute,
   ranks,
 } from "./discovery-table.ts";
+import { groupByLocality } from "./locality.ts";
 import { findPolicyDenial, type PolicyDenial } from "./network-policy.ts";
 import { isPublished } from "./published-ranges.ts";
 
@@ -111,13 +112,16 @@ export function listEligibleTasks({ tasks, slot }: DirectoryEntry): readonly Dis
   );
 }
 
-/** Selects the best-ranked tasks that listen on a port. */
+/** Selects the nearest of the best-ranked tasks that listen on a port. */
 export function selectTargetTasks(
   entry: DirectoryEntry,
   protocol: IpProtocol,
   port: number,
 ): readonly DiscoveryTask[] {
-  return selectBestRanked(listListeningTasks(entry, protocol, port));
+  const best = selectBestRanked(listListeningTasks(entry, protocol, port));
+  // A slot has two tasks only while one replaces the other, so distance is no reason to choose.
+  if (entry.slot !== undefined) return best;
+  return groupByLocality(best, entry.service.tiers, ({ id }) => id)[0] ?? [];
 }
 
 /**

@@ -100,7 +100,7 @@ labels: {"=": "=", "a\u2029": "\x7f\t\n\ufeff"}`,
     },
     {
       name: "balancing",
-      lines: "x-balance: {slow_start: 0s, prefer_local: 0.5, per_request: true}",
+      lines: "x-balance: {locality: zone, slow_start: 0s, prefer_local: 0.5, per_request: true}",
     },
     {
       name: "a sticky port",

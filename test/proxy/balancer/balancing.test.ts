@@ -195,3 +195,34 @@ t.test(
       t.equal(read(other), undefined);
   },
 );
+
+t.test("the nearest tier gets every request until it is ejected or was tried", async (t) => {
+  const [far, zone, local] = three();
+  const balancer = createBalancer([far, zone, local], { tiers: [["c"], ["b"]] });
+  local.load = 100;
+  t.equal(share(picks(balancer), local), 1);
+  t.equal(balancer.next(now, new Set([local])), zone);
+  local.health.recordFailure(now);
+  t.equal(share(picks(balancer), zone), 1);
+  zone.health.ejectAsOutlier(now);
+  t.equal(share(picks(balancer), far), 1);
+  local.health.recordSuccess(now);
+  t.equal(share(picks(balancer), local), 1);
+});
+
+t.test("canary shares and affinity take precedence over locality", async (t) => {
+  const all = three();
+  const tiers = [["a"]];
+  for (const canary of all) {
+    const balancing = { tiers, canary: { taskIds: [canary.taskId], share: 0.1 } };
+    t.ok(isNear(share(picks(createBalancer(all, balancing)), canary), 0.1), canary.taskId);
+  }
+  const sticky = createBalancer(all, { tiers, affinity: "cookie" });
+  t.equal(sticky.first(now, connection()), all[0]);
+  t.equal(sticky.first(now, connection(), affinityToken("c")), all[2]);
+  const byAddress = (balancing: Balancing) => {
+    const balancer = createBalancer(all, { ...balancing, affinity: "address" });
+    return times(20, (i) => balancer.first(now, connection(`10.0.0.${i}`))?.taskId);
+  };
+  t.strictSame(byAddress({ tiers }), byAddress({}));
+});

@@ -1,6 +1,6 @@
 import { defaultsToStopFirst } from "../../../model/spec/default-update-order.ts";
 import { omitEmpty } from "../../../model/spec/diff/omit-defaults.ts";
-import { balanceStrategies } from "../../../model/spec/limits.ts";
+import { balanceLocalities, balanceStrategies } from "../../../model/spec/limits.ts";
 import type { Position, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Diagnostics } from "../../load/diagnostics.ts";
 import type { Section } from "../../load/section.ts";
@@ -58,6 +58,7 @@ function compileBalance(service: Section): Pick<ServiceSpec, "balance"> {
   if (section === undefined) return {};
   const balance = omitEmpty({
     strategy: section.choice("strategy", balanceStrategies),
+    locality: section.choice("locality", balanceLocalities),
     preferLocal: section.number("prefer_local"),
     slowStartMs: section.durationMs("slow_start"),
     maxFails: section.integer("max_fails"),

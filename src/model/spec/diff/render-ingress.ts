@@ -30,6 +30,7 @@ export function renderHttps(
 export function renderBalance({ balance = {} }: ServiceSpec): Readonly<Record<string, Json>> {
   return omitEmpty({
     strategy: balance.strategy,
+    locality: balance.locality,
     prefer_local: balance.preferLocal,
     slow_start:
       balance.slowStartMs === undefined ? undefined : durationLiteral(balance.slowStartMs),

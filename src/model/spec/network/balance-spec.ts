@@ -1,9 +1,11 @@
 import { z } from "zod";
-import { balanceStrategies } from "../limits.ts";
+import { balanceLocalities, balanceStrategies } from "../limits.ts";
 
 /** `x-balance`: how proxies choose among a service's replicas. Changing it restarts nothing. */
 export const balanceSpec = z.strictObject({
   strategy: z.enum(balanceStrategies).optional(),
+  /** Keeps traffic in the zone, or on the node and else in the zone, if a replica serves there. */
+  locality: z.enum(balanceLocalities).optional(),
   /** How much more load a replica on the proxy's own node may have and still be preferred. */
   preferLocal: z.number().min(0).max(100).optional(),
   slowStartMs: z.int().nonnegative().optional(),

@@ -130,6 +130,11 @@ const versionGates: readonly {
   },
   {
     rules: storageMinVersion,
+    name: "`x-balance.locality`",
+    appliesTo: inSomeService(({ balance }) => balance?.locality !== undefined),
+  },
+  {
+    rules: storageMinVersion,
     name: "Replacing services in one step",
     appliesTo: (command) => command.kind === "put_services" && command.remove !== undefined,
   },
