@@ -7,7 +7,7 @@ export const addressBugs = [
     name: "allocates addresses in use after the range wraps",
     seeds: 60,
     file: allocator,
-    find: "if (this.#taken.has(address)) continue;",
+    find: "taken.has(address) ||",
     replace: "",
   },
   {
@@ -56,8 +56,8 @@ export const addressBugs = [
     name: "frees the addresses of a removed service whose tasks still run",
     seeds: 20,
     file: allocator,
-    find: "|| !inputs.tasks.has(key)) continue;",
-    replace: "|| inputs.tasks.size >= 0) continue;",
+    find: "tasksOf(state, key).length === 0",
+    replace: "true",
   },
   {
     name: "changes the address of a service recreated before its last task exits",

@@ -4,6 +4,7 @@ import {
   type Observations,
   statusOf,
   type Task,
+  tasksOf,
   templateOf,
 } from "../model/state/index.ts";
 import { containersByName } from "./pod.ts";
@@ -28,7 +29,7 @@ export function findExpectedPorts(
   const task = state.tasks.get(container.taskId);
   const template = task && templateOf(state, task);
   if (task === undefined || template === undefined) return { isInit: false, ports: [] };
-  const predecessors = state.tasks.values().filter((other) => isSuccessor(task, other));
+  const predecessors = tasksOf(state, task.service).filter((other) => isSuccessor(task, other));
   const ports = predecessors.flatMap((other) => statusOf(observations, other)?.network?.tcp ?? []);
   return {
     isInit: containersByName(template).get(containerNameOf(container))?.role === "init",
@@ -38,8 +39,7 @@ export function findExpectedPorts(
 
 /** Tasks in other slots count too: in a stop-first update, they are the only predecessors left. */
 function isSuccessor(task: Task, other: Task): boolean {
-  if (other.service !== task.service || other.id === task.id || task.run !== undefined)
-    return false;
+  if (other.id === task.id || task.run !== undefined) return false;
   const isOlder = (other.createdAtIndex ?? 0) < (task.createdAtIndex ?? 0);
   return isOlder && (other.slot === task.slot || other.revision !== task.revision);
 }

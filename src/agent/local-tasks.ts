@@ -1,7 +1,13 @@
 import type { NodeId, ReadableCell, TaskId } from "../lib/index.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
 import { startDeadlineMs } from "../model/spec/start-deadline.ts";
-import { type ClusterState, type Task, templateOf } from "../model/state/index.ts";
+import {
+  type ClusterState,
+  inCreationOrder,
+  type Task,
+  tasksOnNode,
+  templateOf,
+} from "../model/state/index.ts";
 import type { HealthTarget } from "./health/health-monitor.ts";
 import { buildHealthTargets, containersByName } from "./pod.ts";
 import type { Container } from "./runtime/index.ts";
@@ -26,12 +32,12 @@ export class LocalTasks {
 
   /** Returns the currently assigned tasks if they differ from the snapshot. */
   readIfChanged(): readonly Task[] | undefined {
-    const current = [...this.#state.get().tasks.values()].filter(
-      ({ nodeId }) => nodeId === this.#self,
-    );
+    const state = this.#state.get();
+    const current = tasksOnNode(state, this.#self);
     const isSame =
-      current.length === this.#tasks.length && current.every((task, i) => task === this.#tasks[i]);
-    return isSame ? undefined : current;
+      current.length === this.#tasks.length &&
+      this.#tasks.every((task) => task === state.tasks.get(task.id));
+    return isSame ? undefined : inCreationOrder(state, current);
   }
 
   refresh(): void {

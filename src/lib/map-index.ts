@@ -59,18 +59,26 @@ export function groupIndex<V extends object, G>(
 }
 
 /**
- * Selects a map's entries. The result keeps its identity while they do. Its order is unspecified:
- * `pickEntries` restores that of the map.
+ * Selects a part of each value, and omits the entries for which that is undefined. The result keeps
+ * its identity while the parts do. Its order is unspecified: `pickEntries` restores that of the map.
  */
-export function filterIndex<K, V>(test: (value: V) => boolean): Derived<K, V, ReadonlyMap<K, V>> {
-  return deriveFromMap<K, V, ReadonlyMap<K, V>>(new Map(), (previous, changes) => {
+export function selectIndex<K, V, T>(
+  select: (value: V) => T | undefined,
+): Derived<K, V, ReadonlyMap<K, T>> {
+  return deriveFromMap<K, V, ReadonlyMap<K, T>>(new Map(), (previous, changes) => {
     const selected = editMap(previous);
     for (const { key, after } of changes) {
-      if (after !== undefined && test(after)) selected.set(key, after);
-      else selected.delete(key);
+      const part = after === undefined ? undefined : select(after);
+      if (part === undefined) selected.delete(key);
+      else selected.set(key, part);
     }
     return selected.finish();
   });
+}
+
+/** Like {@link selectIndex}, for whole values. */
+export function filterIndex<K, V>(test: (value: V) => boolean): Derived<K, V, ReadonlyMap<K, V>> {
+  return selectIndex((value) => (test(value) ? value : undefined));
 }
 
 /** Counts how many of a map's values refer to each key. The order of the keys is unspecified. */

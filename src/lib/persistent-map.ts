@@ -130,7 +130,11 @@ function unsharedChunks<K, V>(
 export function pickEntries<K, V>(map: ReadonlyMap<K, V>, keys: Iterable<K>): [K, V][] {
   const wanted = new Set(keys);
   if (wanted.size === 0) return [];
-  const pick = (chunk: ReadonlyMap<K, V>) => [...chunk].filter(([key]) => wanted.has(key));
+  const pick = (chunk: ReadonlyMap<K, V>) => {
+    const picked: [K, V][] = [];
+    for (const [key, value] of chunk) if (wanted.has(key)) picked.push([key, value]);
+    return picked;
+  };
   if (!(map instanceof ChunkedMap)) return pick(map);
   const positions = new Set(wanted.values().map((key) => map.locate(key)));
   return map.chunks.filter((_, at) => positions.has(at)).flatMap(pick);

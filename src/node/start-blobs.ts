@@ -1,6 +1,7 @@
 // Starts the node's blob store, with replication and garbage collection.
 
 import { abortOnDispose, selectChanges, startController } from "../lib/index.ts";
+import { templatesByService } from "../model/state/index.ts";
 import { ContentService } from "../transport/blobs/index.ts";
 import { openFileBlobStore } from "../transport/blobs/io/file-store.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
@@ -8,7 +9,7 @@ import type { LocalContext, NodeContext } from "./context.ts";
 /** No event reports a deleted file. */
 const resyncMs = 30_000;
 const retryMaxMs = 60_000;
-/** A rollout changes the state many times a second, but rarely the set of needed blobs. */
+/** A deployment changes the set of needed blobs in several steps. */
 const debounceMs = 2_000;
 
 /** Opens the blob store and keeps it in line with the desired state. */
@@ -35,7 +36,10 @@ export async function startBlobs(
     await content.replicate(shouldReplicate() ? [...kept.values()] : [], { signal });
   };
   startController({
-    watch: [state, selectChanges(raft.status, (status) => [status.voters.includes(self)])],
+    watch: [
+      selectChanges(state, (now) => [templatesByService(now), now.values, now.nodes]),
+      selectChanges(raft.status, (status) => [status.voters.includes(self)]),
+    ],
     reconcile,
     delayMs: debounceMs,
     resyncMs,

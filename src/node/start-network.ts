@@ -1,6 +1,6 @@
 // Starts libp2p, and keeps its member list in line with the cluster state.
 
-import { Cell, type NodeId, nodeId } from "../lib/index.ts";
+import { Cell, type NodeId, nodeId, selectChanges } from "../lib/index.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../transport/io/libp2p-network.ts";
 import type { LocalContext } from "./context.ts";
 import { createAddressLookup } from "./identity/enter-cluster.ts";
@@ -15,7 +15,7 @@ export async function startNetwork(context: LocalContext): Promise<Libp2pNetwork
   };
   const members = new Cell<ReadonlySet<NodeId>>(listMembers());
   const removed = new Cell<ReadonlySet<NodeId>>(state.get().removedNodes);
-  state.subscribe(() => {
+  selectChanges(state, ({ nodes, removedNodes }) => [nodes, removedNodes]).subscribe(() => {
     removed.set(state.get().removedNodes);
     const next = listMembers();
     if (next.symmetricDifference(members.get()).size > 0) members.set(next);

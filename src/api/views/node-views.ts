@@ -13,6 +13,7 @@ import {
   type Observations,
   statusOf,
   type Task,
+  tasksOnNode,
   templateOf,
 } from "../../model/state/index.ts";
 import type { NodeDetail, NodeTask, NodeView } from "../contract/cluster/nodes.ts";
@@ -21,10 +22,10 @@ import { type ClusterFacts, pendingFields, taskView } from "./service-views.ts";
 
 export function nodeViews(facts: ClusterFacts): NodeView[] {
   const { state } = facts;
-  const tasks = Map.groupBy(state.tasks.values().filter(shouldRun), ({ nodeId }) => nodeId);
+
   return [...state.nodes.values()]
     .sort((a, b) => compareText(a.name, b.name))
-    .map((node) => nodeView(facts, node.id, tasks.get(node.id) ?? []));
+    .map((node) => nodeView(facts, node.id, tasksOnNode(state, node.id).filter(shouldRun)));
 }
 
 function nodeView(
@@ -95,7 +96,7 @@ function raftRole({ leader, voters, learners }: LogStatus, id: NodeId): NodeView
 /** Builds the detailed view of one node. */
 export function nodeDetail(facts: ClusterFacts, id: NodeId, nowMs: number): NodeDetail {
   const { self, state, observations, log } = facts;
-  const tasks = [...state.tasks.values()].filter((task) => task.nodeId === id);
+  const tasks = tasksOnNode(state, id);
   const view = nodeView(facts, id, tasks.filter(shouldRun));
   const report = observations.reports.get(id);
   const member = observations.members.get(id);

@@ -33,6 +33,7 @@ import {
   type Task,
   type TaskStatus,
   taskName,
+  tasksByService,
   tasksOf,
   templateOf,
 } from "../../model/state/index.ts";
@@ -150,11 +151,11 @@ export function taskViews(
   filter: { readonly namespace?: string | undefined; readonly service?: string | undefined },
 ): TaskView[] {
   const views: TaskView[] = [];
-  for (const task of facts.state.tasks.values()) {
-    const { namespace, name } = splitServiceKey(task.service);
+  for (const [key, tasks] of tasksByService(facts.state)) {
+    const { namespace, name } = splitServiceKey(key);
     if (filter.namespace !== undefined && filter.namespace !== namespace) continue;
     if (filter.service !== undefined && filter.service !== name) continue;
-    views.push(taskView(facts, task));
+    for (const task of tasks) views.push(taskView(facts, task));
   }
   return views.sort(
     (a, b) =>

@@ -14,6 +14,7 @@ import {
   onsetKeys,
   type PortProblem,
   storageLeftOn,
+  tasksOnNode,
 } from "../../model/state/index.ts";
 import {
   commandAction,
@@ -58,9 +59,7 @@ function nodeLostAlert(context: AlertContext, node: ClusterNode, sinceMs: number
   const { state, observations } = context;
   const { id, name, eligibility } = node;
   const member = observations.members.get(id);
-  const remaining = [...state.tasks.values()].filter(
-    (task) => task.nodeId === id && shouldRun(task),
-  );
+  const remaining = tasksOnNode(state, id).filter(shouldRun);
   const movable = remaining.filter(({ service }) => {
     const mode = state.services.get(service)?.spec.mode;
     return mode !== undefined && !runsPerNode(mode);

@@ -1,13 +1,17 @@
 import { type ObservedTask, runsCleanly } from "../../api/views/rollout/replica-failures.ts";
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
+import { diffMaps, editMap } from "../../lib/persistent-map.ts";
 import {
   type ClusterState,
   hasCurrentReport,
+  inCreationOrder,
   memberStatus,
   type Observations,
   sameValue,
   type Task,
   type TaskStatus,
+  tasksOf,
+  tasksOnNode,
 } from "../../model/state/index.ts";
 
 /** A task joined with its observed status. The object keeps its identity until either changes. */
@@ -33,9 +37,9 @@ type NodeSnapshot = {
  * unchanged objects are reused and callers can memoize on them.
  */
 export class TaskObserver {
-  #tasks: ClusterState["tasks"] | undefined;
+  #tasks: ClusterState["tasks"] = new Map();
   #nodes: ReadonlyMap<NodeId, NodeSnapshot> = new Map();
-  #tasksByNode: ReadonlyMap<NodeId, readonly Task[]> = new Map();
+
   readonly #cache = new Map<
     TaskId,
     { readonly observation: TaskObservation; readonly fingerprint: string }
@@ -45,45 +49,27 @@ export class TaskObserver {
   update(state: ClusterState, observations: Observations, nowMs: number): TaskObservations {
     const before = this.#nodes;
     this.#nodes = snapshotNodes(state, observations, nowMs, before);
-    if (state.tasks !== this.#tasks) this.#rebuild(state.tasks);
-    else {
-      for (const [id, tasks] of this.#tasksByNode) {
-        if (this.#nodes.get(id) !== before.get(id)) this.#refresh(tasks);
+    const changed = new Set<ServiceKey>();
+    for (const change of diffMaps(this.#tasks, state.tasks)) {
+      if (change.before) changed.add(change.before.service);
+      if (change.after) changed.add(change.after.service);
+      else this.#cache.delete(change.key);
+    }
+    this.#tasks = state.tasks;
+    for (const { key } of diffMaps(before, this.#nodes)) {
+      for (const task of tasksOnNode(state, key)) {
+        if (this.#cache.get(task.id)?.observation !== this.#observe(task))
+          changed.add(task.service);
       }
     }
+    const byService = editMap(this.#byService);
+    for (const key of changed) {
+      const list = inCreationOrder(state, tasksOf(state, key)).map((task) => this.#observe(task));
+      if (list.length > 0) byService.set(key, list);
+      else byService.delete(key);
+    }
+    this.#byService = byService.finish();
     return this.#byService;
-  }
-
-  #rebuild(tasks: ClusterState["tasks"]): void {
-    this.#tasks = tasks;
-    const all = [...tasks.values()];
-    this.#tasksByNode = Map.groupBy(all, ({ nodeId }) => nodeId);
-    const byService = new Map<ServiceKey, readonly TaskObservation[]>();
-    for (const [key, own] of Map.groupBy(all, ({ service }) => service)) {
-      const list = own.map((task) => this.#observe(task));
-      const before = this.#byService.get(key);
-      const isSame = before?.length === list.length && list.every((each, i) => each === before[i]);
-      byService.set(key, isSame ? before : list);
-    }
-    this.#byService = byService;
-    if (this.#cache.size === tasks.size) return;
-    for (const id of this.#cache.keys()) if (!tasks.has(id)) this.#cache.delete(id);
-  }
-
-  #refresh(tasks: readonly Task[]): void {
-    const changed = tasks.filter(
-      (task) => this.#cache.get(task.id)?.observation !== this.#observe(task),
-    );
-    if (changed.length === 0) return;
-    const byService = new Map(this.#byService);
-    for (const key of new Set(changed.map(({ service }) => service))) {
-      const list = byService.get(key) ?? [];
-      byService.set(
-        key,
-        list.map(({ task }) => this.#observe(task)),
-      );
-    }
-    this.#byService = byService;
   }
 
   #observe(task: Task): TaskObservation {

@@ -16,7 +16,9 @@ import {
   isScaledToZero,
   type Service,
   scalingVersion,
+  selectFromServices,
   type Task,
+  tasksOf,
 } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { NodeLoadReport } from "./load-report.ts";
@@ -56,6 +58,8 @@ type TrackedService = {
   reason?: string;
   warnsAtMs: number;
 };
+
+const autoscaledServices = selectFromServices((service) => autoscaleOf(service) && service);
 
 /**
  * Polls load and scales services while this node is the leader. Runs no timer if nothing
@@ -114,7 +118,7 @@ export class ScalingLoop implements AsyncDisposable {
   #listAwake(): readonly AwakeService[] {
     const { isLeader, state } = this.#options;
     const awake: AwakeService[] = [];
-    for (const [key, service] of isLeader.get() ? state.get().services : []) {
+    for (const [key, service] of isLeader.get() ? autoscaledServices(state.get()) : []) {
       const autoscale = autoscaleOf(service);
       if (autoscale !== undefined && !isScaledToZero(service))
         awake.push({ key, service, autoscale });
@@ -139,10 +143,10 @@ export class ScalingLoop implements AsyncDisposable {
       reports,
       atMs: clock.monotonic(),
     };
-    const running = round.state.tasks.values().filter(({ desired }) => desired === "running");
-    const tasks = Map.groupBy(running, ({ service }) => service);
+    const runningOf = (key: ServiceKey) =>
+      tasksOf(round.state, key).filter(({ desired }) => desired === "running");
     const commands = this.#listAwake().flatMap(
-      (each) => this.#decide(round, each, tasks.get(each.key) ?? []) ?? [],
+      (each) => this.#decide(round, each, runningOf(each.key)) ?? [],
     );
     await Promise.all(commands.map((command) => submit(command, { signal })));
   }

@@ -7,7 +7,7 @@ import {
 import { rejectionError } from "../../api/contract/problem.ts";
 import { type ClusterFacts, taskViews } from "../../api/views/service-views.ts";
 import { describeHaltedRollout } from "../../api/views/status-view.ts";
-import { type NodeId, type ServiceKey, splitServiceKey } from "../../lib/index.ts";
+import { type NodeId, type ServiceKey, splitServiceKey, taskId } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
 import { wasStoppedAsFailed } from "../../model/reasons/legacy/state.ts";
 import {
@@ -43,7 +43,7 @@ export function whyView(
   }
   const { namespace, name } = splitServiceKey(key);
   const tasks = taskViews(facts, { namespace, service: name }).map((task) => {
-    const known = [...state.tasks.values()].find(({ id }) => id === task.id);
+    const known = state.tasks.get(taskId(task.id));
     return {
       ...task,
       stopReason: known?.stopReason ?? "",

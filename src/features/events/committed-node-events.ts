@@ -1,5 +1,10 @@
 import type { NodeId } from "../../lib/index.ts";
-import { type ClusterNode, type ClusterState, sameValue } from "../../model/state/index.ts";
+import {
+  type ClusterNode,
+  type ClusterState,
+  sameValue,
+  tasksOnNode,
+} from "../../model/state/index.ts";
 import { clusterObject, type EventDraft, nodeObject } from "./event.ts";
 import type { StateTransition } from "./state-transition.ts";
 
@@ -69,12 +74,11 @@ function drainedEvents({ before, after }: StateTransition): readonly EventDraft[
   if (before.nodes === after.nodes && before.tasks === after.tasks) return [];
   const draining = [...after.nodes.values()].filter(({ eligibility }) => eligibility === "drain");
   if (draining.length === 0) return [];
-  const busyNow = busyNodes(after);
-  const busyBefore = busyNodes(before);
+
   return draining
     .filter(({ id }) => {
-      const wasDrained = before.nodes.get(id)?.eligibility === "drain" && !busyBefore.has(id);
-      return !busyNow.has(id) && !wasDrained;
+      const wasDrained = before.nodes.get(id)?.eligibility === "drain" && !isBusy(before, id);
+      return !isBusy(after, id) && !wasDrained;
     })
     .map((node) => ({
       reason: "NodeDrained",
@@ -83,12 +87,10 @@ function drainedEvents({ before, after }: StateTransition): readonly EventDraft[
     }));
 }
 
-function busyNodes({ tasks }: ClusterState): ReadonlySet<NodeId> {
-  const busy = new Set<NodeId>();
-  for (const { desired, result, nodeId } of tasks.values()) {
-    if (desired === "running" && result === undefined) busy.add(nodeId);
-  }
-  return busy;
+function isBusy(state: ClusterState, node: NodeId): boolean {
+  return tasksOnNode(state, node).some(
+    ({ desired, result }) => desired === "running" && result === undefined,
+  );
 }
 
 function nodeFields(state: ClusterState, { id, name }: ClusterNode) {

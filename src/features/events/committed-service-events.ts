@@ -1,39 +1,36 @@
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
+import { diffMaps } from "../../lib/persistent-map.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { formatSpecDiff } from "../../model/spec/index.ts";
 import {
   type ClusterState,
   desiredReplicas,
+  inCreationOrder,
   type JobRun,
   type RevisionRecord,
   type Service,
   sameValue,
+  tasksOf,
 } from "../../model/state/index.ts";
 import { type EventDraft, type EventObject, serviceObject, taskObject } from "./event.ts";
 import type { StateTransition } from "./state-transition.ts";
 
 /** Derives the events of a committed entry for services, rollouts, job runs and schedules. */
 export function serviceEvents({ before, after }: StateTransition): readonly EventDraft[] {
-  if (before.services === after.services) return [];
-  const drafts: EventDraft[] = [];
-  for (const [key, service] of after.services) {
-    const previous = before.services.get(key);
-    if (previous === service) continue;
-    const object = serviceObject(key);
-    drafts.push(
-      ...(previous === undefined
-        ? [createdEvent(object, service)]
-        : changeEvents(after, key, { object, previous, service })),
-      ...runEvents(object, previous?.runs ?? [], service.runs ?? []),
-    );
-  }
-  for (const key of before.services.keys()) {
-    if (after.services.has(key)) continue;
-    const message = `${key} was removed.`;
-    drafts.push({ reason: "ServiceRemoved", object: serviceObject(key), message });
-  }
-  return drafts;
+  return diffMaps(before.services, after.services).flatMap(
+    ({ key, before: previous, after: service }): EventDraft[] => {
+      const object = serviceObject(key);
+      if (service === undefined)
+        return [{ reason: "ServiceRemoved", object, message: `${key} was removed.` }];
+      return [
+        ...(previous === undefined
+          ? [createdEvent(object, service)]
+          : changeEvents(after, key, { object, previous, service })),
+        ...runEvents(object, previous?.runs ?? [], service.runs ?? []),
+      ];
+    },
+  );
 }
 
 function createdEvent(object: EventObject, service: Service): EventDraft {
@@ -193,8 +190,8 @@ function findLatestFailure(
   revision: number,
 ): { readonly why: string; readonly failure?: TaskFailure } {
   const reasons = new Map<string, string>();
-  for (const task of state.tasks.values()) {
-    if (task.service !== key || task.revision !== revision) continue;
+  for (const task of inCreationOrder(state, tasksOf(state, key))) {
+    if (task.revision !== revision) continue;
     const { stopReason = "" } = task;
     if (stopReason !== "") reasons.set(stopReason, taskObject(state, task).name);
   }

@@ -1,12 +1,15 @@
 import type { ServiceKey } from "../../lib/index.ts";
+import { diffMaps } from "../../lib/persistent-map.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import { isJobMode, runsPerNode } from "../../model/spec/index.ts";
 import {
   type ClusterState,
+  inCreationOrder,
   nodeName,
   type Service,
   sameValue,
   type Task,
+  tasksOf,
 } from "../../model/state/index.ts";
 import {
   type ClusterEvent,
@@ -24,16 +27,16 @@ export function taskEvents({ before, after }: StateTransition): readonly EventDr
   const created: Task[] = [];
   const drafts: EventDraft[] = [];
   const touched = new Set<ServiceKey>();
-  for (const task of after.tasks.values()) {
-    const previous = before.tasks.get(task.id);
-    if (previous === task) continue;
+  const changes = diffMaps(before.tasks, after.tasks);
+  for (const { before: previous, after: task } of changes) {
+    if (task === undefined) continue;
     if (previous === undefined) created.push(task);
     else if (previous.desired === "running" && task.desired === "stopped") {
       drafts.push(stoppingDraft(after, task, task.stopReason ?? ""));
     }
   }
-  for (const task of before.tasks.values()) {
-    if (after.tasks.has(task.id)) continue;
+  for (const { before: task, after: next } of changes) {
+    if (task === undefined || next !== undefined) continue;
     touched.add(task.service);
     // Removing a node deletes its tasks.
     if (task.desired === "running" && task.result === undefined) {
@@ -98,7 +101,10 @@ function findPredecessors(
   );
   if (found.size === 0) return found;
   const isNew = new Set(created.map(({ id }) => id));
-  for (const task of state.tasks.values()) {
+  const siblings = [...new Set(created.map(({ service }) => service))].flatMap((key) =>
+    tasksOf(state, key),
+  );
+  for (const task of inCreationOrder(state, siblings)) {
     const position = slotKey(task);
     if (!found.has(position) || isNew.has(task.id)) continue;
     const previous = found.get(position);
@@ -130,15 +136,11 @@ function rolledOutEvents(
   after: ClusterState,
   touched: ReadonlySet<ServiceKey>,
 ): readonly EventDraft[] {
-  if (touched.size === 0) return [];
-  const [tasksBefore, tasksAfter] = [before, after].map((state) =>
-    groupTasksByService(state, touched),
-  );
   return [...touched].flatMap((key): EventDraft[] => {
     const service = after.services.get(key);
     if (service === undefined || isJobMode(service.spec.mode)) return [];
-    const tasks = tasksAfter?.get(key) ?? [];
-    const wasInProgress = (tasksBefore?.get(key) ?? []).some((task) => isOutdated(service, task));
+    const tasks = tasksOf(after, key);
+    const wasInProgress = tasksOf(before, key).some((task) => isOutdated(service, task));
     if (!wasInProgress || tasks.some((task) => isOutdated(service, task))) return [];
     const { revision, rollout } = service;
     const running = tasks.filter(({ desired }) => desired === "running").length;
@@ -146,17 +148,6 @@ function rolledOutEvents(
     const message = `All tasks (${running}) are at revision ${revision} and serving.`;
     return [{ reason: "RolledOut", object: serviceObject(key), revision, message }];
   });
-}
-
-/** Groups tasks by service in a single pass. */
-function groupTasksByService(
-  { tasks }: ClusterState,
-  services: ReadonlySet<ServiceKey>,
-): ReadonlyMap<ServiceKey, readonly Task[]> {
-  return Map.groupBy(
-    [...tasks.values()].filter(({ service }) => services.has(service)),
-    ({ service }) => service,
-  );
 }
 
 /** After a rollback, tasks that already have the restored template are up to date. */

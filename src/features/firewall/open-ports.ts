@@ -7,6 +7,7 @@ import {
   isFinal,
   type Observations,
   statusOf,
+  tasksOnNode,
   templateOf,
 } from "../../model/state/index.ts";
 
@@ -41,8 +42,8 @@ export function planOpenPorts(inputs: PortInputs): readonly FirewallPort[] {
  * status.
  */
 function listTaskHostPorts({ state, observations, self }: PortInputs): readonly FirewallPort[] {
-  return [...state.tasks.values()].flatMap((task) => {
-    const status = task.nodeId === self ? statusOf(observations, task) : undefined;
+  return tasksOnNode(state, self).flatMap((task) => {
+    const status = statusOf(observations, task);
     if (status === undefined || isFinal(status)) return [];
     const ports = templateOf(state, task)?.hostPorts ?? [];
     const chosen = status.hostPorts.filter(

@@ -8,6 +8,7 @@ import {
   memberStatus,
   neededVolumesOn,
   statusOf,
+  tasksOnNode,
 } from "../../model/state/index.ts";
 
 /**
@@ -92,8 +93,7 @@ function checkTasks(
 ): string | undefined {
   const status = memberStatus(observations, id);
   const isAlive = status === "alive" || status === "suspect";
-  const tasks = [...state.tasks.values()].filter((task) => {
-    if (task.nodeId !== id) return false;
+  const tasks = tasksOnNode(state, id).filter((task) => {
     const observed = statusOf(observations, task);
     const isStillRunning = isAlive && observed !== undefined && !isFinal(observed);
     return (task.desired === "running" && task.result === undefined) || isStillRunning;

@@ -5,6 +5,7 @@ import {
   type ClusterState,
   findValueVersion,
   type Task,
+  tasksOnNode,
   templateOf,
   templateValueReferences,
 } from "../../model/state/index.ts";
@@ -17,8 +18,8 @@ export function mayStartContainers(task: Task | undefined): boolean {
 /** Returns the sealed data keys of all envelopes that a node may open without being a voter. */
 export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<string> {
   const keys = new Set<string>();
-  for (const task of state.tasks.values()) {
-    if (task.nodeId !== node || !mayStartContainers(task)) continue;
+  for (const task of tasksOnNode(state, node)) {
+    if (!mayStartContainers(task)) continue;
     const spec = state.services.get(task.service)?.spec;
     const template = templateOf(state, task);
     if (spec === undefined || template === undefined) continue;

@@ -11,11 +11,15 @@ import {
   startController,
   type Watchable,
 } from "../../lib/index.ts";
+import { selectIndex } from "../../lib/map-index.ts";
+import { keepsAnonymousVolumes, mountsOf } from "../../model/spec/index.ts";
 import {
   listStorageToProbe,
   maxProbes,
+  type NodeReport,
   type StorageProbe,
   sameValue,
+  selectFromServices,
 } from "../../model/state/index.ts";
 import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 
@@ -23,6 +27,11 @@ import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 const resyncMs = 30_000;
 /** Enough for a task to be placed again. After that an offer would only keep replicas together. */
 const offerMs = 60_000;
+
+const versionsWithStorage = selectFromServices(({ spec, version }) =>
+  mountsOf(spec.template).length > 0 || keepsAnonymousVolumes(spec) ? version : undefined,
+);
+const probeCounts = selectIndex(({ volumes = [] }: NodeReport) => volumes.length);
 
 type Options = StorageGuardOptions & {
   readonly store: Pick<VolumeStore, "list"> | undefined;
@@ -45,10 +54,7 @@ export function startStorageControllers(options: Options) {
   // A new version of a service may follow a `mkdir`, so it refreshes the probes.
   const probeRequests = onChange(state, () => [
     ...listStorageToProbe(state.get()),
-    ...state
-      .get()
-      .services.values()
-      .map(({ version }) => version),
+    versionsWithStorage(state.get()),
   ]);
   running.use(
     startController({
@@ -71,7 +77,7 @@ export function startStorageControllers(options: Options) {
         holdsVolumes,
       ]),
       // The probes of other nodes decide whether restored data is adopted.
-      ...reports.values().map(({ volumes }) => volumes?.length),
+      probeCounts(reports),
     ];
   });
   running.use(

@@ -18,6 +18,7 @@ import {
   expandVolumeName,
   findLocation,
   type ImageVolume,
+  inCreationOrder,
   locationProblem,
   nodeName,
   type Observations,
@@ -33,6 +34,7 @@ import {
   storageOfTask,
   type Task,
   tasksOf,
+  tasksOnNode,
   templateOf,
 } from "../../model/state/index.ts";
 
@@ -107,8 +109,8 @@ export class StorageGuard {
   async reconcile(options: ProbeOptions): Promise<void> {
     const { self, state, observations } = this.#options;
     if (state.get().storage === undefined) return;
-    const tasks = [...state.get().tasks.values()].filter(
-      (task) => task.nodeId === self && task.desired === "running" && task.result === undefined,
+    const tasks = inCreationOrder(state.get(), tasksOnNode(state.get(), self)).filter(
+      (task) => task.desired === "running" && task.result === undefined,
     );
     const mounted = new Set(
       [

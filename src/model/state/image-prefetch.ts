@@ -4,6 +4,7 @@ import { activeRolloutSpec, type ClusterState, templateOf } from "./cluster-stat
 import { staticHostPorts } from "./held-resources.ts";
 import { areRevisionsEquivalent } from "./revision-equivalence.ts";
 import type { Task, TaskStatus } from "./task.ts";
+import { tasksOnNode } from "./task-indexes.ts";
 import { writesSyncedFiles } from "./volumes/synced-volumes.ts";
 
 /**
@@ -39,8 +40,7 @@ export function imagesToPrefetchOnNode(
 ): ReadonlySet<string> {
   const images = new Set<string>();
   const known = new Map(statuses.map((status) => [status.taskId, status]));
-  for (const task of state.tasks.values()) {
-    if (task.nodeId !== node) continue;
+  for (const task of tasksOnNode(state, node)) {
     for (const image of imagesToPrefetch(state, task, known.get(task.id))) images.add(image);
   }
   return images;

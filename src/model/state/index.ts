@@ -197,6 +197,7 @@ export {
   type ValueReference,
   type ValueVersion,
 } from "./secrets/stored-values.ts";
+export { selectFromServices, templatesByService } from "./service-indexes.ts";
 export {
   type BoundHostPort,
   type ContainerStatus,

@@ -1,6 +1,7 @@
 // Sets and enforces namespace quotas.
 
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
+import { diffMaps } from "../../lib/persistent-map.ts";
 import { reservationOf, type TaskTemplate } from "../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "./apply-result.ts";
 import type { ClusterState, NamespaceQuota, Service } from "./cluster-state.ts";
@@ -62,8 +63,8 @@ export function checkQuotas(
 ): string | undefined {
   if (state.quotas.size === 0) return undefined;
   const changed = new Set<string>();
-  for (const [key, service] of next) {
-    if (state.services.get(key) !== service) changed.add(service.spec.namespace);
+  for (const { after } of diffMaps(state.services, next)) {
+    if (after !== undefined) changed.add(after.spec.namespace);
   }
   for (const namespace of changed) {
     const quota = state.quotas.get(namespace);

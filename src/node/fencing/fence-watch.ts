@@ -15,7 +15,7 @@ import {
 import { fenceMarginMs, leaseMs, stopTimeMs } from "../../model/spec/index.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import type { ClusterState, Task } from "../../model/state/index.ts";
-import { templateOf } from "../../model/state/index.ts";
+import { tasksOnNode, templateOf } from "../../model/state/index.ts";
 import { settleTimeoutMs } from "../consensus/settled.ts";
 import type { NodeContext } from "../context.ts";
 import type { WatchdogClient } from "./watchdog.ts";
@@ -205,8 +205,7 @@ const idleMs = 60_000;
 
 /** Lists this node's tasks that need a lease, including those that are stopping. */
 function fencedTasks({ tasks, services }: ClusterState, self: NodeId): readonly Task[] {
-  return [...tasks.values()].filter((task) => {
-    if (task.nodeId !== self) return false;
+  return tasksOnNode({ tasks }, self).filter((task) => {
     const service = services.get(task.service);
     return service !== undefined && leaseMs(service.spec) !== undefined;
   });

@@ -58,6 +58,7 @@ import { WriteLatencyMonitor } from "./write-latency.ts";
 const defaultSnapshotPolicy: SnapshotPolicy = {
   everyEntries: 10_000,
   everyBytes: 8 * 2 ** 20,
+  everyApplyMs: 2_000,
   retainedEntries: 2_000,
 };
 const defaultMaxDeferredCompactions = 8;
@@ -132,6 +133,7 @@ class Runner implements RaftRunner {
   #isAnnouncing = false;
   #entriesSinceSnapshot = 0;
   #bytesSinceSnapshot = 0;
+  #applyMsSinceSnapshot = 0;
   #leaderlessTicks = 0;
 
   constructor(
@@ -657,7 +659,10 @@ class Runner implements RaftRunner {
     if (proposal !== undefined) {
       const { id } = proposal;
       if (this.#applied.indexOf(id) === undefined) {
-        this.#options.stateMachine.apply({ index, data: proposal.data });
+        const { stateMachine, clock } = this.#options;
+        const startedAtMs = clock.monotonic();
+        stateMachine.apply({ index, data: proposal.data });
+        this.#applyMsSinceSnapshot += clock.monotonic() - startedAtMs;
         this.#applied.add(id, index);
       }
       this.#proposals.markApplied(id, this.#applied.indexOf(id) ?? index);
@@ -671,6 +676,7 @@ class Runner implements RaftRunner {
     this.#options.stateMachine.restore(this.#applied.restore(data), meta.index);
     this.#entriesSinceSnapshot = 0;
     this.#bytesSinceSnapshot = 0;
+    this.#applyMsSinceSnapshot = 0;
     for (const id of this.#proposals.ids()) {
       const index = this.#applied.indexOf(id);
       if (index !== undefined) this.#proposals.markApplied(id, index);
@@ -687,13 +693,15 @@ class Runner implements RaftRunner {
     const policy = this.#options.snapshots ?? defaultSnapshotPolicy;
     const isDue =
       this.#entriesSinceSnapshot >= policy.everyEntries ||
-      this.#bytesSinceSnapshot >= policy.everyBytes;
+      this.#bytesSinceSnapshot >= policy.everyBytes ||
+      this.#applyMsSinceSnapshot >= (policy.everyApplyMs ?? Number.POSITIVE_INFINITY);
     const { appliedIndex } = this.#raft;
     const term = this.#raft.termAt(appliedIndex);
     if (!isDue || this.#isSnapshotting || term === undefined) return;
     this.#isSnapshotting = true;
     this.#entriesSinceSnapshot = 0;
     this.#bytesSinceSnapshot = 0;
+    this.#applyMsSinceSnapshot = 0;
     const configuration = this.#raft.configurationAt(appliedIndex);
     const meta: SnapshotMeta = { index: appliedIndex, term, configuration };
     const data = this.#applied.encode(this.#options.stateMachine.snapshot());

@@ -12,6 +12,8 @@ import type { RaftStateMachine, RaftTransport } from "../transport.ts";
 export type SnapshotPolicy = {
   readonly everyEntries: number;
   readonly everyBytes: number;
+  /** Also after this much time spent applying entries, which a restart would spend again. */
+  readonly everyApplyMs?: number;
   /** Entries kept before a snapshot, so that a slightly lagging member needs no snapshot. */
   readonly retainedEntries: number;
   /**

@@ -12,6 +12,7 @@ import { commandKinds } from "./every-command.ts";
 
 /**
  * Logs that earlier releases wrote with `record-log.ts`, with their state hash after each entry.
+ * `0.2-random.gz` holds commands of `random-commands.ts` as release 0.2 applied them.
  * During a rolling upgrade, all versions must reach byte-identical states.
  */
 const directory = join(import.meta.dirname, "logs");

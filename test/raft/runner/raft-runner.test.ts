@@ -505,3 +505,24 @@ t.test(
     await dispose(nodes);
   },
 );
+
+t.test("a node takes a snapshot when applying its entries has taken long", async (t) => {
+  let extraMs = 0;
+  const clock = { ...systemClock, monotonic: () => systemClock.monotonic() + extraMs };
+  const snapshots = { everyEntries: 1e9, everyBytes: 1e9, everyApplyMs: 1_000, retainedEntries: 0 };
+  const options = { bootstrap: true, snapshots, clock };
+  const { runner, stateMachine, storage } = await startNode(new MemoryRaftNetwork(), "a", options);
+  t.teardown(() => runner[Symbol.asyncDispose]());
+  const apply = stateMachine.apply.bind(stateMachine);
+  stateMachine.apply = (entry) => {
+    extraMs += 100;
+    apply(entry);
+  };
+  const propose = async (count: number) => {
+    for (let i = 0; i < count; i += 1) await runner.propose(toBytes("e"), soon());
+  };
+  await propose(3);
+  t.equal(storage.firstIndex(), 1);
+  await propose(10);
+  t.ok(storage.firstIndex() > 3, "the log was compacted");
+});

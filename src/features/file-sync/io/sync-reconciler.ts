@@ -4,8 +4,10 @@ import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { mountsOf } from "../../../model/spec/index.ts";
 import {
+  inCreationOrder,
   isUnboundVolume,
   type Task,
+  tasksOnNode,
   templateOf,
   usesOfVolume,
   volumeLocationNodes,
@@ -83,8 +85,8 @@ export class SyncReconciler implements Disposable {
   #uses(): readonly TargetUse[] {
     const { self } = this.#options;
     const state = this.#options.state.get();
-    return [...state.tasks.values()].flatMap((task) => {
-      const template = task.nodeId === self ? templateOf(state, task) : undefined;
+    return inCreationOrder(state, tasksOnNode(state, self)).flatMap((task) => {
+      const template = templateOf(state, task);
       return (template ? mountsOf(template) : []).flatMap((mount) => {
         const target = resolveSyncTarget(mount, self);
         return target === undefined ? [] : { ...target, task, readOnly: mount.readOnly };

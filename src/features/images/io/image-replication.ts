@@ -4,6 +4,7 @@ import { type Abortable, selectChanges, startController } from "../../../lib/ind
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
 import { parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
+import { templatesByService } from "../../../model/state/index.ts";
 import type { Warnings } from "../../../node/feature.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageDeps } from "./image-deps.ts";
@@ -36,7 +37,7 @@ export function startImageReplication(
     if (failures.length > 0) throw failures[0];
   };
   startController({
-    watch: [selectChanges(state, ({ services, nodes }) => [services, nodes])],
+    watch: [selectChanges(state, (now) => [templatesByService(now), now.nodes])],
     reconcile,
     delayMs,
     resyncMs: () => Math.min(Math.max(2, state.get().nodes.size) * resyncPerNodeMs, maxResyncMs),

@@ -8,6 +8,7 @@ import {
   type ServiceSpec,
 } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { tasksByService } from "../task-indexes.ts";
 import {
   findNamespaceByPrefix,
   isAddressResource,
@@ -24,7 +25,8 @@ import {
   resourceUses,
 } from "./resource-uses.ts";
 
-const ownersCache = new WeakMap<ClusterState, Owners>();
+/** By `state.owners`, then `state.storage`. A state without them is its own key. */
+const ownersCache = new WeakMap<object, WeakMap<object, Owners>>();
 const usersCache = new WeakMap<
   ClusterState["services"],
   ReadonlyMap<string, readonly ServiceSpec[]>
@@ -35,7 +37,8 @@ const usersCache = new WeakMap<
  * version 7 nothing is recorded, and they are derived from the current services.
  */
 export function ownersOf(state: ClusterState): Owners {
-  return ownersCache.getOrInsertComputed(state, () => {
+  const byStorage = ownersCache.getOrInsertComputed(state.owners ?? state, () => new WeakMap());
+  return byStorage.getOrInsertComputed(state.storage ?? state, () => {
     const volumes = [...(state.storage ?? [])].flatMap(([name, { namespace }]) =>
       // Host paths and anonymous volumes have a slash in their name.
       namespace === undefined || /[/{]/.test(name) ? [] : volumeOwnership(name, namespace),
@@ -80,7 +83,9 @@ export function namespacesOf(
   return new Set([
     ...owners.values().flatMap(({ namespace }) => (namespace === null ? [] : [namespace])),
     ...services.values().map(({ spec }) => spec.namespace),
-    ...tasks.values().map(({ service }) => splitServiceKey(service).namespace),
+    ...tasksByService({ tasks })
+      .keys()
+      .map((service) => splitServiceKey(service).namespace),
     ...quotas.keys(),
     ...tokens.values().flatMap(({ namespaces = [] }) => namespaces),
   ]);

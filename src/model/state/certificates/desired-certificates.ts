@@ -1,6 +1,7 @@
 import { type ReadableCell, selectChanges, type Watchable } from "../../../lib/index.ts";
 import { certificateSecretsOf, type IngressRule } from "../../spec/index.ts";
 import { type ClusterState, findValueVersion } from "../index.ts";
+import { selectFromServices } from "../service-indexes.ts";
 
 /** The certificate that an ingress host should have. A change of `source` requires a new one. */
 export type DesiredCertificate = {
@@ -61,7 +62,11 @@ function customSource(state: ClusterState, secrets: readonly string[]): string {
   return ["own", ...versions].join(" ");
 }
 
+const ingressByService = selectFromServices(({ spec }) =>
+  spec.ingress.length > 0 ? spec.ingress : undefined,
+);
+
 /** The changes of the state that can affect certificates. */
 export function httpsChanges(state: ReadableCell<ClusterState>): Watchable {
-  return selectChanges(state, ({ services, https, values }) => [services, https, values]);
+  return selectChanges(state, (now) => [ingressByService(now), now.https, now.values]);
 }

@@ -1,13 +1,28 @@
 import { nodeId, type ServiceKey } from "../../../lib/index.ts";
+import { countIndex } from "../../../lib/map-index.ts";
+import { editMap, pickEntries } from "../../../lib/persistent-map.ts";
 import { isJobMode, runsPerNode, type ServiceSpec } from "../../spec/index.ts";
 import { type ApplyResult, rejected } from "../apply-result.ts";
+import { servicesChangedInState } from "../changed-services.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { defaultAddressRange, parseCidr, reservedAddresses } from "../network/address-range.ts";
 import type { AddressTable, ServiceAddresses } from "../network/address-table.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
+import { inCreationOrder, tasksOf } from "../task-indexes.ts";
 import { clusterVersionOf, discoveryMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
+
+/**
+ * A state in which a table is known to lack no address. Only services that differ from that state
+ * need a visit. Visiting all of them, as after a snapshot restore, gives the same result.
+ */
+const completeFor = new WeakMap<AddressTable, ClusterState>();
+
+const takenAddresses = countIndex(({ own, places }: ServiceAddresses) => [
+  own,
+  ...Object.values(places),
+]);
 
 /**
  * Allocates virtual IP addresses after every command: new services and slots get the next free
@@ -21,24 +36,32 @@ export function reconcileAddresses(
   const { state } = applied;
   if (applied.outcome.kind !== "accepted" || clusterVersionOf(state) < discoveryMinVersion)
     return applied;
-  const isSame = (["services", "tasks", "nodes"] as const).every(
-    (field) => state[field] === before[field],
-  );
+  const isSame =
+    !alwaysAllocates(command) &&
+    (["services", "tasks", "nodes"] as const).every((field) => state[field] === before[field]);
   if (isSame && state.addresses !== undefined) return applied;
 
   const table = state.addresses ?? createTable(command);
   const allocator = new AddressAllocator(table);
-  const tasks = Map.groupBy(state.tasks.values(), ({ service }) => service);
-  const services = new Map(lingeringEntries(table, { before, state, tasks }));
-  for (const [key, { spec }] of state.services) {
+  const changed = servicesToAllocate(table, state);
+  const draft = editMap(table.services);
+  for (const key of changed) {
+    const entry = table.services.get(key);
+    if (entry === undefined || state.services.has(key)) continue;
+    // A removed service keeps its addresses while it may still have a running task.
+    if (tasksOf(state, key).length === 0) draft.delete(key);
+    else if (!entry.left)
+      draft.set(key, { ...entry, left: before.services.get(key)?.spec.network ?? {} });
+  }
+  for (const [key, { spec }] of pickEntries(state.services, changed)) {
     const missing = allocator.missing;
     const entry = allocateEntry(table.services.get(key), {
       spec,
-      tasks: tasks.get(key) ?? [],
+      tasks: inCreationOrder(state, tasksOf(state, key)),
       state,
       allocator,
     });
-    if (entry !== undefined) services.set(key, entry);
+    if (entry !== undefined) draft.set(key, entry);
     // Only user commands are rejected. Automatic changes proceed, and get addresses as they become
     // free.
     const isUserCommand = command.kind === "put_services" || command.kind === "scale_service";
@@ -47,10 +70,43 @@ export function reconcileAddresses(
       return rejected({ ...before, index: state.index }, "quota_exceeded", message);
     }
   }
-  return {
-    ...applied,
-    state: { ...state, addresses: { ...table, next: allocator.next, services } },
-  };
+  const entries = draft.finish();
+  const mayReorder = state.services !== completeFor.get(table)?.services;
+  const services = mayReorder ? inStoredOrder(entries, state) : entries;
+  const isUnchanged = services === table.services && allocator.next === table.next;
+  const addresses = isUnchanged ? table : { ...table, next: allocator.next, services };
+  const after = { ...state, addresses };
+  if (allocator.missing === 0) completeFor.set(addresses, after);
+  else completeFor.delete(addresses);
+  return { ...applied, state: after };
+}
+
+/**
+ * Whether a command hands freed addresses to waiting slots even if it changes nothing else. The
+ * list is that of release 0.2, whose nodes must allocate at the same log index.
+ */
+function alwaysAllocates(command: Command): boolean {
+  switch (command.kind) {
+    case "put_services":
+    case "scale_service":
+    case "remove_services":
+    case "remove_namespace":
+    case "update_tasks":
+    case "recover":
+      return true;
+    default:
+      return command.kind === "put_value" && !command.isStaged;
+  }
+}
+
+/** Returns the services whose entries may differ from those in the table. */
+function servicesToAllocate(table: AddressTable, state: ClusterState): ReadonlySet<ServiceKey> {
+  const base = completeFor.get(table);
+  if (base === undefined) return new Set([...table.services.keys(), ...state.services.keys()]);
+  const changed = servicesChangedInState(base, state);
+  if (base.nodes === state.nodes) return changed;
+  for (const [key, { spec }] of state.services) if (runsPerNode(spec.mode)) changed.add(key);
+  return changed;
 }
 
 function createTable(command: Command): AddressTable {
@@ -58,22 +114,18 @@ function createTable(command: Command): AddressTable {
   return { range: requested ?? defaultAddressRange, next: reservedAddresses, services: new Map() };
 }
 
-/** Yields the entries of removed services that may still have a running task. */
-function* lingeringEntries(
-  table: AddressTable,
-  inputs: {
-    readonly before: ClusterState;
-    readonly state: ClusterState;
-    readonly tasks: ReadonlyMap<ServiceKey, unknown>;
-  },
-): Iterable<[ServiceKey, ServiceAddresses]> {
-  for (const [key, entry] of table.services) {
-    if (inputs.state.services.has(key) || !inputs.tasks.has(key)) continue;
-    yield [
-      key,
-      { ...entry, left: entry.left ?? inputs.before.services.get(key)?.spec.network ?? {} },
-    ];
+/** The state digest covers the order: removed services first, then the others in their own order. */
+function inStoredOrder(entries: AddressTable["services"], { services }: ClusterState) {
+  const keys = [...entries.keys()];
+  const removed = keys.filter((key) => !services.has(key));
+  const order = [...removed, ...services.keys().filter((key) => entries.has(key))];
+  if (order.every((key, i) => key === keys[i])) return entries;
+  const draft = editMap(entries);
+  for (const key of order) {
+    const entry = entries.get(key);
+    if (entry !== undefined) draft.delete(key).set(key, entry);
   }
+  return draft.finish();
 }
 
 type AllocationRequest = {
@@ -100,7 +152,9 @@ function allocateEntry(
     if (address !== undefined) places[slot] = address;
     else if (spec.mode.kind === "replicated") break;
   }
-  return { own, places };
+  const entry = { own, places };
+  // Key order counts, as it does in the state digest.
+  return JSON.stringify(entry) === JSON.stringify(known) ? known : entry;
 }
 
 /**
@@ -121,7 +175,7 @@ class AddressAllocator {
   missing = 0;
   readonly #table: AddressTable;
   readonly #size: number;
-  #taken: Set<number> | undefined;
+  readonly #allocated = new Set<number>();
 
   constructor(table: AddressTable) {
     this.#table = table;
@@ -130,18 +184,16 @@ class AddressAllocator {
   }
 
   allocate(): number | undefined {
-    this.#taken ??= new Set(
-      this.#table.services.values().flatMap(({ own, places }) => [own, ...Object.values(places)]),
-    );
-    if (this.#taken.size >= this.#size - reservedAddresses) {
+    const taken = takenAddresses(this.#table.services);
+    if (taken.size + this.#allocated.size >= this.#size - reservedAddresses) {
       this.missing += 1;
       return undefined;
     }
     for (;;) {
       const address = this.next;
       this.next = address + 1 < this.#size ? address + 1 : reservedAddresses;
-      if (this.#taken.has(address)) continue;
-      this.#taken.add(address);
+      if (taken.has(address) || this.#allocated.has(address)) continue;
+      this.#allocated.add(address);
       return address;
     }
   }

@@ -1,7 +1,7 @@
 // Applies the commands that start and end job runs and suspend schedules.
 
 import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.ts";
-import { withEntry } from "../../../lib/persistent-map.ts";
+import { type MapDraft, withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
@@ -148,7 +148,7 @@ function applyServiceRunChanges(
 /** Applies all run changes of a plan to `services`. Returns false if one is stale. */
 export function applyRunChanges(
   state: ClusterState,
-  services: Map<ServiceKey, Service>,
+  services: MapDraft<ServiceKey, Service>,
   changes: readonly { readonly service: ServiceKey; readonly change: RunChange }[],
 ): boolean {
   for (const [key, group] of Map.groupBy(changes, ({ service }) => service)) {

@@ -1,7 +1,7 @@
 // Applies the commands for bootstrap, cluster version, node membership and tokens.
 
-import type { NodeId, TaskId } from "../../../lib/index.ts";
-import { withEntry } from "../../../lib/persistent-map.ts";
+import type { NodeId } from "../../../lib/index.ts";
+import { editMap, withEntry } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import {
   type ClusterNode,
@@ -13,7 +13,7 @@ import {
   maxTokens,
   type Token,
 } from "../cluster-state.ts";
-import type { Task } from "../task.ts";
+import { tasksOnNode } from "../task-indexes.ts";
 import { removeLegacyLocations } from "../volumes/legacy-locations.ts";
 import { withoutStorageOn } from "../volumes/storage-changes.ts";
 import { recordPlainHosts } from "./apply-https.ts";
@@ -152,9 +152,9 @@ export function removeNode(state: ClusterState, command: CommandOf<"remove_node"
   const node = state.nodes.get(nodeId);
   if (node === undefined)
     return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
-  const isUsed = [...state.tasks.values()].some(
+  const isUsed = tasksOnNode(state, nodeId).some(
     // A finished job task is kept only for its logs.
-    (task) => task.nodeId === nodeId && task.desired === "running" && task.result === undefined,
+    (task) => task.desired === "running" && task.result === undefined,
   );
   if (onlyIfUnused && isUsed) {
     return rejected(
@@ -172,18 +172,20 @@ export function recover(state: ClusterState, { lost }: CommandOf<"recover">): Ap
 
 /** Removes nodes, with their tasks and storage locations. */
 function withoutNodes(state: ClusterState, nodeIds: readonly NodeId[]): ClusterState {
-  const nodes = new Map<NodeId, ClusterNode>(state.nodes);
+  const nodes = editMap(state.nodes);
+  const tasks = editMap(state.tasks);
   const removed = new Set(state.removedNodes);
   for (const node of nodeIds) {
-    if (nodes.delete(node)) removed.add(node);
-  }
-  const tasks = new Map<TaskId, Task>(state.tasks);
-  for (const task of state.tasks.values()) {
-    if (nodeIds.includes(task.nodeId)) tasks.delete(task.id);
+    if (nodes.has(node)) removed.add(node);
+    nodes.delete(node);
+    for (const { id } of tasksOnNode(state, node)) tasks.delete(id);
   }
   const removedNodes = new Set([...removed].slice(-maxRemovedNodes));
   const volumeHomes = removeLegacyLocations(state.volumeHomes, nodeIds);
-  return withoutStorageOn({ ...state, nodes, tasks, removedNodes, volumeHomes }, nodeIds);
+  return withoutStorageOn(
+    { ...state, nodes: nodes.finish(), tasks: tasks.finish(), removedNodes, volumeHomes },
+    nodeIds,
+  );
 }
 
 /** Stores a token, and prunes the tokens that expired before the retention period. */

@@ -1,9 +1,11 @@
 // Applies the ownership commands, and keeps resource owners up to date after all other commands.
 
+import { diffMaps, editMap, withoutKey } from "../../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import { newClaims, ownersOf, specsOf, usersOf } from "../admission/owners.ts";
 import {
   isAddressResource,
+  type Owners,
   type Ownership,
   type Resource,
   resourceKey,
@@ -25,8 +27,7 @@ export function setOwners(state: ClusterState, command: CommandOf<"set_owners">)
       "invalid",
       "Recording owners requires cluster version 7. Upgrade all nodes first.",
     );
-  const owners = new Map(state.owners);
-  for (const each of command.owners) owners.set(resourceKey(each), each);
+  const owners = withOwners(state.owners, command.owners);
   if (owners.size > Math.max(maxOwners, state.owners.size)) {
     const message = `The cluster records at most ${maxOwners} owners. Release some. See: skein owner ls`;
     return rejected(state, "invalid", message);
@@ -61,8 +62,7 @@ export function releaseOwner(
       `The ${key} keeps its owner while it exists. Remove it, or have an admin assign it to another namespace.`,
     );
   }
-  const owners = new Map(state.owners);
-  owners.delete(key);
+  const owners = withoutKey(state.owners, key);
   const volumes = resource.kind === "volume" ? [[resource.name, undefined] as const] : [];
   return accepted(withRecords({ ...state, owners }, volumes));
 }
@@ -79,21 +79,25 @@ export function reconcileOwners(
   const changed = isFirst ? specsOf(state) : changedSpecs(before, state);
   const deleted = deletedData(before, command, state);
   if (!isFirst && changed.length === 0 && deleted.length === 0) return applied;
-  const owners = new Map(state.owners);
+  const draft = editMap(state.owners ?? new Map<string, Ownership>());
   const released = [...deleted, ...movedAddresses(before, changed, state)];
-  for (const key of released) owners.delete(key);
+  for (const key of released) draft.delete(key);
+  const kept = draft.finish();
   // A released resource that is still in use goes to its remaining user.
   const claimants = released.length > 0 ? specsOf(state) : changed;
-  for (const claim of newClaims({ ...state, owners }, claimants))
-    owners.set(resourceKey(claim), claim);
-  evictUnused(owners, state);
-  return { outcome, state: { ...state, owners } };
+  const owners = withOwners(kept, newClaims({ ...state, owners: kept }, claimants));
+  return { outcome, state: { ...state, owners: evictUnused(owners, state) } };
 }
 
-function changedSpecs(before: ClusterState, { services }: ClusterState): readonly ServiceSpec[] {
-  if (before.services === services) return [];
-  return [...services].flatMap(([key, { spec }]) =>
-    before.services.get(key)?.spec === spec ? [] : spec,
+function withOwners(owners: Owners, records: readonly Ownership[]): Owners {
+  const draft = editMap(owners);
+  for (const each of records) draft.set(resourceKey(each), each);
+  return draft.finish();
+}
+
+function changedSpecs(previous: ClusterState, { services }: ClusterState): readonly ServiceSpec[] {
+  return diffMaps(previous.services, services).flatMap(({ before, after }) =>
+    after === undefined || after.spec === before?.spec ? [] : after.spec,
   );
 }
 
@@ -107,8 +111,8 @@ function deletedData(
     const volume = { kind: "volume", name: command.volume } as const;
     return state.storage?.has(volume.name) ? [] : [resourceKey(volume)];
   }
-  if (before.values === state.values) return [];
-  return [...(before.values?.keys() ?? [])].filter((key) => !state.values?.has(key));
+  const changes = diffMaps(before.values ?? new Map(), state.values ?? new Map());
+  return changes.flatMap(({ key, after }) => (after === undefined ? key : []));
 }
 
 /**
@@ -145,9 +149,11 @@ function holdsData({ values, storage }: ClusterState, resource: Resource): boole
   return locations.length > 0 || hasOutdatedCopies;
 }
 
-function evictUnused(owners: Map<string, Ownership>, state: ClusterState): void {
-  for (const [key, record] of owners) {
-    if (owners.size <= maxOwners) return;
-    if (!usersOf(state).has(key) && !holdsData(state, record)) owners.delete(key);
-  }
+function evictUnused(owners: Owners, state: ClusterState): Owners {
+  const draft = editMap(owners);
+  const unused = owners
+    .entries()
+    .filter(([key, record]) => !usersOf(state).has(key) && !holdsData(state, record));
+  for (const [key] of unused.take(Math.max(0, owners.size - maxOwners))) draft.delete(key);
+  return draft.finish();
 }

@@ -1,7 +1,7 @@
 // Applies the commands that create, update, scale and remove services.
 
-import type { ServiceKey, TaskId } from "../../../lib/index.ts";
-import { withEntry } from "../../../lib/persistent-map.ts";
+import type { ServiceKey } from "../../../lib/index.ts";
+import { editMap, withEntry } from "../../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import {
   type ApplyResult,
@@ -18,7 +18,7 @@ import { holdTraffic } from "../network/traffic.ts";
 import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
-import type { Task } from "../task.ts";
+import { tasksByService } from "../task-indexes.ts";
 import { writtenStorage } from "../volumes/storage-mounts.ts";
 import { dueAfterChange, needsNewRun } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
@@ -43,16 +43,17 @@ export function putServices(
       })
     : accepted(state);
   if (removal.outcome.kind === "rejected") return removal;
-  const services = new Map<ServiceKey, Service>(removal.state.services);
+  const draft = editMap(removal.state.services);
   const allocated = allocatePorts(specs, removal.state);
   for (const spec of allocated) {
     const key = serviceKeyOf(spec);
-    const before = services.get(key);
+    const before = draft.get(key);
     const next = applySpec(before, spec, { state, nowMs });
     const changed = next === before ? undefined : checkExpectedVersion(state, key, expected);
     if (changed !== undefined) return rejected(state, "conflict", changed);
-    services.set(key, next);
+    draft.set(key, next);
   }
+  const services = draft.finish();
   const exhausted = checkPortsAllocated(allocated);
   if (exhausted !== undefined) return rejected(state, "port_taken", exhausted);
   const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
@@ -153,15 +154,17 @@ export function removeServices(
 
 /** Removes services from the state and stops their tasks. */
 export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]): ClusterState {
-  const services = new Map<ServiceKey, Service>(state.services);
+  const services = editMap(state.services);
   for (const key of keys) services.delete(key);
-  const tasks = new Map<TaskId, Task>(state.tasks);
-  for (const task of state.tasks.values()) {
-    if (services.has(task.service)) continue;
+  const tasks = editMap(state.tasks);
+  const orphans = [...tasksByService(state)].flatMap(([key, own]) =>
+    services.has(key) ? [] : own,
+  );
+  for (const task of orphans) {
     const stoppedTask = markStopped(task, state.index, "the service was removed");
     const storage = state.storage === undefined ? [] : writtenStorage(state, task);
     const held = { ...taskResources(state, task), ...(storage.length > 0 && { storage }) };
     tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : { ...stoppedTask, held });
   }
-  return { ...state, services, tasks };
+  return { ...state, services: services.finish(), tasks: tasks.finish() };
 }

@@ -1,6 +1,7 @@
 // Applies the commands that claim, mark, reset, adopt, alias and restore storage records.
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
+import { editMap } from "../../../lib/persistent-map.ts";
 import { storageStopReason } from "../../reasons/legacy/state.ts";
 import { networkShareId } from "../../spec/index.ts";
 import {
@@ -12,6 +13,7 @@ import {
 } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
+import { tasksOnNode } from "../task-indexes.ts";
 import {
   currentUsers,
   describeData,
@@ -262,12 +264,12 @@ function rejectIfLocked(state: ClusterState, name: string): ApplyResult | undefi
 
 /** Stops the tasks that would keep writing to an abandoned copy. */
 function stopUsers(state: ClusterState, name: string, nodes: readonly NodeId[]) {
-  const tasks = new Map(state.tasks);
-  for (const task of state.tasks.values()) {
-    if (!nodes.includes(task.nodeId) || task.result !== undefined) continue;
+  const tasks = editMap(state.tasks);
+  for (const task of nodes.flatMap((node) => tasksOnNode(state, node))) {
+    if (task.result !== undefined) continue;
     if (storageOfTask(state, task).some((mount) => mount.name === name)) {
       tasks.set(task.id, markStopped(task, state.index, storageStopReason));
     }
   }
-  return { ...state, tasks };
+  return { ...state, tasks: tasks.finish() };
 }

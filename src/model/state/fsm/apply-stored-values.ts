@@ -1,8 +1,10 @@
 // Applies the commands that store and remove secrets, configs and registry credentials.
 
+import { deriveFromMap, groupIndex } from "../../../lib/map-index.ts";
+import { editMap, withEntry, withoutKey } from "../../../lib/persistent-map.ts";
 import { mapValueMounts, valueMountsOf } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
-import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { pruneStoredValues, withStoredValues } from "../secrets/prune-stored-values.ts";
 import { storedValueUsers } from "../secrets/stored-value-references.ts";
 import {
@@ -19,6 +21,25 @@ import type { Command } from "./command.ts";
 /** Every node holds all stored values in memory and writes them to each snapshot. */
 const maxValues = 10_000;
 const maxSealedBytes = 16 * 2 ** 20;
+
+const servicesByMountedValue = groupIndex(
+  ({ spec }: Service) => valueMountsOf(spec.template).map(storedValueKey),
+  (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
+);
+
+const totalSealedBytes = deriveFromMap<string, StoredValue, number>(0, (previous, changes) =>
+  changes.reduce(
+    (sum, { before, after }) => sum - sealedBytes(before) + sealedBytes(after),
+    previous,
+  ),
+);
+
+function sealedBytes(value: StoredValue | undefined): number {
+  return (value?.versions ?? []).reduce(
+    (sum, { body }) => sum + (body?.kind === "sealed" ? body.box.length : 0),
+    0,
+  );
+}
 
 export function putValue(state: ClusterState, command: CommandOf<"put_value">): ApplyResult {
   const { value: name, version, body, isTemplate, isStaged, goesWithUsers, nowMs } = command;
@@ -60,10 +81,7 @@ function findExceededLimit({
   values = new Map<string, StoredValue>(),
 }: ClusterState): string | undefined {
   if (values.size > maxValues) return `${maxValues} configs, secrets and registry credentials`;
-  const bytes = [...values.values()]
-    .flatMap(({ versions }) => versions)
-    .reduce((sum, { body }) => sum + (body?.kind === "sealed" ? body.box.length : 0), 0);
-  return bytes > maxSealedBytes
+  return totalSealedBytes(values) > maxSealedBytes
     ? `${maxSealedBytes / 2 ** 20} MiB of secrets and registry credentials`
     : undefined;
 }
@@ -73,12 +91,11 @@ export function removeValue(
   { value }: CommandOf<"remove_value">,
 ): ApplyResult {
   const key = storedValueKey(value);
-  const values = new Map(state.values);
-  if (!values.delete(key))
+  if (!state.values?.has(key))
     return rejected(state, "not_found", `The ${key} does not exist. Check its name.`);
   // A credential can always be removed: the image may be cached or public.
   const users = value.kind === "login" ? [] : (storedValueUsers(state).get(key) ?? []);
-  if (users.length === 0) return accepted(withStoredValues(state, values));
+  if (users.length === 0) return accepted(withStoredValues(state, withoutKey(state.values, key)));
   const names = [...new Set(users.map(({ service }) => service))].join(", ");
   const message = `The ${key} is in use by ${names}. Update or remove those services first.`;
   return rejected(state, "conflict", message);
@@ -134,17 +151,21 @@ function setCurrentVersion(
   const { version } = target;
   const value = findStoredValue(state, target);
   if (value === undefined) return state;
-  const services = new Map(state.services);
-  for (const [key, service] of state.services) {
+  const services = editMap(state.services);
+  for (const service of servicesByMountedValue(state.services).get(storedValueKey(target)) ?? []) {
+    const key = serviceKeyOf(service.spec);
     if (except?.has(key)) continue;
     const spec = mapValueMounts(service.spec, (use) =>
       storedValueKey(use) === storedValueKey(target) ? { ...use, version } : use,
     );
     services.set(key, applySpec(service, spec, { state, nowMs }));
   }
-  return withValue({ ...state, services }, { ...value, current: version });
+  return withValue({ ...state, services: services.finish() }, { ...value, current: version });
 }
 
 function withValue(state: ClusterState, value: StoredValue): ClusterState {
-  return withStoredValues(state, new Map(state.values).set(storedValueKey(value), value));
+  return withStoredValues(
+    state,
+    withEntry(state.values ?? new Map(), storedValueKey(value), value),
+  );
 }

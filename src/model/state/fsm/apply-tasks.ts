@@ -1,5 +1,6 @@
-import type { ServiceKey, TaskId } from "../../../lib/index.ts";
-import { runsPerNode, type TaskTemplate } from "../../spec/index.ts";
+import type { ServiceKey } from "../../../lib/index.ts";
+import { editMap } from "../../../lib/persistent-map.ts";
+import { runsPerNode } from "../../spec/index.ts";
 import {
   type ApplyResult,
   accepted,
@@ -7,15 +8,16 @@ import {
   markStopped,
   rejected,
 } from "../apply-result.ts";
-import type { ClusterState, Service } from "../cluster-state.ts";
+import type { ClusterState } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
+import { tasksOf } from "../task-indexes.ts";
 import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
 import { volumesOfTask } from "../volumes/volume-uses.ts";
 import { applyRunChanges } from "./apply-jobs.ts";
-import { retainedRevisions } from "./apply-rollback.ts";
 import { applyRolloutChange } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
 import { clusterVersionOf, discoveryMinVersion, storageMinVersion } from "./cluster-version.ts";
+import { pruneTemplates } from "./prune-templates.ts";
 
 /** Applies a scheduler plan atomically, or rejects it as stale. */
 export function updateTasks(state: ClusterState, command: CommandOf<"update_tasks">): ApplyResult {
@@ -25,7 +27,7 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
       return rejected(state, "stale", `Service ${key} has changed since the plan was made.`);
     }
   }
-  const tasks = new Map<TaskId, Task>(state.tasks);
+  const tasks = editMap(state.tasks);
   for (const { id, reason } of command.stop) {
     const task = tasks.get(id);
     if (task !== undefined) tasks.set(id, markStopped(task, state.index, reason));
@@ -36,18 +38,19 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     if (task !== undefined && task.result === undefined) tasks.set(id, { ...task, result });
   }
   for (const id of command.forget) tasks.delete(id);
-  // A plan creates many tasks of few services, so index those services' tasks once.
-  const siblings = tasksByService(tasks, new Set(command.create.map(({ service }) => service)));
+  const siblings = new Map<ServiceKey, Task[]>();
+  const remainingOf = (key: ServiceKey) =>
+    tasksOf(state, key).flatMap(({ id }) => tasks.get(id) ?? []);
   for (const task of command.create) {
     if (tasks.has(task.id)) return rejected(state, "stale", `Task ${task.id} already exists.`);
-    const others = siblings.get(task.service) ?? [];
+    const others = siblings.getOrInsertComputed(task.service, remainingOf);
     const problem = checkNewTask(task, state, others) ?? checkVolumeLocks(task, state);
     if (problem !== undefined) return rejected(state, "stale", problem);
     tasks.set(task.id, { ...task, createdAtIndex: state.index });
     others.push(task);
   }
   const volumeHomes = updateLegacyLocations(state, command.create);
-  const services = new Map<ServiceKey, Service>(state.services);
+  const services = editMap(state.services);
   for (const change of command.rollouts) {
     const service = services.get(change.service);
     if (service === undefined) continue;
@@ -62,9 +65,13 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
   if (!applyRunChanges(state, services, command.runs ?? [])) {
     return rejected(state, "stale", "The job run has already been started.");
   }
-  const kept = pruneTemplates(services, tasks);
-  const after = { ...state, tasks, services: kept, volumeHomes };
-  const ended = (command.remove ?? []).filter((key) => kept.has(key));
+  const after = pruneTemplates({
+    ...state,
+    tasks: tasks.finish(),
+    services: services.finish(),
+    volumeHomes,
+  });
+  const ended = (command.remove ?? []).filter((key) => services.has(key));
   if (ended.length === 0) return accepted(after);
   return removeServices(after, { kind: "remove_services", services: ended });
 }
@@ -77,15 +84,6 @@ function updateLegacyLocations(
   return addLegacyTaskLocations(state, created, {
     expandsNames: clusterVersionOf(state) >= discoveryMinVersion,
   });
-}
-
-function tasksByService(
-  tasks: ReadonlyMap<TaskId, Task>,
-  keys: ReadonlySet<ServiceKey>,
-): Map<ServiceKey, Task[]> {
-  const groups = new Map([...keys].map((key): [ServiceKey, Task[]] => [key, []]));
-  for (const task of tasks.values()) groups.get(task.service)?.push(task);
-  return groups;
 }
 
 /**
@@ -134,34 +132,4 @@ function checkVolumeLocks(task: Task, state: ClusterState): string | undefined {
         volumesOfTask(state, task).some(({ volume }) => volumes.includes(volume))),
   );
   return lock && `A volume of ${task.service} is being ${lock.purpose}.`;
-}
-
-/** Keeps only the templates of rollback targets, existing tasks and active runs. */
-function pruneTemplates(
-  services: ReadonlyMap<ServiceKey, Service>,
-  tasks: ReadonlyMap<TaskId, Task>,
-): ReadonlyMap<ServiceKey, Service> {
-  const used = new Map<ServiceKey, Set<number>>();
-  for (const task of tasks.values()) {
-    const revisions = used.get(task.service) ?? new Set();
-    used.set(task.service, revisions.add(task.revision));
-  }
-  const result = new Map<ServiceKey, Service>();
-  for (const [key, service] of services) {
-    const running = (service.runs ?? []).flatMap(({ state: run, revision }) =>
-      run === "active" ? [revision] : [],
-    );
-    const kept = new Set([...retainedRevisions(service), ...running, ...(used.get(key) ?? [])]);
-    const keepsAll = [...service.templates.keys()].every((revision) => kept.has(revision));
-    if (keepsAll) {
-      result.set(key, service);
-      continue;
-    }
-    const templates = new Map<number, TaskTemplate>();
-    for (const [revision, template] of service.templates) {
-      if (kept.has(revision)) templates.set(revision, template);
-    }
-    result.set(key, { ...service, templates });
-  }
-  return result;
 }

@@ -33,6 +33,7 @@ import { updateTasks } from "./apply-tasks.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
 import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
+import { pruneTemplates } from "./prune-templates.ts";
 
 /**
  * The Raft state machine: applies one command at one log index. Every node must reach the same
@@ -44,10 +45,17 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   const applied = reconcileStoredValues(
     before,
     command,
-    applyCommand({ ...before, index }, command),
+    reconcileTemplates(applyCommand({ ...before, index }, command)),
   );
   const reconciled = reconcileStorage(command, reconcileAddresses(before, command, applied));
   return reconcileOwners(before, command, reconciled);
+}
+
+/** Below cluster version 7 only `update_tasks` prunes, so a service without tasks keeps every revision. */
+function reconcileTemplates(applied: ApplyResult): ApplyResult {
+  const { state, outcome } = applied;
+  if (outcome.kind === "rejected" || clusterVersionOf(state) < storageMinVersion) return applied;
+  return { outcome, state: pruneTemplates(state) };
 }
 
 function applyCommand(state: ClusterState, command: Command): ApplyResult {

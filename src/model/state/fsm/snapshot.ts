@@ -2,6 +2,7 @@
 
 import { Packr } from "msgpackr";
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
+import { persistentMap } from "../../../lib/persistent-map.ts";
 import { type Ownership, resourceKey } from "../admission/resource.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { HttpsState } from "../https.ts";
@@ -104,29 +105,29 @@ export function decodeState(bytes: Uint8Array): {
     index: stored.index,
     clusterId: stored.clusterId,
     ...(stored.name !== undefined && { name: stored.name }),
-    nodes: new Map(stored.nodes),
-    services: new Map(
+    nodes: persistentMap(stored.nodes),
+    services: persistentMap(
       stored.services.map(([key, service]) => [
         key,
         { ...service, templates: new Map(service.templates) },
       ]),
     ),
-    tasks: new Map(stored.tasks),
+    tasks: persistentMap(stored.tasks),
     tokens: new Map(stored.tokens),
     removedNodes: new Set(stored.removedNodes ?? []),
     ...(stored.maxVoters === undefined ? {} : { maxVoters: stored.maxVoters }),
     volumeHomes: new Map(stored.volumeHomes ?? []),
-    ...(stored.storage && { storage: new Map(stored.storage) }),
+    ...(stored.storage && { storage: persistentMap(stored.storage) }),
     ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === clusterVersionOf({}) ? {} : { rules }),
     ...(stored.owners && {
-      owners: new Map(stored.owners.map((each) => [resourceKey(each), each])),
+      owners: persistentMap(stored.owners.map((each) => [resourceKey(each), each])),
     }),
-    ...(stored.values && { values: new Map(stored.values) }),
+    ...(stored.values && { values: persistentMap(stored.values) }),
     ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),
     ...(stored.addresses && {
-      addresses: { ...stored.addresses, services: new Map(stored.addresses.services) },
+      addresses: { ...stored.addresses, services: persistentMap(stored.addresses.services) },
     }),
   };
   return { state, digest: stored.digest };

@@ -1,6 +1,9 @@
 // Garbage-collects unused versions of secrets, configs and registry credentials.
 
-import type { ClusterState } from "../cluster-state.ts";
+import { type ServiceKey } from "../../../lib/index.ts";
+import { deriveFromMap } from "../../../lib/map-index.ts";
+import { diffMaps, editMap, withEntry, withoutKey } from "../../../lib/persistent-map.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
 import { serviceValueReferences } from "./stored-value-references.ts";
 import {
   lastVersion,
@@ -12,9 +15,33 @@ import {
 /** Number of recent versions whose metadata is kept. */
 const maxVersionRecords = 20;
 
-/** The versions that retained revisions refer to, by {@link storedValueKey}. */
-type References = ReadonlyMap<string, Versions>;
+/** The versions that retained revisions refer to, by {@link storedValueKey}, with reference counts. */
+type References = ReadonlyMap<string, ReadonlyMap<number | undefined, number>>;
 type Versions = ReadonlySet<number | undefined>;
+
+const referencesOf = deriveFromMap<ServiceKey, Service, References>(
+  new Map(),
+  (previous, changes) => {
+    const references = editMap(previous);
+    const count = ({ spec, templates }: Service, delta: number) => {
+      for (const reference of serviceValueReferences(spec, [...templates.values()])) {
+        const [key, { version }] = [storedValueKey(reference), reference];
+        const known = references.get(key) ?? new Map<number | undefined, number>();
+        const total = (known.get(version) ?? 0) + delta;
+        const versions = total > 0 ? withEntry(known, version, total) : withoutKey(known, version);
+        if (versions.size > 0) references.set(key, versions);
+        else references.delete(key);
+      }
+    };
+    for (const { before, after } of changes) {
+      if (before?.templates === after?.templates && before?.spec.ingress === after?.spec.ingress)
+        continue;
+      if (after) count(after, 1);
+      if (before) count(before, -1);
+    }
+    return references.finish();
+  },
+);
 
 export function withStoredValues(
   { values: _before, ...state }: ClusterState,
@@ -26,24 +53,24 @@ export function withStoredValues(
 /** Drops the versions that no task or rollback can need. */
 export function pruneStoredValues(before: ClusterState, after: ClusterState): ClusterState {
   if (after.values === undefined) return after;
-  if (after.values === before.values && hasSameUsers(before, after)) return after;
-  const [referencesBefore, references] = [collectReferences(before), collectReferences(after)];
-  const values = new Map<string, StoredValue>();
-  for (const [key, value] of after.values) {
-    if (value.goesWithUsers && referencesBefore.has(key) && !references.has(key)) continue;
+  const [referencesBefore, references] = [
+    referencesOf(before.services),
+    referencesOf(after.services),
+  ];
+  const values = editMap(after.values);
+  const changes = [
+    ...diffMaps(before.values ?? new Map(), after.values),
+    ...diffMaps(referencesBefore, references),
+  ];
+  for (const { key } of changes) {
+    const value = after.values.get(key);
+    if (value === undefined) continue;
     const was = neededVersions(before.values?.get(key), referencesBefore);
-    values.set(key, pruneVersions(value, { was, is: neededVersions(value, references) }));
+    if (value.goesWithUsers && referencesBefore.has(key) && !references.has(key))
+      values.delete(key);
+    else values.set(key, pruneVersions(value, { was, is: neededVersions(value, references) }));
   }
-  return withStoredValues(after, values);
-}
-
-function hasSameUsers({ services: before }: ClusterState, { services }: ClusterState): boolean {
-  if (before === services) return true;
-  if (before.size !== services.size) return false;
-  return [...services].every(([key, { templates, spec }]) => {
-    const was = before.get(key);
-    return was?.templates === templates && was.spec.ingress === spec.ingress;
-  });
+  return withStoredValues(after, values.finish());
 }
 
 /** The current version, the last staged one, and those that revisions refer to. */
@@ -52,7 +79,7 @@ function neededVersions(value: StoredValue | undefined, references: References):
   return new Set([
     value.current,
     lastVersion(value),
-    ...(references.get(storedValueKey(value)) ?? []),
+    ...(references.get(storedValueKey(value))?.keys() ?? []),
   ]);
 }
 
@@ -71,18 +98,4 @@ function pruneVersions(
     return needed.was.has(each.version) ? record : each;
   });
   return { ...value, versions };
-}
-
-function collectReferences({ services }: ClusterState): References {
-  const references = new Map<string, Set<number | undefined>>();
-  for (const { spec, templates } of services.values()) {
-    for (const reference of serviceValueReferences(spec, [...templates.values()])) {
-      const key = storedValueKey(reference);
-      references.set(
-        key,
-        (references.get(key) ?? new Set<number | undefined>()).add(reference.version),
-      );
-    }
-  }
-  return references;
 }

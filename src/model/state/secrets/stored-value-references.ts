@@ -13,6 +13,7 @@ import {
 } from "../../spec/index.ts";
 import { type ClusterState, compareText, templateOf } from "../cluster-state.ts";
 import type { Command } from "../fsm/command.ts";
+import { tasksByService } from "../task-indexes.ts";
 import { findValueVersion, storedValueKey, type ValueReference } from "./stored-values.ts";
 
 /**
@@ -62,7 +63,7 @@ export type StoredValueUser = {
 export function storedValueUsers(
   state: ClusterState,
 ): ReadonlyMap<string, readonly StoredValueUser[]> {
-  const tasks = Map.groupBy(state.tasks.values(), ({ service }) => service);
+  const tasks = tasksByService(state);
   const users = new Map<string, StoredValueUser[]>();
   for (const [service, { spec }] of [...state.services].sort(([a], [b]) => compareText(a, b))) {
     const running = (tasks.get(service) ?? [])

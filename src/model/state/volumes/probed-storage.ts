@@ -1,5 +1,6 @@
 // Chooses the volumes and host paths whose presence each node reports, for placement.
 
+import { pickEntries } from "../../../lib/persistent-map.ts";
 import {
   hostPathOf,
   mountsOf,
@@ -8,12 +9,14 @@ import {
   type TaskTemplate,
 } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { servicesWithMounts } from "../service-indexes.ts";
 import { findLocation, storageOf } from "./storage.ts";
 import {
   allStorageMounts,
   expandVolumeName,
   isExternalVolume,
   isLocalVolume,
+  serviceStorageMounts,
 } from "./storage-mounts.ts";
 
 /** Limits of the probes in one node report. */
@@ -57,23 +60,28 @@ function externalVolumes(state: ClusterState): readonly string[] {
 }
 
 function namesByUrgency(state: ClusterState): readonly string[] {
-  const mounts = allStorageMounts(state).flatMap((mount) => {
-    const service = state.services.get(mount.service);
-    if (service === undefined || runsPerNode(service.spec.mode)) return [];
-    const { spec, runs, version } = service;
-    const isActive = runs?.some((run) => run.state === "active") ?? !spec.isStopped;
-    const isLocated = findLocation(state, mount) !== undefined;
-    const isWrittenPath = mount.kind === "path" && mount.isWritten && !mount.isShared;
-    const isAwaited = !isLocated && (isWrittenPath || (isLocalVolume(mount) && !mount.isRoaming));
-    const isUseful = mount.kind === "path" || (!isLocated && isExternalVolume(spec, mount.name));
-    if (!isAwaited && !isUseful) return [];
-    return [{ name: mount.name, urgency: isAwaited && isActive ? version : 0 }];
-  });
+  const services = pickEntries(state.services, servicesWithMounts(state).keys()).map(
+    ([, service]) => service,
+  );
+  const mounts = services
+    .flatMap(({ spec }) => serviceStorageMounts(state, spec))
+    .flatMap((mount) => {
+      const service = state.services.get(mount.service);
+      if (service === undefined || runsPerNode(service.spec.mode)) return [];
+      const { spec, runs, version } = service;
+      const isActive = runs?.some((run) => run.state === "active") ?? !spec.isStopped;
+      const isLocated = findLocation(state, mount) !== undefined;
+      const isWrittenPath = mount.kind === "path" && mount.isWritten && !mount.isShared;
+      const isAwaited = !isLocated && (isWrittenPath || (isLocalVolume(mount) && !mount.isRoaming));
+      const isUseful = mount.kind === "path" || (!isLocated && isExternalVolume(spec, mount.name));
+      if (!isAwaited && !isUseful) return [];
+      return [{ name: mount.name, urgency: isAwaited && isActive ? version : 0 }];
+    });
   const restored = [...storageOf(state)]
     .filter(([, { kind }]) => kind === "volume" || kind === "synced")
     .filter(([, { locations }]) => locations.some(({ lost }) => lost === "restored"))
     .map(([name]) => ({ name, urgency: 1 }));
-  const systemPaths = [...state.services.values()]
+  const systemPaths = services
     .filter(({ spec }) => !runsPerNode(spec.mode))
     .flatMap(({ spec }) => hostPathsOf(spec, spec.template, 1));
   const ranked = [...mounts, ...restored].sort((a, b) => b.urgency - a.urgency);

@@ -1,6 +1,7 @@
 // Updates storage records as services change, data moves and nodes are removed.
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
+import { editMap } from "../../../lib/persistent-map.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { type ClusterNode, type ClusterState } from "../cluster-state.ts";
 import { desiredReplicas } from "../scaling.ts";
@@ -23,15 +24,16 @@ export function withRecords(
   state: ClusterState,
   changes: Iterable<readonly [string, StorageRecord | undefined]>,
 ): ClusterState {
-  let storage: Map<string, StorageRecord> | undefined;
+  const before: StorageRecords = state.storage ?? new Map();
+  const storage = editMap(before);
   for (const [name, record] of changes) {
-    storage ??= new Map(state.storage);
     if (record === undefined) storage.delete(name);
     else storage.set(name, record);
   }
-  if (storage === undefined) return state;
-  for (const name of chooseEvictions(state, storage)) storage.delete(name);
-  return { ...state, storage };
+  const changed = storage.finish();
+  if (changed === before) return state;
+  for (const name of chooseEvictions(state, changed)) storage.delete(name);
+  return { ...state, storage: storage.finish() };
 }
 
 /**

@@ -17,6 +17,7 @@ import {
 import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
+import { tasksOf } from "../task-indexes.ts";
 import type { StorageKind } from "./storage-record.ts";
 
 /** The slot of a global service's locations, of which each node has one. */
@@ -142,17 +143,21 @@ const mountsByState = new WeakMap<ClusterState, readonly StorageMount[]>();
 
 /** The storage of every replica of every service, whether or not it has a task now. */
 export function allStorageMounts(state: ClusterState): readonly StorageMount[] {
-  return mountsByState.getOrInsertComputed(state, () => {
-    const tasks = Map.groupBy(state.tasks.values(), ({ service }) => service);
-    return [...state.services].flatMap(([key, { spec }]) => {
-      if (storageMounts(spec, spec.template, 1).length === 0) return [];
-      const slots = new Set(Array.from({ length: slotCount(spec) }, (_, i) => i + 1));
-      // After scaling down, the remaining slots may be any.
-      for (const { slot } of tasks.get(key) ?? []) slots.add(slot);
-      for (const slot of slotsWithData(state, spec).slice(0, slotCount(spec))) slots.add(slot);
-      return [...slots].flatMap((slot) => storageMounts(spec, spec.template, slot));
-    });
-  });
+  return mountsByState.getOrInsertComputed(state, () =>
+    [...state.services.values()].flatMap(({ spec }) => serviceStorageMounts(state, spec)),
+  );
+}
+
+export function serviceStorageMounts(
+  state: ClusterState,
+  spec: ServiceSpec,
+): readonly StorageMount[] {
+  if (storageMounts(spec, spec.template, 1).length === 0) return [];
+  const slots = new Set(Array.from({ length: slotCount(spec) }, (_, i) => i + 1));
+  // After scaling down, the remaining slots may be any.
+  for (const { slot } of tasksOf(state, serviceKeyOf(spec))) slots.add(slot);
+  for (const slot of slotsWithData(state, spec).slice(0, slotCount(spec))) slots.add(slot);
+  return [...slots].flatMap((slot) => storageMounts(spec, spec.template, slot));
 }
 
 /** The slots that a service used last, or else those of the other users of its storage; in order. */

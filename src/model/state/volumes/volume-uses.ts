@@ -4,6 +4,7 @@ import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { type MountSpec, mountsOf, type ServiceSpec } from "../../spec/index.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
+import { inCreationOrder, tasksOnNode } from "../task-indexes.ts";
 import { findLocation, volumeLocationNodes } from "./storage.ts";
 import {
   allStorageMounts,
@@ -61,15 +62,14 @@ export function tasksWithVolumes(
   state: ClusterState,
   { volumes, nodes }: { readonly volumes: readonly string[]; readonly nodes: readonly NodeId[] },
 ): readonly Task[] {
-  return [...state.tasks.values()].filter(
-    (task) =>
-      nodes.includes(task.nodeId) &&
-      [
-        ...volumesOfTask(state, task).map(({ volume }) => volume),
-        ...(task.held?.storage ?? []),
-        // The record of its anonymous volumes.
-        task.service,
-      ].some((volume) => volumes.includes(volume)),
+  const tasks = nodes.flatMap((node) => tasksOnNode(state, node));
+  return inCreationOrder(state, tasks).filter((task) =>
+    [
+      ...volumesOfTask(state, task).map(({ volume }) => volume),
+      ...(task.held?.storage ?? []),
+      // The record of its anonymous volumes.
+      task.service,
+    ].some((volume) => volumes.includes(volume)),
   );
 }
 

@@ -5,7 +5,7 @@ import { z } from "zod";
 import type { NodeId } from "../../../../lib/index.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../../model/reasons/warning.ts";
-import { type ClusterState, compareText } from "../../../../model/state/index.ts";
+import { type ClusterState, compareText, tasksOnNode } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { type DiscoveryStatus, discoveryStatusSchema } from "../../../../proxy/discovery/index.ts";
 import { formatStopProxyCommand } from "../../../../proxy/index.ts";
@@ -109,14 +109,12 @@ export function findUnenforcedIsolation(
   prefix = "",
 ): readonly NodeWarning[] {
   if (runtime !== "process" && hasFirewall(names)) return [];
-  const isolated = [...state.tasks.values()]
-    .filter(({ nodeId }) => nodeId === self)
-    .flatMap(({ desired, result, service }) => {
-      if (desired !== "running" || result !== undefined) return [];
-      const { attachments = [], allow } = state.services.get(service)?.spec.network ?? {};
-      const hasOwn = attachments.some(({ key, isInternal }) => key !== "default" || isInternal);
-      return hasOwn || allow !== undefined ? [service] : [];
-    });
+  const isolated = tasksOnNode(state, self).flatMap(({ desired, result, service }) => {
+    if (desired !== "running" || result !== undefined) return [];
+    const { attachments = [], allow } = state.services.get(service)?.spec.network ?? {};
+    const hasOwn = attachments.some(({ key, isInternal }) => key !== "default" || isInternal);
+    return hasOwn || allow !== undefined ? [service] : [];
+  });
   const services = [...new Set(isolated)].filter((key) => key.startsWith(prefix)).sort(compareText);
   if (services.length === 0) return [];
   const what = (node = "this machine") =>

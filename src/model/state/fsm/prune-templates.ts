@@ -1,0 +1,31 @@
+import type { ServiceKey } from "../../../lib/index.ts";
+import { filterIndex } from "../../../lib/map-index.ts";
+import { editMap } from "../../../lib/persistent-map.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { tasksOf } from "../task-indexes.ts";
+import { retainedRevisions } from "./apply-rollback.ts";
+
+const servicesWithExpiredRevisions = filterIndex<ServiceKey, Service>(
+  (service) => expiredRevisions(service).size > 0,
+);
+
+/** Keeps only the templates of rollback targets, existing tasks and active runs. */
+export function pruneTemplates(state: ClusterState): ClusterState {
+  const services = editMap(state.services);
+  for (const [key, service] of servicesWithExpiredRevisions(state.services)) {
+    const unused = expiredRevisions(service);
+    for (const { revision } of tasksOf(state, key)) unused.delete(revision);
+    if (unused.size === 0) continue;
+    const templates = new Map([...service.templates].filter(([revision]) => !unused.has(revision)));
+    services.set(key, { ...service, templates });
+  }
+  return { ...state, services: services.finish() };
+}
+
+/** The revisions that only a task could still need. */
+function expiredRevisions(service: Service): Set<number> {
+  const expired = new Set(service.templates.keys());
+  for (const revision of retainedRevisions(service)) expired.delete(revision);
+  for (const run of service.runs ?? []) if (run.state === "active") expired.delete(run.revision);
+  return expired;
+}

@@ -1,0 +1,45 @@
+import t from "tap";
+import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
+import { apply, emptyClusterState, maxClusterVersion } from "../../../src/model/state/index.ts";
+import { applyAll } from "../../builders.ts";
+import { randomCommands } from "./random-commands.ts";
+import { putImage, stateAfter, web } from "./states.ts";
+
+for (const version of [6, maxClusterVersion]) {
+  t.test(
+    `apply: warm indexes give the same bytes as a restored snapshot, version ${version}`,
+    async (t) => {
+      const outcomes = new Set<string>();
+      const mismatches: string[] = [];
+      for (let seed = 1; seed <= 4; seed += 1) {
+        let state = emptyClusterState;
+        for (const command of randomCommands(seed, version, () => state).take(250)) {
+          const index = state.index + 1;
+          const cold = apply(decodeState(encodeState(state)).state, index, command);
+          // A dry run must leave no trace.
+          if (index % 3 === 0) apply(state, index, putImage("dry"));
+          const warm = apply(state, index, command);
+          state = warm.state;
+          outcomes.add(warm.outcome.kind === "accepted" ? command.kind : warm.outcome.code);
+          if (Buffer.compare(encodeState(state), encodeState(cold.state)) !== 0)
+            mismatches.push(`seed ${seed}, entry ${index}`);
+        }
+      }
+      t.same(mismatches, []);
+      for (const each of ["update_tasks", "put_value", "remove_node", "quota_exceeded"])
+        t.ok(outcomes.has(each), each);
+    },
+  );
+}
+
+t.test(
+  "apply: a service without tasks keeps few templates from cluster version 7 on",
+  async (t) => {
+    const revisions = Array.from({ length: 50 }, (_, i) => putImage(`web:${i}`));
+    const kept = (rules: number) =>
+      applyAll(revisions, stateAfter({ kind: "raise_rules", rules })).services.get(web)?.templates
+        .size;
+    t.equal(kept(6), 50);
+    t.ok(Number(kept(7)) <= 12);
+  },
+);
