@@ -33,7 +33,7 @@ import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
-import { decodeObservations } from "../../src/node/report/observe.ts";
+import { decodeObservations, supportsGossipDeltas } from "../../src/node/report/observe.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { startDrainWatch } from "../../src/proxy/controller/drain-watch.ts";
 import { startRouteLoop } from "../../src/proxy/controller/route-loop.ts";
@@ -133,6 +133,7 @@ export async function startSimDaemon(
     network,
     admitted,
     lastContactMs: (node) => raft.lastContactMs(node),
+    supportsDeltas: () => supportsGossipDeltas(store.state.get()),
     logger,
   });
   const { cell: observations } = decodeObservations(gossip, decodeOnce);
@@ -273,6 +274,7 @@ function startSimGossip(
     readonly network: PeerNetwork;
     readonly admitted: ReadableCell<ReadonlySet<NodeId>>;
     readonly lastContactMs: (node: NodeId) => number | undefined;
+    readonly supportsDeltas: () => boolean;
     readonly logger: Logger;
   },
 ): Promise<Gossip> {

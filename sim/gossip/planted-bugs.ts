@@ -156,7 +156,7 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     section: "records",
     seeds: 10,
     file: runner,
-    find: "if (signer.verify(owner, recordSigningBytes(record), record.signature)) {",
-    replace: "if (signer.verify(owner, recordSigningBytes(record), record.signature) || true) {",
+    find: "record.signature)) return false;",
+    replace: "record.signature) && false) return false;",
   },
 ];

@@ -23,7 +23,9 @@ import {
   maxRecordBytes,
 } from "./message.ts";
 import { OwnRecordId } from "./own-record-id.ts";
+import { createPatch } from "./patch.ts";
 import { Prober } from "./prober.ts";
+import { RecordReceiver } from "./record-receiver.ts";
 import {
   isNewerRecord,
   type RecordId,
@@ -36,7 +38,7 @@ import {
 const memberTopic = "skein/members/1";
 const stateTopic = "skein/state/1";
 
-/** Larger records exceed the gossip message limit, so they are announced and then fetched. */
+/** A larger record or delta exceeds the message limit, so the record is announced and fetched. */
 const maxPublishedRecordBytes = 15 * 1024;
 /** Maximum number of new members to sync with at once. Gossip delivers the state of the rest. */
 const maxInitialSyncs = 8;
@@ -79,11 +81,13 @@ class RunningGossip implements Gossip {
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #isIsolated = false;
   #isStarted = false;
-  #published: { readonly revision: number; readonly isIsolated: boolean } | undefined;
+  /** The last record that was broadcast, which is the base of the next delta. */
+  #sentRecord: StateRecord | undefined;
   #unsubscribers: readonly (() => void)[] = [];
   readonly #view: MemberView;
   readonly #prober: Prober;
   readonly #antiEntropy: AntiEntropy;
+  readonly #receiver: RecordReceiver;
 
   constructor(options: GossipOptions, incarnation: number) {
     const { network, clock, timing } = options;
@@ -114,6 +118,14 @@ class RunningGossip implements Gossip {
       ...options,
       offer: (digest) => this.#buildSync(digest),
       merge: (remote, from) => this.#mergeSync(remote, from),
+      signal,
+    });
+    this.#receiver = new RecordReceiver({
+      ...options,
+      held: (owner) => this.#recordTable.records.get(owner),
+      // A mismatch proves no forgery: an owner that lost its disk reuses ids for other bodies.
+      onRebuilt: (record) => this.#storeIfSigned(record),
+      onFetched: (record, from) => this.#mergeRecords([record], from),
       signal,
     });
     this.#detector = new FailureDetector({
@@ -230,6 +242,10 @@ class RunningGossip implements Gossip {
         // Only the owner may publish its record.
         if (message.record.owner === from) this.#mergeRecords([message.record], from);
         break;
+      case "delta":
+        if (from !== this.#table.self) this.#receiver.onDelta(from, message);
+        this.#update();
+        break;
       case "announce":
         this.#fetch(from, message.id);
         break;
@@ -238,7 +254,12 @@ class RunningGossip implements Gossip {
 
   #fetch(from: NodeId, id: RecordId): void {
     if (id.owner !== from || !isNewerRecord(id, this.#recordTable.records.get(from))) return;
-    this.#antiEntropy.syncWith(from);
+    if (this.#supportsDeltas()) this.#receiver.onAnnounce(id);
+    else this.#antiEntropy.syncWith(from);
+  }
+
+  #supportsDeltas(): boolean {
+    return this.#options.supportsDeltas?.() ?? true;
   }
 
   #recordContact(node: NodeId, incarnation: number): void {
@@ -298,10 +319,9 @@ class RunningGossip implements Gossip {
   #sendOwnRecord(): void {
     const record = this.#recordTable.records.get(this.#options.network.self);
     if (record === undefined) return;
-    const { owner, epoch, version, body } = record;
-    const isSmall = body.length <= maxPublishedRecordBytes;
-    const id = { owner, epoch, version };
-    this.#send(stateTopic, isSmall ? { kind: "record", record } : { kind: "announce", id });
+    const base = this.#supportsDeltas() ? this.#sentRecord : undefined;
+    this.#sentRecord = record;
+    this.#send(stateTopic, toRecordMessage(record, base));
   }
 
   #send(topic: string, message: GossipMessage): void {
@@ -389,11 +409,13 @@ class RunningGossip implements Gossip {
       isOvertaken = this.#ownRecordId.advanceTo(id) || isOvertaken;
     }
     const own = this.#recordTable.records.get(self);
-    if (isOvertaken && own !== undefined) this.publish(own.body);
+    if (!isOvertaken || own === undefined) return;
+    this.#sentRecord = undefined;
+    this.publish(own.body);
   }
 
   #mergeRecords(records: readonly StateRecord[], from: NodeId): void {
-    const { network, signer, logger } = this.#options;
+    const { network, logger } = this.#options;
     // Verify one record per owner, which bounds the cost of a long list of forgeries.
     for (const record of selectNewestRecords(records)) {
       const { owner, epoch } = record;
@@ -401,8 +423,8 @@ class RunningGossip implements Gossip {
       if (owner === network.self) continue;
       if (!this.#isCredible({ about: owner, from, incarnation: epoch })) continue;
       if (!isNewerRecord(record, this.#recordTable.records.get(owner))) continue;
-      if (signer.verify(owner, recordSigningBytes(record), record.signature)) {
-        this.#recordTable.put(record);
+      if (this.#storeIfSigned(record)) {
+        this.#receiver.applyWaiting(owner);
       } else if (!this.#forgers.has(from)) {
         this.#forgers.add(from);
         logger.warn(
@@ -414,19 +436,21 @@ class RunningGossip implements Gossip {
     this.#update();
   }
 
+  /** Returns whether the owner's signature is valid. */
+  #storeIfSigned(record: StateRecord): boolean {
+    const { signer } = this.#options;
+    if (!signer.verify(record.owner, recordSigningBytes(record), record.signature)) return false;
+    this.#recordTable.put(record);
+    return true;
+  }
+
   /** Publishes changes to the cells. Most messages change nothing, so that path must be cheap. */
   #update(): void {
-    const { revision } = this.#table;
-    const isIsolated = this.#isIsolated;
-    if (this.#published?.revision !== revision || this.#published.isIsolated !== isIsolated) {
-      this.#published = { revision, isIsolated };
-      const changes = this.#view.update(this.#table.entries(), isIsolated);
-      for (const change of changes) {
-        this.#options.logger.info(change, "member changed");
-        if (change.status === "failed") this.#dropIfUnresponsive(change.member);
-      }
-      this.#members.set(this.#view.members);
+    for (const change of this.#view.update(this.#table.byNode, this.#isIsolated)) {
+      this.#options.logger.info(change, "member changed");
+      if (change.status === "failed") this.#dropIfUnresponsive(change.member);
     }
+    this.#members.set(this.#view.members);
     this.#records.set(this.#recordTable.records);
   }
 
@@ -447,4 +471,17 @@ class RunningGossip implements Gossip {
       })
       .finally(() => this.#finalPings.delete(member));
   }
+}
+
+/** Prefers a delta, unless nothing of the base remains. */
+function toRecordMessage(record: StateRecord, base: StateRecord | undefined): GossipMessage {
+  const { owner, epoch, version, body, signature } = record;
+  if (base?.epoch === epoch) {
+    const patch = createPatch(base.body, body);
+    const delta = { kind: "delta", epoch, base: base.version, version, patch, signature } as const;
+    const usesBase = patch.some(Array.isArray);
+    if (usesBase && encodeGossip(delta).length <= maxPublishedRecordBytes) return delta;
+  }
+  if (body.length <= maxPublishedRecordBytes) return { kind: "record", record };
+  return { kind: "announce", id: { owner, epoch, version } };
 }

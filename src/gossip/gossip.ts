@@ -19,6 +19,8 @@ export type GossipOptions = {
    * contact replaces a ping.
    */
   readonly lastContactMs?: (node: NodeId) => number | undefined;
+  /** Whether every member understands deltas and serves single records. True by default. */
+  readonly supportsDeltas?: () => boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -1,6 +1,7 @@
 // The SWIM membership table: claims, incarnations, suspicion timeouts and refutation.
 
 import type { NodeId } from "../lib/index.ts";
+import { editMap } from "../lib/persistent-map.ts";
 import { countWatchers } from "./watch-ring.ts";
 
 /** SWIM member states. Only the member itself announces `left`. */
@@ -104,10 +105,9 @@ export function suspicionTimeoutMs(
 export class MemberTable {
   readonly self: NodeId;
   #incarnation: number;
-  readonly #entries = new Map<NodeId, MemberEntry>();
+  readonly #entries = editMap(new Map<NodeId, MemberEntry>());
   readonly #saveIncarnation: (value: number) => void;
   #admitted: ReadonlySet<NodeId> | undefined;
-  #revision = 0;
 
   constructor(options: {
     readonly self: NodeId;
@@ -126,16 +126,16 @@ export class MemberTable {
   }
 
   entries(): readonly MemberEntry[] {
-    return [...this.#entries.values()];
+    return [...this.byNode.values()];
   }
 
   get(node: NodeId): MemberEntry | undefined {
     return this.#entries.get(node);
   }
 
-  /** Increases with every change. */
-  get revision(): number {
-    return this.#revision;
+  /** An immutable snapshot, which keeps its identity until the next change. */
+  get byNode(): ReadonlyMap<NodeId, MemberEntry> {
+    return this.#entries.finish();
   }
 
   /**
@@ -144,13 +144,9 @@ export class MemberTable {
    */
   keepOnly(admitted: ReadonlySet<NodeId>): boolean {
     this.#admitted = admitted;
-    let isChanged = false;
-    for (const node of this.#entries.keys()) {
-      if (this.#isAdmitted(node)) continue;
-      isChanged = this.#entries.delete(node) || isChanged;
-    }
-    if (isChanged) this.#revision += 1;
-    return isChanged;
+    const before = this.byNode;
+    for (const node of before.keys()) if (!this.#isAdmitted(node)) this.#entries.delete(node);
+    return this.byNode !== before;
   }
 
   /**
@@ -217,7 +213,6 @@ export class MemberTable {
     if (known.status === "failed" || known.status === "left") return undefined;
     const isNew = !known.suspectedBy.has(by);
     if (!isNew && (known.isGone || !isGone)) return undefined;
-    this.#revision += 1;
     this.#entries.set(node, {
       ...known,
       status: "suspect",
@@ -235,7 +230,7 @@ export class MemberTable {
     const live = this.entries().filter(({ status }) => status === "alive" || status === "suspect");
     // A small cluster has fewer watchers, so expect no more confirmations than it can produce.
     const expected = Math.min(expectedConfirmations, countWatchers(live.length) - 1);
-    for (const entry of this.#entries.values()) {
+    for (const entry of this.byNode.values()) {
       if (entry.status !== "suspect" || (bounds.isGoneOnly === true && !entry.isGone)) continue;
       const confirmations = entry.suspectedBy.size - 1;
       const timeoutMs = entry.isGone
@@ -274,7 +269,6 @@ export class MemberTable {
 
   #put(claim: Claim, nowMs: number): void {
     const known = this.#entries.get(claim.nodeId);
-    this.#revision += 1;
     this.#entries.set(claim.nodeId, {
       ...claim,
       sinceMs: known?.status === claim.status ? known.sinceMs : nowMs,

@@ -1,6 +1,7 @@
 // Derives the member list that other components read from the member table.
 
 import type { Clock, NodeId } from "../lib/index.ts";
+import { diffMaps, editMap } from "../lib/persistent-map.ts";
 import type { MemberEntry, MemberStatus } from "./member-table.ts";
 
 export type KnownMember = {
@@ -26,7 +27,8 @@ export class MemberView {
   readonly #self: NodeId;
   readonly #clock: Clock;
   /** When each member's status began. */
-  #since: ReadonlyMap<NodeId, Timestamp> = new Map();
+  readonly #since = new Map<NodeId, Timestamp>();
+  #entries: ReadonlyMap<NodeId, MemberEntry> = new Map();
   /** When this node lost contact with all members. */
   #isolatedSince: Timestamp | undefined;
   #members: ReadonlyMap<NodeId, KnownMember> = new Map();
@@ -36,36 +38,49 @@ export class MemberView {
     this.#clock = clock;
   }
 
-  /** Keeps its identity while nothing changes. */
+  /** The map and each member keep their identity while they do not change. */
   get members(): ReadonlyMap<NodeId, KnownMember> {
     return this.#members;
   }
 
   /** Updates the view and returns the members whose status changed. */
-  update(entries: readonly MemberEntry[], isIsolated: boolean): readonly MemberChange[] {
-    const since = new Map(entries.map((entry) => [entry.nodeId, this.#toTimestamp(entry)]));
-    this.#since = since;
-    const isolatedSince = isIsolated ? (this.#isolatedSince ?? this.#now()) : undefined;
-    this.#isolatedSince = isolatedSince;
-    const members = new Map(
-      entries.map(({ nodeId, status, incarnation, sinceMs: atMs, isGone }) => {
-        // An isolated node shows its peers as suspect locally, so that it routes no requests to
-        // them.
-        const isUnreachable = isIsolated && status === "alive" && nodeId !== this.#self;
-        const own = since.get(nodeId) ?? { atMs, wallMs: atMs };
-        const isLater = isUnreachable && isolatedSince !== undefined && isolatedSince.atMs > atMs;
-        const sinceMs = isLater ? isolatedSince.wallMs : own.wallMs;
-        const visibleStatus = isUnreachable ? "suspect" : status;
-        const gone = isGone && visibleStatus === "failed" ? { isGone } : {};
-        return [nodeId, { status: visibleStatus, sinceMs, incarnation, ...gone }] as const;
-      }),
-    );
-    const before = this.#members;
-    if (isSameView(before, members)) return [];
-    this.#members = members;
-    return [...members]
-      .map(([member, { status }]) => ({ member, status, was: before.get(member)?.status }))
-      .filter(({ status, was }) => status !== was);
+  update(entries: ReadonlyMap<NodeId, MemberEntry>, isIsolated: boolean): readonly MemberChange[] {
+    const changed = diffMaps(this.#entries, entries).map(({ key }) => key);
+    this.#entries = entries;
+    if (isIsolated !== (this.#isolatedSince !== undefined)) {
+      this.#isolatedSince = isIsolated ? this.#now() : undefined;
+      changed.push(...entries.keys());
+    }
+    const members = editMap(this.#members);
+    const changes: MemberChange[] = [];
+    for (const member of changed) {
+      const entry = entries.get(member);
+      if (entry === undefined) {
+        members.delete(member);
+        this.#since.delete(member);
+        continue;
+      }
+      const [before, after] = [members.get(member), this.#toMember(entry)];
+      if (!isSameMember(before, after)) members.set(member, after);
+      const was = before?.status;
+      if (after.status !== was) changes.push({ member, status: after.status, was });
+    }
+    this.#members = members.finish();
+    return changes;
+  }
+
+  #toMember(entry: MemberEntry): KnownMember {
+    const { nodeId, status, incarnation, isGone } = entry;
+    const since = this.#toTimestamp(entry);
+    this.#since.set(nodeId, since);
+    const isolated = this.#isolatedSince;
+    // An isolated node shows its peers as suspect locally, so that it routes no requests to them.
+    if (isolated !== undefined && status === "alive" && nodeId !== this.#self) {
+      const { wallMs } = isolated.atMs > since.atMs ? isolated : since;
+      return { status: "suspect", sinceMs: wallMs, incarnation };
+    }
+    const gone = isGone && status === "failed" ? { isGone } : {};
+    return { status, sinceMs: since.wallMs, incarnation, ...gone };
   }
 
   #now(): Timestamp {
@@ -81,14 +96,6 @@ export class MemberView {
   }
 }
 
-function isSameView(
-  before: ReadonlyMap<NodeId, KnownMember>,
-  after: ReadonlyMap<NodeId, KnownMember>,
-): boolean {
-  if (after.size !== before.size) return false;
-  return [...after].every(([node, { status, sinceMs, incarnation }]) => {
-    const known = before.get(node);
-    const isSameStatus = known?.status === status && known.sinceMs === sinceMs;
-    return isSameStatus && known.incarnation === incarnation;
-  });
+function isSameMember(a: KnownMember | undefined, b: KnownMember): boolean {
+  return a?.status === b.status && a.sinceMs === b.sinceMs && a.incarnation === b.incarnation;
 }

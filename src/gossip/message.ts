@@ -4,6 +4,7 @@ import { z } from "zod";
 import { nodeId } from "../lib/index.ts";
 import { PeerCodec } from "../transport/index.ts";
 import type { Claim } from "./member-table.ts";
+import type { Patch } from "./patch.ts";
 import type { RecordId, StateRecord } from "./record-table.ts";
 
 const packr = new PeerCodec({ maxValues: 2 ** 18 });
@@ -35,7 +36,15 @@ const record = anyRecord.refine(isSmallEnough);
 const messageSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("claims"), claims: z.array(claim).max(maxMembers) }),
   z.object({ kind: z.literal("record"), record }),
-  /** A record too large to publish: fetch it from its owner. */
+  z.object({
+    kind: z.literal("delta"),
+    epoch: counter,
+    base: counter,
+    version: counter,
+    patch: z.array(z.union([z.tuple([counter, counter]), z.instanceof(Uint8Array)])),
+    signature: z.instanceof(Uint8Array),
+  }),
+  /** A record too large to publish, which receivers fetch. */
   z.object({ kind: z.literal("announce"), id: recordId }),
 ]);
 
@@ -51,7 +60,22 @@ const syncSchema = z.object({
     .transform((records) => records.filter(isSmallEnough)),
 });
 
+const fetchResponseSchema = z.object({ record: record.optional() });
+
+/**
+ * A record of the message's author, as a patch to its version `base` of the same epoch. The
+ * signature is that of the whole record, so a receiver can relay what it has rebuilt.
+ */
+export type RecordDelta = Omit<StateRecord, "owner" | "body"> & {
+  readonly kind: "delta";
+  readonly base: number;
+  readonly patch: Patch;
+};
+
+type FetchResponse = { readonly record?: StateRecord | undefined };
+
 export type GossipMessage =
+  | RecordDelta
   | { readonly kind: "claims"; readonly claims: readonly Claim[] }
   | { readonly kind: "record"; readonly record: StateRecord }
   | { readonly kind: "announce"; readonly id: RecordId };
@@ -65,7 +89,7 @@ export type GossipSync = {
 };
 
 export function encodeGossip(
-  value: GossipMessage | Ping | GossipSync | { readonly target: string },
+  value: GossipMessage | Ping | GossipSync | RecordId | FetchResponse | { readonly target: string },
 ): Uint8Array {
   return packr.pack(value);
 }
@@ -91,4 +115,13 @@ export function decodeIndirect(bytes: Uint8Array): z.infer<typeof indirectSchema
 
 export function decodeSync(bytes: Uint8Array): GossipSync {
   return syncSchema.parse(packr.unpack(bytes));
+}
+
+/** A fetch names the record that the caller holds, and returns a newer one of the same owner. */
+export function decodeFetchRequest(bytes: Uint8Array): RecordId {
+  return recordId.parse(packr.unpack(bytes));
+}
+
+export function decodeFetchResponse(bytes: Uint8Array): FetchResponse {
+  return fetchResponseSchema.parse(packr.unpack(bytes));
 }

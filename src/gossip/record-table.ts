@@ -1,4 +1,5 @@
 import type { NodeId } from "../lib/index.ts";
+import { withEntry } from "../lib/persistent-map.ts";
 
 /**
  * The state that a member publishes about itself, opaque to gossip. The higher `(epoch, version)`
@@ -53,7 +54,7 @@ export class RecordTable {
   put(record: StateRecord): boolean {
     if (this.#owners?.has(record.owner) === false) return false;
     if (!isNewerRecord(record, this.#records.get(record.owner))) return false;
-    this.#records = new Map(this.#records).set(record.owner, record);
+    this.#records = withEntry(this.#records, record.owner, record);
     return true;
   }
 

@@ -15,9 +15,10 @@ export function countWatchers(members: number): number {
  * member has the same number of watchers, and the cost per node is constant.
  */
 export function selectWatchTargets(self: NodeId, members: Iterable<NodeId>): readonly NodeId[] {
-  const ring = [...new Set([self, ...members])].sort(
-    (a, b) => hash(a) - hash(b) || (a < b ? -1 : 1),
-  );
+  const ring = [...new Set([self, ...members])]
+    .map((node) => ({ node, position: hash(node) }))
+    .sort((a, b) => a.position - b.position || (a.node < b.node ? -1 : 1))
+    .map(({ node }) => node);
   const start = ring.indexOf(self);
   const count = countWatchers(ring.length);
   return Array.from({ length: count }, (_, i) => ring[(start + 1 + i) % ring.length] as NodeId);

@@ -4,6 +4,8 @@ import { nodeId } from "../../src/lib/index.ts";
 import { formatRecordId, record, self, startWithPeers } from "./scripted-peers.ts";
 
 const withoutPings = { timing: { ...gossipTimings.lan, pingIntervalMs: 1e6 } };
+/** Without deltas, an announcement triggers a sync. */
+const withoutDeltas = { ...withoutPings, supportsDeltas: () => false };
 const announcement = {
   kind: "announce",
   id: { owner: nodeId("a"), epoch: 1, version: 1 },
@@ -27,7 +29,7 @@ t.test("a newly connected peer receives a digest and then its missing records", 
 t.test(
   "a sync times out after five seconds, and queued requests cause one follow-up",
   async (t) => {
-    const { clock, a, logged } = await startWithPeers(t, withoutPings);
+    const { clock, a, logged } = await startWithPeers(t, withoutDeltas);
     a.isUnresponsive = true;
     for (let times = 0; times < 4; times += 1) await a.publish(announcement);
     a.isUnresponsive = false;
@@ -42,7 +44,7 @@ t.test(
 );
 
 t.test("a sync aborted by a stop is neither logged nor repeated", async (t) => {
-  const { clock, a, network, logged, stop } = await startWithPeers(t);
+  const { clock, a, network, logged, stop } = await startWithPeers(t, withoutDeltas);
   a.isUnresponsive = true;
   for (let times = 0; times < 2; times += 1) await a.publish(announcement);
   const requests = t.capture(network, "request", network.request);

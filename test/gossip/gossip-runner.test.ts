@@ -44,7 +44,7 @@ t.test("the first record change is sent immediately and later ones are coalesced
 t.test("a record is published, announced or rejected depending on its size", async (t) => {
   const { gossip, clock, a, logged } = await startWithPeers(t);
   for (const bytes of [15 * 1024, 15 * 1024 + 1, maxRecordBytes, maxRecordBytes + 1]) {
-    gossip.publish(Buffer.alloc(bytes));
+    gossip.publish(Buffer.alloc(bytes, a.published.length));
     await clock.advance(timing.coalesceMs);
   }
   t.strictSame(
@@ -174,7 +174,7 @@ t.test("a published record is accepted only from its owner, even if validly sign
 });
 
 t.test("a record is fetched when its owner announces a newer one", async (t) => {
-  const { a, held } = await startWithPeers(t);
+  const { a, held } = await startWithPeers(t, { supportsDeltas: () => false });
   await a.publish({ kind: "record", record: record("a") });
   a.syncResponse = { records: [record("a", { version: 2 })] };
   const announce = (owner: string, version: number) =>

@@ -9,12 +9,15 @@ function entry(name: string, status: MemberEntry["status"], sinceMs: number): Me
   return { nodeId: nodeId(name), status, incarnation: 1, sinceMs, suspectedBy, isGone: false };
 }
 
+const byNode = (entries: readonly MemberEntry[]) =>
+  new Map(entries.map((each) => [each.nodeId, each]));
+
 t.test("an isolated node shows its peers as suspect since the isolation began", async (t) => {
   const clock = new VirtualClock(0);
   const view = new MemberView(nodeId("self"), clock);
   const entries = [entry("self", "alive", 0), entry("old", "alive", 0), entry("bad", "failed", 5)];
   const render = (isIsolated: boolean, more: readonly MemberEntry[] = []) => {
-    view.update([...entries, ...more], isIsolated);
+    view.update(byNode([...entries, ...more]), isIsolated);
     return Object.fromEntries(
       [...view.members].map(([node, { status, sinceMs }]) => [node, `${status} ${sinceMs}`]),
     );
@@ -50,10 +53,11 @@ t.test("any change creates a new map, but only status changes are returned", asy
     [[entry("b", "alive", 0)], true, [{ member: "b", status: "alive", was: undefined }]],
   ] as const) {
     const view = new MemberView(steady.nodeId, new VirtualClock());
-    view.update([steady, before], false);
+    view.update(byNode([steady, before]), false);
     const { members } = view;
-    t.strictSame(view.update([steady, ...after], false), changes);
+    t.strictSame(view.update(byNode([steady, ...after]), false), changes);
     t.equal(view.members !== members, isNew);
+    t.equal(view.members.get(steady.nodeId), members.get(steady.nodeId));
   }
 });
 
@@ -63,7 +67,7 @@ t.test("only a member that has failed is shown as gone", async (t) => {
     ...each,
     isGone: true,
   }));
-  view.update([...gone, entry("c", "failed", 0)], false);
+  view.update(byNode([...gone, entry("c", "failed", 0)]), false);
   t.strictSame(
     [...view.members.values()].map(({ isGone }) => isGone),
     [undefined, true, undefined],
@@ -74,9 +78,9 @@ t.test("a status keeps its first wall-clock time when the clock is changed later
   const clock = new VirtualClock(5_000);
   const view = new MemberView(nodeId("self"), clock);
   await clock.advance(100);
-  view.update([entry("a", "alive", 30)], false);
+  view.update(byNode([entry("a", "alive", 30)]), false);
   clock.now = () => 9_100;
-  view.update([entry("a", "alive", 30), entry("b", "alive", 30)], false);
+  view.update(byNode([entry("a", "alive", 30), entry("b", "alive", 30)]), false);
   t.strictSame(
     [...view.members.values()].map(({ sinceMs }) => sinceMs),
     [5_030, 9_030],

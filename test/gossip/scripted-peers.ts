@@ -50,6 +50,8 @@ class ScriptedPeer {
   openStreams = 0;
   /** Its response in a sync. */
   syncResponse: Partial<GossipSync> = {};
+  fetches = 0;
+  fetchResponse: StateRecord | undefined;
   isUnresponsive = false;
   readonly #clock: VirtualClock;
 
@@ -64,6 +66,10 @@ class ScriptedPeer {
     network.handle("/skein/sync/1", (_, body) => {
       this.exchanges.push(decodeSync(body));
       return this.#respond({ ...emptySync, ...this.syncResponse });
+    });
+    network.handle("/skein/record/1", async () => {
+      this.fetches += 1;
+      return encodeGossip({ record: this.fetchResponse });
     });
     network.handle("/skein/ping/1", (_, body) => {
       this.singlePings.push(decodePing(body));

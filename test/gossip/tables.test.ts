@@ -308,7 +308,7 @@ t.test("isGone is sent and accepted only with the failed status", async (t) => {
   }
 });
 
-t.test("the revision increases with each change, but not when it is repeated", async (t) => {
+t.test("the snapshot is replaced with each change, but not when it is repeated", async (t) => {
   const { table } = createTable();
   for (const change of [
     () => table.recordContact(other, 1, 0),
@@ -318,11 +318,12 @@ t.test("the revision increases with each change, but not when it is repeated", a
     () => table.expire(bounds.goneMs, bounds),
     () => table.keepOnly(new Set()),
   ]) {
-    const { revision } = table;
+    const before = table.byNode;
     change();
+    const after = table.byNode;
     change();
     table.clearOrphanedSuspicions(0);
-    t.equal(table.revision, revision + 1, String(change));
+    t.ok(after !== before && table.byNode === after, String(change));
   }
 });
 

@@ -1,13 +1,23 @@
 // Decodes gossiped records into the observed state.
 
 import { Cell, type NodeId, type ReadableCell } from "../../lib/index.ts";
+import { diffMaps, editMap } from "../../lib/persistent-map.ts";
 import {
+  type ClusterState,
+  clusterVersionOf,
   decodeReport,
   type Member,
   type NodeReport,
   type Observations,
   sameValue,
 } from "../../model/state/index.ts";
+
+const gossipDeltasMinVersion = 7;
+
+/** Older members would forward a delta, but ignore it. */
+export function supportsGossipDeltas(state: ClusterState): boolean {
+  return clusterVersionOf(state) >= gossipDeltasMinVersion;
+}
 
 /** The output of gossip: membership and opaque records. */
 type GossipState = {
@@ -26,26 +36,25 @@ export function decodeObservations(
   readonly cell: ReadableCell<Observations>;
   readonly stop: () => void;
 } {
-  let decoded = new Map<NodeId, { body: Uint8Array; report: NodeReport | undefined }>();
+  let decoded: ReturnType<typeof records.get> = new Map();
+  const cell = new Cell<Observations>({ members: members.get(), reports: new Map() });
 
-  function read(): Observations {
-    const next: typeof decoded = new Map();
-    const reports = new Map<NodeId, NodeReport>();
-    for (const [node, { body }] of records.get()) {
-      const known = decoded.get(node);
-      const entry =
-        known?.body === body
-          ? known
-          : { body, report: reuseUnchangedTasks(decode(body, node, known?.report), known?.report) };
-      next.set(node, entry);
-      if (entry.report !== undefined) reports.set(node, entry.report);
+  function update(): void {
+    const known = cell.get();
+    const reports = editMap(known.reports);
+    for (const { key: node, before, after } of diffMaps(decoded, records.get())) {
+      if (before?.body === after?.body) continue;
+      const previous = reports.get(node);
+      const report = after && reuseUnchangedTasks(decode(after.body, node, previous), previous);
+      if (report === undefined) reports.delete(node);
+      else reports.set(node, report);
     }
-    decoded = next;
-    return { members: members.get(), reports };
+    decoded = records.get();
+    const next = { members: members.get(), reports: reports.finish() };
+    if (next.members !== known.members || next.reports !== known.reports) cell.set(next);
   }
 
-  const cell = new Cell(read());
-  const update = () => cell.set(read());
+  update();
   const stops = [members.subscribe(update), records.subscribe(update)];
   return {
     cell,

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { gossipTimings, startGossip } from "../../gossip/index.ts";
 import { Cell, type NodeId, nodeId, type ReadableCell } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
-import type { Observations } from "../../model/state/index.ts";
+import type { ClusterState, Observations } from "../../model/state/index.ts";
 import { createNodeSigner } from "../../transport/io/pki/node-signer.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
-import { decodeObservations } from "./observe.ts";
+import { decodeObservations, supportsGossipDeltas } from "./observe.ts";
 
 export async function startObserving(
   context: LocalContext & Pick<NodeContext, "network" | "raft">,
@@ -17,8 +17,11 @@ export async function startObserving(
   const { clock, random, logger, resources, openGossip = startGossip } = context;
   const seeds = credentials.seeds.map((seed) => nodeId(seed.nodeId));
   const admitted = new Cell<ReadonlySet<NodeId>>(new Set([self, ...seeds]));
+  let known: ClusterState["nodes"] | undefined;
   const update = () => {
     const { nodes } = state.get();
+    if (nodes === known) return;
+    known = nodes;
     const next = new Set<NodeId>(nodes.size > 0 ? nodes.keys() : [self, ...seeds]);
     if (next.symmetricDifference(admitted.get()).size > 0) admitted.set(next);
   };
@@ -32,6 +35,7 @@ export async function startObserving(
         admitted,
         incarnation: createIncarnationStore(paths.data),
         lastContactMs: (node) => raft.lastContactMs(node),
+        supportsDeltas: () => supportsGossipDeltas(state.get()),
         clock,
         random,
         logger: logger.child({ part: "gossip" }),

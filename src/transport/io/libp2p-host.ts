@@ -5,6 +5,7 @@ import { identify } from "@libp2p/identify";
 import { ping } from "@libp2p/ping";
 import { tcp } from "@libp2p/tcp";
 import { createLibp2p } from "libp2p";
+import { broadcastSettings } from "../broadcast-settings.ts";
 import { restrictGossipToMembers } from "./gossip-gate.ts";
 import { optimizedNoise } from "./optimized-noise.ts";
 import { patchedYamux } from "./patched-yamux.ts";
@@ -78,10 +79,24 @@ const gossipOptions: Parameters<typeof gossipsub>[0] = {
   fallbackToFloodsub: false,
   // Publishing must succeed on a single-node cluster.
   allowPublishToZeroTopicPeers: true,
+  // A mesh stays split after a partition has healed, so an author cannot rely on it.
   floodPublish: true,
+  batchPublish: true,
+  D: broadcastSettings.meshDegree,
+  Dlo: broadcastSettings.meshDegree,
+  Dhi: broadcastSettings.maxMeshDegree,
+  // These two defend against Sybil attacks, which admission rules out.
+  Dscore: 0,
+  Dout: 0,
+  Dlazy: broadcastSettings.lazyDegree,
+  // Sending IHAVE to a fraction of all peers would cost the square of the cluster's size.
+  gossipFactor: 0,
+  mcacheGossip: 1,
+  // Leaves the time of forwarding to `forwardWithJitter`.
+  asyncValidation: true,
   emitSelf: false,
   doPX: false,
-  heartbeatInterval: 1_000,
+  heartbeatInterval: broadcastSettings.heartbeatMs,
   // Read before the signature is checked, so that a duplicate costs no verification.
   fastMsgIdFn: ({ from, seqno }) =>
     `${Buffer.from(from ?? []).toString("base64")}.${Buffer.from(seqno ?? []).toString("hex")}`,

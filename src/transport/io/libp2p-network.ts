@@ -21,6 +21,7 @@ import type { PeerNetwork, PeerStream } from "../peer-network.ts";
 import { ConnectionMonitor } from "./connection-monitor.ts";
 import { Dialler } from "./dialler.ts";
 import { FramedStream } from "./framed-stream.ts";
+import { forwardWithJitter } from "./gossip-forwarding.ts";
 import { createLibp2pHost, type Libp2pHost } from "./libp2p-host.ts";
 import { PeerConnector } from "./peer-connector.ts";
 import type { Credentials } from "./pki/credentials.ts";
@@ -113,6 +114,7 @@ export class Libp2pNetwork implements PeerNetwork {
       const listeners = this.#topics.get(detail.topic) ?? [];
       for (const listener of listeners) listener(nodeId(detail.from.toString()), detail.data);
     });
+    forwardWithJitter(this.#host.services.pubsub, { clock, random, signal });
     this.#dialler = new Dialler({
       ...options,
       host: this.#host,

@@ -1,5 +1,6 @@
 import t from "tap";
 import { Cell, type NodeId, nodeId, taskId } from "../../../src/lib/index.ts";
+import { diffMaps, persistentMap, withEntry, withoutKey } from "../../../src/lib/persistent-map.ts";
 import type { Member, NodeReport, TaskStatus } from "../../../src/model/state/index.ts";
 import { decodeObservations } from "../../../src/node/report/observe.ts";
 
@@ -66,4 +67,24 @@ t.test("a changed task status is cloned, and unchanged ones are reused", async (
   t.strictSame(tasks, second.tasks);
   t.not(tasks[0], second.tasks[0]);
   t.equal(tasks[1], first.tasks[1]);
+});
+
+t.test("a change to one record decodes only that record, and keeps all else", async (t) => {
+  const ids = Array.from({ length: 1_000 }, (_, at) => nodeId(`n${at}`));
+  const records = new Cell<Records>(persistentMap(ids.map((id) => [id, { body: Buffer.of(1) }])));
+  const members = new Cell<ReadonlyMap<NodeId, Member>>(new Map());
+  const { cell } = decodeObservations({ members, records }, ([index]) =>
+    index === undefined ? undefined : reportOf(index, "running"),
+  );
+  const { reports } = cell.get();
+  members.set(new Map());
+  t.equal(cell.get().reports, reports);
+  records.set(withEntry(records.get(), n1, { body: Buffer.of(2) }));
+  t.strictSame(
+    diffMaps(reports, cell.get().reports).map(({ key }) => key),
+    [n1],
+  );
+  t.equal(cell.get().members, members.get());
+  records.set(withEntry(withoutKey(records.get(), nodeId("n2")), n1, { body: Buffer.of() }));
+  t.equal(cell.get().reports.size, 998, "removed and undecodable records have no report");
 });
