@@ -45,7 +45,7 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
     )
     .option(
       "--address-range <CIDR>",
-      "the service address range of a new cluster (default: 198.18.0.0/15)",
+      "the service address range of a new cluster (default: 198.18.0.0/15, or its unused half)",
     )
     .option(
       "--firewall-hook <PROGRAM>",
@@ -62,7 +62,13 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
       "--issuer <URL>",
       "the issuer of ingress certificates: an ACME directory, or local (default: Let's Encrypt, accepting its terms)",
     )
-    .option("--issuer-email <ADDRESS>", "the contact address for the ACME account")
+    .option(
+      "--issuer-email <ADDRESS>",
+      "the contact address for the ACME account; Let's Encrypt sends no expiry notices",
+    )
+    .option("--issuer-eab-kid <ID>", "the key ID for ACME external account binding")
+    .option("--issuer-eab-key-file <FILE>", "a file with the HMAC key for that binding")
+    .option("--issuer-profile <NAME>", "the ACME certificate profile, such as shortlived")
     .option(
       "--issuer-resolver <ADDR>",
       "the DNS server used to check ingress host names (default: the host's resolver)",

@@ -90,6 +90,19 @@ const settingsSchema = z.strictObject({
     .refine(isIssuer, "--issuer: must be local, or the https:// URL of an ACME directory")
     .optional(),
   issuerEmail: z.email("--issuer-email: must be an address such as admin@example.com").optional(),
+  /** External account binding. The key stays in its file, so that the settings hold no secret. */
+  issuerEabKid: z
+    .string()
+    .regex(/^\S+$/, "--issuer-eab-kid: must be the key ID from the issuer")
+    .optional(),
+  issuerEabKeyFile: z
+    .string()
+    .startsWith("/", "--issuer-eab-key-file: must be the absolute path of a file with the key")
+    .optional(),
+  issuerProfile: z
+    .string()
+    .regex(/^\S{1,64}$/, "--issuer-profile: must be a name such as shortlived")
+    .optional(),
   /**
    * The resolver that checks a host name before its certificate is ordered. Default: the host's
    * resolver.
@@ -139,6 +152,9 @@ export type DaemonFlags = {
   readonly certificateLifetime?: string;
   readonly issuer?: string;
   readonly issuerEmail?: string;
+  readonly issuerEabKid?: string;
+  readonly issuerEabKeyFile?: string;
+  readonly issuerProfile?: string;
   readonly issuerResolver?: string;
   readonly dnsHook?: string;
   readonly operator?: string;
@@ -225,11 +241,20 @@ function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
   const all = {
     issuer: flags.issuer ?? environment["SKEIN_ISSUER"],
     issuerEmail: flags.issuerEmail ?? environment["SKEIN_ISSUER_EMAIL"],
+    issuerEabKid: flags.issuerEabKid ?? environment["SKEIN_ISSUER_EAB_KID"],
+    issuerEabKeyFile: flags.issuerEabKeyFile ?? environment["SKEIN_ISSUER_EAB_KEY_FILE"],
+    issuerProfile: flags.issuerProfile ?? environment["SKEIN_ISSUER_PROFILE"],
     issuerResolver: flags.issuerResolver ?? environment["SKEIN_ISSUER_RESOLVER"],
     dnsHook: flags.dnsHook ?? environment["SKEIN_DNS_HOOK"],
     operator: flags.operator ?? environment["SKEIN_OPERATOR"],
     operatorGroup: flags.operatorGroup ?? environment["SKEIN_OPERATOR_GROUP"],
   };
+  if ((all.issuerEabKid === undefined) !== (all.issuerEabKeyFile === undefined)) {
+    throw new SettingsError(
+      "usage",
+      "--issuer-eab-kid and --issuer-eab-key-file: only one is set. Set both, or neither",
+    );
+  }
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
 

@@ -1,5 +1,6 @@
 // Selects ACME challenge types from the results of probing a host name's addresses.
 
+import { privateAddress } from "../../model/state/certificates/desired-certificates.ts";
 import { CertificateError } from "../../model/state/certificates/errors.ts";
 import type { ChallengeType } from "./types.ts";
 
@@ -10,9 +11,8 @@ export type ChallengeProbeResult = {
   readonly tls: "ours" | "other" | "closed";
 };
 
-/** Private ranges (RFC 1918, 6598 and 4193), which a public issuer cannot reach. */
-const privateAddress =
-  /^(?:(?:10|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.|f[cd]\w\w:)/;
+const hairpinHint =
+  "Behind NAT without hairpinning, resolve the name to a node's own address in /etc/hosts on all nodes, or in their --issuer-resolver.";
 const privateHostHint = "For a private host name, set `tls: local` in its ingress rule.";
 
 /**
@@ -27,6 +27,10 @@ export function selectChallengeTypes(
 ): readonly ChallengeType[] {
   const count = (port: "http" | "tls", result: ChallengeProbeResult["http"]) =>
     probes.filter((probe) => probe[port] === result).length;
+  // Behind NAT without hairpinning, only the issuer can connect. The DNS hook is not offered, since
+  // it would also certify a name that points elsewhere.
+  const isSilent = probes.every(({ http, tls }) => http === "closed" && tls === "closed");
+  if (probes.length > 0 && isSilent && !host.startsWith("*.")) return ["http-01", "tls-alpn-01"];
   const ports = (["http", "tls"] as const)
     .filter((port) => count(port, "ours") > 0 && count(port, "other") === 0)
     .sort((a, b) => count(a, "closed") - count(b, "closed"));
@@ -61,11 +65,11 @@ function explainUnreachable(host: string, probes: readonly ChallengeProbeResult[
   if (others.length > 0) {
     return {
       cause: `The host name resolves to ${list(others)}, where no running daemon of this cluster responds`,
-      remedy: `${dnsHint} only. Behind a proxy that terminates TLS, set \`tls: off\` in its ingress rule.`,
+      remedy: `${dnsHint} only. Behind a proxy that terminates TLS, set \`tls: off\` in its ingress rule. ${hairpinHint}`,
     };
   }
   return {
     cause: `The host name resolves to ${list(probes)}, where ports 80 and 443 are closed`,
-    remedy: `${dnsHint}, and open these ports in their firewall. ${privateHostHint}`,
+    remedy: `${dnsHint}, and open these ports in their firewall. ${hairpinHint} ${privateHostHint}`,
   };
 }

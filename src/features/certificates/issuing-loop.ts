@@ -9,11 +9,16 @@ import {
   isAcme,
 } from "../../model/state/certificates/desired-certificates.ts";
 import { dayMs, dueAtMs, retainUntilMs } from "../../model/state/certificates/schedule.ts";
-import { getStoredHost } from "../../model/state/index.ts";
+import {
+  acmeExtensionsMinVersion,
+  clusterVersionOf,
+  getStoredHost,
+} from "../../model/state/index.ts";
 import { accountKey, ticketKey } from "../secrets/index.ts";
 import { commitHttpsCommand } from "./host-record-writer.ts";
 import { IssuanceJobs } from "./issuance-jobs.ts";
 import { signLocally } from "./obtain.ts";
+import { startRenewalInfoLoop } from "./renewal-info-loop.ts";
 import type { IssuingDeps } from "./types.ts";
 
 /** Maximum number of host names in one Raft log entry. */
@@ -65,14 +70,21 @@ export function startIssuing(deps: IssuingDeps): AsyncDisposable {
     logger,
   });
   running.use(controller);
+  running.use(startRenewalInfoLoop(deps));
   return running;
 }
 
-/** Commits a changed issuer. A cluster without ingress hosts writes nothing. */
+/** Commits a changed issuer or profile. A cluster without ingress hosts writes nothing. */
 async function syncIssuer(deps: IssuingDeps, options: Abortable): Promise<void> {
   const [state, issuer] = [deps.state.get(), deps.issuer.get()];
-  if (issuer === (state.https?.issuer ?? "off") || ingressRules(state).length === 0) return;
-  await commitHttpsCommand(deps, { kind: "put_https", shared: { issuer } }, options);
+  const { profile = "" } = deps;
+  const storesProfile = clusterVersionOf(state) >= acmeExtensionsMinVersion;
+  const shared = {
+    ...(issuer !== (state.https?.issuer ?? "off") && { issuer }),
+    ...(storesProfile && profile !== (state.https?.profile ?? "") && { profile }),
+  };
+  if (Object.keys(shared).length === 0 || ingressRules(state).length === 0) return;
+  await commitHttpsCommand(deps, { kind: "put_https", shared }, options);
 }
 
 async function ensureSharedKeys(

@@ -86,7 +86,9 @@ async function createOrder(job: IssuanceJob, issuer: Issuer, order: HostRecord["
     throw new Error(
       `Committing the certificate order for ${job.host} took too long. Skein retries automatically.`,
     );
-  return await issuer.order().catch(async (error: unknown) => {
+  const { certificate } = before;
+  const replacedPem = certificate?.source === job.source ? certificate.chainPem : undefined;
+  return await issuer.order(replacedPem).catch(async (error: unknown) => {
     // The issuer rejected the order, so there is no lost order to search for later.
     if (codeOf(error) === "limit") await writer.write({ ...before, orderedAtMs }, job);
     throw error;

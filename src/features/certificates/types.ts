@@ -1,7 +1,7 @@
 // The interfaces that certificate issuance depends on: ACME client, challenges and X.509.
 
 import type { Abortable, ReadableCell } from "../../lib/index.ts";
-import type { Envelope, HttpsCommand, Outcome } from "../../model/state/index.ts";
+import type { Envelope, HostCertificate, HttpsCommand, Outcome } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { SealedName } from "../secrets/index.ts";
 
@@ -29,8 +29,8 @@ export const issuerTimeoutMs = 20_000;
 
 /** An ACME account, bound to one host name. All methods throw `CertificateError`. */
 export interface Issuer {
-  /** Creates an order and returns its URL. */
-  order(): Promise<string>;
+  /** Creates an order and returns its URL. A renewal passes the chain that it replaces. */
+  order(replacedPem?: string): Promise<string>;
   /** Returns the URL of an open order, if the issuer lists orders. */
   findOrder(): Promise<string | undefined>;
   /** Throws `refused` if the order has failed. */
@@ -38,6 +38,14 @@ export interface Issuer {
   start(challenge: OfferedChallenge): Promise<void>;
   finalize(url: string, keyPem: string): Promise<void>;
 }
+
+/** The window in which the issuer wants a certificate renewed, and when to poll again. */
+export type RenewalInfo = {
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly retryAfterMs?: number | undefined;
+  readonly explanationUrl?: string | undefined;
+};
 
 export type KeyPair = {
   readonly chainPem: string;
@@ -57,9 +65,14 @@ export interface CertificateCrypto {
 }
 
 /** The leader's dependencies for obtaining certificates. */
-export type IssuingDeps = Pick<NodeContext, "state" | "clock" | "logger" | "isLeader"> & {
+export type IssuingDeps = Pick<
+  NodeContext,
+  "state" | "clock" | "random" | "logger" | "isLeader"
+> & {
   /** The issuer selected from the settings of all nodes. */
   readonly issuer: ReadableCell<string>;
+  /** This node's `--issuer-profile`. */
+  readonly profile?: string | undefined;
   /** Resolves once `state` reflects the command. */
   readonly submit: (command: HttpsCommand, options: Abortable) => Promise<Outcome>;
   readonly seal: (name: SealedName, text: string) => Envelope;
@@ -69,6 +82,11 @@ export type IssuingDeps = Pick<NodeContext, "state" | "clock" | "logger" | "isLe
     account: { readonly directory: string; readonly accountKeyPem: string; readonly host: string },
     options: Abortable,
   ) => Promise<Issuer>;
+  /** Resolves with undefined if the issuer offers none. @throws CertificateError */
+  readonly fetchRenewalInfo: (
+    certificate: Pick<HostCertificate, "source" | "chainPem">,
+    options: Abortable,
+  ) => Promise<RenewalInfo | undefined>;
   /**
    * Returns the usable challenge types, best first. @throws CertificateError if the host name does
    * not point to this cluster.

@@ -16,6 +16,8 @@ const certificate = z.object({
   /** When it was obtained and when it expires. All times here are from the leader's wall clock. */
   sinceMs: z.number(),
   untilMs: z.number(),
+  /** A time in the renewal window that the issuer suggests. */
+  renewAtMs: z.number().optional(),
 });
 
 const problem = z.object({
@@ -51,6 +53,8 @@ const hostRecord = z.object({
 const shared = z.object({
   /** `local`, an ACME directory URL, or `off` if no node serves HTTPS. */
   issuer: text.optional(),
+  /** The ACME profile, or empty. It determines whether IP addresses are ordered. */
+  profile: text.optional(),
   /** The cluster's local CA. Like the ACME account key, it is never replaced. */
   authority: z.object({ rootPem: text, key: envelope }).optional(),
   account: envelope.optional(),

@@ -138,7 +138,17 @@ t.test(
     t.strictSame(types(at("ours"), at("closed", "ours")), ["tls-alpn-01", "http-01"]);
     t.equal(selectChallengeTypes(host, [at("ours")], true).at(-1), "dns-01");
     t.equal(selectChallengeTypes(host, [at("ours", "ours", "10.0.0.1")], true)[0], "dns-01");
-    t.throws(() => types(at("closed")), /ports 80 and 443 are closed/);
+    t.strictSame(
+      selectChallengeTypes(host, [at("closed")], true),
+      ["http-01", "tls-alpn-01"],
+      "behind NAT without hairpinning, the issuer is tried",
+    );
+    const remedy = /NAT.*\/etc\/hosts/;
+    t.throws(() => selectChallengeTypes("*.a.test", [at("closed")], true), {
+      code: "setup",
+      remedy,
+    });
+    t.throws(() => types(at("other")), { code: "setup", remedy }, "the router itself may respond");
     t.throws(
       () => types(at("ours"), at("other", "other", "192.0.2.9")),
       /resolves to 192\.0\.2\.9, /,

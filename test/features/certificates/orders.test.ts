@@ -19,7 +19,7 @@ t.test(
   },
 );
 
-const bugs: Readonly<Record<string, SourceEdit>> = {
+const bugs: Readonly<Record<string, SourceEdit & { readonly symptom?: RegExp }>> = {
   "a former leader may still write": {
     file: "model/state/fsm/apply-https.ts",
     find: "getStoredHost(state, host).version !== seen",
@@ -40,6 +40,17 @@ const bugs: Readonly<Record<string, SourceEdit>> = {
     find: 'kind === "refused" ? withoutOrder',
     replace: "true ? withoutOrder",
   },
+  "a renewal window is applied to the next certificate": {
+    file: "features/certificates/renewal-info-loop.ts",
+    find: "certificate?.chainPem !== chainPem",
+    replace: "certificate === undefined",
+  },
+  "a renewal window that moves forward is ignored": {
+    file: "features/certificates/renewal-info-loop.ts",
+    find: "chosenMs <= endMs",
+    replace: "Number.isFinite(chosenMs)",
+    symptom: /no certificate/,
+  },
 };
 
 for (const [name, edit] of Object.entries(bugs)) {
@@ -47,6 +58,6 @@ for (const [name, edit] of Object.entries(bugs)) {
     const url = new URL("./sim-world.ts", import.meta.url);
     const broken = await importWithEdit(url, edit, /\/certificates\/|apply-https/);
     const failure = await firstFailure(broken as typeof world, 200);
-    t.match(failure, /two orders/, String(failure));
+    t.match(failure, edit.symptom ?? /two orders/, String(failure));
   });
 }

@@ -2,15 +2,18 @@ import {
   type Issuer,
   issuerTimeoutMs,
   type OrderStatus,
+  type RenewalInfo,
 } from "../../../src/features/certificates/types.ts";
 import type { Clock } from "../../../src/lib/index.ts";
 import { CertificateError } from "../../../src/model/state/certificates/errors.ts";
+import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 
 type Order = {
   readonly host: string;
   readonly url: string;
   status: "pending" | "ready" | "valid" | "invalid";
   keyPem?: string;
+  isRevoked?: boolean;
 };
 
 type Environment = {
@@ -56,7 +59,7 @@ export class SimIssuer {
         if (order?.status === from) Object.assign(order, to);
       });
     return {
-      order: () => call(() => this.#createOrder(host)),
+      order: (replacedPem) => call(() => this.#createOrder(host, replacedPem)),
       findOrder: () => call(() => this.#findLiveOrder(host)?.url),
       status: (url) => call(() => statusOf(this.#orders[Number(url)])),
       start: ({ url }) =>
@@ -65,13 +68,33 @@ export class SimIssuer {
     };
   }
 
-  #findLiveOrder(host: string): Order | undefined {
-    return this.#orders.find((each) => each.host === host && each.status !== "invalid");
+  revokeAll(): void {
+    for (const order of this.#orders) order.isRevoked = order.status === "valid";
   }
 
-  #createOrder(host: string): string {
+  isRevoked(chainPem: string): boolean {
+    return this.#orders.some(({ keyPem, isRevoked }) => keyPem === chainPem && isRevoked);
+  }
+
+  async renewalInfo(chainPem: string): Promise<RenewalInfo> {
+    const { faultOccurs, delay } = this.#environment;
+    const startMs = this.isRevoked(chainPem) ? 0 : 50 * dayMs;
+    await delay(issuerTimeoutMs);
+    if (faultOccurs(0.1)) throw failure("away");
+    return { startMs, endMs: startMs + dayMs };
+  }
+
+  #findLiveOrder(host: string): Order | undefined {
+    return this.#orders.find(
+      (each) => each.host === host && each.status !== "invalid" && !each.isRevoked,
+    );
+  }
+
+  #createOrder(host: string, replacedPem: string | undefined): string {
     const { faultOccurs, violated, clock } = this.#environment;
     if (this.#findLiveOrder(host)) violated(`two orders for ${host} at ${clock.monotonic()} ms`);
+    const revoked = this.#orders.findLast((each) => each.host === host && each.isRevoked);
+    if (replacedPem !== revoked?.keyPem) violated(`the order for ${host} replaces ${replacedPem}`);
     if (faultOccurs(0.05)) throw failure("limit", 90_000);
     const url = String(this.#orders.length);
     this.#orders.push({ host, url, status: "pending" });

@@ -10,7 +10,11 @@ import {
 } from "../../../src/lib/index.ts";
 import { dayMs } from "../../../src/model/state/certificates/schedule.ts";
 import { putHosts, putHttps } from "../../../src/model/state/fsm/apply-https.ts";
-import { type ClusterState, getStoredHost } from "../../../src/model/state/index.ts";
+import {
+  type ClusterState,
+  getStoredHost,
+  maxClusterVersion,
+} from "../../../src/model/state/index.ts";
 import { SimIssuer } from "./sim-issuer.ts";
 import { issuer, routing, rule } from "./states.ts";
 
@@ -18,8 +22,9 @@ const hosts = ["a.test", "b.test", "c.test", "d.test"];
 
 /**
  * Simulates three nodes with the real issuing loop. Leaders change, stale leaders keep acting, and
- * state arrives late; proposals and ACME calls are slow or lose their responses.
- * @throws if a host name is ordered twice, or has no certificate once the faults end.
+ * state arrives late; proposals and ACME calls are slow or lose their responses. Then all
+ * certificates are revoked, and the faults repeat.
+ * @throws if a host name is ordered twice, or has no valid certificate once the faults end.
  */
 export async function runOrders(seed: number): Promise<void> {
   const time = new VirtualTime();
@@ -35,7 +40,10 @@ export async function runOrders(seed: number): Promise<void> {
     delay,
     violated: (text) => time.reportViolation(text),
   });
-  let committed = routing(hosts.map((host) => rule(host)));
+  let committed: ClusterState = {
+    ...routing(hosts.map((host) => rule(host))),
+    rules: maxClusterVersion,
+  };
   const nodes = [0, 1, 2].map(() => ({ state: new Cell(committed), isLeader: new Cell(false) }));
   const submitter =
     (state: Cell<ClusterState>): IssuingDeps["submit"] =>
@@ -61,23 +69,39 @@ export async function runOrders(seed: number): Promise<void> {
       open: (_name, { box }) => box,
       crypto,
       connect: async ({ host }, { signal }) => acme.accountFor(host, signal),
+      fetchRenewalInfo: ({ chainPem }) => acme.renewalInfo(chainPem),
+      random,
       findChallengeTypes: () => delay(3_000).then(() => ["http-01"]),
       present: async () => new AsyncDisposableStack(),
       clock,
       logger: silentLogger,
     });
   }
-  for (let term = 0; term < 12; term++) {
-    const leader = nodes[randomBelow(random, nodes.length)];
-    leader?.state.set(committed);
-    leader?.isLeader.set(true);
-    await time.advanceTo(clock.monotonic() + randomBelow(random, faultOccurs(0.3) ? 100_000 : 500));
-    for (const node of nodes) node.isLeader.set(node === leader);
-    await time.advanceTo(clock.monotonic() + randomBelow(random, faultOccurs(0.5) ? 10_000 : 500));
+  const isDone = () =>
+    hosts.every((host) => {
+      const { certificate } = getStoredHost(committed, host).record;
+      return certificate?.renewAtMs !== undefined && !acme.isRevoked(certificate.chainPem);
+    });
+  async function obtainUnderFaults(): Promise<void> {
+    hasFaults = true;
+    for (let term = 0; term < 12; term++) {
+      const leader = nodes[randomBelow(random, nodes.length)];
+      leader?.state.set(committed);
+      leader?.isLeader.set(true);
+      await time.advanceTo(
+        clock.monotonic() + randomBelow(random, faultOccurs(0.3) ? 100_000 : 500),
+      );
+      for (const node of nodes) node.isLeader.set(node === leader);
+      await time.advanceTo(
+        clock.monotonic() + randomBelow(random, faultOccurs(0.5) ? 10_000 : 500),
+      );
+    }
+    hasFaults = false;
+    if ((await time.until(dayMs, isDone, 120_000)) === undefined) throw new Error("no certificate");
   }
-  hasFaults = false;
-  const isDone = () => hosts.every((host) => getStoredHost(committed, host).record.certificate);
-  if ((await time.until(dayMs, isDone, 120_000)) === undefined) throw new Error("no certificate");
+  await obtainUnderFaults();
+  acme.revokeAll();
+  await obtainUnderFaults();
 }
 
 function fakeCrypto(): CertificateCrypto {

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import acme from "acme-client";
 import { z } from "zod";
-import { messageOf } from "../../../lib/index.ts";
+import { codeOf, messageOf } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
@@ -14,7 +14,8 @@ const problemSchema = z
   .catch({ type: "" });
 
 const openPortsHint =
-  "Check that the issuer can reach ports 80 and 443 on every address of the host name.";
+  "Check that the issuer can reach ports 80 and 443 on every address of the host name, through any firewall or NAT router.";
+export const bindingHint = "Start all daemons with --issuer-eab-kid and --issuer-eab-key-file.";
 /** Keyed by the last segment of the error type (RFC 8555, section 6.7). */
 const remedies: ReadonlyMap<string | undefined, string> = new Map([
   ["connection", openPortsHint],
@@ -23,7 +24,8 @@ const remedies: ReadonlyMap<string | undefined, string> = new Map([
   ["dns", "Check that the host name exists in public DNS."],
   ["caa", "Allow this issuer in the CAA records of the host name."],
   ["invalidContact", "Start the daemons with another --issuer-email."],
-  ["externalAccountRequired", "Start the daemons with an --issuer that needs no registration."],
+  ["externalAccountRequired", bindingHint],
+  ["invalidProfile", "Start the daemons with another --issuer-profile."],
 ]);
 
 const signals = new AsyncLocalStorage<AbortSignal>();
@@ -53,6 +55,10 @@ export async function callIssuer<T>(signal: AbortSignal, calls: () => Promise<T>
       timeout.aborted ? `no response within ${formatSeconds(issuerTimeoutMs)}` : messageOf(error),
     );
   }
+}
+
+export function ignoreRefused(error: unknown): undefined {
+  if (codeOf(error) !== "refused") throw error;
 }
 
 /** Builds the error for an order that has failed permanently. */
@@ -92,7 +98,7 @@ function unreachableError(reason: string, waitMs?: number): CertificateError {
 }
 
 /** Parses `Retry-After`, which holds seconds or a date, into milliseconds. */
-function parseRetryAfter(field: unknown): number | undefined {
+export function parseRetryAfter(field: unknown): number | undefined {
   const text = String(field);
   const waitMs = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - Date.now();
   return Number.isNaN(waitMs) ? undefined : waitMs;

@@ -1,8 +1,11 @@
 // Implements `Issuer` with the acme-client library.
 
-import acme, { type Authorization, type Client, type Order } from "acme-client";
+import { isIP } from "node:net";
+import type { Authorization, Client, Order } from "acme-client";
 import { z } from "zod";
 import { codeOf } from "../../../lib/index.ts";
+import { CertificateError } from "../../../model/state/certificates/errors.ts";
+import type { Settings } from "../../../node/settings.ts";
 import {
   acmeChallengeTypes,
   type Issuer,
@@ -10,8 +13,10 @@ import {
   type OfferedChallenge,
   type OrderStatus,
 } from "../types.ts";
-import { callIssuer, orderRejectedError } from "./acme-requests.ts";
-import { createCsr } from "./x509.ts";
+import { type AccountSettings, openAccount } from "./acme-account.ts";
+import { fetchDirectory } from "./acme-directory.ts";
+import { callIssuer, ignoreRefused, orderRejectedError } from "./acme-requests.ts";
+import { createCsr, formatCertificateId } from "./x509.ts";
 
 type AcmeChallenge = Authorization["challenges"][number];
 
@@ -20,22 +25,36 @@ const maxOrdersSearched = 50;
 const orderListSchema = z.object({ orders: z.array(z.string()).nullish() });
 
 /** Returns a function that finds the ACME account by its key, or registers it. */
-export function createAcmeConnector(email: string | undefined): IssuingDeps["connect"] {
+export function createAcmeConnector(
+  settings: AccountSettings & Pick<Settings, "issuerProfile">,
+): IssuingDeps["connect"] {
   // Serialized, because two concurrent first calls could create two accounts.
   let queue: Promise<unknown> = Promise.resolve();
   return async ({ directory, accountKeyPem, host }, { signal }) => {
-    const client = new acme.Client({ directoryUrl: directory, accountKey: accountKeyPem });
-    const contact = email === undefined ? {} : { contact: [`mailto:${email}`] };
-    const account = callIssuer(signal, async () => {
-      await queue;
-      const known = client
-        .createAccount({ ...contact, onlyReturnExisting: true })
-        .catch(ignoreRefused);
-      return (await known) ?? client.createAccount({ ...contact, termsOfServiceAgreed: true });
+    const { issuerProfile: profile } = settings;
+    const { renewalInfo, meta } = await fetchDirectory(directory, signal);
+    if (profile !== undefined) checkProfile(profile, Object.keys(meta?.profiles ?? {}));
+    const requiresBinding = meta?.externalAccountRequired === true;
+    const before = queue;
+    const opened = callIssuer(signal, async () => {
+      await before;
+      return await openAccount({ directoryUrl: directory, accountKey: accountKeyPem }, settings, {
+        requiresBinding,
+      });
     });
-    queue = account.catch(() => undefined);
-    return createIssuer(client, { host, signal, listUrl: (await account).orders });
+    queue = opened.catch(() => undefined);
+    const { client, account } = await opened;
+    const hasRenewalInfo = Boolean(renewalInfo);
+    return createIssuer(client, { host, signal, profile, hasRenewalInfo, listUrl: account.orders });
   };
+}
+
+function checkProfile(profile: string, offered: readonly string[]): void {
+  if (offered.includes(profile)) return;
+  throw new CertificateError("setup", {
+    cause: `The issuer has no profile "${profile}". It offers ${offered.join(", ") || "none"}`,
+    remedy: "Correct or remove --issuer-profile on all daemons.",
+  });
 }
 
 /** The casts are safe: the library reads only the URL of an order or challenge. */
@@ -43,11 +62,13 @@ function createIssuer(
   client: Client,
   options: {
     readonly host: string;
+    readonly profile: string | undefined;
+    readonly hasRenewalInfo: boolean;
     readonly listUrl: string | undefined;
     readonly signal: AbortSignal;
   },
 ): Issuer {
-  const { host, listUrl, signal } = options;
+  const { host, profile, hasRenewalInfo, listUrl, signal } = options;
   const read = (url: string) => callIssuer(signal, () => client.getOrder({ url } as Order));
   /** Tolerates a step that the previous leader has just taken. The next poll returns the result. */
   const advance = async (step: () => Promise<unknown>, isTaken: () => Promise<boolean>) => {
@@ -56,10 +77,16 @@ function createIssuer(
     });
   };
   return {
-    order: async () => {
-      const identifiers = [{ type: "dns", value: host }];
-      return (await callIssuer(signal, () => client.createOrder({ identifiers }))).url;
-    },
+    order: (replacedPem) =>
+      callIssuer(signal, async () => {
+        const identifiers = [{ type: isIP(host) ? "ip" : "dns", value: host }];
+        const create = (fields: object) =>
+          client.createOrder({ identifiers, ...(profile && { profile }), ...fields });
+        const replaces = hasRenewalInfo && replacedPem && formatCertificateId(replacedPem);
+        // The issuer refuses this if the certificate was replaced before, or is another account's.
+        const replacement = replaces ? await create({ replaces }).catch(ignoreRefused) : undefined;
+        return (replacement ?? (await create({}))).url;
+      }),
     findOrder: async () => {
       // Let's Encrypt lists no orders, but returns the existing one for a duplicate.
       const list = listUrl ? await read(listUrl).catch(ignoreRefused) : undefined;
@@ -104,8 +131,4 @@ async function fetchOrderStatus(client: Client, order: Order, host: string): Pro
     challenges.push({ host, type, url, token, answer, isStarted: each.status !== "pending" });
   }
   return { kind: status, challenges };
-}
-
-function ignoreRefused(error: unknown): undefined {
-  if (codeOf(error) !== "refused") throw error;
 }

@@ -4,6 +4,7 @@ import { hash } from "node:crypto";
 import { lookup, Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
+import { isIP } from "node:net";
 import { connect } from "node:tls";
 import { type Abortable, codeOf, messageOf, onAbort, raceAbort } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
@@ -23,6 +24,7 @@ export async function resolveHostAddresses(
   server: string | undefined,
   { signal }: Abortable,
 ): Promise<readonly string[]> {
+  if (isIP(name)) return [name];
   const resolver = new Resolver({ timeout: probeTimeoutMs, tries: 2 });
   if (server !== undefined) resolver.setServers([server]);
   signal.throwIfAborted();

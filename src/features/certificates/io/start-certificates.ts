@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { isIP } from "node:net";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { Cell } from "../../../lib/index.ts";
 import { isLoopback } from "../../../model/spec/index.ts";
@@ -48,7 +49,11 @@ export function startCertificates(context: NodeContext, keyService: KeyService) 
     seal: (name, text) => keyService.seal(name, Buffer.from(text)),
     open: (name, envelope) => keyService.openAsVoter(name, envelope).toString(),
     crypto: certificateCrypto,
-    connect: lazyConnector(settings.issuerEmail),
+    connect: lazyConnector(settings),
+    fetchRenewalInfo: async (certificate, options) =>
+      (await import("./acme-directory.ts")).fetchRenewalInfo(certificate, options),
+    profile: settings.issuerProfile,
+    random: context.random,
     ...createChallengeSolver({ settings, logger }, publisher),
     clock,
     logger,
@@ -80,11 +85,11 @@ function watchIssuer({ store, observations, isLeader, resources }: NodeContext) 
 }
 
 /** Loads the ACME client on first use, since most daemons never order a certificate. */
-function lazyConnector(email: string | undefined): IssuingDeps["connect"] {
+function lazyConnector(settings: NodeContext["settings"]): IssuingDeps["connect"] {
   let connect: IssuingDeps["connect"] | undefined;
   return async (account, options) => {
     const { createAcmeConnector } = await import("./acme.ts");
-    connect ??= createAcmeConnector(email);
+    connect ??= createAcmeConnector(settings);
     return await connect(account, options);
   };
 }
@@ -112,7 +117,9 @@ function createChallengeSolver(
       const probes = addresses.map((address) =>
         probeChallenge(probeTarget(address), testChallenge, options),
       );
-      return selectChallengeTypes(host, await Promise.all(probes), dnsHook !== undefined);
+      const types = selectChallengeTypes(host, await Promise.all(probes), dnsHook !== undefined);
+      // For an address, DNS-01 does not exist, and the proxy does not serve TLS-ALPN-01 (RFC 8738).
+      return isIP(host) ? ["http-01"] : types;
     },
     present: async (challenge, { signal }) => {
       if (challenge.type !== "dns-01") return await publisher.present(challenge, { signal });

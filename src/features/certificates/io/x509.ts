@@ -88,6 +88,17 @@ export async function createCsr(host: string, keyPem: string): Promise<string> {
   return request.toString("pem");
 }
 
+/** Returns the leaf's identifier of RFC 9773, section 4.1, if it has an authority key identifier. */
+export function formatCertificateId(chainPem: string): string | undefined {
+  const leaf = new x509.X509Certificate(x509.PemConverter.decodeFirst(chainPem));
+  const keyId = leaf.getExtension(x509.AuthorityKeyIdentifierExtension)?.keyId;
+  // In DER, a positive integer with its top bit set starts with a zero byte.
+  const serial = leaf.serialNumber.replace(/^(?=[89a-f])/i, "00");
+  return (
+    keyId && [keyId, serial].map((hex) => Buffer.from(hex, "hex").toString("base64url")).join(".")
+  );
+}
+
 function subjectAltName(host: string): x509.Extension {
   return new x509.SubjectAlternativeNameExtension([
     { type: isIP(host) ? "ip" : "dns", value: host },

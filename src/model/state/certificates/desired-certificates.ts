@@ -11,8 +11,11 @@ export type DesiredCertificate = {
   readonly secrets: readonly string[];
 };
 
-/** Localhost names and IP addresses. */
-const neverOrdered = /(?:^|\.)(?:localhost|\d+)$/;
+const loopback = /(?:^|\.)localhost$|^127(?:\.\d+){3}$/;
+const numeric = /(?:^|\.)\d+$/;
+/** Private ranges (RFC 1918, 6598 and 4193), which a public issuer cannot reach. */
+export const privateAddress =
+  /^(?:(?:10|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.|f[cd]\w\w:)/;
 /**
  * Names reserved by RFC 2606, 6762, 7686, 8375 and 9476, ICANN's `internal`, and common private
  * TLDs.
@@ -30,14 +33,14 @@ export function isAcme(source: string): boolean {
  * automatic.
  */
 export function desiredCertificates(state: ClusterState): ReadonlyMap<string, DesiredCertificate> {
-  const { issuer = "off" } = state.https ?? {};
+  const { issuer = "off", profile = "" } = state.https ?? {};
   if (issuer === "off") return new Map();
   const rules = ingressRules(state).filter(({ https }) => https?.mode !== "off");
   const desired = new Map<string, DesiredCertificate>();
   for (const [host, hostRules] of Map.groupBy(rules, (rule) => rule.host)) {
     const secrets = hostRules.map(certificateSecretsOf).find(({ length }) => length > 0) ?? [];
     const isLocal =
-      hostRules.some(({ https }) => https?.mode === "local") || !mayOrder(host, issuer);
+      hostRules.some(({ https }) => https?.mode === "local") || !mayOrder(host, issuer, profile);
     const automatic = isLocal ? "local" : issuer;
     const source = secrets.length > 0 ? customSource(state, secrets) : automatic;
     desired.set(host, { host, source, secrets });
@@ -49,8 +52,12 @@ export function ingressRules({ services }: ClusterState): readonly IngressRule[]
   return [...services.values()].flatMap(({ spec }) => spec.ingress);
 }
 
-function mayOrder(host: string, issuer: string): boolean {
-  return !neverOrdered.test(host) && !(publicIssuer.test(issuer) && reserved.test(host));
+function mayOrder(host: string, issuer: string, profile: string): boolean {
+  if (loopback.test(host)) return false;
+  const isPublic = publicIssuer.test(issuer);
+  if (!numeric.test(host)) return !(isPublic && reserved.test(host));
+  // Let's Encrypt certifies IP addresses under this profile only.
+  return isPublic ? profile === "shortlived" && !privateAddress.test(host) : profile !== "";
 }
 
 /** Includes the creation time, because a recreated secret starts at version 1 again. */
@@ -68,5 +75,5 @@ const ingressByService = selectFromServices(({ spec }) =>
 
 /** The changes of the state that can affect certificates. */
 export function httpsChanges(state: ReadableCell<ClusterState>): Watchable {
-  return selectChanges(state, (now) => [ingressByService(now), now.https, now.values]);
+  return selectChanges(state, (now) => [ingressByService(now), now.https, now.values, now.rules]);
 }

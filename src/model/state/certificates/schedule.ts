@@ -14,9 +14,19 @@ const maxOrders = 280;
 const orderWindowMs = 3 * hourMs;
 const maxWaitMs = 7 * dayMs;
 
-/** Renewal starts with a third of the lifetime left, to ride out issuer outages. */
-export function renewalAtMs({ sinceMs, untilMs }: HostCertificate): number {
-  return Math.round(untilMs - (untilMs - sinceMs) / 3);
+/**
+ * Renewal starts when the issuer suggests, or else with a third of the lifetime left. At least a
+ * tenth is left, to ride out issuer outages.
+ */
+export function renewalAtMs(
+  { sinceMs, untilMs, renewAtMs }: HostCertificate,
+  { orderedAtMs = [] }: HostRecord,
+): number {
+  const lifetimeMs = untilMs - sinceMs;
+  if (renewAtMs === undefined) return Math.round(untilMs - lifetimeMs / 3);
+  // Backs off if the issuer wants each new certificate replaced at once.
+  const minAgeMs = backoffMs(orderedAtMs.length, { initialMs: 100, maxMs: dayMs, factor: 30 });
+  return Math.round(Math.min(Math.max(renewAtMs, sinceMs + minAgeMs), untilMs - lifetimeMs / 10));
 }
 
 /** Returns when a host's certificate next needs work. */
@@ -33,7 +43,7 @@ export function dueAtMs(
   if (secrets.length > 0) return Number.POSITIVE_INFINITY;
   // It was signed by a clock that was ahead, and is not valid yet.
   const isEarly = source === "local" && certificate.sinceMs > nowMs + dayMs;
-  return Math.max(notBeforeMs, isRenewalAsked || isEarly ? 0 : renewalAtMs(certificate));
+  return Math.max(notBeforeMs, isRenewalAsked || isEarly ? 0 : renewalAtMs(certificate, record));
 }
 
 /**

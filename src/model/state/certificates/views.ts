@@ -49,7 +49,8 @@ function buildView(
   desired: DesiredCertificate,
   nowMs: number,
 ): CertificateView {
-  const { certificate } = getStoredHost(state, desired.host).record;
+  const { record } = getStoredHost(state, desired.host);
+  const { certificate } = record;
   const problem = findProblem(state, desired, nowMs);
   const [issuer = ""] = (certificate ?? desired).source.split(" ");
   const view = { host: desired.host, issuer, ...(problem && { problem }) };
@@ -58,7 +59,7 @@ function buildView(
     ...view,
     state: certificate.untilMs > nowMs ? "valid" : "expired",
     endsAt: formatTime(certificate.untilMs),
-    ...(issuer !== "own" && { renewsAt: formatTime(renewalAtMs(certificate)) }),
+    ...(issuer !== "own" && { renewsAt: formatTime(renewalAtMs(certificate, record)) }),
   };
 }
 

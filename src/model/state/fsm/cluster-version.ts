@@ -37,6 +37,8 @@ export const neverRanMinVersion = 5;
 export const firstNeverRanMinVersion = 6;
 /** Storage and its owners have records (release 0.3). */
 export const storageMinVersion = 7;
+/** The ACME profile and suggested renewal times are replicated. */
+export const acmeExtensionsMinVersion = 7;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -112,6 +114,18 @@ const versionGates: readonly {
     rules: httpsMinVersion,
     name: "HTTPS",
     appliesTo: ({ kind }) => kind === "put_https" || kind === "put_hosts",
+  },
+  {
+    rules: acmeExtensionsMinVersion,
+    name: "An ACME profile",
+    appliesTo: (command) => command.kind === "put_https" && command.shared.profile !== undefined,
+  },
+  {
+    rules: acmeExtensionsMinVersion,
+    name: "ACME renewal information",
+    appliesTo: (command) =>
+      command.kind === "put_hosts" &&
+      command.changes.some(({ record }) => record?.certificate?.renewAtMs !== undefined),
   },
   {
     rules: rolesMinVersion,
