@@ -1,4 +1,5 @@
 import { abortOnDispose, Cell } from "../lib/index.ts";
+import { chooseAddressRange } from "../node/choose-address-range.ts";
 import { startClusterVersionLoop } from "../node/consensus/cluster-version-loop.ts";
 import { watchLeadership } from "../node/consensus/leadership.ts";
 import { watchSettled } from "../node/consensus/settled.ts";
@@ -47,9 +48,9 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const stopped = abortOnDispose(resources);
   const isLeader = watchLeadership(raft, { ...local, signal: stopped });
   resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));
-  resources.use(
-    startClusterVersionLoop({ ...member, isLeader, addressRange: settings.addressRange }),
-  );
+  // An upgrade continues without a free range. The proxy then reports the conflict.
+  const chooseRange = () => chooseAddressRange(settings).catch(() => settings.addressRange);
+  resources.use(startClusterVersionLoop({ ...member, isLeader, chooseRange }));
 
   const settlingSinceMs = clock.monotonic();
   const isSettled = watchSettled({

@@ -12,8 +12,8 @@ type ClusterVersionLoopOptions = Pick<
   NodeContext,
   "state" | "observations" | "submit" | "clock" | "logger" | "isLeader"
 > & {
-  /** Used if the cluster has no service address range yet. */
-  readonly addressRange?: string | undefined;
+  /** Called if the cluster has no service address range yet. */
+  readonly chooseRange?: () => Promise<string | undefined>;
 };
 
 /** Polling is fast enough, since upgrading all nodes takes minutes. */
@@ -24,7 +24,7 @@ const pollMs = 2_000;
  * version is current, the loop has no timer.
  */
 export function startClusterVersionLoop(options: ClusterVersionLoopOptions): AsyncDisposable {
-  const { isLeader, state, observations, submit, addressRange, clock, logger } = options;
+  const { isLeader, state, observations, submit, chooseRange, clock, logger } = options;
   const isOutdated = () => clusterVersionOf(state.get()) < maxClusterVersion;
 
   async function reconcile({ signal }: Abortable): Promise<void> {
@@ -32,6 +32,7 @@ export function startClusterVersionLoop(options: ClusterVersionLoopOptions): Asy
     controller.wakeAfter(pollMs);
     const facts = { state: state.get(), observations: observations.get() };
     if (!isLeader.get() || membersBelowVersion(maxClusterVersion, facts).length > 0) return;
+    const addressRange = facts.state.addresses ? undefined : await chooseRange?.();
     const range = addressRange === undefined ? {} : { addressRange };
     const outcome = await submit(
       { kind: "raise_rules", rules: maxClusterVersion, ...range },

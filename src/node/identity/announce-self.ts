@@ -17,6 +17,7 @@ import {
   maxClusterVersion,
   sameValue,
 } from "../../model/state/index.ts";
+import { chooseAddressRange } from "../choose-address-range.ts";
 import type { NodeContext } from "../context.ts";
 import { resolveNodePaths } from "../paths.ts";
 import { issueToken } from "../pki/issue-token.ts";
@@ -93,9 +94,12 @@ export function startAnnouncing(context: NodeContext): void {
  */
 export async function announceSelf(options: AnnounceOptions): Promise<void> {
   const { membership, state, self, logger, signal, clock } = options;
-  const { maxVoters, addressRange } = options.settings;
+  const { maxVoters } = options.settings;
   // Also applies to a later start, if the first one ended before the bootstrap was committed.
   if (membership.isFounder && state.get().clusterId === "") {
+    const addressRange = await chooseAddressRange(options.settings);
+    if (addressRange !== options.settings.addressRange)
+      logger.info({ addressRange }, "this host uses the default address range; chose another");
     await submitWithRetry(options, async () => ({
       kind: "bootstrap",
       clusterId: membership.credentials.clusterId,

@@ -31,6 +31,7 @@ import {
   saveCredentials,
 } from "../../transport/io/pki/credentials.ts";
 import type { Identity } from "../../transport/io/pki/identity.ts";
+import { chooseAddressRange } from "../choose-address-range.ts";
 import { resolveNodePaths } from "../paths.ts";
 import { type Settings, SettingsError, wildcardHost } from "../settings.ts";
 import { chooseAdvertiseAddress, configuredAddress } from "./advertise-address.ts";
@@ -150,6 +151,8 @@ async function create({
   clock,
   random,
 }: EnterOptions): Promise<ClusterMembership> {
+  // Fails before anything is stored. The range itself is committed with the bootstrap.
+  await chooseAddressRange(settings);
   const { clusterKeyPem, caKeyPem, ...credentials } = await createClusterCredentials({
     clusterId: randomName(random, 12),
     self: identity.nodeId,

@@ -1,6 +1,6 @@
 // Finds container bridges and address conflicts in the host's routing table.
 
-import { type AddressRange, isInRange, numberToIpv4 } from "../../model/state/index.ts";
+import { type AddressRange, isInRange, numberToIpv4, parseCidr } from "../../model/state/index.ts";
 
 /** A network that the host has a route to. */
 export type KernelRoute = AddressRange & { readonly device: string; readonly isDirect: boolean };
@@ -19,8 +19,29 @@ export function parseKernelRoutes(text: string): readonly KernelRoute[] {
     });
 }
 
+/**
+ * Parses `ip -4 -oneline route show table all`. Skips routes that lead nowhere, and local routes on
+ * the loopback interface, which is how a service address range is routed.
+ */
+export function parseRouteTables(text: string): readonly KernelRoute[] {
+  const lines = text.matchAll(/^(local )?([\d.]+)(\/\d+)? (.*?)\bdev (\S+)/gm);
+  return [...lines].flatMap(([, local, address, length, nextHop = "", device = ""]) =>
+    local && length && device === "lo"
+      ? []
+      : {
+          ...parseCidr(`${address}${length ?? "/32"}`),
+          device,
+          isDirect: !nextHop.includes("via"),
+        },
+  );
+}
+
 const engineBridge = /^(?:docker0|br-[0-9a-f]{12}|(?:cni-)?podman\d+)$/;
 const defaultBridge = /^(?:docker|(?:cni-)?podman)0$/;
+
+export function isEngineBridge(device: string): boolean {
+  return engineBridge.test(device);
+}
 
 /**
  * Finds container bridges: by the names that engines use, or because one of `containers` is in it.
@@ -36,7 +57,7 @@ export function findBridges(
     !uplinks.has(route.device) &&
     containers.some((address) => isInRange(route, address));
   return routes.filter(
-    (route) => route.isDirect && (engineBridge.test(route.device) || hasContainer(route)),
+    (route) => route.isDirect && (isEngineBridge(route.device) || hasContainer(route)),
   );
 }
 

@@ -18,7 +18,7 @@ export {
   type NodeRoute,
   ranks,
 } from "./discovery-table.ts";
-export { findBridges } from "./host-routes.ts";
+export { findBridges, isEngineBridge } from "./host-routes.ts";
 export {
   groupByLocality,
   type LocalityTiers,

@@ -14,7 +14,14 @@ import type { ServiceAddressPort } from "../nat-plan.ts";
 import { enforcesIsolation, planNat, planServicePorts } from "../plan-nat.ts";
 import type { ServiceDirectory } from "../service-directory.ts";
 import { EmbeddedResolver } from "./dns/embedded-resolver.ts";
-import { probeResolver, readKernelRoutes, routeRange, unrouteRange } from "./local-range.ts";
+import {
+  isRangeLocal,
+  probeResolver,
+  readAllRoutes,
+  readKernelRoutes,
+  routeRange,
+  unrouteRange,
+} from "./local-range.ts";
 import {
   type BackendChoice,
   chooseDiscoveryBackend,
@@ -57,13 +64,15 @@ export class HostNetwork {
   readonly #embedded: EmbeddedResolver;
   #bridges: readonly KernelRoute[] = [];
   #problems: readonly string[] = [];
+  #shadowedNetwork: string | undefined;
   #refusesAny = false;
 
   /** Rejects if no backend works. The error message is a sentence fragment. */
   static async open(options: HostNetworkOptions): Promise<HostNetwork> {
     const { range, backend } = options;
-    const conflict = findRangeConflict(readKernelRoutes(), parseCidr(range));
-    if (conflict !== undefined) {
+    const conflict = findRangeConflict(await readAllRoutes(), parseCidr(range));
+    // If the range is local already, refusing would break services and restore no route.
+    if (conflict !== undefined && !isRangeLocal(range)) {
       throw new Error(
         `the cluster's range ${range} overlaps ${conflict}; choose another with --address-range when creating a cluster`,
       );
@@ -79,7 +88,7 @@ export class HostNetwork {
       removeOtherBackendRules(network.#choice.way, lock.resolver),
       network.#removeStaleRules(),
     ]);
-    await network.permit();
+    await network.resync();
     return network;
   }
 
@@ -108,6 +117,11 @@ export class HostNetwork {
   get status(): DiscoveryStatus {
     const { firewall, ...way } = this.#choice;
     const problems = [...(firewall?.problems ?? []), ...this.#problems, ...this.#embedded.problems];
+    if (this.#shadowedNetwork !== undefined) {
+      problems.push(
+        `The cluster's range ${this.#options.range} overlaps ${this.#shadowedNetwork}, so this node cannot reach those addresses. Renumber that network, or remove its route.`,
+      );
+    }
     return { ...way, resolver: this.resolver, problems: problems.slice(0, problemsMax) };
   }
 
@@ -116,8 +130,16 @@ export class HostNetwork {
     return [...new Set(["docker0", ...this.#bridges.map(({ device }) => device)])];
   }
 
-  /** Call periodically, since the host's own firewall may be enabled or reloaded at any time. */
-  async permit(bridges = this.#devices): Promise<void> {
+  /** Call periodically, since the host's own firewall and routes may change at any time. */
+  async resync(): Promise<void> {
+    await this.#permit();
+    this.#shadowedNetwork = findRangeConflict(
+      await readAllRoutes(),
+      parseCidr(this.#options.range),
+    );
+  }
+
+  async #permit(bridges = this.#devices): Promise<void> {
     if (this.hasFirewall) await permitInput(this.#options.range, bridges).catch(() => undefined);
   }
 
@@ -158,7 +180,7 @@ export class HostNetwork {
     this.#bridges = findBridges(readKernelRoutes(), containers);
     const subnets = listContainerSubnets(this.#bridges, containers, { hasChosenNetwork });
     const bridges = this.#devices;
-    if (bridges.join() !== before) await this.permit();
+    if (bridges.join() !== before) await this.#permit();
     const natPlan = planNat(directory, {
       resolver,
       bridges,
@@ -214,7 +236,7 @@ export class HostNetwork {
     const { range } = this.#options;
     const others = await this.#removeStaleRules();
     if (others.some((other) => isInRange(parseCidr(range), other))) return;
-    await Promise.all([this.permit([]), unrouteRange(range)]);
+    await Promise.all([this.#permit([]), unrouteRange(range)]);
   }
 
   /**

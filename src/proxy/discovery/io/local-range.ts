@@ -4,13 +4,20 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { runTool } from "../../../lib/io/run-tool.ts";
 import { numberToIpv4, parseCidr } from "../../../model/state/index.ts";
-import { type KernelRoute, parseKernelRoutes } from "../host-routes.ts";
+import { type KernelRoute, parseKernelRoutes, parseRouteTables } from "../host-routes.ts";
 import { dnsPort } from "../plan-nat.ts";
 
 const probeTimeoutMs = 1_000;
 
+/** Reads the main routing table. */
 export function readKernelRoutes(): readonly KernelRoute[] {
   return parseKernelRoutes(readFileSync("/proc/net/route", "latin1"));
+}
+
+/** Includes the tables of policy routing, where VPNs put their routes, if `ip` is installed. */
+export function readAllRoutes(): Promise<readonly KernelRoute[]> {
+  const args = ["-4", "-oneline", "route", "show", "table", "all"];
+  return runTool("ip", args).then(parseRouteTables, readKernelRoutes);
 }
 
 export function routeCommand(verb: "replace" | "del", range: string): readonly string[] {
@@ -22,12 +29,16 @@ export async function routeRange(range: string): Promise<void> {
   try {
     await runTool("ip", routeCommand("replace", range));
   } catch (error) {
-    const [first = "", length] = range.split("/");
-    const route = new RegExp(
-      `-- ${first.replaceAll(".", "\\.")}\\n(?: +/.*\\n)*? +/${length} host LOCAL`,
-    );
-    if (!route.test(readFileSync("/proc/net/fib_trie", "latin1"))) throw error;
+    if (!isRangeLocal(range)) throw error;
   }
+}
+
+export function isRangeLocal(range: string): boolean {
+  const [first = "", length] = range.split("/");
+  const route = new RegExp(
+    `-- ${first.replaceAll(".", "\\.")}\\n(?: +/.*\\n)*? +/${length} host LOCAL`,
+  );
+  return route.test(readFileSync("/proc/net/fib_trie", "latin1"));
 }
 
 export async function unrouteRange(range: string): Promise<void> {

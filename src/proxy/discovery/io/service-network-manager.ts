@@ -239,7 +239,7 @@ export class ServiceNetworkManager {
     if (nowMs >= this.#retryAtMs && settings.way !== "off") {
       this.#retryAtMs = nowMs + retryMs;
       if (await this.#hostNetwork?.hasBetterBackend()) this.#closeHostNetwork();
-      await this.#hostNetwork?.permit();
+      await this.#hostNetwork?.resync();
       this.#offStatus = undefined;
     }
     const isInSync = (await this.#hostNetwork?.isInSync()) ?? this.#offStatus !== undefined;
