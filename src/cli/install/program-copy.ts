@@ -13,6 +13,7 @@ import {
 import { dirname, join } from "node:path";
 import { codeOf } from "../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../lib/io/atomic-file.ts";
+import { restoreLabels } from "../../lib/io/selinux.ts";
 import { CliError } from "../session/cli-error.ts";
 import { installPaths } from "./paths.ts";
 import { type InstallStep, removeWithFolder } from "./steps.ts";
@@ -46,6 +47,7 @@ export async function planProgramCopy(
     apply: async () => {
       createDirectorySync(dirname(copy), { mode: 0o755 });
       await createAtomic(copy, build);
+      await restoreLabels(copy);
     },
     undo: () => removeWithFolder(copy),
   };
