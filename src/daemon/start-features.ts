@@ -66,6 +66,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     handlers: all.handlers,
     warnings: combineFeatures([digests, report]).warnings,
     statusWarnings: all.statusWarnings,
+    refreshWarnings: firewall.refreshWarnings,
     componentWarnings: report.componentWarnings,
     pending,
     portProblems: routes.problems,

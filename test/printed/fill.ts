@@ -59,6 +59,8 @@ const holes: readonly Substitution[] = [
   [/^directory$/, "data"],
   [/^daemonUid/, "0"],
   [/^chain$/, "inet filter input"],
+  [/^portRange$/, "8080"],
+  [/^protocol$/, "tcp", /blocked-ports\.ts/],
   [/^bridge$/, "docker0"],
   [/^range$/, "198.18.0.0/15"],
   [/^route$/, "ip route replace local 198.18.0.0/15 dev lo"],

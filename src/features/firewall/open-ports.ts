@@ -24,16 +24,24 @@ export function tcpPort(port: number, purpose: string): FirewallPort {
   return { protocol: "tcp", first: port, last: port, purpose };
 }
 
+type PortFilter = { readonly namespace?: string | undefined; readonly omitsHostMode?: boolean };
+
 /** Returns the ports that the cluster needs open on one node, in a deterministic order. */
-export function planOpenPorts(inputs: PortInputs): readonly FirewallPort[] {
-  const services = [...inputs.state.services];
+export function planOpenPorts(
+  inputs: PortInputs,
+  { namespace, omitsHostMode }: PortFilter = {},
+): readonly FirewallPort[] {
+  const isIncluded = (key: string) => namespace === undefined || key.startsWith(`${namespace}/`);
+  const services = [...inputs.state.services].filter(([key]) => isIncluded(key));
   const hasHosts = services.some(([, { spec }]) => spec.ingress.length > 0);
   return mergeRanges([
     tcpPort(inputs.clusterPort, "cluster"),
     ...(hasHosts ? [tcpPort(inputs.httpPort, "http")] : []),
     ...(hasHosts && inputs.httpsPort !== undefined ? [tcpPort(inputs.httpsPort, "https")] : []),
     ...services.flatMap(([key, { spec }]) => spec.ports.flatMap((port) => toOpenPorts(port, key))),
-    ...listTaskHostPorts(inputs),
+    ...(omitsHostMode
+      ? []
+      : listTaskHostPorts(inputs).filter(({ purpose }) => isIncluded(purpose))),
   ]);
 }
 

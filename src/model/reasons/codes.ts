@@ -52,6 +52,7 @@ export const warningCodes = {
   proxy_old: "The proxy was not replaced by an upgrade.",
   port_taken: "Another process holds a port of the proxy.",
   port_closed: "The proxy cannot open a port for another reason.",
+  port_blocked: "Another firewall on the host, such as ufw or firewalld, blocks a port.",
   discovery_degraded: "Service discovery works only in part on the node.",
   isolation_unenforced: "The node cannot enforce network isolation.",
   address_range_ignored: "`--address-range` differs from the cluster's range.",

@@ -101,6 +101,7 @@ const publicWarnings: ReadonlySet<NodeWarning["reason"]> = new Set([
   "proxy_old",
   "port_taken",
   "port_closed",
+  "port_blocked",
   "discovery_degraded",
   "isolation_unenforced",
   "address_range_ignored",

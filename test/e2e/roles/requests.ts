@@ -116,6 +116,7 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
     role: "deploy",
     scoped: (fixture) => ({ ...missing(fixture), body: { host: fixture.name } }),
   },
+  blockedPorts: { role: "viewer", scoped: ({ namespace }) => ({ params: { namespace } }) },
   nameless: { role: "viewer", scoped: ({ namespace }) => ({ params: { namespace } }) },
   listRoutes: selection,
   whyUrl: { role: "viewer", unscoped: { query: { url: "http://web.localhost/" } } },

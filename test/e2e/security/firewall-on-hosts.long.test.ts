@@ -105,7 +105,12 @@ t.test("the firewall on three hosts", { skip, timeout }, async (t) => {
       await sh(2, "ufw logging off; ufw allow 7946,8080,9000/tcp; ufw --force enable");
       const open = await Promise.all([8080, 9000, 9100].map((port) => isOpen(2, port)));
       t.strictSame(open, [true, false, false]);
-      t.match((await firewall(2, "status")).warnings.join(), /^ufw also denies/);
+      await sh(2, "ufw delete allow 7946,8080,9000/tcp; ufw allow 7946,9000/tcp");
+      const warnings = async () => (await firewall(2, "status")).warnings.join();
+      t.match(await warnings(), /sudo ufw allow 8080\/tcp/);
+      t.notOk(await isOpen(2, 8080), "a reported port stays closed");
+      await sh(2, "ufw allow 8080/tcp");
+      t.notMatch(await warnings(), /8080\/tcp/);
       await sh(2, "ufw disable");
       t.notOk(await isOpen(2, 9000), "disabling ufw removes only its own rules");
     },

@@ -1,6 +1,7 @@
 // API contract for a node's host firewall.
 
 import { z } from "zod";
+import { namespaceName } from "../common/names.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
 const port = z.int().min(1).max(65_535);
@@ -58,5 +59,12 @@ export const routes = {
     path: "/v1/firewall",
     summary: "Disable this node's firewall",
     response: firewallViewSchema,
+  },
+  blockedPorts: {
+    method: "GET",
+    path: "/v1/namespaces/:namespace/blocked-ports",
+    summary: "List ports that a firewall such as ufw blocks, and how to open them",
+    params: z.object({ namespace: namespaceName }),
+    response: z.array(z.string()),
   },
 } as const satisfies RouteContracts;

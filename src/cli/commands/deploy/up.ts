@@ -103,6 +103,7 @@ export async function up(
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
     await noteHaltedUpdates(session, applied.changes);
     if (options.dryRun) return;
+    await warnOfBlockedPorts(session, namespace, chosen);
     await warnOfMissingDiscovery(session, namespace);
     if (!isJson && applied.changes.some(({ action }) => action !== "none"))
       session.note(
@@ -128,6 +129,7 @@ export async function up(
   else session.print(describeAddresses(services, status));
   // The tasks are running, so these are only warnings.
   for (const warning of formatPortWarnings(services, status)) session.note(`warning: ${warning}\n`);
+  await warnOfBlockedPorts(session, namespace, chosen);
   const since = new Date(preparedAtMs);
   for (const { node, service, message } of await findFailedStarts(session, services, since)) {
     session.note(
@@ -136,6 +138,21 @@ export async function up(
   }
   await warnOfStorage(session, { namespace }, applied.notices);
   await warnOfMissingDiscovery(session, namespace);
+}
+
+async function warnOfBlockedPorts(
+  { client, signal, note }: Session,
+  namespace: string,
+  specs: readonly ServiceSpec[],
+): Promise<void> {
+  const hasPorts = ({ ports, ingress, template }: ServiceSpec) =>
+    ports.length + ingress.length + template.hostPorts.length > 0;
+  if (!specs.some(hasPorts)) return;
+  // Best effort: an older daemon lacks the route.
+  const notices = await client
+    .call("blockedPorts", { params: { namespace }, signal })
+    .catch(() => []);
+  for (const notice of notices) note(`warning: ${notice}\n`);
 }
 
 async function warnOfMissingDiscovery(

@@ -1,5 +1,5 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
-import type { ReadableCell } from "../../../lib/index.ts";
+import type { Abortable, ReadableCell } from "../../../lib/index.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Warnings } from "../../../node/feature.ts";
@@ -18,6 +18,7 @@ export function startDiagnostics(
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     /** The node's warnings that the doctor does not detect by itself. */
     readonly componentWarnings: Warnings;
+    readonly refreshWarnings: (options: Abortable) => Promise<unknown>;
   },
 ) {
   const discovery = startNetworkDiagnostics(context, sources.events);
@@ -26,6 +27,7 @@ export function startDiagnostics(
     dataDirectory: context.paths.data,
     portProblems: () => sources.portProblems.get().map(({ message }) => message),
     warnings: sources.componentWarnings,
+    refreshWarnings: sources.refreshWarnings,
     checkDiscovery: discovery.checkDiscovery,
     credentials: () => context.trust.credentials.get(),
   });

@@ -1,7 +1,12 @@
 // Starts the controllers of the host firewall and the firewall hook.
 
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
-import { filterChanges, selectChanges, startController } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  filterChanges,
+  selectChanges,
+  startController,
+} from "../../../lib/index.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { type ClusterState, compareText, splitAddress } from "../../../model/state/index.ts";
@@ -11,11 +16,14 @@ import { firewallHandlers } from "./firewall-handlers.ts";
 import { FirewallHook } from "./firewall-hook.ts";
 import { HostFirewall } from "./host-firewall.ts";
 import { InboundRequirements } from "./inbound-requirements.ts";
+import { startBlockedPorts } from "./start-blocked-ports.ts";
 
 /** Polls for changes that raise no event: a new SSH port, or a flushed table. */
 const pollMs = 20_000;
 /** Without a table or a hook there is nothing to poll. */
 const idlePollMs = 86_400_000;
+/** Leaves room for other warnings in the node's report. */
+const maxBlockedWarnings = 8;
 
 const staleTableWarning = nodeWarning(
   "firewall_stale",
@@ -27,6 +35,8 @@ const staleTableWarning = nodeWarning(
 type Firewall = {
   readonly handlers: Handlers<"firewall">;
   readonly warnings: () => readonly NodeWarning[];
+  /** Updates the warnings about blocked ports, which are otherwise polled. */
+  readonly refreshWarnings: (options: Abortable) => Promise<unknown>;
 };
 
 /** Keeps the host's table and the hook in sync with the services. The table outlives the daemon. */
@@ -95,11 +105,14 @@ export function startFirewall(context: NodeContext): Firewall {
   const wakeAll = () => {
     for (const controller of controllers) controller.wake();
   };
+  const blocked = startBlockedPorts({ ...context, logger });
   return {
-    warnings,
+    warnings: () => [...warnings(), ...blocked.warnings().slice(0, maxBlockedWarnings)],
+    refreshWarnings: blocked.refresh,
     handlers: bindHandlers(firewallHandlers, {
       firewall,
       requirements,
+      blocked,
       name,
       warnings,
       wake: wakeAll,

@@ -12,6 +12,7 @@ import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import { clockSkewWarningMs } from "../../../../node/report/clock-warning.ts";
 import type { ProbeReport } from "../../network/io/task-prober.ts";
+import { findClosedPorts, type PortProbe } from "../published-ports.ts";
 import { findDiscoveryProblems, toDiscoveryView } from "./discovery-findings.ts";
 
 /** The result of a node's checks of itself and its links. */
@@ -31,6 +32,7 @@ export type NodeCheckResult = {
   /** Containers left running by a previous node identity on the same host. */
   readonly leftovers: readonly string[];
   readonly names?: ProbeReport | undefined;
+  readonly portProbe?: PortProbe | undefined;
   readonly links: readonly {
     readonly to: NodeId;
     /** Null if the peer did not respond. */
@@ -282,6 +284,7 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
     );
   }
   for (const message of result.warnings) findings.push(problem(`${name}: ${message}`, ""));
+  if (result.portProbe !== undefined) findings.push(...findClosedPorts(name, result.portProbe));
   if (result.names !== undefined) findings.push(...findDiscoveryProblems(name, result.names));
   if (result.forwardsPackets === false && result.engine.startsWith("docker")) {
     findings.push({

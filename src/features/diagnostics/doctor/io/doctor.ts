@@ -19,11 +19,13 @@ import {
   probePort,
   readDiskSpace,
 } from "../../../../node/report/doctor-checks.ts";
+import { formatAddress } from "../../../../node/settings.ts";
 import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { createTlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../../transport/index.ts";
 import type { Credentials } from "../../../../transport/io/pki/credentials.ts";
 import { type ProbeReport, probeReportSchema } from "../../network/io/task-prober.ts";
+import { portProbeSchema, probePublishedPorts } from "../published-ports.ts";
 import { type CheckedNode, diagnose, type NodeCheckResult } from "./diagnose.ts";
 
 /** A node checks at most this many links, so larger clusters are sampled. */
@@ -58,6 +60,8 @@ const checkResultSchema = z.object({
   leftovers: z.array(z.string().max(256)).max(maxLeftovers).default([]),
   /** The service discovery check. Not sent by older nodes. */
   names: probeReportSchema.optional(),
+  /** Not sent by 0.2. */
+  portProbe: portProbeSchema.optional(),
   links: z
     .array(
       z.object({
@@ -88,12 +92,16 @@ export const pingProtocol = unaryProtocol({
   response: z.object({ nowMs: z.number() }),
 });
 
-type DoctorOptions = Pick<NodeContext, "self" | "state" | "network" | "clock" | "runtime"> & {
+type DoctorOptions = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "network" | "clock" | "runtime"
+> & {
   readonly version: string;
   readonly dataDirectory: string;
   /** Messages about ports that this node cannot serve. */
   readonly portProblems: () => readonly string[];
   readonly warnings: () => readonly NodeWarning[];
+  readonly refreshWarnings: (options: Abortable) => Promise<unknown>;
   readonly checkDiscovery: (signal: AbortSignal) => Promise<ProbeReport>;
   /** The credentials that this node's proxy presents to its peers. */
   readonly credentials: () => Credentials;
@@ -151,15 +159,18 @@ export class Doctor {
       const others = [...state.get().nodes.values()]
         .filter(({ id }) => id !== self)
         .slice(0, maxLinks);
-      const [engine, leftovers, disk, diskSyncMs, forwards, names, links] = await Promise.all([
-        this.#checkEngine(signal),
-        this.#findLeftovers(signal),
-        readDiskSpace(dataDirectory),
-        measureSync(dataDirectory),
-        forwardsPackets(),
-        this.#options.checkDiscovery(signal),
-        Promise.all(others.map((other) => this.#checkLink(other, signal))),
-      ]);
+      const [engine, leftovers, disk, diskSyncMs, forwards, names, links, portProbe] =
+        await Promise.all([
+          this.#checkEngine(signal),
+          this.#findLeftovers(signal),
+          readDiskSpace(dataDirectory),
+          measureSync(dataDirectory),
+          forwardsPackets(),
+          this.#options.checkDiscovery(signal),
+          Promise.all(others.map((other) => this.#checkLink(other, signal))),
+          this.#probePublishedPorts(signal),
+          this.#options.refreshWarnings({ signal }),
+        ]);
       const reported = warnings().slice(0, maxWarnings);
       return {
         version,
@@ -176,6 +187,7 @@ export class Doctor {
         warningReasons: reported.map(({ reason }) => reason),
         names,
         links,
+        ...(portProbe && { portProbe }),
       };
     } finally {
       this.#activeChecks -= 1;
@@ -199,6 +211,14 @@ export class Doctor {
     // An unresponsive engine is reported separately.
     const names = await this.#options.runtime.listOrphans?.(limit).catch(() => []);
     return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
+  }
+
+  #probePublishedPorts(signal: AbortSignal) {
+    const { self, state, observations } = this.#options;
+    return probePublishedPorts(
+      { self, state: state.get(), observations: observations.get() },
+      async (target) => (await probePort(formatAddress(target), signal)) === "open",
+    );
   }
 
   async #checkLink(
