@@ -116,7 +116,7 @@ const blanks: readonly Substitution[] = [
   [/^N$/, "2"],
   [/^PRESET$/, "lan"],
   [/^PROGRAM$/, "/run/stage/shop/hook"],
-  [/^(?:INPUT|ACCEPT)$/, "$&", /^iptables /],
+  [/^(?:INPUT|ACCEPT)$/, "$&", /^(?:sudo )?iptables /],
 ];
 
 /** Arguments to append if a sentence only names a command or flag. */
