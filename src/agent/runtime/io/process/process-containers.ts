@@ -164,14 +164,21 @@ export class ProcessContainers implements AsyncDisposable {
     this.#ports.release(containerId);
   }
 
-  /** Catches the changes that cause no filesystem event. */
+  /**
+   * Catches the changes that cause no filesystem event. Each round reads the containers that may be
+   * stale, and one other in turn, so that its cost does not grow with their number.
+   */
   async #poll(): Promise<void> {
     const { signal } = this.#closing;
-    while (!signal.aborted) {
-      await this.#clock.sleep(pollMs, { signal }).catch(() => undefined);
-      for (const monitor of this.monitors) {
+    for (let round = 0; !signal.aborted; round += 1) {
+      await this.#clock.sleep(pollMs, { signal, slackMs: pollMs / 2 }).catch(() => undefined);
+      const active = this.monitors.filter(({ hasExited }) => !hasExited);
+      const inTurn = active[round % active.length];
+      const due = active.filter(
+        (each) => each === inTurn || each.mayBeStale || each.log.awaitsTruncation,
+      );
+      for (const monitor of due) {
         if (signal.aborted) return;
-        if (monitor.hasExited) continue;
         monitor.log.touch();
         await monitor
           .check()

@@ -58,6 +58,11 @@ export class ProcessLog {
     this.#signal = signal;
   }
 
+  /** Whether a raw file waits for a pause in the output, which no event announces. */
+  get awaitsTruncation(): boolean {
+    return streams.some((stream) => this.#offsets[stream] >= truncateBytes);
+  }
+
   /** Schedules a collection. Concurrent calls are coalesced. */
   touch(): void {
     this.#isDirty = true;

@@ -3,12 +3,17 @@ import { type Clock, type Logger, messageOf, Wakeup } from "../../../../lib/inde
 import type { Container } from "../../container-runtime.ts";
 import { ProcessLog } from "./process-log.ts";
 import { type ProcessRecord, readProcessState } from "./process-record.ts";
-import { type ProcessIdentity, readIdentity, signalGroup } from "./process-supervisor.ts";
+import {
+  isPidInUse,
+  type ProcessIdentity,
+  readIdentity,
+  signalGroup,
+} from "./process-supervisor.ts";
 
 /**
  * Monitors one container of the process runtime for output and exit, through filesystem events.
- * `check` also runs every second, in case the supervisor was killed or the host is out of inotify
- * watches.
+ * These miss an exit if the supervisor was killed, and everything if the host is out of inotify
+ * watches: see `mayBeStale`.
  */
 export class ProcessMonitor {
   readonly folder: string;
@@ -67,6 +72,18 @@ export class ProcessMonitor {
   /** Aborts when the program exits, which also ends its exec commands. */
   get endSignal(): AbortSignal {
     return this.#ending.signal;
+  }
+
+  /** Whether the last state that was read needs a `check`. Reads no file. */
+  get mayBeStale(): boolean {
+    if (this.#currentRead !== undefined || this.#nextRead !== undefined) return true;
+    if (this.#lastState.kind !== "running") return this.#lastState.kind !== "exited";
+    return this.#watcher === undefined || this.#program === undefined || !isPidInUse(this.#program);
+  }
+
+  /** Returns the state, from memory where possible. */
+  async state(): Promise<Container["state"]> {
+    return this.mayBeStale ? await this.check() : this.#lastState;
   }
 
   /**
@@ -162,8 +179,9 @@ export class ProcessMonitor {
     if (this.#isRetired) return this.#lastState;
     const state = await readProcessState(this.folder, this.record, this.#bootId);
     if (state.kind === "running") this.#program ??= await readIdentity(this.folder, "program");
-    if (state.kind === this.#lastState.kind) return state;
+    const before = this.#lastState;
     this.#lastState = state;
+    if (state.kind === before.kind) return state;
     if (state.kind === "exited") {
       this.#ending.abort();
       this.close();

@@ -174,7 +174,7 @@ class ProcessRuntime implements ContainerRuntime {
     await this.#containers.refresh();
     const { monitors } = this.#containers;
     const containers = await Promise.all(
-      monitors.map(async (monitor) => toProcessContainer(await monitor.check(), monitor)),
+      monitors.map(async (monitor) => toProcessContainer(await monitor.state(), monitor)),
     );
     return containers.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   }
@@ -234,6 +234,7 @@ class ProcessRuntime implements ContainerRuntime {
     } catch (error) {
       await this.#containers.find(id)?.preventStart();
       await markRestartFailed(existing.folder);
+      await this.#containers.find(id)?.check();
       throw error;
     }
   }

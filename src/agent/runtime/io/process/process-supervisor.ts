@@ -90,6 +90,15 @@ export async function isAlive({ processId, startTicks }: ProcessIdentity): Promi
   return stat?.identity.startTicks === startTicks && stat.state !== "Z" && stat.state !== "X";
 }
 
+/** Much cheaper than {@link isAlive}, but also true for a zombie or a reused pid. */
+export function isPidInUse({ processId }: ProcessIdentity): boolean {
+  try {
+    return process.kill(processId, 0);
+  } catch (error) {
+    return codeOf(error) !== "ESRCH";
+  }
+}
+
 /** Signals the program's process group. Returns false if it has already exited. */
 export async function signalGroup(leader: ProcessIdentity, signal: string): Promise<boolean> {
   if (!(await isAlive(leader))) return false;
