@@ -23,6 +23,8 @@ export type Paths = {
   readonly clientsSocket: string;
   /** Relays the proxy's connections to nodes that accept no inbound connections. */
   readonly relaySocket: string;
+  /** Receives the bulk connections of other nodes, which the proxy has authenticated. */
+  readonly bulkSocket: string;
   /** The queued changes that wait for a quorum. */
   readonly queuedChanges: string;
   /** The completed `post_start` hooks and reported OOM kills of containers. */
@@ -81,6 +83,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     remoteApiSocket,
     clientsSocket: join(run, "clients.sock"),
     relaySocket: join(run, "detour.sock"),
+    bulkSocket: join(run, "bulk.sock"),
     proxySocket: join(run, "proxy.sock"),
     httpsYieldedMarker: join(dataDirectory, "https-port-left"),
     proxyLog: join(dataDirectory, "proxy.log"),

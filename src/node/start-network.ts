@@ -3,6 +3,7 @@
 import { Cell, type NodeId, nodeId, selectChanges } from "../lib/index.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../transport/io/libp2p-network.ts";
 import type { LocalContext } from "./context.ts";
+import { dialBulk } from "./dial-bulk.ts";
 import { createAddressLookup } from "./identity/enter-cluster.ts";
 
 export async function startNetwork(context: LocalContext): Promise<Libp2pNetwork> {
@@ -25,6 +26,7 @@ export async function startNetwork(context: LocalContext): Promise<Libp2pNetwork
     credentials,
     listen: { host: "127.0.0.1", port: 0 },
     addressOf: createAddressLookup(credentials, () => state.get()),
+    dialBulk,
     members,
     removed,
     onRemoved: (by) => removedBy.set(by),

@@ -1,5 +1,6 @@
 import { availableParallelism } from "node:os";
 import { gossipTimings } from "../gossip/index.ts";
+import { listenOnNodeSocket } from "../proxy/controller/io/node-socket.ts";
 import { startPeerRelay } from "../proxy/controller/io/peer-relay.ts";
 import type { ProxyConfiguration } from "../proxy/index.ts";
 import { ProxyClient } from "../proxy/io/control/proxy-client.ts";
@@ -33,6 +34,9 @@ export async function startNodeProxy(
       clusterPort: localClusterAddress(settings),
       logger: logger.child({ part: "network" }),
     }),
+  );
+  resources.use(
+    await listenOnNodeSocket(paths.bulkSocket, (node, socket) => libp2p.acceptBulk(node, socket)),
   );
   return proxy;
 }
@@ -84,6 +88,7 @@ export function proxyConfiguration(
     apiSocketPath: paths.remoteApiSocket,
     clientsSocketPath: paths.clientsSocket,
     detourSocketPath: paths.relaySocket,
+    bulkSocketPath: paths.bulkSocket,
     machinePatienceMs: gossipTimings[settings.timing].pingTimeoutMs,
     names: {
       way: settings.names,

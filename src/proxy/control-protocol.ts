@@ -75,6 +75,8 @@ const configurationSchema = z.object({
   clientsSocketPath: text.optional(),
   /** The unix socket on which the daemon relays connections to nodes that cannot be dialled. */
   detourSocketPath: text.optional(),
+  /** The unix socket on which the daemon accepts bulk connections. Not sent by 0.2. */
+  bulkSocketPath: text.optional(),
   /** Liveness timeout for a node that has requests waiting on it. */
   machinePatienceMs: z.number().positive().optional(),
   /**

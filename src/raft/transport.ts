@@ -1,5 +1,5 @@
 import type { Abortable, NodeId } from "../lib/index.ts";
-import type { PeerStream } from "../transport/index.ts";
+import type { PeerStream, TrafficClass } from "../transport/index.ts";
 import type { PeerMessage } from "./message.ts";
 
 /** The network interface through which the Raft runner reaches its peers. */
@@ -11,7 +11,7 @@ export interface RaftTransport {
   /** Registers the listener for lost connections. Called once. */
   onDisconnect(listener: (from: NodeId) => void): void;
   /** Sends a unary request. Rejects if the peer is unreachable or refuses it. */
-  request(to: NodeId, body: Uint8Array, options: Abortable): Promise<Uint8Array>;
+  request(to: NodeId, body: Uint8Array, options: Abortable & TrafficClass): Promise<Uint8Array>;
   /** Registers the request handler. Called once. */
   onRequest(
     handler: (from: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>,

@@ -1,4 +1,11 @@
-import { type Abortable, CodedError, isTimeout, type NodeId, raceAbort } from "../lib/index.ts";
+import {
+  type Abortable,
+  CodedError,
+  isTimeout,
+  messageOf,
+  type NodeId,
+  raceAbort,
+} from "../lib/index.ts";
 
 /**
  * Error codes of the peer network.
@@ -51,4 +58,12 @@ export function awaitPeer<T>(
   { signal, peer }: Abortable & { readonly peer: NodeId },
 ): Promise<T> {
   return raceAbort(promise, signal, () => toAbortError(signal, peer));
+}
+
+export function brokenStreamError(peer: NodeId, cause: unknown): NetworkError {
+  return new NetworkError(
+    "unreachable",
+    `The stream with node ${peer} broke: ${messageOf(cause).replace(/\.$/, "")}. If this persists, check its daemon and network.`,
+    { cause },
+  );
 }

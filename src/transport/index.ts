@@ -3,7 +3,7 @@ export { awaitPeer, NetworkError, type NetworkErrorCode } from "./errors.ts";
 export { createMemoryNetwork, type MemoryLatency, type MemoryNetwork } from "./memory-network.ts";
 export type { NodeSigner } from "./node-signer.ts";
 export { PeerCodec } from "./peer-codec.ts";
-export type { PeerNetwork, PeerStream } from "./peer-network.ts";
+export type { PeerNetwork, PeerStream, TrafficClass } from "./peer-network.ts";
 export {
   type CallContext,
   describeRpcFailure,

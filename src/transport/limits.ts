@@ -1,4 +1,4 @@
-// Size limits of the peer network.
+// Limits of the peer network.
 
 import type { FrameFormat } from "../lib/frames.ts";
 import { NetworkError } from "./errors.ts";
@@ -9,6 +9,8 @@ export const maxBodyBytes = 2 ** 20;
 export const maxFrameBytes = 4 * 2 ** 20;
 /** Size limit of one published message. Gossip disconnects a peer that sends much more. */
 export const maxMessageBytes = 16 * 2 ** 10;
+/** How long a close waits for unsent data to flush before it resets the stream. */
+export const closeTimeoutMs = 10_000;
 
 /** The framing of peer streams. */
 export const peerFrameFormat: FrameFormat = {

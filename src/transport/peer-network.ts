@@ -1,5 +1,13 @@
 import type { Abortable, NodeId, ReadableCell } from "../lib/index.ts";
 
+export type TrafficClass = {
+  /**
+   * Requests a dedicated connection, for a call that may carry much data. If the peer cannot provide
+   * one, the call uses the connection that heartbeats and all other calls share.
+   */
+  readonly isBulk?: boolean | undefined;
+};
+
 /**
  * The network between daemons: unary requests, long-lived frame streams and pub/sub topics. Only
  * admitted members can use it, and `from` is always authenticated.
@@ -19,14 +27,19 @@ export interface PeerNetwork extends AsyncDisposable {
    * @throws NetworkError `unreachable`, `timed_out` (also if `signal` times out), `too_large`, or
    * `refused` (with the peer's code and message; `not_served` if it has no handler).
    */
-  request(to: NodeId, protocol: string, body: Uint8Array, options: Abortable): Promise<Uint8Array>;
+  request(
+    to: NodeId,
+    protocol: string,
+    body: Uint8Array,
+    options: Abortable & TrafficClass,
+  ): Promise<Uint8Array>;
   /** Registers a request handler. A `CodedError` that it throws reaches the caller as `refused`. */
   handle(
     protocol: string,
     handler: (from: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>,
   ): void;
 
-  openStream(to: NodeId, protocol: string, options: Abortable): Promise<PeerStream>;
+  openStream(to: NodeId, protocol: string, options: Abortable & TrafficClass): Promise<PeerStream>;
   /** Registers a stream handler, which must close the stream. A rejection aborts it. */
   handleStream(
     protocol: string,
@@ -44,6 +57,8 @@ export interface PeerNetwork extends AsyncDisposable {
  * reader that stops reading makes the other side's `send` wait.
  */
 export interface PeerStream {
+  /** Whether the stream has a connection to itself, so that its data delays nothing else. */
+  readonly isDedicated?: boolean;
   /** Resolves when the stream can accept more data. */
   send(frame: Uint8Array, options: Abortable): Promise<void>;
   /**

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { type Abortable, onAbort } from "../lib/async.ts";
 import { CodedError, codeOf, messageOf, type NodeId } from "../lib/index.ts";
 import { NetworkError } from "./errors.ts";
-import type { PeerStream } from "./peer-network.ts";
+import type { PeerStream, TrafficClass } from "./peer-network.ts";
 import {
   type CallContext,
   decodeMessage,
@@ -20,7 +20,7 @@ import {
   translateFailure,
 } from "./rpc.ts";
 
-export type DuplexProtocol = {
+export type DuplexProtocol = TrafficClass & {
   readonly id: string;
   /** The deadline for opening the stream. */
   readonly openTimeoutMs?: number;
@@ -55,7 +55,9 @@ export async function openDuplex(
   { signal }: Abortable,
 ): Promise<PeerStream> {
   using limit = optionalDeadline(clock, { signal, timeoutMs: protocol.openTimeoutMs });
-  return await network.openStream(node, protocol.id, limit).catch(translateFailure);
+  return await network
+    .openStream(node, protocol.id, { signal: limit.signal, isBulk: protocol.isBulk })
+    .catch(translateFailure);
 }
 
 /** The signal aborts when the caller cancels or disconnects. */

@@ -9,11 +9,11 @@ import { type Clock, messageOf, type NodeId } from "../lib/index.ts";
 import { Semaphore } from "../lib/semaphore.ts";
 import { NetworkError } from "./errors.ts";
 import { PeerCodec } from "./peer-codec.ts";
-import type { PeerNetwork } from "./peer-network.ts";
+import type { PeerNetwork, TrafficClass } from "./peer-network.ts";
 
 export type RpcHost = { readonly network: PeerNetwork; readonly clock: Clock };
 
-export type RpcProtocol<Request, Response> = {
+export type RpcProtocol<Request, Response> = TrafficClass & {
   /** `/skein/NAME/VERSION`. A change that older nodes would misread needs a new id. */
   readonly id: string;
   /** An `undefined` request is sent as an empty body. */
@@ -73,7 +73,9 @@ export function unaryClient<Request, Response>(
   return async (node, request, { signal, timeoutMs = protocol.timeoutMs }) => {
     using limit = optionalDeadline(clock, { signal, timeoutMs });
     const body = request === undefined ? new Uint8Array() : encodeMessage(request);
-    const response = await network.request(node, protocol.id, body, limit).catch(translateFailure);
+    const response = await network
+      .request(node, protocol.id, body, { signal: limit.signal, isBulk: protocol.isBulk })
+      .catch(translateFailure);
     return decodeMessage(protocol.response, response);
   };
 }

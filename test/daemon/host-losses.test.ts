@@ -10,10 +10,11 @@ import { virtualCluster } from "./virtual-cluster.ts";
 t.test("deleted keys are restored; a deleted socket or Raft log raises a warning", async (t) => {
   const { open, clock } = virtualCluster(t, "a");
   const node = await open("a");
-  const { data, log, apiSocket, remoteApiSocket, clientsSocket, relaySocket } = node.paths;
+  const { data, log, apiSocket, remoteApiSocket, clientsSocket, relaySocket, bulkSocket } =
+    node.paths;
   mkdirSync(log);
   const segment = join(log, "0000000001-0123abcd.log");
-  for (const file of [segment, apiSocket, remoteApiSocket, clientsSocket, relaySocket])
+  for (const file of [segment, apiSocket, remoteApiSocket, clientsSocket, relaySocket, bulkSocket])
     writeFileSync(file, "");
   const { warnings } = watchDataDirectory(node);
   const remove = async (...files: readonly string[]) => {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { Test } from "tap";
 import { Cell, type NodeId, seededRandom, silentLogger } from "../../src/lib/index.ts";
 import { systemClock } from "../../src/lib/io/system.ts";
+import { dialBulk } from "../../src/node/dial-bulk.ts";
 import { JoinService, type JoinServiceOptions } from "../../src/transport/io/join/join-service.ts";
 import { createLibp2pHost } from "../../src/transport/io/libp2p-host.ts";
 import { type Libp2pNetwork, startLibp2pNetwork } from "../../src/transport/io/libp2p-network.ts";
@@ -16,6 +17,7 @@ import {
   issueNodeCertificates,
 } from "../../src/transport/io/pki/credentials.ts";
 import { type Identity, loadOrCreateIdentity } from "../../src/transport/io/pki/identity.ts";
+import { startClusterPort } from "./cluster-port.ts";
 import type { ContractNetwork } from "./peer-network.contract.ts";
 
 export async function newIdentity(t: Test): Promise<Identity> {
@@ -76,9 +78,15 @@ export function startJoinService(
 export async function startNodes(
   t: Test,
   count: number,
+  /** Puts each node behind a cluster port. A node of 0.2 has no bulk connections. */
+  kinds?: readonly ("current" | "outbound-only" | "0.2")[],
 ): Promise<
   ContractNetwork & {
     readonly nodes: readonly Libp2pNetwork[];
+    readonly removed: Cell<ReadonlySet<NodeId>>;
+    readonly cluster: Credentials & ClusterKey;
+    /** The relay of the connections that `from` dials. */
+    readonly relay: (from: NodeId, to: NodeId) => Relay | undefined;
     /** Silently drops all traffic on the open connections between two nodes. New ones work. */
     readonly blackhole: (a: NodeId, b: NodeId) => void;
   }
@@ -94,11 +102,17 @@ export async function startNodes(
   });
   const relays = new Map<string, Relay>();
   const nodes: Libp2pNetwork[] = [];
+  const ports = new Map<NodeId, number>();
+  const removed = new Cell<ReadonlySet<NodeId>>(new Set());
   for (const identity of identities) {
     const self = identity.nodeId;
+    const credentials = await issueCredentials(cluster, self);
+    const hasBulk = kinds !== undefined && kinds[nodes.length] !== "0.2";
     const network = await startLibp2pNetwork({
       identity,
-      credentials: await issueCredentials(cluster, self),
+      credentials,
+      ...(hasBulk && { dialBulk }),
+      removed,
       listen: { host: "127.0.0.1", port: 0 },
       addressOf: (node) => relays.get(`${self} ${node}`)?.address,
       members,
@@ -107,12 +121,14 @@ export async function startNodes(
       logger: silentLogger,
     });
     t.teardown(() => network[Symbol.asyncDispose]());
+    if (kinds) ports.set(self, await startClusterPort(t, { network, credentials, hasBulk }));
     nodes.push(network);
   }
   for (const from of nodes) {
     for (const to of nodes) {
       if (from === to) continue;
-      const relay = await startRelay(to.listenPort);
+      const relay = await startRelay(ports.get(to.self) ?? to.listenPort);
+      if (kinds?.[nodes.indexOf(to)] === "outbound-only") relay.cut();
       t.teardown(() => relay.close());
       relays.set(`${from.self} ${to.self}`, relay);
     }
@@ -120,6 +136,9 @@ export async function startNodes(
   const between = (a: NodeId, b: NodeId) => [relays.get(`${a} ${b}`), relays.get(`${b} ${a}`)];
   return {
     nodes,
+    removed,
+    cluster,
+    relay: (from, to) => relays.get(`${from} ${to}`),
     cut: (a, b) => {
       for (const relay of between(a, b)) relay?.cut();
     },
@@ -134,6 +153,8 @@ export async function startNodes(
 
 type Relay = {
   readonly address: string;
+  /** The accepted connections, by the protocol that they began with. */
+  readonly accepted: Readonly<Record<"libp2p" | "tls", readonly net.Socket[]>>;
   cut(): void;
   blackhole(): void;
   heal(): void;
@@ -143,12 +164,16 @@ type Relay = {
 async function startRelay(port: number): Promise<Relay> {
   const sockets = new Set<net.Socket>();
   const blackholed = new Set<net.Socket>();
+  const accepted: Record<"libp2p" | "tls", net.Socket[]> = { libp2p: [], tls: [] };
   let isCut = false;
   const server = net.createServer((inbound) => {
     if (isCut) {
       inbound.destroy();
       return;
     }
+    inbound.once("data", (first: Buffer) =>
+      accepted[first[0] === 0x16 ? "tls" : "libp2p"].push(inbound),
+    );
     const outbound = net.connect(port, "127.0.0.1");
     for (const [socket, other] of [
       [inbound, outbound],
@@ -175,6 +200,7 @@ async function startRelay(port: number): Promise<Relay> {
   };
   return {
     address: `127.0.0.1:${address.port}`,
+    accepted,
     cut() {
       isCut = true;
       drop();

@@ -58,6 +58,7 @@ const frameSchema = z.union([lineSchema, z.object({ failure: z.string() })]);
 
 export const logsProtocol = streamProtocol({
   id: "/skein/logs/1",
+  isBulk: true,
   request: requestSchema,
   response: frameSchema,
 });

@@ -25,7 +25,13 @@ type Context = Pick<
  */
 export function watchDataDirectory(context: Context): { readonly warnings: Warnings } {
   const { paths, hasStarted, removedBy, clock, logger, resources } = context;
-  const sockets = [paths.apiSocket, paths.remoteApiSocket, paths.clientsSocket, paths.relaySocket];
+  const sockets = [
+    paths.apiSocket,
+    paths.remoteApiSocket,
+    paths.clientsSocket,
+    paths.relaySocket,
+    paths.bulkSocket,
+  ];
   let warnings: ReturnType<Warnings> = [];
   const reconcile = async () => {
     if (!hasStarted.get() || removedBy.get() !== undefined) return;

@@ -86,7 +86,7 @@ export function createPeerTransport({
         for (const node of gone) listener(node);
       });
     },
-    request: (to, body, { signal }) => network.request(to, requestProtocol, body, { signal }),
+    request: (to, body, options) => network.request(to, requestProtocol, body, options),
     onRequest(handler) {
       network.handle(requestProtocol, handler);
     },

@@ -159,8 +159,8 @@ class Runner implements RaftRunner {
       ),
     } = options;
     this.#writeLatency = new WriteLatencyMonitor({ electionMs: minElectionTimeoutMs(timing) });
-    const request: RaftTransport["request"] = (to, body, { signal }) =>
-      transport.request(to, body, { signal: AbortSignal.any([signal, this.#stop.signal]) });
+    const request: RaftTransport["request"] = (to, body, { signal, isBulk }) =>
+      transport.request(to, body, { isBulk, signal: AbortSignal.any([signal, this.#stop.signal]) });
     this.#proposals = new PendingProposals({
       self,
       clock,

@@ -226,7 +226,7 @@ export class SnapshotReceiver {
     const body = encodeLeaderRpc({ kind: "snapshot_chunk", index, term, offset: receivedBytes });
     const reason = new RaftError("no_quorum", `Node ${from} did not respond in time.`);
     using limit = deadline(clock, { timeoutMs: attemptMs, signal, reason });
-    const response = await request(from, body, { signal: limit.signal });
+    const response = await request(from, body, { signal: limit.signal, isBulk: true });
     const decoded = decodeLeaderResponse(response);
     if (decoded.kind !== "chunk") {
       throw new RaftError(

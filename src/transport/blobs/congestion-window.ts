@@ -1,4 +1,4 @@
-// Delay-based congestion control for blob transfers.
+// Delay-based congestion control for blob transfers that got no bulk connection.
 
 import { type Abortable, Cell, type Clock, whenCell } from "../../lib/index.ts";
 

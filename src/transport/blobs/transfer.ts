@@ -15,10 +15,23 @@ import { requestBlobVerification } from "./verify-protocol.ts";
  */
 export const blobTransferProtocol = {
   id: "/skein/content/1",
+  isBulk: true,
   request: z.object({ digest: digestSchema, offset: z.int().nonnegative() }),
   response: z.object({ isThere: z.boolean() }),
 };
 const ack = new Uint8Array(1);
+/** Small enough that a slow link delivers one within the idle timeout. */
+const unpacedFrameBytes = 64 * 2 ** 10;
+
+type SendWindow = Pick<CongestionWindow, "reserve">;
+
+/** On a dedicated connection, TCP's congestion control is all that is needed. */
+const unlimitedWindow: SendWindow = {
+  reserve: async (bytes) => ({
+    bytes: Math.min(bytes, unpacedFrameBytes),
+    settle: () => undefined,
+  }),
+};
 
 /** Needed because a broken connection can stay half-open for minutes. */
 const idleTimeoutMs = 15_000;
@@ -52,17 +65,18 @@ export function serveBlobs(
       shared.streams -= 1;
       if (shared.streams === 0) windows.delete(to);
     });
-    await sendPaced(chunks ?? [], { stream, acks: frames, window: shared.window, watchdog });
+    const window = stream.isDedicated ? unlimitedWindow : shared.window;
+    await sendChunks(chunks ?? [], { stream, acks: frames, window, watchdog });
     watchdog.finish();
   });
 }
 
-async function sendPaced(
+async function sendChunks(
   chunks: Bytes,
   options: {
     readonly stream: PeerStream;
     readonly acks: AsyncIterator<Uint8Array>;
-    readonly window: CongestionWindow;
+    readonly window: SendWindow;
     readonly watchdog: IdleWatchdog;
   },
 ): Promise<void> {

@@ -78,6 +78,10 @@ export class Dialler {
     });
   }
 
+  get credentials(): Credentials {
+    return this.#credentials;
+  }
+
   /** Sets the credentials for future handshakes. */
   useCredentials(credentials: Credentials): void {
     this.#credentials = credentials;
@@ -210,7 +214,7 @@ export class Dialler {
   }
 }
 
-function noAddressError(node: NodeId): NetworkError {
+export function noAddressError(node: NodeId): NetworkError {
   return new NetworkError(
     "unreachable",
     `The address of node ${node} is unknown. Check that its daemon is running.`,

@@ -4,16 +4,14 @@ import type { Stream } from "@libp2p/interface";
 import { encodeFrame, FrameReader } from "../../lib/frames.ts";
 import { type Abortable, messageOf, type NodeId } from "../../lib/index.ts";
 import { fireSlackTimers, timeoutSignal } from "../../lib/io/system.ts";
-import { awaitPeer, NetworkError, toAbortError } from "../errors.ts";
-import { checkSize, maxFrameBytes, peerFrameFormat } from "../limits.ts";
+import { awaitPeer, brokenStreamError, toAbortError } from "../errors.ts";
+import { checkSize, closeTimeoutMs, maxFrameBytes, peerFrameFormat } from "../limits.ts";
 import type { PeerStream } from "../peer-network.ts";
 
 /** Size of unread frames above which the stream is paused. */
 const maxUnreadBytes = 2 ** 20;
 /** Size of unsent data above which `send` blocks. */
 const maxUnsentBytes = 256 * 2 ** 10;
-/** How long a close waits for unsent data to flush before it resets the stream. */
-const closeTimeoutMs = 10_000;
 
 /** A slow reader pauses the stream, which blocks the peer's `send` and bounds both buffers. */
 export class FramedStream implements PeerStream {
@@ -173,12 +171,4 @@ export class FramedStream implements PeerStream {
     this.#change.resolve();
     this.#change = Promise.withResolvers<void>();
   }
-}
-
-function brokenStreamError(peer: NodeId, cause: unknown): NetworkError {
-  return new NetworkError(
-    "unreachable",
-    `The stream with node ${peer} broke: ${messageOf(cause).replace(/\.$/, "")}. If this persists, check its daemon and network.`,
-    { cause },
-  );
 }

@@ -1,5 +1,6 @@
 // Implements the peer network on libp2p, restricted to admitted members.
 
+import type { Socket } from "node:net";
 import { TopicValidatorResult } from "@chainsafe/libp2p-gossipsub";
 import type { Connection, PeerId, Stream } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
@@ -17,16 +18,23 @@ import {
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { awaitPeer, NetworkError, toAbortError } from "../errors.ts";
 import { checkSize, maxMessageBytes } from "../limits.ts";
-import type { PeerNetwork, PeerStream } from "../peer-network.ts";
+import type { PeerNetwork, PeerStream, TrafficClass } from "../peer-network.ts";
+import { BulkTransport } from "./bulk/bulk-transport.ts";
 import { ConnectionMonitor } from "./connection-monitor.ts";
-import { Dialler } from "./dialler.ts";
+import { Dialler, noAddressError } from "./dialler.ts";
 import { FramedStream } from "./framed-stream.ts";
 import { forwardWithJitter } from "./gossip-forwarding.ts";
 import { createLibp2pHost, type Libp2pHost } from "./libp2p-host.ts";
 import { PeerConnector } from "./peer-connector.ts";
 import type { Credentials } from "./pki/credentials.ts";
 import type { Identity } from "./pki/identity.ts";
-import { sendUnaryRequest, serveUnaryRequest, toStreamError } from "./unary-request.ts";
+import {
+  sendBulkRequest,
+  sendUnaryRequest,
+  serveBulkRequest,
+  serveUnaryRequest,
+  toStreamError,
+} from "./unary-request.ts";
 import { admissionProtocols } from "./unauthenticated-peers.ts";
 
 /** Timeout for negotiating a stream's protocol. */
@@ -38,12 +46,20 @@ const streamLimits = { maxInboundStreams: 1_000, maxOutboundStreams: 1_000 };
 /** Timeout for a ping on an open connection. */
 const pingTimeoutMs = 1_500;
 
+export type BulkDial = Abortable & {
+  readonly nodeId: NodeId;
+  readonly address: string;
+  readonly credentials: Credentials;
+};
+
 export type NetworkOptions = {
   readonly identity: Identity;
   readonly credentials: Credentials;
   readonly listen: { readonly host: string; readonly port: number };
   /** Returns a member's `HOST:PORT` from the replicated state. */
   readonly addressOf: (node: NodeId) => string | undefined;
+  /** Opens a connection that arrives at the peer's `acceptBulk`. Without it, none is used. */
+  readonly dialBulk?: (dial: BulkDial) => Promise<Socket>;
   /** The members in this node's copy of the replicated state. */
   readonly members: ReadableCell<ReadonlySet<NodeId>>;
   /** Removed members, whose certificates are no longer accepted. */
@@ -85,6 +101,8 @@ export class Libp2pNetwork implements PeerNetwork {
   readonly #monitor: ConnectionMonitor;
   readonly #dialler: Dialler;
   readonly #connector: PeerConnector;
+  readonly #bulk: BulkTransport | undefined;
+  readonly #bulkHandlers = new Map<string, (from: NodeId, stream: PeerStream) => Promise<void>>();
   readonly #unsubscribe: readonly (() => void)[];
 
   constructor(options: NetworkOptions, parts: Parts) {
@@ -125,6 +143,7 @@ export class Libp2pNetwork implements PeerNetwork {
       certify: (node) => this.certify(node),
       signal,
     });
+    this.#bulk = this.#createBulkTransport();
     this.#connector = new PeerConnector({
       others: () =>
         [...members.get()].filter((node) => node !== this.self && !parts.isRemoved(node)),
@@ -178,12 +197,20 @@ export class Libp2pNetwork implements PeerNetwork {
     this.#dialler.useCredentials(credentials);
   }
 
+  /** Takes over a bulk connection whose certificate was verified to be that of `from`. */
+  async acceptBulk(from: NodeId, socket: Socket): Promise<void> {
+    if (this.#bulk === undefined) socket.destroy();
+    else await this.#bulk.accept(from, socket);
+  }
+
   async request(
     to: NodeId,
     protocol: string,
     body: Uint8Array,
-    { signal }: Abortable,
+    { signal, isBulk }: Abortable & TrafficClass,
   ): Promise<Uint8Array> {
+    const bulk = isBulk ? await this.#openBulk(to, protocol, signal) : undefined;
+    if (bulk !== undefined) return await sendBulkRequest(bulk, body, { peer: to, signal });
     return await sendUnaryRequest(await this.#connectionTo(to, signal), protocol, body, signal);
   }
 
@@ -191,12 +218,21 @@ export class Libp2pNetwork implements PeerNetwork {
     protocol: string,
     handler: (from: NodeId, body: Uint8Array, options: Abortable) => Promise<Uint8Array>,
   ): void {
+    this.#bulkHandlers.set(protocol, (from, stream) =>
+      serveBulkRequest(stream, (body, signal) => handler(from, body, { signal })),
+    );
     this.#register(protocol, (stream, from) =>
       serveUnaryRequest(stream, (body, signal) => handler(from, body, { signal })),
     );
   }
 
-  async openStream(to: NodeId, protocol: string, { signal }: Abortable): Promise<PeerStream> {
+  async openStream(
+    to: NodeId,
+    protocol: string,
+    { signal, isBulk }: Abortable & TrafficClass,
+  ): Promise<PeerStream> {
+    const bulk = isBulk ? await this.#openBulk(to, protocol, signal) : undefined;
+    if (bulk !== undefined) return bulk;
     const connection = await this.#connectionTo(to, signal);
     const bounded = timeoutSignal(negotiationMs, signal);
     try {
@@ -217,6 +253,7 @@ export class Libp2pNetwork implements PeerNetwork {
     protocol: string,
     handler: (from: NodeId, stream: PeerStream) => Promise<void>,
   ): void {
+    this.#bulkHandlers.set(protocol, handler);
     this.#register(protocol, async (stream, from) => {
       try {
         await handler(from, new FramedStream(stream, from));
@@ -268,6 +305,37 @@ export class Libp2pNetwork implements PeerNetwork {
     await this.#connector.done;
     await this.#host.stop();
     this.#update();
+  }
+
+  #createBulkTransport(): BulkTransport | undefined {
+    const { dialBulk, addressOf, clock, logger } = this.#options;
+    if (dialBulk === undefined) return undefined;
+    return new BulkTransport({
+      network: this,
+      handlers: this.#bulkHandlers,
+      dial: async (node, { signal }) => {
+        const address = addressOf(node);
+        if (address === undefined) throw noAddressError(node);
+        const { credentials } = this.#dialler;
+        return await dialBulk({ nodeId: node, address, credentials, signal });
+      },
+      hasDialled: (node) =>
+        this.#host
+          .getConnections(peerIdFromString(node))
+          .some(({ direction }) => direction === "outbound"),
+      clock,
+      logger,
+    });
+  }
+
+  async #openBulk(
+    to: NodeId,
+    protocol: string,
+    signal: AbortSignal,
+  ): Promise<PeerStream | undefined> {
+    // A peer accepts bulk connections only beside the shared one.
+    await this.#connectionTo(to, signal);
+    return await this.#bulk?.open(to, protocol, { signal });
   }
 
   #register(protocol: string, serve: (stream: Stream, from: NodeId) => Promise<void>): void {

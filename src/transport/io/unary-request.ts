@@ -1,13 +1,14 @@
-// Sends and serves one request and its response over a libp2p stream.
+// Sends and serves one request and its response over a libp2p stream or a bulk stream.
 
 import type { Connection, Stream } from "@libp2p/interface";
 import { lpStream } from "@libp2p/utils";
 import { z } from "zod";
-import { codeOf, messageOf, nodeId } from "../../lib/index.ts";
+import { codeOf, messageOf, type NodeId, nodeId, onAbort } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { NetworkError, toAbortError } from "../errors.ts";
 import { checkSize, maxBodyBytes } from "../limits.ts";
 import { PeerCodec } from "../peer-codec.ts";
+import type { PeerStream } from "../peer-network.ts";
 
 const packr = new PeerCodec();
 
@@ -52,12 +53,9 @@ export async function sendUnaryRequest(
     });
     const frames = lpStream(stream, { maxDataLength: maxEnvelopeBytes });
     await frames.write(body, { signal: bounded });
-    const envelope = envelopeSchema.parse(
-      packr.unpack((await frames.read({ signal: bounded })).subarray()),
-    );
+    const response = await frames.read({ signal: bounded });
     stream.close({ signal: bounded }).catch(() => undefined);
-    if (envelope.ok) return envelope.body;
-    throw new NetworkError("refused", envelope.message, { remoteCode: envelope.code });
+    return unwrapResult(response.subarray());
   } catch (error) {
     if (error instanceof NetworkError) throw error;
     stream?.abort(error instanceof Error ? error : new Error(messageOf(error)));
@@ -108,6 +106,52 @@ export async function serveUnaryRequest(
   } catch (error) {
     stream.abort(error instanceof Error ? error : new Error(messageOf(error)));
   }
+}
+
+/** Like {@link sendUnaryRequest}, on an open bulk stream. */
+export async function sendBulkRequest(
+  stream: PeerStream,
+  body: Uint8Array,
+  { peer, signal }: { readonly peer: NodeId; readonly signal: AbortSignal },
+): Promise<Uint8Array> {
+  const bounded = timeoutSignal(maxWaitMs, signal);
+  using _reset = onAbort(bounded, () => stream.abort(new Error("the request was cancelled")));
+  try {
+    checkSize(body, { what: "request", maxBytes: maxBodyBytes });
+    await stream.send(body, { signal: bounded });
+    let response: Uint8Array = new Uint8Array();
+    // Reading to the end frees the connection for the caller's next request.
+    for await (const frame of stream.frames()) response = frame;
+    return unwrapResult(response);
+  } catch (error) {
+    throw bounded.aborted ? toAbortError(bounded, peer) : error;
+  } finally {
+    await stream.close();
+  }
+}
+
+/** Like {@link serveUnaryRequest}, as the handler of a bulk stream. */
+export async function serveBulkRequest(
+  stream: PeerStream,
+  handler: (body: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>,
+): Promise<void> {
+  const disconnected = new AbortController();
+  const signal = timeoutSignal(maxWaitMs, disconnected.signal);
+  using _reset = onAbort(signal, () => stream.abort(new Error("the request was cancelled")));
+  const frames = stream.frames()[Symbol.asyncIterator]();
+  const request = await frames.next();
+  if (request.done) throw new Error("the caller sent no request");
+  checkSize(request.value, { what: "request", maxBytes: maxBodyBytes });
+  // The caller sends nothing more: this read only detects that it has left.
+  frames.next().catch((error: unknown) => disconnected.abort(error));
+  await stream.send(packr.pack(await wrapResult(() => handler(request.value, signal))), { signal });
+  await stream.close({ signal });
+}
+
+function unwrapResult(bytes: Uint8Array): Uint8Array {
+  const envelope = envelopeSchema.parse(packr.unpack(bytes));
+  if (envelope.ok) return envelope.body;
+  throw new NetworkError("refused", envelope.message, { remoteCode: envelope.code });
 }
 
 async function wrapResult(work: () => Promise<Uint8Array>): Promise<Envelope> {

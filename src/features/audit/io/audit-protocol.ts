@@ -27,6 +27,7 @@ const frameSchema = z.discriminatedUnion("kind", [
 
 export const auditProtocol = streamProtocol({
   id: "/skein/audit/1",
+  isBulk: true,
   request: ranges,
   response: frameSchema,
   openTimeoutMs: 5_000,

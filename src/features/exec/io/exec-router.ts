@@ -28,8 +28,8 @@ import {
 } from "../../../transport/index.ts";
 import { listContainerNames, openLocalSession, StartError } from "./local-session.ts";
 
-const version1: DuplexProtocol = { id: "/skein/console/1" };
-const version2: DuplexProtocol = { id: "/skein/console/2" };
+const version1: DuplexProtocol = { id: "/skein/console/1", isBulk: true };
+const version2: DuplexProtocol = { id: "/skein/console/2", isBulk: true };
 /** A node that is too old for a request kind rejects its protocol. */
 export const execProtocols: Readonly<Record<ExecSessionRequest["kind"], DuplexProtocol>> = {
   exec: version1,

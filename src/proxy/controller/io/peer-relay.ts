@@ -1,10 +1,8 @@
 // Relays proxy-to-proxy connections through the daemons to nodes that accept no inbound
 // connections.
 
-import { rm } from "node:fs/promises";
-import { connect, createServer, type Socket } from "node:net";
-import { type Logger, messageOf, type NodeId, nodeId, raceAbort } from "../../../lib/index.ts";
-import { listenPrivately } from "../../../lib/io/private-socket.ts";
+import { connect, type Socket } from "node:net";
+import { type Logger, messageOf, type NodeId, raceAbort } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
 import {
   type DuplexProtocol,
@@ -13,13 +11,15 @@ import {
   type PeerStream,
   serveDuplex,
 } from "../../../transport/index.ts";
+import { listenOnNodeSocket } from "./node-socket.ts";
 
-export const peerRelayProtocol: DuplexProtocol = { id: "/skein/detour/1", openTimeoutMs: 3_000 };
+export const peerRelayProtocol: DuplexProtocol = {
+  id: "/skein/detour/1",
+  openTimeoutMs: 3_000,
+  isBulk: true,
+};
 /** Maximum concurrent relayed connections. Further ones are closed immediately. */
 const maxRelays = 512;
-/** Size and time limits for the first line, which holds the node id. */
-const maxLineBytes = 160;
-const lineTimeoutMs = 2_000;
 
 type PeerRelayOptions = {
   readonly network: PeerNetwork;
@@ -31,9 +31,9 @@ type PeerRelayOptions = {
 };
 
 /**
- * Serves relays over the peer connection that a dial-out-only node opened itself. The proxy writes
- * the node id and a line feed, then the bytes meant for that node's cluster port, where the remote
- * daemon delivers them. TLS is end to end between the proxies.
+ * Serves relays, each on a bulk connection that the outbound-only node dials on request. The proxy
+ * writes the bytes meant for that node's cluster port, where the remote daemon delivers them. TLS is
+ * end to end between the proxies.
  */
 export async function startPeerRelay(options: PeerRelayOptions): Promise<AsyncDisposable> {
   const { network, socketPath, clusterPort, logger } = options;
@@ -56,10 +56,10 @@ export async function startPeerRelay(options: PeerRelayOptions): Promise<AsyncDi
     await pipeBoth(socket, stream, signal);
   });
 
-  async function serve(socket: Socket): Promise<void> {
-    const node = await readNodeId(socket);
+  async function serve(node: NodeId, socket: Socket): Promise<void> {
+    track(socket);
     // Dialing would fail: only the remote node can open the connection.
-    if (node === undefined || !network.connected.get().has(node)) {
+    if (sockets.size > maxRelays || !network.connected.get().has(node)) {
       socket.destroy();
       return;
     }
@@ -72,45 +72,14 @@ export async function startPeerRelay(options: PeerRelayOptions): Promise<AsyncDi
     }
   }
 
-  await rm(socketPath, { force: true });
-  const server = createServer({ allowHalfOpen: true }, (socket) => {
-    track(socket);
-    if (sockets.size > maxRelays) socket.destroy();
-    else void serve(socket);
-  });
-  await listenPrivately(server, socketPath);
+  const server = await listenOnNodeSocket(socketPath, serve);
   return {
     [Symbol.asyncDispose]: async () => {
       closing.abort(new Error("this node is stopping"));
       for (const socket of sockets) socket.destroy();
-      const { promise, resolve } = Promise.withResolvers<void>();
-      server.close(() => resolve());
-      await promise;
+      await server[Symbol.asyncDispose]();
     },
   };
-}
-
-/** Reads the node id from the first line and leaves the rest unread. Undefined on timeout. */
-async function readNodeId(socket: Socket): Promise<NodeId | undefined> {
-  const { promise, resolve } = Promise.withResolvers<NodeId | undefined>();
-  let bytes = Buffer.alloc(0);
-  const onData = (chunk: Buffer) => {
-    bytes = Buffer.concat([bytes, chunk]);
-    const end = bytes.indexOf(0x0a);
-    if (end < 0 && bytes.length <= maxLineBytes) return;
-    socket.pause();
-    if (end >= 0 && end + 1 < bytes.length) socket.unshift(bytes.subarray(end + 1));
-    resolve(end < 0 ? undefined : nodeId(bytes.toString("utf8", 0, end)));
-  };
-  const giveUp = () => resolve(undefined);
-  const timer = setTimeout(giveUp, lineTimeoutMs);
-  socket.on("data", onData);
-  socket.once("close", giveUp);
-  return await promise.finally(() => {
-    clearTimeout(timer);
-    socket.off("data", onData);
-    socket.off("close", giveUp);
-  });
 }
 
 /** Pipes both directions, each with its own half-close and backpressure. Never rejects. */

@@ -1,4 +1,5 @@
-// Demultiplexes the cluster port into libp2p, the API, tunnels and mesh links.
+// Demultiplexes the cluster port into libp2p, the API, tunnels, mesh links, bulk connections and
+// MTU probes.
 
 import type { Socket } from "node:net";
 import {
@@ -8,6 +9,7 @@ import {
 } from "node:tls";
 import type { NodeId } from "../../../lib/index.ts";
 import { listCertificateNodes } from "../../certificate-identity.ts";
+import { bulkProtocol, mtuProbeFirst } from "../../cluster-port-protocols.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { HandshakeLimiter } from "../../handshake-limiter.ts";
 import { writeProxyHeader } from "../../http/proxy-header.ts";
@@ -38,7 +40,12 @@ import {
 } from "../mesh/removal-notice.ts";
 import { serveTunnel, type TunnelTargets } from "../mesh/serve-tunnel.ts";
 import { closeWhenIdle } from "../sockets/close-when-idle.ts";
-import { closeOnError, connectTcp, connectUnix } from "../sockets/connect-tcp.ts";
+import {
+  closeOnError,
+  connectNodeSocket,
+  connectTcp,
+  connectUnix,
+} from "../sockets/connect-tcp.ts";
 import { linger } from "../sockets/linger.ts";
 import { relay } from "../sockets/relay.ts";
 import type { ServedConnection } from "./tcp-listener.ts";
@@ -98,7 +105,7 @@ export class ClusterPort {
       requestCert: true,
       // API clients have no certificate. The data path checks it separately.
       rejectUnauthorized: false,
-      ALPNProtocols: [...dataProtocols, ...mesh, removalNoticeProtocol, "http/1.1"],
+      ALPNProtocols: [...dataProtocols, ...mesh, bulkProtocol, removalNoticeProtocol, "http/1.1"],
       handshakeTimeout: handshakeTimeoutMs,
     });
     this.#tls.on("secureConnection", (socket) => this.#onSecure(socket));
@@ -166,6 +173,10 @@ export class ClusterPort {
         this.#markClassified(socket);
         this.#passToLibp2p(socket);
         break;
+      case mtuProbeFirst:
+        socket.end(socket.read());
+        linger(socket);
+        break;
       default:
         socket.end(
           formatClosingResponse(
@@ -199,7 +210,7 @@ export class ClusterPort {
     this.#markClassified(socket);
     const protocol = socket.alpnProtocol;
     if (protocol === removalNoticeProtocol) void this.#receiveRemovalNotice(socket);
-    else if (!isDataProtocol(protocol) && !isMeshProtocol(protocol)) this.#passToApi(socket);
+    else if (!isNodeProtocol(protocol)) this.#passToApi(socket);
     else if (socket.authorized) this.#serveNode(socket);
     else socket.destroy();
   }
@@ -225,7 +236,14 @@ export class ClusterPort {
     this.#tunnels.set(socket, nodes);
     socket.once("close", () => this.#tunnels.delete(socket));
     if (isMeshProtocol(socket.alpnProtocol)) this.#options.serveMesh?.(socket, nodes);
+    else if (socket.alpnProtocol === bulkProtocol) this.#passBulkToDaemon(socket, nodes);
     else void serveTunnel(socket, this.#options.targets);
+  }
+
+  #passBulkToDaemon(socket: TLSSocket, [node]: readonly NodeId[]): void {
+    const path = this.#configuration.bulkSocketPath;
+    if (path === undefined || node === undefined) socket.destroy();
+    else void this.#passToDaemon(socket, () => connectNodeSocket(path, node));
   }
 
   #passToApi(socket: TLSSocket): void {
@@ -272,6 +290,10 @@ export class ClusterPort {
     if (daemon === undefined) socket.destroy();
     else await relay(socket, daemon);
   }
+}
+
+function isNodeProtocol(name: TLSSocket["alpnProtocol"]): boolean {
+  return isDataProtocol(name) || isMeshProtocol(name) || name === bulkProtocol;
 }
 
 /** Returns a key that is equal for a TCP socket and the TLS socket on top of it. */

@@ -68,8 +68,8 @@ export async function connectUnix(path: string): Promise<Socket> {
   return socket;
 }
 
-/** Connects through the daemons' relay to the cluster port of a node that cannot be dialled. */
-export async function connectViaRelay(path: string, node: string): Promise<Socket> {
+/** Connects to a socket of the daemon, and names the node that the connection is to or from. */
+export async function connectNodeSocket(path: string, node: string): Promise<Socket> {
   const socket = await connectUnix(path);
   socket.write(`${node}\n`);
   return socket;

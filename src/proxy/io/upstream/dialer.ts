@@ -12,7 +12,7 @@ import {
   type TlsIdentity,
 } from "../mesh/data-path.ts";
 import { sendRemovalNotice } from "../mesh/removal-notice.ts";
-import { connectTcp, connectViaRelay } from "../sockets/connect-tcp.ts";
+import { connectNodeSocket, connectTcp } from "../sockets/connect-tcp.ts";
 
 /** Opens connections to local endpoints, and tunnels and mesh links to other nodes. */
 export class Dialer {
@@ -72,7 +72,7 @@ export class Dialer {
     const path = this.#relaySocketPath;
     const connect =
       isDetour === true && path !== undefined
-        ? () => connectViaRelay(path, nodeId)
+        ? () => connectNodeSocket(path, nodeId)
         : () => connectTcp({ host, port, timeoutMs: connectTimeoutMs });
     return { nodeId, host, port, connect };
   }

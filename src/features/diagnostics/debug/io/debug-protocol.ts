@@ -8,6 +8,7 @@ import { unaryProtocol } from "../../../../transport/index.ts";
  */
 export const debugProtocol = unaryProtocol({
   id: "/skein/debug/1",
+  isBulk: true,
   request: z.lazy(() =>
     z.discriminatedUnion("kind", [
       z.object({ kind: z.literal("levels"), change: levelChangeSchema.optional() }),
