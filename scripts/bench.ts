@@ -8,11 +8,11 @@ import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
-import { planBench } from "./bench/plan.ts";
 import { hostTicks } from "./bench/processes.ts";
 import { proxyBench } from "./bench/proxy.ts";
 import { raftBench } from "./bench/raft.ts";
 import { type Bench, type BenchOptions, formatResults } from "./bench/report.ts";
+import { scaleBench } from "./bench/scale.ts";
 import { uiBench } from "./bench/ui.ts";
 import { watchBench } from "./bench/watch.ts";
 
@@ -31,9 +31,9 @@ const benches: readonly Bench[] = [
   discoveryBench,
   orchestrateBench,
   dashboardBench,
-  planBench,
   proxyBench,
   raftBench,
+  scaleBench,
   uiBench,
 ];
 

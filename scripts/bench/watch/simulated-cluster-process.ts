@@ -8,15 +8,16 @@ import { DaemonLog } from "../../../src/node/log-output.ts";
 import { readSettings } from "../../../src/node/settings.ts";
 import { root } from "../../run.ts";
 import { computeWatchShare } from "./profile.ts";
-import { type SimulatedClusterSize, SimulatedGossip } from "./simulated-gossip.ts";
+import { type Population, SimulatedGossip } from "./simulated-gossip.ts";
 
 /** The child process of `SimulatedCluster`: a real daemon with simulated nodes, driven over IPC. */
 
 /** The report interval of a node whose only change is its load. */
 const reportMs = 5_000;
 
-const [directory = "", address = "", sizeText = ""] = process.argv.slice(2);
-const size = JSON.parse(sizeText) as SimulatedClusterSize;
+const [directory = "", address = "", json = ""] = process.argv.slice(2);
+const population = JSON.parse(json) as Population;
+const { size } = population;
 const created = Promise.withResolvers<SimulatedGossip>();
 const daemon = await startDaemon({
   settings: readSettings(
@@ -27,7 +28,7 @@ const daemon = await startDaemon({
       SKEIN_LISTEN: `${address}:7946`,
       SKEIN_HTTP_PORT: "8080",
       SKEIN_VOTERS: "1",
-      SKEIN_NAMES: "off",
+      SKEIN_NAMES: population.isServing ? "nftables" : "off",
       SKEIN_ISSUER: "local",
     },
   ),
@@ -56,7 +57,8 @@ inspector.connect();
 let timers: readonly NodeJS.Timeout[] = [];
 
 const commands = {
-  populate: () => gossip.populate(size, address),
+  populate: () => gossip.populate(population),
+  awaitTasks: (count: number) => gossip.awaitTasks(count),
   /** Starts periodic reports, and this many container restarts per second. */
   pace: async (restartsPerSecond: number) => {
     for (const timer of timers) clearInterval(timer);

@@ -9,9 +9,17 @@ import type {
   SimulationRequest,
   SimulationResponse,
 } from "./simulated-cluster-process.ts";
-import type { SimulatedClusterSize } from "./simulated-gossip.ts";
+import type { Population, SimulatedClusterSize } from "./simulated-gossip.ts";
 
 export const fullSize: SimulatedClusterSize = { nodes: 100, tasks: 5_000, services: 100 };
+
+type Options = Partial<Population> & {
+  /** The daemon's data directory. */
+  readonly directory: string;
+  readonly address: string;
+  readonly hasPeriodicReports?: boolean;
+  readonly nodeFlags?: readonly string[];
+};
 
 /**
  * A real daemon in a child process that leads a cluster of simulated nodes. Its log, scheduler,
@@ -25,14 +33,16 @@ export class SimulatedCluster implements AsyncDisposable {
   readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
   #lastId = 0;
 
-  private constructor(directory: string, address: string, size: SimulatedClusterSize) {
+  private constructor(options: Options) {
+    const { directory, address, nodeFlags = [] } = options;
+    const { size = fullSize, peerAddress = address, isServing = false } = options;
     this.socketPath = join(directory, "skein.sock");
     this.client = createApiClient(socketTransport(this.socketPath));
-    const args = [directory, address, JSON.stringify(size)];
+    const args = [directory, address, JSON.stringify({ size, peerAddress, isServing })];
     // Detached, so that Ctrl-C reaches only the parent. The child exits with it.
     this.#child = fork(join(import.meta.dirname, "simulated-cluster-process.ts"), args, {
       detached: true,
-      execArgv: [],
+      execArgv: [...nodeFlags],
     });
     this.#child.on("message", ({ id, result, error }: SimulationResponse) => {
       if (error === undefined) this.#pending.get(id)?.resolve(result);
@@ -45,19 +55,13 @@ export class SimulatedCluster implements AsyncDisposable {
     });
   }
 
-  /** Resolves when all tasks run. `directory` is the data directory; `address` is on loopback. */
-  static async start(options: {
-    readonly directory: string;
-    readonly address: string;
-    readonly size?: SimulatedClusterSize;
-  }): Promise<SimulatedCluster> {
+  /** Resolves when all tasks run. */
+  static async start(options: Options): Promise<SimulatedCluster> {
     await using starting = new AsyncDisposableStack();
-    const cluster = starting.use(
-      new SimulatedCluster(options.directory, options.address, options.size ?? fullSize),
-    );
+    const cluster = starting.use(new SimulatedCluster(options));
     await cluster.#awaitResponse(0);
     await cluster.request("populate");
-    await cluster.request("pace", 0);
+    if (options.hasPeriodicReports ?? true) await cluster.request("pace", 0);
     starting.move();
     return cluster;
   }

@@ -12,15 +12,30 @@ import {
   seededRandom,
   whenCell,
 } from "../../../src/lib/index.ts";
+import { diffMaps, editMap, withEntry } from "../../../src/lib/persistent-map.ts";
 import type { NodeWarning } from "../../../src/model/reasons/schemas.ts";
-import type { ClusterStore, Command, CommandLog, Task } from "../../../src/model/state/index.ts";
-import { createMemoryNetwork } from "../../../src/transport/index.ts";
+import {
+  type ClusterStore,
+  type Command,
+  type CommandLog,
+  type Task,
+  tasksByNode,
+} from "../../../src/model/state/index.ts";
+import { createMemoryNetwork, type PeerNetwork } from "../../../src/transport/index.ts";
 import { SimulatedNode } from "./simulated-node.ts";
 
 export type SimulatedClusterSize = {
   readonly nodes: number;
   readonly tasks: number;
   readonly services: number;
+};
+
+export type Population = {
+  readonly size: SimulatedClusterSize;
+  /** The host in the addresses of the simulated nodes. Nothing listens there. */
+  readonly peerAddress: string;
+  /** Whether tasks listen on a port, services have a host name, and service discovery is on. */
+  readonly isServing: boolean;
 };
 
 /** Identifies a restart in the watch stream. */
@@ -35,12 +50,14 @@ export class SimulatedGossip implements Gossip {
   readonly #self: NodeId;
   readonly #store: ClusterStore;
   readonly #log: CommandLog;
-  readonly #hub = createMemoryNetwork();
+  /** The daemon's end of a separate network for each simulated node. */
+  readonly #links = new Map<NodeId, PeerNetwork>();
   readonly #nodes = new Map<NodeId, SimulatedNode>();
   readonly #random = seededRandom(1);
   #turn = 0;
-  /** Records of the current batch that the daemon has not seen yet. */
-  #batch: Map<NodeId, StateRecord> | undefined;
+  readonly #draft = editMap(this.records.get());
+  #isBatching = false;
+  #reconciled: ReturnType<typeof tasksByNode> = new Map();
 
   constructor(
     { network }: GossipOptions,
@@ -51,8 +68,10 @@ export class SimulatedGossip implements Gossip {
     this.#log = log;
     this.#admit(this.#self);
     // Route all peer RPCs to the simulated nodes.
-    const near = this.#hub.join(this.#self);
-    network.openStream = (...args) => near.openStream(...args);
+    const unlinked = createMemoryNetwork().join(this.#self);
+    const linkTo = (node: NodeId) => this.#links.get(node) ?? unlinked;
+    network.openStream = (to, ...rest) => linkTo(to).openStream(to, ...rest);
+    network.request = (to, ...rest) => linkTo(to).request(to, ...rest);
     store.state.subscribe(() => setImmediate(() => this.#reconcile()));
   }
 
@@ -73,7 +92,8 @@ export class SimulatedGossip implements Gossip {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /** Resolves when all nodes are members and all tasks are placed. */
-  async populate({ nodes, tasks, services }: SimulatedClusterSize, host: string): Promise<void> {
+  async populate({ size, peerAddress, isServing }: Population): Promise<void> {
+    const { nodes, tasks, services } = size;
     const { state } = this.#store;
     await whenCell(state, ({ nodes }) => nodes.size > 0, { signal });
     const nowMs = Date.now();
@@ -85,32 +105,35 @@ export class SimulatedGossip implements Gossip {
     const joins = Array.from({ length: nodes }, async (_, i) => {
       const id = nodeId(peerIdFromPrivateKey(await generateKeyPair("Ed25519")).toString());
       const name = `m${String(i + 1).padStart(3, "0")}`;
-      const simulated = new SimulatedNode(id, name, this.#hub.join(id));
+      const hub = createMemoryNetwork();
+      this.#links.set(id, hub.join(this.#self));
+      const simulated = new SimulatedNode(name, hub.join(id), { isServing });
       this.#nodes.set(id, simulated);
       this.#admit(id);
       this.#deliver(id, simulated.report(state.get()));
-      // Nothing listens on this address.
-      const details = { address: `${host}:${20_000 + i}`, labels: { simulated: "yes" } };
+      const details = { address: `${peerAddress}:${20_000 + i}`, labels: { simulated: "yes" } };
       const node = { id, name, ...details, eligibility: "active", admittedAtMs: nowMs } as const;
       await this.#submit({ kind: "admit_node", node, tokenId: token.id, nowMs });
     });
     await Promise.all(joins);
-    await this.#submit({
-      kind: "put_services",
-      specs: createSpecs(services, tasks / services),
-      nowMs,
-    });
-    await whenCell(state, (now) => now.tasks.size >= tasks, { signal });
+    for (const specs of createNamespaces(services, tasks / services, isServing)) {
+      await this.#submit({ kind: "put_services", specs, nowMs });
+    }
+    await this.awaitTasks(tasks);
+  }
+
+  /** Resolves when this many tasks are placed and reported as running. */
+  async awaitTasks(count: number): Promise<void> {
+    await whenCell(this.#store.state, ({ tasks }) => tasks.size >= count, { signal });
     this.#reconcile();
   }
 
   /** Delivers all reports of `action` at once, like an anti-entropy exchange. */
   batch(action: () => void): void {
-    const batch = new Map(this.records.get());
-    this.#batch = batch;
+    this.#isBatching = true;
     action();
-    this.#batch = undefined;
-    this.records.set(batch);
+    this.#isBatching = false;
+    this.records.set(this.#draft.finish());
   }
 
   /** Sends the next node's periodic report, with no task changes. */
@@ -150,23 +173,27 @@ export class SimulatedGossip implements Gossip {
 
   #reconcile(): void {
     const state = this.#store.state.get();
-    const tasks = Map.groupBy(state.tasks.values().filter(shouldRun), (task) => task.nodeId);
-    for (const simulated of this.#nodes.values()) {
-      const hasChanged = simulated.run(state, tasks.get(simulated.id) ?? []);
-      if (hasChanged) this.#deliver(simulated.id, simulated.report(state));
-    }
+    const changes = diffMaps(this.#reconciled, tasksByNode(state));
+    this.#reconciled = tasksByNode(state);
+    this.batch(() => {
+      for (const { key: id, after: tasks = [] } of changes) {
+        const simulated = this.#nodes.get(id);
+        if (simulated?.run(state, tasks.filter(shouldRun)))
+          this.#deliver(id, simulated.report(state));
+      }
+    });
   }
 
   #admit(id: NodeId): void {
     const member = { status: "alive", sinceMs: Date.now(), incarnation: 1 } as const;
-    this.members.set(new Map(this.members.get()).set(id, member));
+    this.members.set(withEntry(this.members.get(), id, member));
   }
 
   #deliver(owner: NodeId, body: Uint8Array): void {
     const version = (this.records.get().get(owner)?.version ?? 0) + 1;
     const record = { owner, epoch: 1, version, body, signature: new Uint8Array() };
-    if (this.#batch !== undefined) this.#batch.set(owner, record);
-    else this.records.set(new Map(this.records.get()).set(owner, record));
+    this.#draft.set(owner, record);
+    if (!this.#isBatching) this.records.set(this.#draft.finish());
   }
 
   async #submit(command: Command): Promise<void> {
@@ -179,8 +206,9 @@ function shouldRun({ desired }: Task): boolean {
   return desired === "running";
 }
 
-function createSpecs(count: number, replicas: number) {
-  const service = {
+function createNamespaces(count: number, replicas: number, isServing: boolean) {
+  const service = (i: number) => ({
+    ...(isServing && { "x-ingress": [{ host: `h${i}.localhost`, port: 80, tls: "off" }] }),
     image: "registry.example/shop/web:12.3.1",
     environment: { DATABASE_URL: "postgres://db/shop" },
     deploy: {
@@ -188,11 +216,11 @@ function createSpecs(count: number, replicas: number) {
       placement: { constraints: ["node.labels.simulated == yes"] },
       resources: { reservations: { cpus: "0.1", memory: "64M" } },
     },
-  };
+  });
   const numbers = Array.from({ length: count }, (_, i) => i);
   const groups = Map.groupBy(numbers, (i) => Math.floor(i / servicesPerNamespace));
-  return [...groups].flatMap(([group, own]) => {
-    const services = Object.fromEntries(own.map((i) => [`service${i}`, service]));
+  return [...groups].map(([group, own]) => {
+    const services = Object.fromEntries(own.map((i) => [`service${i}`, service(i)]));
     const text = JSON.stringify({ name: `team${group}`, services });
     const parsed = parseManifest({ files: [{ name: "simulated", text }], environment: {} });
     if (parsed.kind === "invalid") throw new Error(JSON.stringify(parsed.problems));

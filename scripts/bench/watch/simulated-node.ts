@@ -28,9 +28,12 @@ export class SimulatedNode {
   #events: readonly ClusterEvent[] = [];
   #reports = 0;
   readonly #head = new Cell(0);
+  readonly #isServing: boolean;
+  #started = 0;
 
-  constructor(id: NodeId, name: string, network: PeerNetwork) {
-    this.id = id;
+  constructor(name: string, network: PeerNetwork, { isServing }: { readonly isServing: boolean }) {
+    this.id = network.self;
+    this.#isServing = isServing;
     this.name = name;
     const journal: Pick<EventJournal, "head" | "observedAfter"> = {
       head: this.#head,
@@ -45,7 +48,7 @@ export class SimulatedNode {
     if (tasks.length === known.size && tasks.every(({ id }) => known.has(id))) return false;
     this.#set(
       state,
-      tasks.map(({ id }) => known.get(id) ?? running(id)),
+      tasks.map(({ id }) => known.get(id) ?? this.#start(id)),
     );
     return true;
   }
@@ -54,7 +57,7 @@ export class SimulatedNode {
   restart(state: ClusterState, id: TaskId): number {
     const restarts = (this.#statuses.find(({ taskId }) => taskId === id)?.restarts ?? 0) + 1;
     const message = "The container ended with the container engine or the machine (exit code 0).";
-    const again = { ...running(id), restarts, interruptions: restarts, exitCode: 0, message };
+    const again = { ...this.#start(id), restarts, interruptions: restarts, exitCode: 0, message };
     this.#set(
       state,
       this.#statuses.map((status) => (status.taskId === id ? again : status)),
@@ -85,6 +88,17 @@ export class SimulatedNode {
       tasks: this.#statuses,
       eventsHead: this.#head.get(),
     });
+  }
+
+  #start(id: TaskId): TaskStatus {
+    if (!this.#isServing) return running(id);
+    this.#started += 1;
+    const address = `172.17.${this.#started >> 8}.${this.#started & 255}`;
+    return {
+      ...running(id),
+      endpoints: [{ target: 80, address, port: 80 }],
+      network: { address, tcp: [80], udp: [], hostname: id, hasNames: true },
+    };
   }
 
   #set(state: ClusterState, statuses: readonly TaskStatus[]): void {

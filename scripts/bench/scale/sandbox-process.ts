@@ -1,0 +1,20 @@
+// The child process of `runInSandbox`.
+
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { measureLargeState } from "./large-state.ts";
+import type { MeasurementOptions } from "./measurement.ts";
+import { measureRealDaemons } from "./real-daemons.ts";
+
+const measurements = { nodes: measureRealDaemons, tasks: measureLargeState };
+export type Measurements = typeof measurements;
+
+const [name, json = ""] = process.argv.slice(2);
+const options: MeasurementOptions = {
+  ...JSON.parse(json),
+  signal: new AbortController().signal,
+  log: (line) => console.error(`${name}-${options.size}: ${line}`),
+};
+const result = await measurements[name as keyof Measurements](options);
+writeFileSync(join(options.directory, "result.json"), JSON.stringify(result));
+process.exit(0);
