@@ -190,6 +190,7 @@ const mayImport = {
   ],
   "features/nodes": [
     "lib",
+    "transport",
     "model/reasons",
     "model/spec",
     "model/state",

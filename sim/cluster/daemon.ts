@@ -25,9 +25,12 @@ import {
   formatAuthor,
   type Observations,
 } from "../../src/model/state/index.ts";
+import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
+import { startAcks } from "../../src/node/acks/start-acks.ts";
 import { startClusterVersionLoop } from "../../src/node/consensus/cluster-version-loop.ts";
 import { watchDigests } from "../../src/node/consensus/digest-watch.ts";
 import { watchLeadership } from "../../src/node/consensus/leadership.ts";
+import { createLagCheck, trackLogHead } from "../../src/node/consensus/log-head.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { startVoterLoop } from "../../src/node/consensus/voter-loop.ts";
@@ -136,11 +139,12 @@ export async function startSimDaemon(
     supportsDeltas: () => supportsGossipDeltas(store.state.get()),
     logger,
   });
-  const { cell: observations } = decodeObservations(gossip, decodeOnce);
-  observations.subscribe(() => {
-    const indexes = [...observations.get().reports.values()].map(({ logIndex = 0 }) => logIndex);
-    knownHead.set(Math.max(0, ...indexes));
-  });
+  const { cell: gossiped } = decodeObservations(gossip, decodeOnce);
+  trackLogHead(knownHead, gossiped);
+  const state = store.state;
+  const isLeader = watchLeadership(raft, { self, clock, signal });
+  const node = { self, state, isLeader, network, log: raft.status, clock, random, logger };
+  const { observations, deliverAcks, confirmedRoutesIndex } = startAcks({ ...node, gossiped });
   const now = () => clock.now();
   const submit = createSubmit({ self, store, log: raft, observations, now, tokenNow: now });
   const queue = openChangeQueue(host.disk);
@@ -153,9 +157,7 @@ export async function startSimDaemon(
     random,
     logger,
   });
-  const isLeader = watchLeadership(raft, { self, clock, signal });
   const digests = watchDigests({ self, store, observations, logger });
-  const state = store.state;
   startVoterLoop({ self, raft, state, observations, mayVote: async () => true, clock, logger });
   startClusterVersionLoop({ isLeader, state, observations, submit, clock, logger });
   const scheduler = await startSchedulerLoop({
@@ -183,7 +185,12 @@ export async function startSimDaemon(
   });
   const routes = startRouteLoop({ self, state, observations, proxy, isReady, clock, logger });
   const { inUse } = proxy;
-  const draining = startDrainWatch({ self, state, observations, inUse, clock, logger });
+  const draining = startDrainWatch({
+    ...node,
+    observations,
+    confirmedIndex: confirmedRoutesIndex,
+    inUse,
+  });
   const runtime = host.engine.clientFor(process);
   host.onEnd(() => void runtime[Symbol.asyncDispose]());
   const tcp = async ({ port }: { readonly port: number }): Promise<HealthProbeResult> =>
@@ -209,6 +216,9 @@ export async function startSimDaemon(
     logger,
   });
   const info = await runtime.info({ signal }).catch(() => host.engine.memory.info);
+  const digest = () => store.digest;
+  startAckLoop({ ...node, ...routes, deliverAcks, digest, volumes: new Cell([]) });
+  const isAnyNodeLagging = createLagCheck({ state, observations, isLeader });
   startReportLoop({
     self,
     fixed: {
@@ -235,7 +245,8 @@ export async function startSimDaemon(
     usage: new Cell(undefined),
     images: startImagePrefetch({ self, state, statuses: agent.statuses, runtime, clock, logger })
       .images,
-    digest: () => store.digest,
+    digest,
+    isLogPositionNeeded: () => isAnyNodeLagging() || digests.hasDiverged(),
     pending: new Cell(new Map()),
     publish: (body) => gossip.publish(body),
     clock,

@@ -195,8 +195,15 @@ const node: readonly Bug[] = [
     name: "stops a task before the proxies confirm",
     seeds: 20,
     file: "proxy/controller/drain-watch.ts",
-    find: "if ((reports.get(node)?.routesIndex ?? 0) < stoppedAt) return false;",
-    replace: "if ((reports.get(node)?.routesIndex ?? 0) < stoppedAt - 1e9) return false;",
+    find: "stoppedAtIndex <= confirmedIndex.get(),",
+    replace: "stoppedAtIndex <= confirmedIndex.get() + 1e9,",
+  },
+  {
+    name: "passes the route barrier without the other nodes' acks",
+    seeds: 20,
+    file: "node/acks/route-barrier.ts",
+    find: "hop === self ? waitLocally(request, call)",
+    replace: "hop === self ? Promise.resolve(null)",
   },
   {
     name: "does not wait for in-flight requests",

@@ -69,6 +69,7 @@ export class StorageCluster {
   readonly #observer: ClusterObserver;
   readonly #directory: string;
   readonly #network: MemoryNetwork;
+  #term = 0;
   readonly #clock;
   #store = new ClusterStore();
   #log: Uint8Array[] = [];
@@ -185,10 +186,24 @@ export class StorageCluster {
       this.#updateMembers(host);
       if (host.isPartitioned && host.daemon?.isLeader.get()) host.daemon.isLeader.set(false);
     }
-    if (this.leader !== undefined) return;
+    if (this.leader === undefined) this.#elect();
+    for (const { daemon, isPartitioned } of this.hosts) {
+      if (daemon === undefined || isPartitioned || daemon.log.get().term === this.#term) continue;
+      const leader = this.leader?.parts.self;
+      daemon.log.set({
+        ...daemon.log.get(),
+        leader,
+        term: this.#term,
+        voters: [daemon.parts.self],
+      });
+    }
+  }
+
+  #elect(): void {
     const daemon = this.#context.pick(this.hosts.filter(isReachable))?.daemon;
     if (daemon === undefined) return;
     this.#catchUp(daemon, this.#log.length);
+    this.#term += 1;
     daemon.isLeader.set(true);
   }
 
@@ -293,7 +308,7 @@ export class StorageCluster {
 
   #updateMembers(host: StorageHost): void {
     if (host.daemon === undefined) return;
-    const before = host.daemon.observations.get();
+    const before = host.daemon.gossiped.get();
     const unreachableMs = (each: StorageHost) =>
       isReachable(each) ? 0 : this.#context.now - each.changedAtMs;
     const members = new Map<NodeId, Member>();
@@ -306,19 +321,15 @@ export class StorageCluster {
     const isSame = [...members].every(([id, member]) => before.members.get(id) === member);
     if (isSame && members.size === before.members.size) return;
     const reports = new Map([...before.reports].filter(([id]) => members.has(id)));
-    host.daemon.observations.set({ members, reports });
+    host.daemon.gossiped.set({ members, reports });
   }
 }
 
-function receiveReport(
-  { observations }: StorageDaemon,
-  from: StorageHost,
-  report: NodeReport,
-): void {
-  const { members, reports } = observations.get();
+function receiveReport({ gossiped }: StorageDaemon, from: StorageHost, report: NodeReport): void {
+  const { members, reports } = gossiped.get();
   const known = reports.get(report.nodeId);
   if (known && from.reports.lastIndexOf(known) >= from.reports.lastIndexOf(report)) return;
-  observations.set({ members, reports: new Map(reports).set(report.nodeId, report) });
+  gossiped.set({ members, reports: new Map(reports).set(report.nodeId, report) });
 }
 
 function describeCommand(command: Command): string {

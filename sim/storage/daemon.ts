@@ -7,6 +7,9 @@ import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
 import type { Bytes } from "../../src/lib/blob-ref.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
 import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
+import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
+import { startAcks } from "../../src/node/acks/start-acks.ts";
+import type { ReplicationStatus } from "../../src/node/acks/upstream.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { combineFeatures } from "../../src/node/feature.ts";
@@ -36,7 +39,15 @@ type Options = {
 /** One daemon process: the production state machine, scheduler, agent, reports and volumes. */
 export class StorageDaemon {
   readonly store = new ClusterStore();
-  readonly observations = new Cell(noObservations);
+  readonly gossiped = new Cell(noObservations);
+  readonly log = new Cell<ReplicationStatus>({
+    leader: undefined,
+    feeder: undefined,
+    term: 0,
+    appliedIndex: 0,
+    voters: [],
+    learners: [],
+  });
   readonly isLeader = new Cell(false);
   readonly process: SimProcess;
   readonly content: ContentService;
@@ -52,7 +63,7 @@ export class StorageDaemon {
     this.#context = context;
     this.#options = options;
     const { process, engine, network, snapshot, propose, dataDirectory } = options;
-    const { store, observations, isLeader } = this;
+    const { store, gossiped, isLeader, log } = this;
     const { id: self, clock } = process;
     const { state } = store;
     const { signal } = new AbortController();
@@ -68,7 +79,18 @@ export class StorageDaemon {
       clock,
       signal,
     });
+    const { observations, deliverAcks } = startAcks({
+      self,
+      state,
+      gossiped,
+      isLeader,
+      log,
+      network,
+      clock,
+      logger,
+    });
     this.parts = {
+      deliverAcks,
       self,
       state,
       observations,
@@ -151,8 +173,17 @@ export class StorageDaemon {
   #report({ statuses, hasListed, isEngineDown }: Agent): void {
     const { parts } = this;
     const { kind, version, os, arch, cpuMillis, memoryBytes } = this.#options.engine.backend.info;
-    startReportLoop({
+    const acked = {
       ...parts,
+      routesIndex: { get: () => parts.state.get().index, subscribe: () => () => undefined },
+      awaited: new Cell([]),
+      log: this.log,
+      volumes: this.volumes.probes,
+      digest: () => undefined,
+    };
+    startAckLoop(acked);
+    startReportLoop({
+      ...acked,
       fixed: {
         skeinVersion: "sim",
         rules: maxClusterVersion,
@@ -165,19 +196,15 @@ export class StorageDaemon {
       statuses,
       hasListed,
       isEngineSilent: isEngineDown,
-      volumes: this.volumes.probes,
       images: startImagePrefetch({ ...parts, statuses }).images,
       publish: this.#options.publish,
-      routesIndex: { get: () => parts.state.get().index, subscribe: () => () => undefined },
-      log: new Cell({ appliedIndex: 0 }),
-      awaited: new Cell([]),
       eventsHead: new Cell(0),
       usage: new Cell(undefined),
       pending: new Cell(new Map()),
       portProblems: new Cell([]),
       portAddresses: new Cell(undefined),
       isDialOutOnly: new Cell(false),
-      digest: () => undefined,
+      isLogPositionNeeded: () => false,
       warnings: () => [],
     });
   }

@@ -252,7 +252,7 @@ export class Oracle implements ClusterObserver {
   #splitWarnings(specs: readonly ServiceSpec[]): readonly string[] {
     const { state, leader } = this.#cluster();
     return splitStorageNotices(
-      { state, observations: leader?.observations.get() ?? noObservations },
+      { state, observations: leader?.parts.observations.get() ?? noObservations },
       specs,
       [],
     );

@@ -27,6 +27,14 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     replace: "return true;",
   },
   {
+    name: "does not tell a new leader which storage is missing",
+    section: "liveness",
+    seeds: 100,
+    file: "node/acks/ack-loop.ts",
+    find: "const body = isPartial ?",
+    replace: "const body = isPartial || base === undefined ?",
+  },
+  {
     name: "places the reader of a volume on any node",
     section: "invariant 2",
     seeds: 200,

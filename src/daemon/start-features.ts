@@ -59,6 +59,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     volumes: volumes.probes,
     eventsHead: events.journal.head,
     upgrade: upgrades.report,
+    hasDiverged: digests.hasDiverged,
     featureWarnings: all.warnings,
     discoveryWarnings: discoveryWarnings(context),
   });

@@ -1,7 +1,9 @@
 import { abortOnDispose, Cell } from "../lib/index.ts";
+import { startAcks } from "../node/acks/start-acks.ts";
 import { chooseAddressRange } from "../node/choose-address-range.ts";
 import { startClusterVersionLoop } from "../node/consensus/cluster-version-loop.ts";
 import { watchLeadership } from "../node/consensus/leadership.ts";
+import { trackLogHead } from "../node/consensus/log-head.ts";
 import { watchSettled } from "../node/consensus/settled.ts";
 import { startNodeRaft } from "../node/consensus/start-raft.ts";
 import { createSubmit } from "../node/consensus/submit.ts";
@@ -11,7 +13,7 @@ import { persistAddress } from "../node/identity/duplicate-guard.ts";
 import { exitWhenRemoved } from "../node/identity/removal-watch.ts";
 import { startTrust } from "../node/pki/start-trust.ts";
 import { TokenClock } from "../node/pki/token-clock.ts";
-import { startObserving, trackLogHead } from "../node/report/start-observing.ts";
+import { startObserving } from "../node/report/start-observing.ts";
 import { startRuntime } from "../node/start-agent.ts";
 import { startBlobs } from "../node/start-blobs.ts";
 import { startNetwork } from "../node/start-network.ts";
@@ -31,8 +33,14 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const knownHead = new Cell(0);
   const raft = await startNodeRaft(connected, storage, knownHead);
   resources.defer(persistAddress(paths.data, local));
-  const { gossip, observations } = await startObserving({ ...connected, raft });
-  resources.defer(trackLogHead(knownHead, observations));
+  const { gossip, observations: gossiped } = await startObserving({ ...connected, raft });
+  resources.defer(trackLogHead(knownHead, gossiped));
+  const stopped = abortOnDispose(resources);
+  const isLeader = watchLeadership(raft, { ...local, signal: stopped });
+  // Starts before the runtime, which may take long: this node's log followers need its relay.
+  const { observations, deliverAcks, confirmedRoutesIndex } = resources.use(
+    startAcks({ ...connected, isLeader, log: raft.status, gossiped }),
+  );
   const submit = createSubmit({
     ...local,
     log: raft,
@@ -45,8 +53,6 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   exitWhenRemoved(member);
 
   const trust = startTrust(member);
-  const stopped = abortOnDispose(resources);
-  const isLeader = watchLeadership(raft, { ...local, signal: stopped });
   resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));
   // An upgrade continues without a free range. The proxy then reports the conflict.
   const chooseRange = () => chooseAddressRange(settings).catch(() => settings.addressRange);
@@ -62,5 +68,15 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const isReady = resources.use(watchRoutingReadiness({ ...member, isSettled, tableIndex }));
   // Starts last: its garbage collection must not run before the features have claimed their blobs.
   const content = await startBlobs(member);
-  return { ...member, trust, isLeader, isSettled, settlingSinceMs, isReady, content };
+  return {
+    ...member,
+    trust,
+    isLeader,
+    isSettled,
+    settlingSinceMs,
+    isReady,
+    content,
+    deliverAcks,
+    confirmedRoutesIndex,
+  };
 }

@@ -1,6 +1,6 @@
 // Cells are observable values. Modules use them to share state, instead of event emitters.
 
-import type { Abortable } from "./async.ts";
+import { type Abortable, onAbort } from "./async.ts";
 
 /** The read-only view of a {@link Cell}. */
 export interface ReadableCell<T> {
@@ -93,4 +93,17 @@ export function selectChanges<T>(
       });
     },
   };
+}
+
+/** A signal that aborts with `signal`, or when a source changes. Disposal unsubscribes. */
+export function abortOnChange(
+  sources: readonly Watchable[],
+  { signal }: Abortable,
+): Abortable & Disposable {
+  const controller = new AbortController();
+  const subscriptions = new DisposableStack();
+  subscriptions.use(onAbort(signal, () => controller.abort(signal.reason)));
+  const abort = () => controller.abort(new Error("An input of the operation has changed."));
+  for (const source of sources) subscriptions.defer(source.subscribe(abort));
+  return { signal: controller.signal, [Symbol.dispose]: () => subscriptions.dispose() };
 }

@@ -24,6 +24,7 @@ import type { Libp2pNetwork } from "../transport/io/libp2p-network.ts";
 import type { ClusterKey } from "../transport/io/pki/cluster-key.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
 import type { Identity } from "../transport/io/pki/identity.ts";
+import type { DeliverAcks } from "./acks/ack.ts";
 import type { ClusterMembership } from "./identity/enter-cluster.ts";
 import type { DaemonLog } from "./log-output.ts";
 import type { Paths } from "./paths.ts";
@@ -92,8 +93,11 @@ export type NodeContext = LocalContext & {
   readonly tokenClock: TokenClock;
   readonly raft: RaftRunner;
   readonly gossip: Gossip;
-  /** Observed state, as gossiped by the nodes. */
+  /** Observed state, as gossiped by the nodes. On the leader it includes their acks. */
   readonly observations: ReadableCell<Observations>;
+  readonly deliverAcks: DeliverAcks;
+  /** An index whose routes all live nodes have confirmed. Advances only while a local task stops. */
+  readonly confirmedRoutesIndex: ReadableCell<number>;
   readonly submit: Submit;
   readonly runtime: ContainerRuntime;
   readonly runtimeKind: ChosenRuntime["kind"];

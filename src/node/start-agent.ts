@@ -53,6 +53,7 @@ export async function startNodeAgent(
       self,
       state,
       observations,
+      confirmedIndex: context.confirmedRoutesIndex,
       inUse: (tasks, options) => proxy.inUse(tasks, options),
       readConnections: readInboundConnections,
       clock,

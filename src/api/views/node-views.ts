@@ -9,6 +9,7 @@ import {
   compareText,
   isFinal,
   type LogStatus,
+  type NodeReport,
   nodeName,
   type Observations,
   statusOf,
@@ -93,14 +94,21 @@ function raftRole({ leader, voters, learners }: LogStatus, id: NodeId): NodeView
   return learners.includes(id) ? "learner" : "follower";
 }
 
-/** Builds the detailed view of one node. */
-export function nodeDetail(facts: ClusterFacts, id: NodeId, nowMs: number): NodeDetail {
+export type LogPosition = Pick<NodeReport, "logIndex" | "digest" | "feeder">;
+
+/** Builds the detailed view of one node. Its log position defaults to that in its last report. */
+export function nodeDetail(
+  facts: ClusterFacts,
+  id: NodeId,
+  nowMs: number,
+  position: LogPosition = facts.observations.reports.get(id) ?? {},
+): NodeDetail {
   const { self, state, observations, log } = facts;
   const tasks = tasksOnNode(state, id);
   const view = nodeView(facts, id, tasks.filter(shouldRun));
   const report = observations.reports.get(id);
   const member = observations.members.get(id);
-  const replicationSource = id === self ? log.feeder : report?.feeder;
+  const replicationSource = id === self ? log.feeder : position.feeder;
   const present = tasks.filter((task) => isPresent(observations, task));
   const lastSeenMs = member?.status === "alive" ? nowMs : member?.sinceMs;
   return {
@@ -108,11 +116,11 @@ export function nodeDetail(facts: ClusterFacts, id: NodeId, nowMs: number): Node
     lastSeenAt: lastSeenMs === undefined ? null : formatIsoTime(lastSeenMs),
     feeder: replicationSource === undefined ? null : nodeName(state, replicationSource),
     isDialOutOnly: report?.isDialOutOnly ?? false,
-    logIndex: report?.logIndex ?? null,
+    logIndex: position.logIndex ?? null,
     digest:
-      report?.digest === undefined
+      position.digest === undefined
         ? null
-        : { index: report.digest.index, value: report.digest.value.toString(16) },
+        : { index: position.digest.index, value: position.digest.value.toString(16) },
     taskList: present
       .map((task) => nodeTask(facts, task))
       .sort((a, b) => compareText(a.namespace, b.namespace) || compareText(a.name, b.name)),

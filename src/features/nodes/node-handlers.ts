@@ -7,9 +7,10 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
-import { nodeDetail, nodeViews } from "../../api/views/node-views.ts";
+import { type LogPosition, nodeDetail, nodeViews } from "../../api/views/node-views.ts";
 import { redactMessage, redactPendingList } from "../../api/views/redact.ts";
 import { type ClusterFacts, pendingFields } from "../../api/views/service-views.ts";
+import type { Abortable, NodeId } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import {
   type ClusterNode,
@@ -21,7 +22,14 @@ import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { findRemovableNode } from "./removable-node.ts";
 
-type Deps = FactsSource & Pick<NodeContext, "submit" | "clock">;
+/** Resolves to undefined if the node does not respond. */
+export type FetchLogPosition = (
+  node: NodeId,
+  options: Abortable,
+) => Promise<LogPosition | undefined>;
+
+type Deps = FactsSource &
+  Pick<NodeContext, "submit" | "clock"> & { readonly fetchLogPosition: FetchLogPosition };
 
 export const nodeHandlers: Handlers<"nodes", Deps> = {
   listNodes: {
@@ -30,31 +38,33 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
   },
   getNode: {
     permission: { role: "viewer", authorize: anyRequest, filter: filterNode, redact: redactNode },
-    handle: async ({ params }, { facts, clock }) =>
-      nodeDetail(facts(), findNode(facts(), params.node).id, clock.now()),
+    handle: async (request, deps) =>
+      await describeNode(deps, findNode(deps.facts(), request.params.node).id, request),
   },
   setEligibility: {
     permission: { role: "admin" },
     audit: "raft-log",
-    handle: async (request, { facts, submit, clock }) => {
+    handle: async (request, deps) => {
+      const { facts, submit } = deps;
       const node = findNode(facts(), request.params.node);
       const { eligibility } = request.body;
       if (node.eligibility !== eligibility) {
         await commit(submit, { kind: "set_eligibility", nodeId: node.id, eligibility }, request);
       }
-      return nodeDetail(facts(), node.id, clock.now());
+      return await describeNode(deps, node.id, request);
     },
   },
   labelNode: {
     permission: { role: "admin" },
     audit: "raft-log",
-    handle: async (request, { facts, submit, clock }) => {
+    handle: async (request, deps) => {
+      const { facts, submit } = deps;
       const node = findNode(facts(), request.params.node);
       const { labels } = request.body;
       if (Object.keys(labels).length > 0) {
         await commit(submit, { kind: "label_node", nodeId: node.id, labels }, request);
       }
-      return nodeDetail(facts(), node.id, clock.now());
+      return await describeNode(deps, node.id, request);
     },
   },
   removeNode: {
@@ -127,4 +137,14 @@ function findNode({ state }: ClusterFacts, text: string): ClusterNode {
 function redactNode(view: RouteResponse<"getNode">, audience: Audience): RouteResponse<"getNode"> {
   const taskList = view.taskList.map((task) => redactMessage(task, audience));
   return { ...redactPendingList(view), taskList };
+}
+
+async function describeNode(
+  { facts, fetchLogPosition, clock }: Deps,
+  id: NodeId,
+  options: Abortable,
+) {
+  const position = await fetchLogPosition(id, options);
+  // Looked up again, because the node may have been removed meanwhile.
+  return nodeDetail(facts(), findNode(facts(), id).id, clock.now(), position);
 }

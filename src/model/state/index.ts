@@ -58,6 +58,7 @@ export {
   unknownOutcome,
 } from "./fsm/cluster-store.ts";
 export {
+  acksMinVersion,
   acmeExtensionsMinVersion,
   checkVersionGates,
   clusterVersionOf,

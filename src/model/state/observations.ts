@@ -12,6 +12,9 @@ import type { StorageProbe } from "./volumes/storage-record.ts";
 /**
  * A node's report about itself. Only that node writes it, and `(epoch, version)` orders its
  * versions.
+ *
+ * A change of the indexes, `awaited`, `digest` or `feeder` alone is not gossiped, so they may be
+ * old. The leader updates its copy from the node's acks (`node/acks/`).
  */
 export type NodeReport = {
   readonly nodeId: NodeId;
@@ -39,6 +42,7 @@ export type NodeReport = {
   readonly routesIndex: number;
   /** Tasks of a rollout that this node has not seen serving, as of `routesIndex`. */
   readonly awaited?: readonly TaskId[];
+  /** Gossiped as soon as it shows that a stopped task of this node has ended. */
   readonly appliedIndex: number;
   /** The highest cluster version that this node supports. Absent means 1. */
   readonly rules?: number;
@@ -57,7 +61,10 @@ export type NodeReport = {
   readonly digest?: StateDigest;
   /** Images being prefetched for stop-first updates. The list is capped. */
   readonly images?: readonly ImagePrefetch[];
-  /** Results for `listStorageToProbe`, and for paths that another node has just found missing. */
+  /**
+   * Results for `listStorageToProbe`, and for paths that another node has just found missing. Only
+   * the leader learns of negative results, except for storage that was restored from a backup.
+   */
   readonly volumes?: readonly StorageProbe[];
   readonly tasks: readonly TaskStatus[];
   /** Sequence number of this node's latest event. Subscribers use it to fetch what they missed. */

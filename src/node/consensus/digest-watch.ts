@@ -1,4 +1,5 @@
 import type { NodeId } from "../../lib/index.ts";
+import { diffMaps } from "../../lib/persistent-map.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
 import type { ClusterStore } from "../../model/state/index.ts";
@@ -8,6 +9,9 @@ import type { NodeContext } from "../context.ts";
  * Detects state divergence by comparing this node's digests of the replicated state with those of
  * other nodes. All apply the same entries, so a mismatch means a software or hardware fault. It is
  * logged and raised as a warning, since nothing else would reveal it in time.
+ *
+ * The leader gets every digest in an ack. A node that finds a mismatch gossips its own digest, so
+ * the other side finds it too, and then all nodes do.
  */
 export function watchDigests({
   self,
@@ -16,13 +20,16 @@ export function watchDigests({
   logger,
 }: Pick<NodeContext, "self" | "observations" | "logger"> & {
   readonly store: Pick<ClusterStore, "state" | "digest" | "digestAt">;
-}): Disposable & { warnings(): readonly NodeWarning[] } {
+}): Disposable & { warnings(): readonly NodeWarning[]; hasDiverged(): boolean } {
   const differing = new Map<NodeId, number>();
   const nameOf = (node: NodeId) => store.state.get().nodes.get(node)?.name ?? node;
 
-  function compare(): void {
-    const { reports } = observations.get();
-    for (const [node, { digest }] of reports) {
+  let { reports } = observations.get();
+
+  function compare(nodes: Iterable<NodeId>): void {
+    for (const node of nodes) {
+      if (!reports.has(node)) differing.delete(node);
+      const digest = reports.get(node)?.digest;
       const local = digest && store.digestAt(digest.index);
       if (node === self || digest === undefined || local === undefined) continue;
       if (local === digest.value) differing.delete(node);
@@ -35,7 +42,6 @@ export function watchDigests({
         );
       }
     }
-    for (const node of differing.keys()) if (!reports.has(node)) differing.delete(node);
   }
 
   let compared = store.digest;
@@ -43,11 +49,20 @@ export function watchDigests({
   const compareIfChanged = () => {
     if (store.digest === compared) return;
     compared = store.digest;
-    compare();
+    compare(reports.keys());
   };
-  compare();
-  const stops = [observations.subscribe(compare), store.state.subscribe(compareIfChanged)];
+  const compareChangedReports = () => {
+    const before = reports;
+    reports = observations.get().reports;
+    compare(diffMaps(before, reports).map(({ key }) => key));
+  };
+  compare(reports.keys());
+  const stops = [
+    observations.subscribe(compareChangedReports),
+    store.state.subscribe(compareIfChanged),
+  ];
   return {
+    hasDiverged: () => differing.size > 0,
     warnings: () =>
       [...differing].map(([node, index]) =>
         nodeWarning(

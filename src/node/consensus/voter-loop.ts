@@ -4,10 +4,13 @@ import {
   type Abortable,
   type Clock,
   elapsedMs,
+  filterChanges,
   type NodeId,
+  selectChanges,
   startController,
 } from "../../lib/index.ts";
-import { defaultMaxVoters, memberStatus } from "../../model/state/index.ts";
+import { filterIndex } from "../../lib/map-index.ts";
+import { defaultMaxVoters, memberStatus, type NodeReport } from "../../model/state/index.ts";
 import { planVoters, type VoterCandidate } from "../../raft/index.ts";
 import type { NodeContext } from "../context.ts";
 
@@ -30,6 +33,8 @@ const learnerCooldownMs = 60_000;
 const resyncMs = 5_000;
 /** The polling interval for learner progress, which triggers no notification. */
 const progressMs = 500;
+
+const dialOutOnly = filterIndex<NodeId, NodeReport>((report) => report.isDialOutOnly === true);
 
 /** A future voter becomes a learner first. All other nodes are log followers. */
 export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
@@ -62,7 +67,18 @@ export function startVoterLoop(options: VoterLoopOptions): AsyncDisposable {
   }
 
   const controller = startController({
-    watch: [state, observations, raft.status],
+    // A pass visits every node, so log entries and reports trigger one only during a promotion.
+    watch: [
+      selectChanges(state, ({ nodes, maxVoters }) => [nodes, maxVoters]),
+      selectChanges(observations, ({ members, reports }) => [members, dialOutOnly(reports).size]),
+      selectChanges(raft.status, ({ leader, isSettled, voters, learners }) => [
+        leader,
+        isSettled,
+        voters.join(),
+        learners.join(),
+      ]),
+      filterChanges([observations, raft.status], () => raft.status.get().learners.length > 0),
+    ],
     reconcile,
     resyncMs,
     retryMaxMs: 5_000,
@@ -113,7 +129,7 @@ function listCandidates(options: VoterLoopOptions): readonly VoterCandidate[] {
   const lastIndex = progress.get(self)?.matchIndex ?? 0;
   const isDialOutOnly = (node: NodeId) => observations.reports.get(node)?.isDialOutOnly === true;
   // Voters must reach each other, so at most one of them can be dial-out only.
-  const allowsDialOutOnly = [...observations.reports.keys()].filter(isDialOutOnly).length < 2;
+  const allowsDialOutOnly = dialOutOnly(observations.reports).size < 2;
   return [...options.state.get().nodes.values()].map((node) => {
     const nodeProgress = progress.get(node.id);
     // An index of 0 means that the node has not responded to this leader yet.

@@ -11,6 +11,11 @@ const initialDelayMs = 1_000;
 const intervalMs = 5_000;
 /** The smallest changes worth gossiping, as fractions of capacity. */
 const changeThresholds = { cpu: 0.05, memory: 0.02, disk: 0.01 };
+/**
+ * Every node spends some CPU on each change in the cluster, and must not gossip that. So a change of
+ * CPU usage counts only if it lasts for this many samples, or exceeds this fraction of capacity.
+ */
+const cpuSpike = { samples: 3, maxShare: 0.5 };
 
 export type HostMeter = { read(): Promise<HostUsage> };
 
@@ -68,11 +73,18 @@ export function watchUsage(options: {
 }): ReadableCell<HostUsage | undefined> {
   const { meter, capacity, clock, logger, signal } = options;
   const usage = new Cell<HostUsage | undefined>(undefined);
+  /** The number of consecutive samples whose CPU usage differs from the published one. */
+  let deviations = 0;
 
   async function measure(): Promise<void> {
     try {
       const next = await meter.read();
-      if (hasChanged(usage.get(), next, capacity)) usage.set(next);
+      const share = Math.abs(next.cpuMillis - (usage.get()?.cpuMillis ?? 0)) / capacity.cpuMillis;
+      deviations = share > changeThresholds.cpu ? deviations + 1 : 0;
+      const hasCpuChanged = deviations >= cpuSpike.samples || share > cpuSpike.maxShare;
+      if (!hasCpuChanged && !hasMemoryOrDiskChanged(usage.get(), next, capacity)) return;
+      deviations = 0;
+      usage.set(next);
     } catch (error) {
       logger.debug({ error: messageOf(error) }, "cannot measure host usage");
     }
@@ -90,17 +102,16 @@ export function watchUsage(options: {
   return usage;
 }
 
-function hasChanged(
+function hasMemoryOrDiskChanged(
   before: HostUsage | undefined,
   next: HostUsage,
-  { cpuMillis, memoryBytes }: { readonly cpuMillis: number; readonly memoryBytes: number },
+  { memoryBytes }: { readonly memoryBytes: number },
 ): boolean {
   if (before === undefined) return true;
   const isOver = (a: number, b: number, whole: number, share: number) =>
     Math.abs(a - b) > whole * share;
   return (
     fullDiskPercent({ usage: before }) !== fullDiskPercent({ usage: next }) ||
-    isOver(before.cpuMillis, next.cpuMillis, cpuMillis, changeThresholds.cpu) ||
     isOver(before.memoryBytes, next.memoryBytes, memoryBytes, changeThresholds.memory) ||
     isOver(before.diskBytes, next.diskBytes, next.diskCapacityBytes, changeThresholds.disk) ||
     isOver(

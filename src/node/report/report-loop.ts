@@ -6,6 +6,7 @@ import type { NodeId, ReadableCell, ServiceKey, TaskId } from "../../lib/index.t
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import type { NodeWarning, PendingReason } from "../../model/reasons/schemas.ts";
 import {
+  type ClusterState,
   computeOnsets,
   encodeReport,
   type ImagePrefetch,
@@ -18,8 +19,10 @@ import {
   type NodeReport,
   type PendingService,
   type PortProblem,
+  type StorageProbe,
   type TaskStatus,
 } from "../../model/state/index.ts";
+import { usesAcks } from "../acks/ack.ts";
 import type { NodeContext } from "../context.ts";
 import { hasProgressed, hasSameAlerts, hasScaledFromZero, isDue, isUrgent } from "./urgency.ts";
 
@@ -29,7 +32,7 @@ const coalesceMs = 20;
 const progressDelayMs = 500;
 /** Warnings are polled, since most send no notification and some expire with time. */
 const warningPollMs = 1_000;
-/** The interval for other changes, such as log progress. */
+/** The interval for other changes, such as usage. */
 const quietIntervalMs = 5_000;
 
 export type UpgradeReportFields = Pick<NodeReport, "isUpgrading" | "proxyPid" | "isDialOutOnly">;
@@ -73,6 +76,8 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
   readonly upgrade?: ReadableCell<UpgradeReportFields>;
   readonly digest: () => NodeReport["digest"];
+  /** Polled: whether a fault requires that other nodes see this node's log index and digest. */
+  readonly isLogPositionNeeded: () => boolean;
   readonly portProblems: ReadableCell<readonly PortProblem[]>;
   readonly portAddresses: ReadableCell<NodeReport["portAddresses"]>;
   /** This node's problems that need an operator. */
@@ -86,8 +91,9 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
 };
 
 /**
- * Publishes immediately when a task starts running, exits or fails, or when a drain waits for this
- * proxy's routes. Start progress is slightly delayed, and everything else is sent periodically.
+ * Publishes immediately when a task starts running, exits or fails. Progress of a start or stop is
+ * slightly delayed, and everything else is sent periodically. The fields that follow the Raft log
+ * cause no report once the cluster uses acks.
  */
 export function startReportLoop(options: ReportOptions): Disposable {
   const {
@@ -149,7 +155,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...(addresses && { portAddresses: addresses }),
       ...omitIfEmpty("warnings", listWarnings()),
       ...omitIfEmpty("images", images.get().slice(0, maxImagePrefetches).map(truncateImage)),
-      ...omitIfEmpty("volumes", options.volumes?.get() ?? []),
+      ...omitIfEmpty("volumes", selectGossipedProbes(state.get(), options.volumes?.get() ?? [])),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
       pending: truncatePending(pending.get()),
@@ -209,7 +215,12 @@ export function startReportLoop(options: ReportOptions): Disposable {
   const sendPeriodically = () => {
     if (hasListed.get()) {
       const report = buildReport();
-      if (last === undefined || isDue(report, last, clock.monotonic() - sentAtMs)) send(report);
+      const conditions = {
+        ageMs: clock.monotonic() - sentAtMs,
+        nodes: state.get().nodes.size,
+        followsLog: !usesAcks(state.get()) || options.isLogPositionNeeded(),
+      };
+      if (last === undefined || isDue(report, last, conditions)) send(report);
     }
     // Rejects only on disposal.
     clock
@@ -233,6 +244,17 @@ export function startReportLoop(options: ReportOptions): Disposable {
       stopping.abort();
     },
   };
+}
+
+/**
+ * Nearly all nodes lack a new volume, and only the scheduler waits to hear so. After a restore, the
+ * node that has the data waits too.
+ */
+function selectGossipedProbes(state: ClusterState, probes: readonly StorageProbe[]) {
+  if (!usesAcks(state)) return probes;
+  const isRestored = (name: string) =>
+    state.storage?.get(name)?.locations.some(({ lost }) => lost === "restored");
+  return probes.filter(({ name, isThere }) => isThere || isRestored(name));
 }
 
 /** Omits an empty list, to keep the gossiped report small. */

@@ -3,9 +3,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gossipTimings, startGossip } from "../../gossip/index.ts";
-import { Cell, type NodeId, nodeId, type ReadableCell } from "../../lib/index.ts";
+import { Cell, type NodeId, nodeId } from "../../lib/index.ts";
 import { writeFileAtomicSync } from "../../lib/io/atomic-file.ts";
-import type { ClusterState, Observations } from "../../model/state/index.ts";
+import type { ClusterState } from "../../model/state/index.ts";
 import { createNodeSigner } from "../../transport/io/pki/node-signer.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
 import { decodeObservations, supportsGossipDeltas } from "./observe.ts";
@@ -47,19 +47,6 @@ export async function startObserving(
   const observing = decodeObservations(gossip);
   resources.defer(observing.stop);
   return { observations: observing.cell, gossip };
-}
-
-/** Tracks the highest log index that any node reports. Returns a function that unsubscribes. */
-export function trackLogHead(
-  head: Cell<number>,
-  observations: ReadableCell<Observations>,
-): () => void {
-  const update = () => {
-    const indexes = [...observations.get().reports.values()].map(({ logIndex = 0 }) => logIndex);
-    head.set(Math.max(0, ...indexes));
-  };
-  update();
-  return observations.subscribe(update);
 }
 
 /** Persists this node's gossip incarnation across restarts, since peers ignore a lower one. */

@@ -8,6 +8,8 @@ import { maxClusterVersion, type StorageProbe } from "../../model/state/index.ts
 import { watchPortAddresses } from "../../proxy/controller/io/host-ports.ts";
 import type { RouteLoop } from "../../proxy/controller/route-loop.ts";
 import { raftTimings } from "../../raft/index.ts";
+import { startAckLoop } from "../acks/ack-loop.ts";
+import { createLagCheck } from "../consensus/log-head.ts";
 import type { NodeContext } from "../context.ts";
 import type { Warnings } from "../feature.ts";
 import type { Scheduling } from "../start-scheduler.ts";
@@ -28,6 +30,7 @@ type ReportSources = Pick<Scheduling, "pending"> & {
   readonly volumes: ReadableCell<readonly StorageProbe[]>;
   readonly eventsHead: ReadableCell<number>;
   readonly upgrade: ReadableCell<UpgradeReportFields>;
+  readonly hasDiverged: () => boolean;
   readonly featureWarnings: Warnings;
   readonly discoveryWarnings: Warnings;
 };
@@ -60,6 +63,15 @@ export async function startReporting(
   const { images } = resources.use(
     startImagePrefetch({ self, state, statuses: agent.statuses, runtime: sources, clock, logger }),
   );
+  const acked = {
+    routesIndex: routes.routesIndex,
+    awaited: routes.awaited,
+    log: raft.status,
+    volumes: sources.volumes,
+    digest: () => store.digest,
+  };
+  resources.use(startAckLoop({ ...context, ...acked }));
+  const isAnyNodeLagging = createLagCheck(context);
   resources.use(
     startReportLoop({
       self,
@@ -69,19 +81,16 @@ export async function startReporting(
       hasListed: agent.hasListed,
       isEngineSilent: agent.isEngineDown,
       eventsHead: sources.eventsHead,
-      routesIndex: routes.routesIndex,
-      awaited: routes.awaited,
-      log: raft.status,
+      ...acked,
+      isLogPositionNeeded: () => isAnyNodeLagging() || sources.hasDiverged(),
       isDialOutOnly,
       portProblems: routes.problems,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
       warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs],
       usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
-      volumes: sources.volumes,
       upgrade: sources.upgrade,
       images,
-      digest: () => store.digest,
       pending: sources.pending,
       publish: (body) => gossip.publish(body),
       clock,

@@ -3,25 +3,37 @@
 import {
   type ClusterState,
   fullDiskPercent,
+  isFinal,
   isServing,
   type NodeReport,
   sameValue,
   type TaskStatus,
+  tasksOnNode,
 } from "../../model/state/index.ts";
-import { hasUnacknowledgedTasks } from "../../proxy/controller/awaited-tasks.ts";
+import { isConfirmationAwaited } from "../../proxy/controller/awaited-tasks.ts";
+import { usesAcks } from "../acks/ack.ts";
 
 /**
- * Usage changes constantly and every receiver decodes the whole report, so its delay grows with the
- * task count.
+ * Usage changes constantly and every node decodes the whole report, so its delay grows with the
+ * number of tasks or nodes.
  */
-const usageDelay = { perTaskMs: 250, maxMs: 60_000 };
+const usageDelay = { perItemMs: 250, maxMs: 60_000 };
+
+/** One log entry, or one failed voter, changes these on many nodes. */
+const withoutLogFields = {
+  routesIndex: undefined,
+  awaited: undefined,
+  appliedIndex: undefined,
+  logIndex: undefined,
+  digest: undefined,
+  feeder: undefined,
+} satisfies { readonly [key in keyof NodeReport]?: unknown };
 
 /** Whether another node acts on, or waits for, a change since the last report. */
 export function isUrgent(state: ClusterState, report: NodeReport, last: NodeReport): boolean {
   return (
-    hasSignificantChange(report.tasks, last.tasks) ||
+    hasSignificantChange(state, report.tasks, last.tasks) ||
     !sameValue(report.pending, last.pending) ||
-    !sameValue(report.awaited, last.awaited) ||
     !sameValue(report.images, last.images) ||
     !sameValue(report.volumes, last.volumes) ||
     report.isDialOutOnly !== last.isDialOutOnly ||
@@ -31,8 +43,8 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     !hasSameAlerts(report, last) ||
     !sameValue(report.portProblems, last.portProblems) ||
     !sameValue(report.portAddresses, last.portAddresses) ||
-    isDrainWaiting(state, last) ||
-    hasUnacknowledgedTasks(state, last.routesIndex)
+    confirmsEnd(state, report, last) ||
+    (!usesAcks(state) && isConfirmationAwaited(state, report, last))
   );
 }
 
@@ -47,14 +59,21 @@ export function hasSameAlerts(report: AlertFields, last: AlertFields): boolean {
 }
 
 /**
- * Whether a change affects placement or routing. Start progress does not, but a task's
- * disappearance always does.
+ * Whether a change affects placement or routing. Start progress does not, nor does the beginning of
+ * a stop that all nodes know from the log. A task's disappearance always does.
  */
-function hasSignificantChange(tasks: readonly TaskStatus[], last: readonly TaskStatus[]): boolean {
-  const ids = new Set(tasks.map(({ taskId }) => taskId));
+function hasSignificantChange(
+  state: ClusterState,
+  tasks: readonly TaskStatus[],
+  last: readonly TaskStatus[],
+): boolean {
+  if (tasks === last) return false;
+  const phases = new Map(tasks.map(({ taskId, phase }) => [taskId, phase]));
+  const isRelevant = ({ taskId }: TaskStatus) =>
+    phases.get(taskId) !== "stopping" || state.tasks.get(taskId)?.desired !== "stopped";
   return (
-    last.some(({ taskId }) => !ids.has(taskId)) ||
-    !sameValue(selectStarted(tasks), selectStarted(last))
+    last.some(({ taskId }) => !phases.has(taskId)) ||
+    !sameValue(selectStarted(tasks).filter(isRelevant), selectStarted(last).filter(isRelevant))
   );
 }
 
@@ -86,10 +105,19 @@ export function hasScaledFromZero(
 }
 
 /** Whether a non-urgent report is worth sending, `ageMs` after the last. */
-export function isDue(report: NodeReport, last: NodeReport, ageMs: number): boolean {
-  const waitMs = Math.min(usageDelay.maxMs, report.tasks.length * usageDelay.perTaskMs);
-  const mayWait = last.usage !== undefined && ageMs < waitMs;
-  return !sameValue(mayWait ? { ...report, usage: last.usage } : report, last);
+export function isDue(
+  report: NodeReport,
+  last: NodeReport,
+  {
+    ageMs,
+    nodes,
+    followsLog,
+  }: { readonly ageMs: number; readonly nodes: number; readonly followsLog: boolean },
+): boolean {
+  const waitMs = Math.max(report.tasks.length, nodes) * usageDelay.perItemMs;
+  const mayWait = last.usage !== undefined && ageMs < Math.min(usageDelay.maxMs, waitMs);
+  const ignored = { ...(mayWait && { usage: undefined }), ...(!followsLog && withoutLogFields) };
+  return !sameValue({ ...report, ...ignored }, { ...last, ...ignored });
 }
 
 export function hasProgressed(report: NodeReport, last: NodeReport): boolean {
@@ -100,10 +128,14 @@ export function hasProgressed(report: NodeReport, last: NodeReport): boolean {
   );
 }
 
-/** Whether a task's stop waits for this node's proxy to confirm that it has no route to it. */
-function isDrainWaiting(state: ClusterState, last: NodeReport): boolean {
-  for (const { stoppedAtIndex } of state.tasks.values()) {
-    if (stoppedAtIndex !== undefined && stoppedAtIndex > last.routesIndex) return true;
-  }
-  return false;
+/**
+ * Whether a local task was stopped that was not running. Its status stays the same, so only
+ * `appliedIndex` tells the leader that it will not start.
+ */
+function confirmsEnd(state: ClusterState, report: NodeReport, last: NodeReport): boolean {
+  return tasksOnNode(state, report.nodeId).some(
+    ({ id, stoppedAtIndex = 0 }) =>
+      stoppedAtIndex > last.appliedIndex &&
+      report.tasks.every((status) => status.taskId !== id || isFinal(status)),
+  );
 }

@@ -1,13 +1,18 @@
-import type { TaskId } from "../../lib/index.ts";
+// Determines which route confirmations a rollout or a drain waits for.
+
+import type { ServiceKey, TaskId } from "../../lib/index.ts";
+import { filterIndex } from "../../lib/map-index.ts";
 import {
   type ClusterState,
   isServing,
   maxAwaitedTasks,
   memberStatus,
+  type NodeReport,
   type Observations,
-  type Service,
   statusOf,
+  stoppedTasks,
   type Task,
+  tasksByService,
 } from "../../model/state/index.ts";
 
 /**
@@ -30,22 +35,37 @@ export function listAwaitedTasks(
   return awaited;
 }
 
-/** Whether the leader is waiting for this node to acknowledge a new task. */
-export function hasUnacknowledgedTasks(state: ClusterState, routesIndex: number): boolean {
-  for (const task of listNewRolloutTasks(state)) {
-    if ((task.createdAtIndex ?? 0) > routesIndex) return true;
-  }
-  return false;
+type Confirmation = Pick<NodeReport, "routesIndex" | "awaited">;
+
+/** Whether a drain or a rollout depends on the difference between two of a node's confirmations. */
+export function isConfirmationAwaited(
+  state: ClusterState,
+  next: Confirmation,
+  last: Confirmation,
+): boolean {
+  const isNewlyDropped = ({ stoppedAtIndex = 0 }: Task) =>
+    last.routesIndex < stoppedAtIndex && stoppedAtIndex <= next.routesIndex;
+  return (
+    stoppedTasks(state).values().some(isNewlyDropped) ||
+    (last.awaited ?? []).some((id) => !next.awaited?.includes(id)) ||
+    listNewRolloutTasks(state).some((task) => confirms(next, task) !== confirms(last, task))
+  );
 }
 
-function* listNewRolloutTasks(state: ClusterState): Iterable<Task> {
-  const rolling = new Map<Service, Task[]>();
-  const outdated = new Set<Service>();
-  for (const task of state.tasks.values()) {
-    const service = state.services.get(task.service);
-    if (service === undefined || task.run !== undefined || task.desired === "stopped") continue;
-    if (task.revision !== service.revision) outdated.add(service);
-    else if (!rolling.get(service)?.push(task)) rolling.set(service, [task]);
+function confirms({ routesIndex, awaited = [] }: Confirmation, task: Task): boolean {
+  const mayBeAwaited = awaited.length >= maxAwaitedTasks || awaited.includes(task.id);
+  return routesIndex >= (task.createdAtIndex ?? 0) && !mayBeAwaited;
+}
+
+const isReplica = (task: Task) => task.run === undefined && task.desired !== "stopped";
+
+const withMixedRevisions = filterIndex<ServiceKey, readonly Task[]>(
+  (tasks) => new Set(tasks.filter(isReplica).map(({ revision }) => revision)).size > 1,
+);
+
+function* listNewRolloutTasks(state: ClusterState): Generator<Task> {
+  for (const [key, tasks] of withMixedRevisions(tasksByService(state))) {
+    const revision = state.services.get(key)?.revision;
+    yield* tasks.filter((task) => isReplica(task) && task.revision === revision);
   }
-  for (const service of outdated) yield* rolling.get(service) ?? [];
 }

@@ -7,16 +7,24 @@ import {
   type Logger,
   type NodeId,
   type ReadableCell,
+  selectChanges,
   startController,
   type TaskId,
 } from "../../lib/index.ts";
-import type { ClusterState, Observations, Task } from "../../model/state/index.ts";
+import {
+  type ClusterState,
+  type Observations,
+  type Task,
+  tasksOnNode,
+} from "../../model/state/index.ts";
 import { isStillUsed, type ReadInboundConnections } from "./open-connections.ts";
 
 type DrainWatchOptions = {
   readonly self: NodeId;
   readonly state: ReadableCell<ClusterState>;
   readonly observations: ReadableCell<Observations>;
+  /** A state index whose routes every live node's proxy has confirmed. */
+  readonly confirmedIndex: ReadableCell<number>;
   /** Counts the in-flight requests of each of these local tasks. */
   readonly inUse: (
     tasks: readonly TaskId[],
@@ -42,7 +50,8 @@ const idleMs = 60_000;
  * confirmed routes without it, and its in-flight requests have finished.
  */
 export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
-  const { self, state, observations, inUse, readConnections, clock, logger } = options;
+  const { self, state, observations, confirmedIndex, inUse, readConnections, clock, logger } =
+    options;
   const drained = new Cell<ReadonlySet<TaskId>>(new Set());
   /** Monotonic time at which each task stopped receiving new traffic. */
   let sinceMs: ReadonlyMap<TaskId, number> = new Map();
@@ -63,20 +72,17 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
   }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
-    for (;;) {
-      const draining = [...state.get().tasks.values()].filter(
-        (task) => task.nodeId === self && task.desired === "stopped",
-      );
-      const unreachable = draining.filter((task) => isConfirmed(task, observations.get()));
-      const next = await findUnused(unreachable, signal);
-      if (next.symmetricDifference(drained.get()).size > 0) drained.set(next);
-      if (draining.length === next.size) return;
-      await clock.sleep(pollMs, { signal });
-    }
+    const unrouted = tasksOnNode(state.get(), self).filter(
+      ({ desired, stoppedAtIndex = 0 }) =>
+        desired === "stopped" && stoppedAtIndex <= confirmedIndex.get(),
+    );
+    const next = await findUnused(unrouted, signal);
+    if (next.symmetricDifference(drained.get()).size > 0) drained.set(next);
+    if (next.size < unrouted.length) controller.wakeAfter(pollMs);
   }
 
   const controller = startController({
-    watch: [state, observations],
+    watch: [selectChanges(state, (current) => [tasksOnNode(current, self)]), confirmedIndex],
     reconcile,
     resyncMs: idleMs,
     retryMaxMs: 1_000,
@@ -88,17 +94,4 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
     drained,
     [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
-}
-
-/**
- * Whether every live node has confirmed routes without the task. A proxy whose daemon is down
- * cannot confirm, but its tunnels to the task fall back to another replica.
- */
-function isConfirmed(task: Task, { members, reports }: Observations): boolean {
-  const stoppedAt = task.stoppedAtIndex ?? 0;
-  for (const [node, { status }] of members) {
-    if (status !== "alive") continue;
-    if ((reports.get(node)?.routesIndex ?? 0) < stoppedAt) return false;
-  }
-  return true;
 }

@@ -11,6 +11,7 @@ import {
   parseCidr,
   statusOf,
   type Task,
+  tasksOf,
 } from "../../model/state/index.ts";
 
 /** Lists the inbound TCP connections in the network namespace of a process. */
@@ -71,8 +72,8 @@ function isScalingToZero(task: Task, { state }: DrainInputs): boolean {
 }
 
 function isServedByOthers({ service }: Task, inputs: DrainInputs): boolean {
-  return inputs.state.tasks.values().some((other) => {
-    if (other.service !== service || other.desired !== "running") return false;
+  return tasksOf(inputs.state, service).some((other) => {
+    if (other.desired !== "running") return false;
     const status = statusOf(inputs.observations, other);
     const isReachable = availabilityOf(inputs.observations.members.get(other.nodeId)) !== undefined;
     return isReachable && status !== undefined && isServing(status);

@@ -60,8 +60,14 @@ t.test("only significant changes are published", async (t) => {
   await clock.advance(5_000);
   t.strictSame(usage.get(), quiet, "a failed measurement keeps the last value");
   isBroken = false;
+  for (const cpuMillis of [900, 900, 100, 400, 400]) {
+    now = { ...quiet, cpuMillis };
+    await clock.advance(5_000);
+    t.strictSame(usage.get(), quiet, "a CPU spike is ignored");
+  }
   for (const change of [
     { cpuMillis: 400 },
+    { cpuMillis: 4_000 },
     { memoryBytes: 600 },
     { diskBytes: 120 },
     { diskBytes: 120, diskCapacityBytes: 900 },

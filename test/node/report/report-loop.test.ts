@@ -1,10 +1,12 @@
 import t from "tap";
 import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
 import {
+  type ClusterState,
   decodeReport,
   emptyClusterState,
   type HostUsage,
   type PortProblem,
+  type StorageProbe,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
 import { startReportLoop } from "../../../src/node/report/report-loop.ts";
@@ -31,7 +33,11 @@ const status: TaskStatus = {
  */
 function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
   const clock = new VirtualClock();
-  const state = new Cell({ ...emptyClusterState, index: 7 });
+  const state = new Cell<ClusterState>({ ...emptyClusterState, index: 7 });
+  const routesIndex = new Cell(0);
+  const log = new Cell({ appliedIndex: 7 });
+  const volumes = new Cell<readonly StorageProbe[]>([]);
+  const isLogPositionNeeded = new Cell(false);
   const statuses = new Cell<readonly TaskStatus[]>([]);
   const hasListed = new Cell(false);
   const isEngineSilent = new Cell(false);
@@ -52,16 +58,18 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
     statuses,
     hasListed,
     isEngineSilent,
-    routesIndex: new Cell(0),
+    routesIndex,
     awaited: new Cell([]),
-    log: new Cell({ appliedIndex: 7 }),
+    log,
+    volumes,
+    isLogPositionNeeded: () => isLogPositionNeeded.get(),
     usage,
     images: new Cell([]),
     isDialOutOnly: new Cell(false),
     portProblems,
     portAddresses: new Cell(undefined),
     warnings: () => warnings.map(uncoded),
-    digest: () => undefined,
+    digest: () => ({ index: state.get().index, value: 1 }),
     eventsHead: new Cell(0),
     pending: new Cell(new Map()),
     publish: (body) => published.push(body),
@@ -69,7 +77,27 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
   });
   const last = () => decodeReport(published.at(-1) ?? new Uint8Array(), "n1");
   const problems = { portProblems, warnings };
-  return { clock, state, statuses, hasListed, isEngineSilent, problems, published, last, loop };
+  /** Applies a log entry, and confirms its routes. */
+  const commit = (change: Partial<ClusterState>) => {
+    const index = state.get().index + 1;
+    state.set({ ...state.get(), ...change, index });
+    log.set({ appliedIndex: index });
+    routesIndex.set(index);
+  };
+  return {
+    commit,
+    volumes,
+    isLogPositionNeeded,
+    clock,
+    state,
+    statuses,
+    hasListed,
+    isEngineSilent,
+    problems,
+    published,
+    last,
+    loop,
+  };
 }
 
 t.test("publishes nothing before the first container listing", async (t) => {
@@ -228,4 +256,72 @@ t.test("warnings and disk alerts are published within a second", async (t) => {
   }
   await clock.advance(60_000);
   t.equal(published.length, 7, "and nothing is sent twice");
+});
+
+/** A daemon at log index 8 that has published its first report. */
+async function startAtVersion(rules: number, statuses: readonly TaskStatus[] = []) {
+  const daemon = startDaemon();
+  daemon.commit({ rules });
+  daemon.statuses.set(statuses);
+  daemon.hasListed.set(true);
+  await daemon.clock.advance(100);
+  daemon.published.length = 0;
+  return { ...daemon, ...daemon.loop };
+}
+
+function stopOn(node: string): Partial<ClusterState> {
+  const stopped = task({
+    id: status.taskId,
+    nodeId: nodeId(node),
+    desired: "stopped",
+    stoppedAtIndex: 9,
+  });
+  return { tasks: new Map([[stopped.id, stopped]]) };
+}
+
+t.test("log entries about other nodes cause no report, unless a fault needs one", async (t) => {
+  using daemon = await startAtVersion(7);
+  daemon.commit(stopOn("n2"));
+  daemon.volumes.set([{ name: "data", isThere: false }]);
+  await daemon.clock.advance(600_000);
+  t.equal(daemon.published.length, 0);
+  daemon.isLogPositionNeeded.set(true);
+  await daemon.clock.advance(60_000);
+  t.equal(daemon.published.length, 1);
+  t.has(daemon.last(), { logIndex: 9, digest: { index: 9 } });
+});
+
+t.test("below cluster version 7, confirmations and missing storage are gossiped", async (t) => {
+  using daemon = await startAtVersion(6);
+  daemon.commit(stopOn("n2"));
+  await daemon.clock.advance(100);
+  t.equal(daemon.last()?.routesIndex, 9);
+  daemon.volumes.set([{ name: "data", isThere: false }]);
+  await daemon.clock.advance(100);
+  t.strictSame(daemon.last()?.volumes, daemon.volumes.get());
+  daemon.commit({});
+  await daemon.clock.advance(6_000);
+  t.equal(daemon.last()?.logIndex, 10);
+});
+
+t.test("a quick stop of a local task causes one report", async (t) => {
+  using daemon = await startAtVersion(7, [status]);
+  daemon.commit(stopOn("n1"));
+  daemon.statuses.set([{ ...status, phase: "stopping" }]);
+  await daemon.clock.advance(100);
+  daemon.statuses.set([]);
+  await daemon.clock.advance(100);
+  matchWhole(t, daemon.last(), { appliedIndex: 9, tasks: [] });
+  daemon.commit({ tasks: new Map() });
+  await daemon.clock.advance(60_000);
+  t.equal(daemon.published.length, 1);
+});
+
+t.test("the stop of a local task that does not run is confirmed immediately", async (t) => {
+  for (const statuses of [[], [{ ...status, phase: "failed" }]] as const) {
+    using daemon = await startAtVersion(7, statuses);
+    daemon.commit(stopOn("n1"));
+    await daemon.clock.advance(100);
+    t.equal(daemon.last()?.appliedIndex, 9);
+  }
 });

@@ -3,7 +3,7 @@ import { nodeId, type TaskId, taskId } from "../../../src/lib/index.ts";
 import type { ClusterState, Observations, TaskStatus } from "../../../src/model/state/index.ts";
 import { maxAwaitedTasks } from "../../../src/model/state/index.ts";
 import {
-  hasUnacknowledgedTasks,
+  isConfirmationAwaited,
   listAwaitedTasks,
 } from "../../../src/proxy/controller/awaited-tasks.ts";
 import { applyAll, clusterOf, serviceSpec, task, template } from "../../builders.ts";
@@ -89,8 +89,12 @@ t.test("the tasks that a rollout awaits", async (t) => {
   });
 
   t.test("are unacknowledged until the routes include the new task's index", async (t) => {
-    t.equal(hasUnacknowledgedTasks(rolloutState(both), 10), true);
-    t.equal(hasUnacknowledgedTasks(rolloutState(both), 11), false);
-    t.equal(hasUnacknowledgedTasks(rolloutState([{ id: "new", revision: 2 }]), 0), false);
+    const isAwaited = (state: ClusterState, routesIndex: number, awaited: TaskId[] = []) =>
+      isConfirmationAwaited(state, { routesIndex: 12, awaited }, { routesIndex });
+    t.equal(isAwaited(rolloutState(both), 10), true);
+    t.equal(isAwaited(rolloutState(both), 10, [taskId("new")]), false, "it does not serve yet");
+    t.equal(isAwaited(rolloutState(both), 11), false);
+    t.equal(isAwaited(rolloutState(both), 11, [taskId("new")]), true, "it no longer serves");
+    t.equal(isAwaited(rolloutState([{ id: "new", revision: 2 }]), 0), false);
   });
 });

@@ -42,6 +42,7 @@ async function drainedAtMs({
       members: new Map([[self, { status: "alive", sinceMs: 0 }]]),
       reports: new Map([reportEntry("n1", { tasks })]),
     }),
+    confirmedIndex: new Cell(0),
     inUse: async () => new Map([[old.id, isOpen() ? proxied : 0]]),
     readConnections: async () => (isOpen() ? [{ peer, port }] : []),
     clock,

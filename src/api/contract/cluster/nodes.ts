@@ -61,7 +61,7 @@ export const nodeDetailSchema = nodeViewSchema.extend({
   feeder: z.string().nullable(),
   /** The node accepts no inbound connections, and is reached over those that it opened. */
   isDialOutOnly: z.boolean().default(false),
-  /** The applied Raft index in its last report. */
+  /** Its applied Raft index; that of its last report if it does not respond. */
   logIndex: z.number().nullable(),
   /** Digest of its copy of the replicated state. */
   digest: z.object({ index: z.number(), value: z.string() }).nullable(),

@@ -7,13 +7,14 @@ import { clusterHandlers, type ListAlerts } from "../cluster-handlers.ts";
 import { nodeHandlers } from "../node-handlers.ts";
 import { recoveryHandlers } from "../recovery-handlers.ts";
 import { tokenHandlers } from "../token-handlers.ts";
+import { serveLogPosition } from "./log-position.ts";
 
 /** Serves the routes that administer the cluster, its nodes and its tokens. */
 export function startNodes(
   context: NodeContext,
   sources: FactsSource & { readonly listAlerts: ListAlerts },
 ) {
-  const deps = { ...context, ...sources };
+  const deps = { ...context, ...sources, fetchLogPosition: serveLogPosition(context) };
   return {
     handlers: {
       ...bindHandlers(clusterHandlers, deps),

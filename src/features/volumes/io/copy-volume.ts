@@ -9,6 +9,7 @@ import {
   findUnmetConstraint,
   hostPathsOf,
   isSharedWith,
+  listStorageToProbe,
   locationNodeName,
   locationsOfVolume,
   reportedProbe,
@@ -168,7 +169,8 @@ async function checkHostPaths(
     if (kind !== "path" || location.nodeId === to.id) continue;
     const probe = reportedProbe(context.observations.get(), to.id, name);
     // The paths of a removed service are not probed.
-    if (isSharedWith(state, name, location, probe ? probe.shareId : networkShareId)) continue;
+    const shareId = probe || listStorageToProbe(state).has(name) ? probe?.shareId : networkShareId;
+    if (isSharedWith(state, name, location, shareId)) continue;
     const node = locationNodeName(state, location);
     throw conflict(
       `${service} also has data in the host path ${name} on ${node}, which is not copied. Stop the service and copy that path yourself. Then, before you repeat this: skein volume adopt ${name} --node ${to.name} --from ${node}`,

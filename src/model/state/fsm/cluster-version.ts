@@ -39,6 +39,8 @@ export const firstNeverRanMinVersion = 6;
 export const storageMinVersion = 7;
 /** The ACME profile and suggested renewal times are replicated. */
 export const acmeExtensionsMinVersion = 7;
+/** Nodes acknowledge log entries to the leader, instead of gossiping a report for each. */
+export const acksMinVersion = 7;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */

@@ -1,0 +1,103 @@
+// Lets a node with a stopping task wait until every live proxy has dropped its route to the task.
+
+import { z } from "zod";
+import { abortOnChange } from "../../lib/cell.ts";
+import {
+  type Abortable,
+  Cell,
+  nodeId,
+  type ReadableCell,
+  selectChanges,
+  startController,
+  whenCell,
+} from "../../lib/index.ts";
+import { memberStatus, type Observations, tasksOnNode } from "../../model/state/index.ts";
+import { serveUnary, unaryProtocol } from "../../transport/index.ts";
+import type { NodeContext } from "../context.ts";
+import { usesAcks } from "./ack.ts";
+import type { Upstream } from "./upstream.ts";
+
+/** Ends a request that circles between log followers which briefly replicate from each other. */
+const maxHops = 16;
+
+const requestSchema = z.object({
+  index: z.int().nonnegative(),
+  /**
+   * The nodes that the waiting node does not see alive. A proxy whose daemon is down cannot
+   * confirm, but its tunnels to the task fall back to another replica.
+   */
+  except: z.array(z.string().max(128).transform(nodeId)),
+  hops: z.int().nonnegative().max(maxHops),
+});
+
+type BarrierRequest = z.infer<typeof requestSchema>;
+
+/** A long poll, which the leader answers once the nodes have confirmed the routes of `index`. */
+const barrierProtocol = unaryProtocol({
+  id: "/skein/route-barrier/1",
+  request: requestSchema,
+  response: z.null(),
+});
+
+type RouteBarrierOptions = Pick<
+  NodeContext,
+  "self" | "state" | "observations" | "network" | "clock" | "logger"
+> & { readonly upstream: Upstream };
+
+type RouteBarrier = AsyncDisposable & { readonly confirmedIndex: ReadableCell<number> };
+
+export function startRouteBarrier(options: RouteBarrierOptions): RouteBarrier {
+  const { self, state, observations, upstream, clock, logger } = options;
+  const confirmedIndex = new Cell(0);
+  const forward = serveUnary(options, barrierProtocol, waitOnLeader);
+  /** A change of these outdates the current request. */
+  const requestInputs = [
+    selectChanges(observations, ({ members }) => [members]),
+    selectChanges(state, (current) => [usesAcks(current), current.nodes]),
+  ];
+
+  /** Waits for one node after the other, so that a confirmation costs one lookup. */
+  async function waitLocally({ index, except }: BarrierRequest, call: Abortable): Promise<null> {
+    const skipped = new Set(except);
+    for (const node of state.get().nodes.keys()) {
+      const hasConfirmed = ({ reports }: Observations) =>
+        (reports.get(node)?.routesIndex ?? 0) >= index;
+      if (!skipped.has(node)) await whenCell(observations, hasConfirmed, call);
+    }
+    return null;
+  }
+
+  function waitOnLeader(request: BarrierRequest, caller: Abortable): Promise<null> {
+    const next = { ...request, hops: request.hops + 1 };
+    return upstream.call(
+      (hop, call) => (hop === self ? waitLocally(request, call) : forward(hop, next, call)),
+      caller,
+    );
+  }
+
+  async function reconcile(pass: Abortable): Promise<void> {
+    const unconfirmed = tasksOnNode(state.get(), self)
+      .map(({ stoppedAtIndex = 0 }) => stoppedAtIndex)
+      .filter((index) => index > confirmedIndex.get());
+    if (unconfirmed.length === 0) return;
+    const index = Math.min(...unconfirmed);
+    const except = [...state.get().nodes.keys()].filter(
+      (node) => memberStatus(observations.get(), node) !== "alive",
+    );
+    using current = abortOnChange(requestInputs, pass);
+    const wait = usesAcks(state.get()) ? waitOnLeader : waitLocally;
+    await wait({ index, except, hops: 0 }, current);
+    confirmedIndex.set(index);
+  }
+
+  const controller = startController({
+    watch: [selectChanges(state, (current) => [tasksOnNode(current, self)]), confirmedIndex],
+    reconcile,
+    retryMaxMs: 500,
+    failureMessage: "routes are not confirmed yet; will ask again",
+    failureLevel: "debug",
+    clock,
+    logger,
+  });
+  return { confirmedIndex, [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose]() };
+}
