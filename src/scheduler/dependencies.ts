@@ -34,7 +34,7 @@ export function findUnmetDependency(
 export function dependencyRestartIndex(draft: PlanDraft, service: Service): number {
   const bound = (service.spec.dependsOn ?? []).filter(({ restart }) => restart);
   const indexes = bound.map((each) => {
-    const other = draft.view.state.services.get(dependencyKey(service, each));
+    const other = draft.view.service(dependencyKey(service, each));
     const updatedAtIndex = other?.revisions?.at(-1)?.index ?? 0;
     return checkDependency(draft, service, each) === undefined ? updatedAtIndex : 0;
   });
@@ -51,7 +51,7 @@ function checkDependency(
   dependency: DependencySpec,
 ): UnmetDependency | undefined {
   const key = dependencyKey(service, dependency);
-  const other = draft.view.state.services.get(key);
+  const other = draft.view.service(key);
   const { service: name, condition } = dependency;
   const unmet = (progress: string, details: UnmetDependency["details"] = {}) => ({
     text: `${name} ${conditionTexts[condition]}${progress}`,

@@ -31,7 +31,7 @@ export const maxRetainedFailures = 7;
  */
 export function stopFailedTasks(draft: PlanDraft, key: ServiceKey): void {
   for (const task of draft.runningTasks(key)) {
-    const node = draft.view.nodes.get(task.nodeId);
+    const node = draft.view.node(task.nodeId);
     if (node === undefined) {
       draft.forget(task);
       continue;
@@ -105,9 +105,7 @@ export function isFailing(view: SchedulerView, service: Service, task: Task): bo
   const forgiven = service.forgivenRestarts?.[task.id] ?? 0;
   const restarts = ownRestarts(status);
   if (isDown(service, status) && restarts >= forgiven) return true;
-  const readySinceMs = view.readySinceMs(task);
-  const isStable =
-    readySinceMs !== undefined && view.now - readySinceMs >= activeRolloutSpec(service).monitorMs;
+  const isStable = view.hasBeenReadyFor(task, activeRolloutSpec(service).monitorMs);
   return restarts - forgiven >= 2 && !isStable;
 }
 
@@ -156,13 +154,13 @@ const startsBeforeMove = 2;
 /** Stops a task that its node cannot start, if another node can or has not been tried. */
 export function rescheduleFailedStart(draft: PlanDraft, task: Task): boolean {
   const { view } = draft;
-  const service = view.state.services.get(task.service);
+  const service = view.service(task.service);
   const status = view.status(task);
   const { startFailures = 0, phase } = status ?? {};
   const isDue = startFailures >= startsBeforeMove || (phase === "failed" && startFailures > 0);
   if (!isDue || service === undefined || isTiedToNodes(service)) return false;
   if (!hasOtherEligibleNode(view, service, task) || !isNodeFault(view, service, task)) return false;
-  const name = view.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
+  const name = view.node(task.nodeId)?.node.name ?? task.nodeId;
   draft.stop(task, notStartedReason(name, reportedFailure(status)));
   return true;
 }
@@ -173,7 +171,7 @@ export function rescheduleFailedStart(draft: PlanDraft, task: Task): boolean {
  */
 function isNodeFault(view: SchedulerView, service: Service, task: Task): boolean {
   if (!hasStartFailed(view, task)) return false;
-  const sameRevision = tasksOf(view.state, task.service).filter(
+  const sameRevision = tasksOf(view.stateFor(task.service), task.service).filter(
     ({ revision }) => revision === task.revision,
   );
   const failed = sameRevision.filter((each) => hasStartFailed(view, each));
@@ -228,10 +226,10 @@ function isDown(
 function failedAtMs(view: SchedulerView, task: Task): number {
   const status = view.status(task);
   const reportedMs = status?.phase === "failed" ? status.sinceMs : task.createdAtMs;
-  return Math.min(view.now, Math.max(task.createdAtMs, reportedMs));
+  return view.capAtNow(Math.max(task.createdAtMs, reportedMs));
 }
 
 /** A task that must never restart is not replaced either, so that its failure stays visible. */
 function isReplaceable(view: SchedulerView, task: Task): boolean {
-  return templateOf(view.state, task)?.restart.condition !== "none";
+  return templateOf(view.stateFor(task.service), task)?.restart.condition !== "none";
 }

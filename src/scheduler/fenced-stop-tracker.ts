@@ -1,5 +1,5 @@
 import type { TaskId } from "../lib/index.ts";
-import type { ClusterState } from "../model/state/index.ts";
+import { type ClusterState, stoppedTasks } from "../model/state/index.ts";
 
 /**
  * Tracks how long this leader has seen each fenced task as stopped. The elapsed lease must never be
@@ -12,8 +12,7 @@ export class FencedStopTracker {
   /** Returns the durations in ms. Call it for every newly committed state. */
   ages({ tasks, services }: ClusterState, monotonicMs: number): ReadonlyMap<TaskId, number> {
     const ages = new Map<TaskId, number>();
-    for (const task of tasks.values()) {
-      if (task.desired !== "stopped") continue;
+    for (const task of stoppedTasks({ tasks }).values()) {
       if (services.get(task.service)?.spec.failover?.isFenced !== true) continue;
       const sinceMs = this.#sinceMs.get(task.id) ?? monotonicMs;
       this.#sinceMs.set(task.id, sinceMs);
@@ -21,9 +20,5 @@ export class FencedStopTracker {
     }
     for (const id of this.#sinceMs.keys()) if (!ages.has(id)) this.#sinceMs.delete(id);
     return ages;
-  }
-
-  reset(): void {
-    this.#sinceMs.clear();
   }
 }

@@ -17,11 +17,11 @@ export function isFenced({ spec }: Service): boolean {
  */
 export function mayRunUnobserved(draft: PlanDraft, { spec }: Service, task: Task): boolean {
   const lease = leaseMs(spec);
-  const node = draft.view.nodes.get(task.nodeId);
+  const node = draft.view.node(task.nodeId);
   // Removing a node asserts that it is down.
   if (lease === undefined || node === undefined) return false;
   if (node.status === "alive") {
-    const { report } = node;
+    const report = draft.view.report(task.nodeId);
     // Only the engine can confirm that the task has exited.
     if (report?.isEngineSilent === true) return true;
     const hasAppliedStop = (report?.appliedIndex ?? 0) >= (task.stoppedAtIndex ?? Infinity);

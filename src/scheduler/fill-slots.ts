@@ -233,10 +233,10 @@ function isBlockedByFailingTask(
   const [first, ...others] = leaving;
   if (first?.cause !== "revision" || others.length > 0) return false;
   const { task } = first;
-  const node = view.nodes.get(task.nodeId);
+  const node = view.node(task.nodeId);
   const refusal = refusals.find(({ nodeId }) => nodeId === task.nodeId);
   const isShort = refusal?.code === "insufficient_cpu" || refusal?.code === "insufficient_memory";
-  const before = templateOf(view.state, task);
+  const before = templateOf(view.stateFor(task.service), task);
   if (!isShort || node?.report === undefined || before === undefined) return false;
   // A task that is currently up is still serving clients.
   if (!isFailing(view, service, task) || view.isReady(task)) return false;
@@ -265,7 +265,8 @@ function buildRequest(
 ): PlacementRequest {
   const key = slotState.service;
   // Leaving tasks do not count as siblings, so successors spread as if they were already gone.
-  const leavingIds = new Set(all.flatMap((each) => each.leaving.map(({ task }) => task.id)));
+  const leavingIds = new Set<TaskId>();
+  for (const each of all) for (const { task } of each.leaving) leavingIds.add(task.id);
   const emptied = draft
     .stoppedTasks(key)
     .filter((task) => task.slot === slotState.slot && wasStoppedFirst(task));
@@ -347,7 +348,7 @@ function chooseSuccessorRevision(
     service.rollout === "paused" ||
     findUnmetDependency(draft, leaving.service, service) !== undefined ||
     (cause !== "revision" && isCanaryFull(draft, leaving.service, service));
-  const own = isHeld ? templateOf(draft.view.state, leaving) : undefined;
+  const own = isHeld ? templateOf(draft.view.stateFor(leaving.service), leaving) : undefined;
   return own === undefined
     ? { revision: service.revision, template: service.spec.template }
     : { revision: leaving.revision, template: own };

@@ -24,7 +24,7 @@ export function awaitsImage(draft: PlanDraft, slotState: SlotState): boolean {
     const missing = missingImages(view, task)[0];
     if (missing === undefined) continue;
     const { image, failures, message = "" } = missing;
-    const nodeName = view.nodes.get(task.nodeId)?.node.name ?? task.nodeId;
+    const nodeName = view.node(task.nodeId)?.node.name ?? task.nodeId;
     if (failures === 0) {
       draft.explain(explainAwaitedImage(slotState, { image, nodeName }));
     } else {
@@ -45,13 +45,13 @@ export function isPrefetching(view: SchedulerView, { leaving }: SlotState): bool
   return leaving.some(
     ({ task }) =>
       // Without an engine the pull never even fails, and would block all other slots forever.
-      view.nodes.get(task.nodeId)?.report?.isEngineSilent !== true &&
+      view.node(task.nodeId)?.report?.isEngineSilent !== true &&
       missingImages(view, task).some(({ failures }) => failures < maxPullFailures),
   );
 }
 
 function missingImages(view: SchedulerView, task: Task) {
-  const report = view.nodes.get(task.nodeId)?.report;
+  const report = view.report(task.nodeId);
   // Older daemons do not prefetch, and a full list may be incomplete.
   if (report === undefined || clusterVersionOf(report) < 2) return [];
   const known = new Map((report.images ?? []).map((each) => [each.image, each]));

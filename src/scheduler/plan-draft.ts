@@ -4,20 +4,22 @@ import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { reportedFailure } from "../model/reasons/failure.ts";
 import { encodeStoredFailure } from "../model/reasons/legacy/state.ts";
 import type { TaskTemplate } from "../model/spec/index.ts";
-import type {
-  Command,
-  RolloutChange,
-  RolloutState,
-  RunChange,
-  Service,
-  Task,
-  TaskResult,
-  TaskStatus,
-  TrafficSwitch,
+import {
+  type Command,
+  compareText,
+  type RolloutChange,
+  type RolloutState,
+  type RunChange,
+  type Service,
+  type Task,
+  type TaskResult,
+  type TaskStatus,
+  type TrafficSwitch,
+  tasksOnNode,
+  templateResources,
 } from "../model/state/index.ts";
-import { compareText, templateResources } from "../model/state/index.ts";
 import type { Explanations, PendingReplica } from "./explain/pending.ts";
-import { NodeUsages } from "./placement/node-usage.ts";
+import { type NodeUsage, NodeUsages } from "./placement/node-usage.ts";
 import type { SchedulerView } from "./scheduler-view.ts";
 import { withVolumesLeft } from "./stop-reasons.ts";
 
@@ -26,16 +28,28 @@ export type UpdateTasks = Extract<Command, { readonly kind: "update_tasks" }>;
 /** Keeps log entries small. The next pass continues with the remaining changes. */
 const maxChangesPerPlan = 500;
 
+type DraftOptions = {
+  /** The usage of nodes before this plan, as far as it is already known. */
+  readonly committedUsages?: ReadonlyMap<NodeId, NodeUsage>;
+  /** Called at the first change to each service. */
+  readonly onChange?: (service: ServiceKey) => void;
+};
+
+/** One service's tasks. Each list is a cache, dropped when one of its tasks changes. */
+type ServiceTasks = {
+  readonly byId: Map<TaskId, Task>;
+  sorted: readonly Task[] | undefined;
+  stopped: readonly Task[] | undefined;
+};
+
 /** A plan under construction: its changes, and the tasks as they will be once it is applied. */
 export class PlanDraft {
   readonly view: SchedulerView;
-  readonly usages: NodeUsages;
+  readonly #usages: NodeUsages;
+  readonly #onChange: DraftOptions["onChange"];
   readonly #newTaskId: () => TaskId;
-  readonly #tasksByService = new Map<ServiceKey, Map<TaskId, Task>>();
-  /** Cache of sorted lists, invalidated when a task of the service changes. */
-  readonly #sorted = new Map<ServiceKey, readonly Task[]>();
-  /** Stopped tasks by service. They are few, but read at every placement. */
-  readonly #stopped = new Map<ServiceKey, Map<TaskId, Task>>();
+  /** Has only the services that this plan has looked at. */
+  readonly #tasksByService = new Map<ServiceKey, ServiceTasks>();
   readonly #create: Task[] = [];
   readonly #stop: { readonly id: TaskId; readonly reason: string }[] = [];
   readonly #forget: TaskId[] = [];
@@ -44,26 +58,45 @@ export class PlanDraft {
   readonly #results: { readonly id: TaskId; readonly result: TaskResult }[] = [];
   readonly #remove: ServiceKey[] = [];
   readonly #touched = new Set<ServiceKey>();
-  /** Built lazily, since most plans do not need it. */
-  #byNode: Map<NodeId, Map<TaskId, Task>> | undefined;
   readonly #explanations = new Map<ServiceKey, PendingReplica[]>();
   readonly #delayedUntilMs = new Map<ServiceKey, number>();
   readonly #traffic: TrafficSwitch[] = [];
   /** The active task filter, if any. */
   #filter: ((task: Task) => boolean) | undefined;
   #nextWakeMs: number | undefined;
+  #maxChanges = maxChangesPerPlan;
 
-  constructor(view: SchedulerView, newTaskId: () => TaskId) {
+  constructor(view: SchedulerView, newTaskId: () => TaskId, options: DraftOptions = {}) {
     this.view = view;
     this.#newTaskId = newTaskId;
-    this.usages = new NodeUsages(view);
-    for (const task of view.state.tasks.values()) this.#put(task);
+    this.#usages = new NodeUsages(view, options.committedUsages);
+    this.#onChange = options.onChange;
+  }
+
+  get usages(): NodeUsages {
+    this.view.dependOnEverything();
+    return this.#usages;
+  }
+
+  get changedServices(): ReadonlySet<ServiceKey> {
+    return this.#touched;
+  }
+
+  get explanations(): Explanations {
+    return this.#explanations;
   }
 
   get isFull(): boolean {
-    const changes =
-      this.#create.length + this.#stop.length + this.#forget.length + this.#results.length;
-    return changes >= maxChangesPerPlan;
+    return this.#changes >= this.#maxChanges;
+  }
+
+  get #changes(): number {
+    return this.#create.length + this.#stop.length + this.#forget.length + this.#results.length;
+  }
+
+  /** Makes the plan full after at most this many further changes. Replaces an earlier limit. */
+  limitChanges(count: number): void {
+    this.#maxChanges = Math.min(maxChangesPerPlan, this.#changes + count);
   }
 
   /**
@@ -88,36 +121,36 @@ export class PlanDraft {
 
   /** Like {@link tasksOf}, but ignores the filter. */
   allTasksOf(service: ServiceKey): readonly Task[] {
-    const known = this.#sorted.get(service);
-    if (known !== undefined) return known;
-    const tasks = [...(this.#tasksByService.get(service)?.values() ?? [])];
-    tasks.sort((a, b) => a.slot - b.slot || compareText(a.id, b.id));
-    this.#sorted.set(service, tasks);
-    return tasks;
+    const tasks = this.#load(service);
+    tasks.sorted ??= [...tasks.byId.values()].sort(
+      (a, b) => a.slot - b.slot || compareText(a.id, b.id),
+    );
+    return tasks.sorted;
   }
 
   /** The stopped tasks of one service, ordered by slot, then id. */
   stoppedTasks(service: ServiceKey): readonly Task[] {
-    const filter = this.#filter ?? (() => true);
-    const tasks = [...(this.#stopped.get(service)?.values() ?? [])].filter(filter);
-    return tasks.sort((a, b) => a.slot - b.slot || compareText(a.id, b.id));
+    const tasks = this.#load(service);
+    tasks.stopped ??= this.allTasksOf(service).filter(({ desired }) => desired === "stopped");
+    return this.#filter === undefined ? tasks.stopped : tasks.stopped.filter(this.#filter);
   }
 
   /** The tasks of all services on a node, stopped ones included. */
   tasksOnNode(nodeId: NodeId): readonly Task[] {
-    if (this.#byNode === undefined) {
-      this.#byNode = new Map();
-      for (const tasks of this.#tasksByService.values()) {
-        for (const task of tasks.values()) this.#putOnNode(this.#byNode, task);
-      }
-    }
-    return [...(this.#byNode.get(nodeId)?.values() ?? [])];
+    const committed = tasksOnNode(this.view.state, nodeId);
+    return [...committed, ...this.#create.filter((task) => task.nodeId === nodeId)]
+      .map((task) =>
+        this.#touched.has(task.service)
+          ? this.#load(task.service).byId.get(task.id)
+          : this.view.withCorrectTimes(task),
+      )
+      .filter((task) => task !== undefined);
   }
 
   /** Counts a service's desired-running tasks per node, excluding the `leaving` ones. */
   countSiblings(service: ServiceKey, leaving: ReadonlySet<TaskId>): ReadonlyMap<NodeId, number> {
     const counts = new Map<NodeId, number>();
-    for (const task of this.#tasksByService.get(service)?.values() ?? []) {
+    for (const task of this.#load(service).byId.values()) {
       if (task.desired !== "running" || leaving.has(task.id)) continue;
       if (this.#filter !== undefined && !this.#filter(task)) continue;
       counts.set(task.nodeId, (counts.get(task.nodeId) ?? 0) + 1);
@@ -134,11 +167,6 @@ export class PlanDraft {
     return this.runningTasks(service).filter((task) => task.result === undefined);
   }
 
-  /** The keys of all services that have tasks, existing or removed. */
-  serviceKeys(): readonly ServiceKey[] {
-    return [...this.#tasksByService.keys()].sort(compareText);
-  }
-
   create(
     fields: Omit<Task, "id" | "desired" | "createdAtMs" | "createdAtIndex" | "result">,
     template: TaskTemplate,
@@ -153,7 +181,7 @@ export class PlanDraft {
     this.#put(task);
     this.usages.add(task, templateResources(template));
     this.usages.addVolumes(task, template);
-    this.#touched.add(task.service);
+    this.#touch(task.service);
     return task;
   }
 
@@ -163,7 +191,7 @@ export class PlanDraft {
     const reason = leavesVolumes ? withVolumesLeft(cause) : cause;
     this.#stop.push({ id: task.id, reason });
     this.#put({ ...task, desired: "stopped", stopReason: reason });
-    this.#touched.add(task.service);
+    this.#touch(task.service);
   }
 
   /** Stops an unreachable task, which may or may not still be running. */
@@ -180,27 +208,27 @@ export class PlanDraft {
     const result = { outcome, ...code, message, atMs: sinceMs } as const;
     this.#results.push({ id: task.id, result });
     this.#put({ ...task, result });
-    this.#touched.add(task.service);
+    this.#touch(task.service);
   }
 
   changeRun(service: ServiceKey, change: RunChange): void {
     this.#runs.push({ service, change });
-    this.#touched.add(service);
+    this.#touch(service);
   }
 
   /** Removes a service, which also stops its tasks. */
   remove(service: ServiceKey): void {
     this.#remove.push(service);
-    this.#touched.add(service);
+    this.#touch(service);
   }
 
   forget(task: Task): void {
     this.#forget.push(task.id);
-    this.#tasksByService.get(task.service)?.delete(task.id);
-    this.#stopped.get(task.service)?.delete(task.id);
-    this.#sorted.delete(task.service);
-    this.#byNode?.get(task.nodeId)?.delete(task.id);
-    this.#touched.add(task.service);
+    const tasks = this.#load(task.service);
+    tasks.byId.delete(task.id);
+    tasks.sorted = undefined;
+    tasks.stopped = undefined;
+    this.#touch(task.service);
   }
 
   setRollout(
@@ -209,13 +237,13 @@ export class PlanDraft {
     more: Pick<RolloutChange, "cause" | "promoted" | "forgivenRestarts"> = {},
   ): void {
     this.#rollouts.push({ service, state, ...more, atMs: this.view.now });
-    this.#touched.add(service);
+    this.#touch(service);
   }
 
   /** Switches all traffic to this revision once the plan is committed. */
   switchTraffic(service: ServiceKey, revision: number): void {
     this.#traffic.push({ service, revision, atMs: this.view.now });
-    this.#touched.add(service);
+    this.#touch(service);
   }
 
   explain(pending: PendingReplica): void {
@@ -232,8 +260,15 @@ export class PlanDraft {
 
   /** Requests another pass at that time, even if nothing changes. */
   wakeAt(timeMs: number): void {
-    if (timeMs <= this.view.now) return;
+    if (this.view.hasPassed(timeMs)) return;
     this.#nextWakeMs = Math.min(timeMs, this.#nextWakeMs ?? timeMs);
+  }
+
+  /** Returns the earliest time requested since the last call. */
+  takeWakeMs(): number | undefined {
+    const timeMs = this.#nextWakeMs;
+    this.#nextWakeMs = undefined;
+    return timeMs;
   }
 
   outcome(): {
@@ -254,7 +289,7 @@ export class PlanDraft {
     const basedOn: Record<string, number> = {};
     for (const key of [...this.#touched].sort(compareText)) {
       // A removed service has no version to check.
-      const service: Service | undefined = this.view.state.services.get(key);
+      const service: Service | undefined = this.view.service(key);
       if (service !== undefined) basedOn[key] = service.version;
     }
     return {
@@ -271,22 +306,24 @@ export class PlanDraft {
     };
   }
 
-  #put(task: Task): void {
-    this.#sorted.delete(task.service);
-    if (task.desired === "stopped") {
-      const stopped = this.#stopped.get(task.service) ?? new Map<TaskId, Task>();
-      this.#stopped.set(task.service, stopped.set(task.id, task));
-    }
-    const tasks = this.#tasksByService.get(task.service);
-    if (tasks === undefined) this.#tasksByService.set(task.service, new Map([[task.id, task]]));
-    else tasks.set(task.id, task);
-    if (this.#byNode !== undefined) this.#putOnNode(this.#byNode, task);
+  #load(service: ServiceKey): ServiceTasks {
+    this.view.dependOnService(service);
+    return this.#tasksByService.getOrInsertComputed(service, () => {
+      const sorted = this.view.committedTasks(service);
+      return { byId: new Map(sorted.map((task) => [task.id, task])), sorted, stopped: undefined };
+    });
   }
 
-  #putOnNode(byNode: Map<NodeId, Map<TaskId, Task>>, task: Task): void {
-    const tasks = byNode.get(task.nodeId);
-    if (tasks === undefined) byNode.set(task.nodeId, new Map([[task.id, task]]));
-    else tasks.set(task.id, task);
+  #put(task: Task): void {
+    const tasks = this.#load(task.service);
+    tasks.byId.set(task.id, task);
+    tasks.sorted = undefined;
+    if (task.desired === "stopped") tasks.stopped = undefined;
+  }
+
+  #touch(service: ServiceKey): void {
+    if (!this.#touched.has(service)) this.#onChange?.(service);
+    this.#touched.add(service);
   }
 }
 

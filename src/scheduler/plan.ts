@@ -11,6 +11,7 @@ import {
   type Observations,
   type Service,
   storageOfTask,
+  tasksByService,
   tasksWithVolumes,
 } from "../model/state/index.ts";
 import type { Explanations } from "./explain/pending.ts";
@@ -63,7 +64,7 @@ export type Plan = {
 /**
  * Decides which tasks should run where. Pure and stateless: progress is visible in the tasks, so a
  * new leader continues by planning again. One plan need not converge, since it runs after every
- * change.
+ * change. The leader gets the same result for less work from an `IncrementalPlanner`.
  */
 export function plan(input: PlanInput): Plan {
   const settings = input.settings ?? defaultSchedulerSettings;
@@ -71,25 +72,39 @@ export function plan(input: PlanInput): Plan {
   const view = new SchedulerView({ ...input, settings, leaderSinceMs });
   const draft = new PlanDraft(view, input.newTaskId);
   stopTasksWithLockedVolumes(draft);
-  stopMisplaced(draft);
-  // Plan higher priorities first, so that no task is placed only to be preempted.
-  const services = [...input.state.services].sort(
-    ([a, left], [b, right]) => priorityOf(right) - priorityOf(left) || compareText(a, b),
-  );
-  for (const [key, service] of services) {
+  const { state } = input;
+  const keys = input.only ?? new Set([...state.services.keys(), ...tasksByService(state).keys()]);
+  for (const key of [...keys].sort(planningOrder(state))) {
     if (draft.isFull) break;
-    if (input.only?.has(key) ?? true) planService(draft, key, service);
-  }
-  if (input.only !== undefined) return draft.outcome();
-  for (const key of draft.serviceKeys()) {
-    const service = input.state.services.get(key);
-    if (service === undefined) stopOrphans(draft, key);
-    pruneStoppedTasks(draft, key, service);
+    planService(draft, key);
   }
   return draft.outcome();
 }
 
-function planService(draft: PlanDraft, key: ServiceKey, service: Service): void {
+/**
+ * Higher priorities come first, so that no task is placed only to be preempted. Removed services
+ * come last.
+ */
+export function planningOrder({
+  services,
+}: ClusterState): (a: ServiceKey, b: ServiceKey) => number {
+  const rank = (key: ServiceKey) => {
+    const service = services.get(key);
+    return service === undefined ? Number.MIN_SAFE_INTEGER : priorityOf(service);
+  };
+  return (a, b) => rank(b) - rank(a) || compareText(a, b);
+}
+
+/** Plans one service, or the remaining tasks of a removed one. */
+export function planService(draft: PlanDraft, key: ServiceKey): void {
+  const service = draft.view.service(key);
+  stopMisplaced(draft, key);
+  if (service === undefined) stopOrphans(draft, key);
+  else reconcileService(draft, key, service);
+  pruneStoppedTasks(draft, key, service);
+}
+
+function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const { mode } = service.spec;
   if (isJobMode(mode)) {
     planJob(draft, key, service, mode);
@@ -122,7 +137,7 @@ function prepareSlots(draft: PlanDraft, key: ServiceKey, service: Service): read
 }
 
 /** Stops tasks whose volumes are locked. Job tasks are left to finish instead. */
-function stopTasksWithLockedVolumes(draft: PlanDraft): void {
+export function stopTasksWithLockedVolumes(draft: PlanDraft): void {
   const { state } = draft.view;
   for (const lock of state.volumeLocks ?? []) {
     for (const task of tasksWithVolumes(state, lock)) {
@@ -137,18 +152,16 @@ function stopTasksWithLockedVolumes(draft: PlanDraft): void {
  * Stops tasks that cannot start because their data is lost or elsewhere, so that they are placed
  * again.
  */
-function stopMisplaced(draft: PlanDraft): void {
+function stopMisplaced(draft: PlanDraft, key: ServiceKey): void {
   const { view } = draft;
-  if (!view.state.storage?.size) return;
-  for (const key of draft.serviceKeys()) {
-    for (const task of draft.activeTasks(key)) {
-      const node = view.nodes.get(task.nodeId);
-      if (draft.isFull || node === undefined || !view.status(task)?.startFailures) continue;
-      const isMisplaced = storageOfTask(view.state, task).some((mount) =>
-        locationProblem(view.state, mount, task.nodeId, probeOf(node, mount.name)?.shareId),
-      );
-      if (isMisplaced) draft.stop(task, storageStopReason);
-    }
+  for (const task of draft.activeTasks(key)) {
+    const node = view.node(task.nodeId);
+    if (draft.isFull || node === undefined || !view.status(task)?.startFailures) continue;
+    if (!view.state.storage?.size) return;
+    const isMisplaced = storageOfTask(view.state, task).some((mount) =>
+      locationProblem(view.state, mount, task.nodeId, probeOf(view, node, mount.name)?.shareId),
+    );
+    if (isMisplaced) draft.stop(task, storageStopReason);
   }
 }
 

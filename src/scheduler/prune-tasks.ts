@@ -98,12 +98,12 @@ function findRolloutMarker(
 /** Whether all tasks have been serving for the rollout's monitor period. */
 function isStable(draft: PlanDraft, key: ServiceKey, service: Service): boolean {
   const running = draft.runningTasks(key);
+  const { monitorMs } = activeRolloutSpec(service);
   let areAllStable = running.length > 0;
   for (const task of running) {
     const sinceMs = draft.view.readySinceMs(task);
-    const stableAtMs = (sinceMs ?? draft.view.now) + activeRolloutSpec(service).monitorMs;
-    if (sinceMs !== undefined) draft.wakeAt(stableAtMs);
-    if (sinceMs === undefined || stableAtMs > draft.view.now) areAllStable = false;
+    if (sinceMs !== undefined) draft.wakeAt(sinceMs + monitorMs);
+    if (!draft.view.hasBeenReadyFor(task, monitorMs)) areAllStable = false;
   }
   return areAllStable;
 }
@@ -130,14 +130,14 @@ function explainsEmptySlot(draft: PlanDraft, service: Service, task: Task): bool
 function isRecentFailure(draft: PlanDraft, service: Service, task: Task): boolean {
   const { view } = draft;
   if (!wasStoppedAsFailed(task) || task.revision !== service.revision) return false;
-  if (view.now - task.createdAtMs > failureRetentionMs) return false;
+  if (view.hasPassed(task.createdAtMs + failureRetentionMs + 1)) return false;
   const isGlobal = service.spec.mode.kind === "global";
   const slot = { ...task, only: isGlobal ? task.nodeId : undefined };
   const isClean = draft
     .runningTasks(task.service)
     .filter((other) => (isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot))
     .filter((other) => isUpToDate(service, other.revision))
-    .some((other) => view.now - (view.readySinceMs(other) ?? view.now) >= resetAfterMs);
+    .some((other) => view.hasBeenReadyFor(other, resetAfterMs));
   if (isClean) return false;
   const last = recentFailures(draft, slot, service.revision).slice(-maxRetainedFailures);
   return last.includes(task);

@@ -1,6 +1,6 @@
 // Scales a service: chooses the replicas to stop and the slots to fill.
 
-import { pluralize, type ServiceKey } from "../lib/index.ts";
+import { type NodeId, pluralize, type ServiceKey } from "../lib/index.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
   activeRolloutSpec,
@@ -23,12 +23,16 @@ import { wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
  */
 export function stopExcessReplicas(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const desired = desiredReplicas(service);
-  let slots = occupiedSlots(draft, key, service);
+  const occupied = occupiedSlots(draft, key, service);
+  if (occupied.length <= desired) return;
+  let slots = occupied.map((slot) => describeCandidate(draft, service, slot));
+  const siblings = new Map(countByNode(slots.flatMap(({ tasks }) => tasks)));
   while (slots.length > desired && !draft.isFull) {
-    const victim = chooseVictim(draft, service, slots);
-    if (victim === undefined) return;
-    const reason = `Scaled down to ${pluralize(desired, "replica")}.`;
-    for (const task of tasksAt(victim)) draft.stop(task, reason);
+    const victim = chooseVictim(service, slots, siblings);
+    for (const task of victim.tasks) {
+      draft.stop(task, `Scaled down to ${pluralize(desired, "replica")}.`);
+      siblings.set(task.nodeId, (siblings.get(task.nodeId) ?? 0) - 1);
+    }
     slots = slots.filter((each) => each !== victim);
   }
 }
@@ -63,7 +67,7 @@ export function vacantSlots(
   };
   // Refill a failed slot before a fresh one, or its backoff would be bypassed. Slots with data
   // still come first.
-  const withData = missing > 0 ? slotsWithData(draft.view.state, service.spec) : [];
+  const withData = missing > 0 ? slotsWithData(draft.view.storageState, service.spec) : [];
   const reserving = draft.tasksOf(key).filter((task) => reservesSlot(draft, service, task));
   const yields = (task: Task) =>
     wasStoppedAsFailed(task) && withData.length > 0 && !withData.includes(task.slot);
@@ -84,31 +88,42 @@ function reservesSlot(draft: PlanDraft, service: Service, task: Task): boolean {
   );
 }
 
+/** A replica that may be stopped, with the criteria that do not depend on earlier choices. */
+type Candidate = ReturnType<typeof describeCandidate>;
+
+function describeCandidate(draft: PlanDraft, service: Service, slotState: SlotState) {
+  const tasks = tasksAt(slotState);
+  return {
+    slot: slotState.slot,
+    tasks,
+    retention: retentionScore(draft, service, slotState),
+    // A replica is as old as its oldest task, so an update does not make it younger.
+    createdMs: Math.min(...tasks.map((task) => task.createdAtMs)),
+    nodeLoad: Math.max(0, ...tasks.map((task) => draft.usages.of(task.nodeId).tasks)),
+  };
+}
+
 function chooseVictim(
-  draft: PlanDraft,
   service: Service,
-  slots: readonly SlotState[],
-): SlotState | undefined {
-  const siblings = countByNode(slots.flatMap(tasksAt));
-  const siblingCount = (slot: SlotState) =>
-    Math.max(0, ...tasksAt(slot).map((task) => siblings.get(task.nodeId) ?? 0));
-  const nodeLoad = (slot: SlotState) =>
-    Math.max(0, ...tasksAt(slot).map((task) => draft.usages.of(task.nodeId).tasks));
-  const stability = (slot: SlotState) => Math.min(retentionScore(draft, service, slot), 2);
+  slots: readonly Candidate[],
+  siblings: ReadonlyMap<NodeId, number>,
+): Candidate {
+  const siblingCount = ({ tasks }: Candidate) =>
+    tasks.reduce((most, task) => Math.max(most, siblings.get(task.nodeId) ?? 0), 0);
+  const stability = ({ retention }: Candidate) => Math.min(retention, 2);
   // Clients address `db.1` as the primary. Replicas with their own data are removed highest slot
   // first.
   const hasData = pinningVolumes(service.spec, 1).length > 0;
-  const slotRank = ({ slot }: SlotState) => (hasData ? slot : Math.min(slot, 2));
-  return slots.toSorted(
-    (a, b) =>
-      stability(a) - stability(b) ||
-      slotRank(b) - slotRank(a) ||
-      retentionScore(draft, service, a) - retentionScore(draft, service, b) ||
-      createdMs(b) - createdMs(a) ||
-      siblingCount(b) - siblingCount(a) ||
-      nodeLoad(b) - nodeLoad(a) ||
-      b.slot - a.slot,
-  )[0];
+  const slotRank = ({ slot }: Candidate) => (hasData ? slot : Math.min(slot, 2));
+  const compare = (a: Candidate, b: Candidate) =>
+    stability(a) - stability(b) ||
+    slotRank(b) - slotRank(a) ||
+    a.retention - b.retention ||
+    b.createdMs - a.createdMs ||
+    siblingCount(b) - siblingCount(a) ||
+    b.nodeLoad - a.nodeLoad ||
+    b.slot - a.slot;
+  return slots.reduce((first, each) => (compare(each, first) < 0 ? each : first));
 }
 
 /**
@@ -120,11 +135,6 @@ function retentionScore(draft: PlanDraft, service: Service, slot: SlotState): nu
   const stable = serving.filter((task) => isStable(draft, service, task));
   if (stable.length === 0) return serving.length === 0 ? 0 : 1;
   return slot.staying.some((task) => stable.includes(task)) ? 3 : 2;
-}
-
-/** A replica is as old as its oldest task, so an update does not make it younger. */
-function createdMs(slot: SlotState): number {
-  return Math.min(...tasksAt(slot).map((task) => task.createdAtMs));
 }
 
 function tasksAt({ staying, leaving }: SlotState): readonly Task[] {

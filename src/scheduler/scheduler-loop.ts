@@ -14,10 +14,9 @@ import {
 } from "../lib/index.ts";
 import type { ClusterState, Command, Observations, Outcome } from "../model/state/index.ts";
 import type { Explanations } from "./explain/pending.ts";
-import { FencedStopTracker } from "./fenced-stop-tracker.ts";
-import { ClockSkewCorrector } from "./jobs/clock-skew.ts";
-import { OutageTracker } from "./outage-tracker.ts";
-import { plan } from "./plan.ts";
+import type { Steps } from "./incremental/planner.ts";
+import { LeaderTerm } from "./leader-term.ts";
+import type { Plan } from "./plan.ts";
 import { defaultSchedulerSettings, type SchedulerSettings } from "./scheduler-view.ts";
 import { areReportsEquivalent } from "./scheduling-report.ts";
 
@@ -27,6 +26,10 @@ import { areReportsEquivalent } from "./scheduling-report.ts";
  */
 const coalesceMs = 20;
 const resyncMs = 5_000;
+/** The controller's timer may fire a tenth early. */
+const minResyncMs = 0.9 * resyncMs;
+/** A pass yields to the event loop after this long. */
+const sliceMs = 10;
 const retryMaxMs = 5_000;
 /** How long a new leader waits at most for its members' reports. */
 const graceMs = 2_000;
@@ -50,8 +53,6 @@ export interface SchedulerLoop extends AsyncDisposable {
   readonly explanations: ReadableCell<Explanations>;
 }
 
-type Leadership = { readonly monotonicMs: number };
-
 /**
  * While this node leads, plans after every change to the scheduler's inputs and submits the plan.
  */
@@ -62,7 +63,6 @@ export async function startSchedulerLoop(options: SchedulerLoopOptions): Promise
 class RunningSchedulerLoop implements SchedulerLoop {
   readonly #options: SchedulerLoopOptions;
   readonly #explanations = new Cell<Explanations>(new Map());
-  readonly #skewCorrector = new ClockSkewCorrector();
   readonly #controller: Controller;
   readonly #subscriptions = new DisposableStack();
   #isCoalescing = false;
@@ -71,10 +71,9 @@ class RunningSchedulerLoop implements SchedulerLoop {
   /** Set while report changes wait for the throttle. */
   #throttleTimer: AbortController | undefined;
   #observed: Observations;
-  #leadership: Leadership | undefined;
+  #term: LeaderTerm | undefined;
+  #resyncedAtMs = Number.NEGATIVE_INFINITY;
   readonly #throttle = new PassThrottle();
-  readonly #outages = new OutageTracker();
-  readonly #stops = new FencedStopTracker();
 
   constructor(options: SchedulerLoopOptions) {
     this.#options = options;
@@ -111,33 +110,27 @@ class RunningSchedulerLoop implements SchedulerLoop {
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
-    const { state, observations, submit, clock, random, logger } = this.#options;
+    const { state, observations, submit, clock, logger } = this.#options;
     this.#throttleTimer?.abort();
     this.#throttleTimer = undefined;
-    const leadership = this.#leadership;
-    if (leadership === undefined) {
+    const term = this.#term;
+    if (term === undefined) {
       if (this.#explanations.get().size > 0) this.#explanations.set(new Map());
       return;
     }
-    const graceLeftMs = leadership.monotonicMs + graceMs - clock.monotonic();
+    const graceLeftMs = term.sinceMs + graceMs - clock.monotonic();
     if (graceLeftMs > 0 && !hasAllReports(state.get(), observations.get())) {
       this.#controller.wakeAfter(graceLeftMs);
       return;
     }
-    const now = { wallMs: clock.now(), monotonicMs: clock.monotonic() };
-    const inputs = { state: state.get(), observations: observations.get() };
-    const { command, explanations, nextWakeMs } = plan({
-      ...this.#skewCorrector.correct(inputs, now),
-      now: now.wallMs,
-      newTaskId: () => taskId(randomName(random, taskIdLength)),
-      settings: this.#options.settings ?? defaultSchedulerSettings,
-      leaderSinceMs: now.wallMs - (now.monotonicMs - leadership.monotonicMs),
-      silentForMs: this.#outages.ages(inputs.observations, now.monotonicMs),
-      stoppedForMs: this.#stops.ages(inputs.state, now.monotonicMs),
-    });
+    const startedAtMs = clock.monotonic();
+    const steps = this.#plan(term);
+    const { command, explanations, nextWakeMs } = await runInSlices(steps, clock, signal);
+    // The plan rests on the timers of its term.
+    if (this.#term !== term) return;
     this.#explanations.set(explanations);
-    this.#throttle.recordPass(now.monotonicMs, clock.monotonic());
-    if (nextWakeMs !== undefined) this.#controller.wakeAfter(nextWakeMs - now.wallMs);
+    this.#throttle.recordPass(startedAtMs, clock.monotonic());
+    if (nextWakeMs !== undefined) this.#controller.wakeAfter(nextWakeMs - clock.now());
     if (command === undefined) return;
     const outcome = await submit(command, { signal });
     const { create, stop, forget, rollouts } = command;
@@ -152,13 +145,24 @@ class RunningSchedulerLoop implements SchedulerLoop {
     }
   }
 
+  *#plan(term: LeaderTerm): Steps<Plan> {
+    const { state, observations, clock, random } = this.#options;
+    const now = { wallMs: clock.now(), monotonicMs: clock.monotonic() };
+    if (now.monotonicMs - this.#resyncedAtMs >= minResyncMs) {
+      this.#resyncedAtMs = now.monotonicMs;
+      term.resync();
+    }
+    const input = yield* term.observe(
+      { state: state.get(), observations: observations.get() },
+      now,
+    );
+    return yield* term.plan(input, () => taskId(randomName(random, taskIdLength)));
+  }
+
   #onLeadershipChange(): void {
-    const { isLeader, clock } = this.#options;
-    if (!isLeader.get()) {
-      this.#leadership = undefined;
-      this.#outages.reset();
-      this.#stops.reset();
-    } else this.#leadership ??= { monotonicMs: clock.monotonic() };
+    const { isLeader, clock, settings = defaultSchedulerSettings } = this.#options;
+    if (isLeader.get()) this.#term ??= new LeaderTerm(clock.monotonic(), settings);
+    else this.#term = undefined;
   }
 
   /** Only report changes are throttled. Membership changes, commits and deadlines never are. */
@@ -166,7 +170,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
     const { observations, clock } = this.#options;
     const [before, observed] = [this.#observed, observations.get()];
     this.#observed = observed;
-    if (this.#leadership === undefined) return;
+    if (this.#term === undefined) return;
     if (observed.members !== before.members) {
       this.#requestPass();
       return;
@@ -195,6 +199,21 @@ class RunningSchedulerLoop implements SchedulerLoop {
   #after(ms: number, signal: AbortSignal, action: () => void): void {
     // The sleep rejects only on abort, when the action is no longer needed.
     this.#options.clock.sleep(ms, { signal }).then(action, () => undefined);
+  }
+}
+
+async function runInSlices<Result>(
+  steps: Steps<Result>,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Result> {
+  for (;;) {
+    const untilMs = clock.monotonic() + sliceMs;
+    do {
+      const step = steps.next();
+      if (step.done) return step.value;
+    } while (clock.monotonic() < untilMs);
+    await clock.sleep(0, { signal });
   }
 }
 

@@ -1,6 +1,7 @@
 // The scheduler's read-only view of the cluster for one pass, including when tasks count as lost.
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
+import { countIndex, filterIndex } from "../lib/map-index.ts";
 import { fenceNoticeMs, PortClaims } from "../model/spec/index.ts";
 import {
   areRevisionsEquivalent,
@@ -14,10 +15,14 @@ import {
   nodeName,
   type Observations,
   type Service,
+  statusOf,
   type Task,
   type TaskStatus,
+  tasksOf,
 } from "../model/state/index.ts";
-import type { SchedulingReport } from "./scheduling-report.ts";
+import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
+import { ReadSet } from "./read-set.ts";
+import { type NodeTraits, type SchedulingReport, traitsOf } from "./scheduling-report.ts";
 
 export type SchedulerSettings = {
   /** How long a node must be marked failed before its tasks are replaced. */
@@ -64,13 +69,15 @@ export type SchedulerViewInput = {
   readonly silentForMs?: ReadonlyMap<NodeId, number>;
   /** How long this leader has seen each task as stopped. Defaults to 0. */
   readonly stoppedForMs?: ReadonlyMap<TaskId, number>;
+  /** Without them, all timestamps are taken as reported. */
+  readonly corrections?: ClockSkewCorrector;
 };
 
 /** The replicated and observed state of one node. */
 export type NodeInfo = {
   readonly node: ClusterNode;
   readonly status: MemberStatus;
-  readonly report: SchedulingReport | undefined;
+  readonly report: NodeTraits | undefined;
   /**
    * The wall-clock time at which its tasks count as lost. Undefined while it is healthy or only
    * suspect.
@@ -83,48 +90,142 @@ export type NodeInfo = {
   readonly sinceMs?: number;
 };
 
-/** The desired and observed state, indexed for one scheduling pass. */
-export class SchedulerView {
-  readonly state: ClusterState;
-  readonly now: number;
-  readonly nodes: ReadonlyMap<NodeId, NodeInfo>;
-  /** Sorted by id, so that ties are broken deterministically. */
-  readonly nodesInOrder: readonly NodeInfo[];
-  /** The ports that services publish on every node, which no task can use as host ports. */
-  readonly publishedPorts: PortClaims<ServiceKey>;
-  /** The lowest priority of any service. A service at this priority cannot preempt. */
-  readonly lowestPriority: number;
-  readonly #statuses: ReadonlyMap<TaskId, TaskStatus>;
-  readonly #leaderSinceMs: number;
-  readonly #stoppedForMs: ReadonlyMap<TaskId, number>;
+export type NodeIndex = {
+  readonly byId: ReadonlyMap<NodeId, NodeInfo>;
+  readonly inOrder: readonly NodeInfo[];
+};
 
-  constructor(input: SchedulerViewInput) {
-    this.#leaderSinceMs = input.leaderSinceMs;
-    this.#stoppedForMs = input.stoppedForMs ?? new Map();
-    this.state = input.state;
-    this.now = input.now;
-    this.nodes = new Map(
-      [...input.state.nodes.values()].map((node) => [node.id, buildNodeInfo(node, input)]),
-    );
-    this.nodesInOrder = [...this.nodes.values()].sort((a, b) => compareText(a.node.id, b.node.id));
-    this.publishedPorts = collectPublishedPorts(input.state);
-    this.lowestPriority = findLowestPriority(input.state);
-    this.#statuses = indexStatuses(input);
+/**
+ * The desired and observed state for one scheduling pass. Planning reads its input only from here,
+ * and each accessor records what it returned in a {@link ReadSet}. `state` and `now` are always
+ * safe to use, but make the service depend on everything, so that it is planned in every pass. Code
+ * that runs for a converged service must use the narrower accessors.
+ */
+export class SchedulerView {
+  readonly #input: SchedulerViewInput;
+  readonly #nodes: NodeIndex;
+  #reads: ReadSet | undefined;
+  #routing: Routing | undefined;
+
+  constructor(input: SchedulerViewInput, nodes: NodeIndex = indexNodes(input)) {
+    this.#input = input;
+    this.#nodes = nodes;
+  }
+
+  /** Returns what `action` read. */
+  trackReads(action: () => void): ReadSet {
+    const reads = new ReadSet();
+    this.#reads = reads;
+    action();
+    this.#reads = undefined;
+    return reads;
+  }
+
+  /** Records a read of something that is not tracked. Further reads then add nothing. */
+  dependOnEverything(): void {
+    this.#reads?.scopes.add("everything");
+    this.#reads = undefined;
+  }
+
+  dependOnService(key: ServiceKey): void {
+    this.#reads?.services.add(key);
+  }
+
+  /** Its timestamps are not corrected for clock skew. */
+  get state(): ClusterState {
+    this.dependOnEverything();
+    return this.#input.state;
+  }
+
+  /** The state, for a function that reads only this service's record and tasks from it. */
+  stateFor(key: ServiceKey): ClusterState {
+    this.dependOnService(key);
+    return this.#input.state;
+  }
+
+  get storageState(): Pick<ClusterState, "storage"> {
+    this.#reads?.scopes.add("storage");
+    return this.#input.state;
+  }
+
+  /** Wall clock, ms. */
+  get now(): number {
+    this.dependOnEverything();
+    return this.#input.now;
+  }
+
+  /** The time, for a caller that requests a pass for when its result changes. */
+  get untrackedNow(): number {
+    return this.#input.now;
+  }
+
+  hasPassed(timeMs: number): boolean {
+    if (timeMs <= this.#input.now) return true;
+    if (this.#reads) this.#reads.validUntilMs = Math.min(this.#reads.validUntilMs, timeMs);
+    return false;
+  }
+
+  /** Caps a reported time, because the reporter's clock may be ahead. */
+  capAtNow(timeMs: number): number {
+    return this.hasPassed(timeMs) ? timeMs : this.now;
+  }
+
+  service(key: ServiceKey): Service | undefined {
+    const service = this.stateFor(key).services.get(key);
+    return service && (this.#input.corrections?.services.apply(key, service) ?? service);
+  }
+
+  /** The committed tasks of a service, ordered by slot, then id. */
+  committedTasks(key: ServiceKey): readonly Task[] {
+    return tasksOf(this.stateFor(key), key).map((task) => this.withCorrectTimes(task));
+  }
+
+  withCorrectTimes(task: Task): Task {
+    return this.#input.corrections?.tasks.apply(task.id, task) ?? task;
   }
 
   /** The status that the task's own node last reported. */
   status(task: Task): TaskStatus | undefined {
-    return this.#statuses.get(task.id);
+    this.dependOnService(task.service);
+    const status = statusOf(this.#input.observations, task);
+    return status && (this.#input.corrections?.statuses.apply(task.id, status) ?? status);
+  }
+
+  node(id: NodeId): NodeInfo | undefined {
+    this.#reads?.nodes.add(id);
+    return this.#nodes.byId.get(id);
+  }
+
+  /** Sorted by id, so that ties are broken deterministically. */
+  get nodesInOrder(): readonly NodeInfo[] {
+    this.#reads?.scopes.add("all-nodes");
+    return this.#nodes.inOrder;
+  }
+
+  /** A node's whole report, which changes far more often than its `NodeInfo`. */
+  report(id: NodeId): SchedulingReport | undefined {
+    this.#reads?.reports.add(id);
+    return this.node(id) && this.#input.observations.reports.get(id);
+  }
+
+  /** The ports that services publish on every node, which no task can use as host ports. */
+  get publishedPorts(): PortClaims<ServiceKey> {
+    return portsByPublishers.getOrInsertComputed(publishers(this.state.services), collectPorts);
+  }
+
+  /** The lowest priority of any service. A service at this priority cannot preempt. */
+  get lowestPriority(): number {
+    return Math.min(...priorities(this.state.services).keys());
   }
 
   isAlive(nodeId: NodeId): boolean {
-    return this.nodes.get(nodeId)?.status === "alive";
+    return this.node(nodeId)?.status === "alive";
   }
 
   /** Whether the task's node has been down long enough for the task to be replaced. */
   isLost(task: Task): boolean {
     const lostAtMs = this.lostAtMs(task);
-    return lostAtMs !== undefined && lostAtMs <= this.now;
+    return lostAtMs !== undefined && this.hasPassed(lostAtMs);
   }
 
   /**
@@ -132,15 +233,16 @@ export class SchedulerView {
    * any.
    */
   lostAtMs(task: Task): number | undefined {
-    const node = this.nodes.get(task.nodeId);
+    const node = this.node(task.nodeId);
     if (node?.lostAtMs === undefined) return undefined;
-    const failover = this.state.services.get(task.service)?.spec.failover;
+    const failover = this.service(task.service)?.spec.failover;
     // A node without its engine cannot enforce the lease, so only the engine can confirm the stop.
     if (failover?.isFenced === true && node.status === "alive") return undefined;
     if (failover?.afterMs === undefined) return node.lostAtMs;
     const afterMs = failover.isFenced === true ? fenceNoticeMs : failover.afterMs;
     // An unknown node was never seen to fail, and gossip may still be converging.
-    if (node.sinceMs === undefined) return Math.max(node.lostAtMs, this.#leaderSinceMs + afterMs);
+    if (node.sinceMs === undefined)
+      return Math.max(node.lostAtMs, this.#input.leaderSinceMs + afterMs);
     // This is safe with fencing: the lease counts from the stop, however late that is committed.
     const isUpgrading = node.status !== "alive" && node.report?.isUpgrading === true;
     return Math.max(node.sinceMs + afterMs, isUpgrading ? node.lostAtMs : -Infinity);
@@ -148,7 +250,8 @@ export class SchedulerView {
 
   /** The name of a task's node. Messages use it, since task ids mean nothing to users. */
   nodeNameOf(task: Task): string {
-    return nodeName(this.state, task.nodeId);
+    this.#reads?.nodes.add(task.nodeId);
+    return nodeName(this.#input.state, task.nodeId);
   }
 
   /** The component that a lost task was lost with, as worded in its stop reason. */
@@ -158,7 +261,8 @@ export class SchedulerView {
 
   /** How long this leader has seen the task as stopped, by its monotonic clock. */
   stoppedForMs(task: Task): number {
-    return this.#stoppedForMs.get(task.id) ?? 0;
+    this.dependOnEverything();
+    return this.#input.stoppedForMs?.get(task.id) ?? 0;
   }
 
   /** Whether a task is serving or has completed, on a live node. */
@@ -172,31 +276,31 @@ export class SchedulerView {
   readySinceMs(task: Task): number | undefined {
     const status = this.status(task);
     if (status === undefined || !this.isReady(task)) return undefined;
-    return Math.min(this.now, Math.max(status.sinceMs, task.createdAtMs));
+    return this.capAtNow(Math.max(status.sinceMs, task.createdAtMs));
+  }
+
+  hasBeenReadyFor(task: Task, durationMs: number): boolean {
+    const sinceMs = this.readySinceMs(task);
+    return sinceMs !== undefined && this.hasPassed(sinceMs + durationMs);
   }
 
   /** Whether every live node has seen the task serving, and so may route requests to it. */
   isRoutedEverywhere(task: Task): boolean {
-    const createdAtIndex = task.createdAtIndex ?? 0;
-    for (const { status, report } of this.nodes.values()) {
-      if (status !== "alive" || report === undefined) continue;
-      if (report.routesIndex < createdAtIndex) return false;
-      const awaited = report.awaited ?? [];
-      if (awaited.length >= maxAwaitedTasks || awaited.includes(task.id)) return false;
-    }
-    return true;
+    this.dependOnEverything();
+    this.#routing ??= summarizeRouting(this);
+    return (task.createdAtIndex ?? 0) <= this.#routing.index && !this.#routing.awaited.has(task.id);
   }
 
   /**
    * Whether a stopped task's node has applied the stop and confirmed that the task no longer runs.
    */
   hasEnded(task: Task): boolean {
-    const node = this.nodes.get(task.nodeId);
-    if (node === undefined) return true;
+    if (this.node(task.nodeId) === undefined) return true;
+    const report = this.report(task.nodeId);
     // A report from before the stop, or from a node without its engine, may omit a running task.
-    if (node.report === undefined || task.stoppedAtIndex === undefined) return false;
-    if (node.report.isEngineSilent === true) return false;
-    if (node.report.appliedIndex < task.stoppedAtIndex) return false;
+    if (report === undefined || task.stoppedAtIndex === undefined) return false;
+    if (report.isEngineSilent === true) return false;
+    if (report.appliedIndex < task.stoppedAtIndex) return false;
     const status = this.status(task);
     return status === undefined || status.phase === "completed" || status.phase === "failed";
   }
@@ -231,9 +335,22 @@ export function isUpToDate(service: Service, revision: number): boolean {
 /** Memoizes {@link isUpToDate}, so that templates are compared once per version of a service. */
 const upToDateCache = new WeakMap<Service, Map<number, boolean>>();
 
-function buildNodeInfo(node: ClusterNode, input: SchedulerViewInput): NodeInfo {
-  const member = input.observations.members.get(node.id);
-  const report = input.observations.reports.get(node.id);
+function indexNodes(input: SchedulerViewInput): NodeIndex {
+  const byId = new Map(
+    input.state.nodes.values().map((node) => [node.id, buildNodeInfo(node, input)]),
+  );
+  return { byId, inOrder: sortNodes(byId) };
+}
+
+export function sortNodes(nodes: NodeIndex["byId"]): readonly NodeInfo[] {
+  return [...nodes.values()].sort((a, b) => compareText(a.node.id, b.node.id));
+}
+
+export function buildNodeInfo(node: ClusterNode, input: SchedulerViewInput): NodeInfo {
+  const seen = input.observations.members.get(node.id);
+  const member = seen && (input.corrections?.members.apply(node.id, seen) ?? seen);
+  const whole = input.observations.reports.get(node.id);
+  const report = whole && traitsOf(whole);
   if (member === undefined) {
     const lostAtMs = input.leaderSinceMs + input.settings.replaceUnknownAfterMs;
     return { node, status: "failed", report, lostAtMs };
@@ -273,35 +390,34 @@ function computeLostAtMs(
   return Math.min(deadlineMs, now - forMs + settings.replaceSilentAfterMs);
 }
 
-function indexStatuses({
-  state,
-  observations,
-}: SchedulerViewInput): ReadonlyMap<TaskId, TaskStatus> {
-  const statuses = new Map<TaskId, TaskStatus>();
-  for (const [reporter, report] of observations.reports) {
-    for (const status of report.tasks) {
-      // Trust a node's report only for its own tasks.
-      if (state.tasks.get(status.taskId)?.nodeId === reporter) {
-        statuses.set(status.taskId, status);
-      }
-    }
+/** The state index that all live proxies have confirmed, and the tasks that any still awaits. */
+type Routing = { readonly index: number; readonly awaited: ReadonlySet<TaskId> };
+
+function summarizeRouting(view: SchedulerView): Routing {
+  let index = Number.POSITIVE_INFINITY;
+  const awaited = new Set<TaskId>();
+  for (const { node, status } of view.nodesInOrder) {
+    const report = view.report(node.id);
+    if (status !== "alive" || report === undefined) continue;
+    // A full list may be incomplete, so it confirms nothing.
+    const isFull = (report.awaited?.length ?? 0) >= maxAwaitedTasks;
+    index = Math.min(index, isFull ? -1 : report.routesIndex);
+    for (const id of report.awaited ?? []) awaited.add(id);
   }
-  return statuses;
+  return { index, awaited };
 }
 
 export function priorityOf(service: Service | undefined): number {
   return service?.spec.placement.priority ?? 0;
 }
 
-function findLowestPriority({ services }: ClusterState): number {
-  let lowest = Number.POSITIVE_INFINITY;
-  for (const service of services.values()) lowest = Math.min(lowest, priorityOf(service));
-  return lowest;
-}
+const priorities = countIndex((service: Service) => [priorityOf(service)]);
+const publishers = filterIndex<ServiceKey, Service>(({ spec }) => spec.ports.length > 0);
+const portsByPublishers = new WeakMap<ClusterState["services"], PortClaims<ServiceKey>>();
 
-function collectPublishedPorts(state: ClusterState): PortClaims<ServiceKey> {
+function collectPorts(services: ClusterState["services"]): PortClaims<ServiceKey> {
   const ports = new PortClaims<ServiceKey>();
-  for (const [key, { spec }] of state.services) {
+  for (const [key, { spec }] of [...services].sort(([a], [b]) => compareText(a, b))) {
     for (const port of spec.ports) ports.add(port, key);
   }
   return ports;

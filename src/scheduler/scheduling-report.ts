@@ -1,5 +1,6 @@
 // The part of a node report that affects scheduling, so that other changes trigger no pass.
 
+import { diffMaps } from "../lib/persistent-map.ts";
 import { type NodeReport, type Observations, sameValue } from "../model/state/index.ts";
 
 /** Fields that change often and never affect a plan. Any other field may, including future ones. */
@@ -25,11 +26,15 @@ export function areReportsEquivalent(
   left: Observations["reports"],
   right: Observations["reports"],
 ): boolean {
-  if (left.size !== right.size) return false;
-  for (const [node, report] of left) {
-    const other = right.get(node);
-    if (other === report) continue;
-    if (!sameValue({ ...report, ...blanks }, { ...other, ...blanks })) return false;
-  }
-  return true;
+  return diffMaps(left, right).every(({ before, after }) =>
+    sameValue({ ...before, ...blanks }, { ...after, ...blanks }),
+  );
+}
+
+/** The fields of a report that describe the node itself, and rarely change. */
+export type NodeTraits = Readonly<ReturnType<typeof traitsOf>>;
+
+export function traitsOf(report: NodeReport) {
+  const { platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading } = report;
+  return { platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading };
 }

@@ -61,12 +61,12 @@ export function globalSlots(
   key: ServiceKey,
   service: Service,
 ): readonly SlotState[] {
-  const running = draft.runningTasks(key);
+  const running = Map.groupBy(draft.runningTasks(key), ({ nodeId }) => nodeId);
   const sinceIndex = dependencyRestartIndex(draft, service);
   const isHeld = isCanaryFull(draft, key, service);
   return eligibleNodes(draft.view, service).map(({ node }) => {
     const identity = { service: key, slot: 1, only: node.id, nodeName: node.name };
-    const tasks = running.filter((task) => task.nodeId === node.id);
+    const tasks = running.get(node.id) ?? [];
     const mayUpdate = !isHeld || hasNewest(service, tasks);
     const classify = (task: Task) => revisionCause(service, { task, mayUpdate, sinceIndex });
     return { ...identity, ...partitionTasks(tasks, classify) };
@@ -116,7 +116,7 @@ function evictionCause(
   { spec }: Service,
   task: Task,
 ): LeavingCause | undefined {
-  const node = view.nodes.get(task.nodeId);
+  const node = view.node(task.nodeId);
   if (node?.node.eligibility === "drain") return "drain";
   return node !== undefined && findUnmetConstraint(spec, node) !== undefined
     ? "constraint"

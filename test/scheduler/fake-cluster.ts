@@ -1,5 +1,6 @@
 // A fake cluster for scheduler tests: the real planner and state machine, with simulated nodes.
 
+import { deepStrictEqual } from "node:assert";
 import {
   type NodeId,
   nodeId,
@@ -26,16 +27,17 @@ import {
   type NodeReport,
   type Observations,
   type StorageProbe,
+  sameValue,
   storageOfTask,
   type Task,
   type TaskStatus,
   tasksOf,
 } from "../../src/model/state/index.ts";
-import { FencedStopTracker } from "../../src/scheduler/fenced-stop-tracker.ts";
-import { ClockSkewCorrector } from "../../src/scheduler/jobs/clock-skew.ts";
-import { OutageTracker } from "../../src/scheduler/outage-tracker.ts";
+import { LeaderTerm } from "../../src/scheduler/leader-term.ts";
 import { type Plan, plan } from "../../src/scheduler/plan.ts";
+import { defaultSchedulerSettings } from "../../src/scheduler/scheduler-view.ts";
 import { clusterNode, clusterOf, serviceSpec } from "../builders.ts";
+import { runSteps } from "./steps.ts";
 
 export const web = serviceKey("shop", "web");
 const GiB = 2 ** 30;
@@ -81,11 +83,17 @@ function checkStopReason(reason: string): void {
   throw new Error(`Add this stop reason to model/reasons/legacy/state.ts: ${reason}`);
 }
 
+function newTerm(): LeaderTerm {
+  return new LeaderTerm(Number.NEGATIVE_INFINITY, defaultSchedulerSettings);
+}
+
 /** Applies each plan, and simulates the nodes that carry it out. */
 export class FakeCluster {
   state: ClusterState;
   now = 1_000_000;
   lastPlan: Plan = { command: undefined, explanations: new Map() };
+  /** The services that the last pass planned, in order. */
+  lastPlanned: readonly ServiceKey[] = [];
   readonly commands: Extract<Command, { kind: "update_tasks" }>[] = [];
   /** The volumes and paths that exist, by `NODE:NAME`. */
   readonly disks = new Map<string, Partial<StorageProbe>>();
@@ -98,9 +106,8 @@ export class FakeCluster {
   readonly #containers = new Map<TaskId, FakeContainer>();
   readonly #random: Random;
   readonly #options: FakeClusterOptions;
-  #skewCorrector = new ClockSkewCorrector();
-  readonly #outages = new OutageTracker();
-  readonly #stops = new FencedStopTracker();
+  #term = newTerm();
+  readonly #reports = new Map<NodeId, NodeReport>();
   #ids = 0;
 
   constructor(nodes: readonly string[], options: FakeClusterOptions = {}) {
@@ -111,9 +118,12 @@ export class FakeCluster {
   }
 
   get observations(): Observations {
-    const reports = new Map<NodeId, NodeReport>();
-    for (const id of this.#members.keys()) reports.set(id, this.#buildReport(id));
-    return { members: new Map(this.#members), reports };
+    for (const id of this.#members.keys()) {
+      // As with gossip, an unchanged report keeps its identity.
+      const report = this.#buildReport(id);
+      if (!sameValue(report, this.#reports.get(id))) this.#reports.set(id, report);
+    }
+    return { members: new Map(this.#members), reports: new Map(this.#reports) };
   }
 
   submit(command: Command): void {
@@ -185,27 +195,39 @@ export class FakeCluster {
    * Simulates a new leader, which has the replicated state but none of its predecessor's timers.
    */
   changeLeader(): void {
-    this.#skewCorrector = new ClockSkewCorrector();
-    this.#outages.reset();
-    this.#stops.reset();
+    this.#term = newTerm();
+  }
+
+  /**
+   * One incremental pass, without resync, whose command is not submitted. Throws if planning all
+   * services gives another result.
+   */
+  propose(): Plan {
+    const monotonicMs = this.now - bootedMs;
+    const wallMs = this.now + (this.#options.leaderAheadMs?.(this.now) ?? 0);
+    const input = runSteps(this.#term.observe(this, { wallMs, monotonicMs })).result;
+    const { result, planned } = runSteps(this.#term.plan(input, this.#nextIds()));
+    const { delayedUntilMs: _delays, ...full } = plan({ ...input, newTaskId: this.#nextIds() });
+    const { create = [], stop = [], forget = [], results = [] } = result.command ?? {};
+    // The incremental planner may leave part of a large plan to its next pass.
+    if ([create, stop, forget, results].flat().length < 50) deepStrictEqual(result, full);
+    this.#ids += create.length;
+    this.lastPlan = result;
+    this.lastPlanned = planned;
+    return result;
+  }
+
+  #nextIds(): () => TaskId {
+    let last = this.#ids;
+    return () => {
+      last += 1;
+      return taskId(`t${String(last).padStart(4, "0")}`);
+    };
   }
 
   /** One pass of the scheduler; returns whether it decided anything. */
   plan(): boolean {
-    const { state, observations } = this;
-    const monotonicMs = this.now - bootedMs;
-    const wallMs = this.now + (this.#options.leaderAheadMs?.(this.now) ?? 0);
-    this.lastPlan = plan({
-      ...this.#skewCorrector.correct({ state, observations }, { wallMs, monotonicMs }),
-      now: wallMs,
-      silentForMs: this.#outages.ages(observations, monotonicMs),
-      stoppedForMs: this.#stops.ages(state, monotonicMs),
-      newTaskId: () => {
-        this.#ids += 1;
-        return taskId(`t${String(this.#ids).padStart(4, "0")}`);
-      },
-    });
-    const { command } = this.lastPlan;
+    const { command } = this.propose();
     if (command === undefined) return false;
     this.commands.push(command);
     for (const { reason } of command.stop) checkStopReason(reason);

@@ -20,10 +20,10 @@ t.test("a draft lists tasks by slot, then id, including its own changes", async 
   const fixture = new PlanFixture({}, { c: gone, a: { ...gone, slot: 2 }, b: gone, d: {} });
   const draft = fixture.draft();
   const lists = () => [draft.tasksOf(web), draft.stoppedTasks(web), draft.tasksOnNode(n1)].map(ids);
-  t.strictSame(lists(), ["b c d a", "b c a", "c a b d"]);
+  t.strictSame(lists(), ["b c d a", "b c a", "a b c d"]);
   draft.stop(fixture.task("d"), "");
   draft.create(task(), template());
-  t.strictSame(lists(), ["b c d new1 a", "b c d a", "c a b d new1"]);
+  t.strictSame(lists(), ["b c d new1 a", "b c d a", "a b c d new1"]);
   draft.forget(fixture.task("c"));
   t.strictSame(lists(), ["b d new1 a", "b d a", "a b d new1"]);
   t.strictSame(draft.tasksOnNode(nodeId("n2")), []);

@@ -186,3 +186,30 @@ t.test("a disposed loop leaves no timer", async (t) => {
   await harness.clock.advance(0);
   t.equal(harness.clock.sleepers, 0);
 });
+
+for (const staysLeader of [true, false]) {
+  t.test(
+    `a long pass pauses, and is ${staysLeader ? "submitted" : "dropped if its term ends"}`,
+    async (t) => {
+      const clock = new WatchedClock(now);
+      const pause = Promise.withResolvers<void>();
+      let spentMs = 0;
+      await using harness = await startLeader(new PlanFixture(), {
+        clock: {
+          now: () => now,
+          monotonic: () => {
+            spentMs += 4;
+            return spentMs;
+          },
+          sleep: (ms, options) => (ms === 0 ? pause.promise : clock.sleep(ms, options)),
+        },
+      });
+      await clock.advance(20);
+      t.equal(harness.submits.length, 0);
+      harness.isLeader.set(staysLeader);
+      pause.resolve();
+      await clock.advance(0);
+      t.equal(harness.submits.length, Number(staysLeader));
+    },
+  );
+}

@@ -20,6 +20,7 @@ import {
   unhealthy,
   upFor,
 } from "./plan-fixture.ts";
+import { correct } from "./steps.ts";
 
 const n1 = nodeId("n1");
 
@@ -169,8 +170,6 @@ t.test("an outage is timed from when this leader first saw it", async (t) => {
     ],
     [0, 2, undefined, 0],
   );
-  tracker.reset();
-  t.equal(ageAt(9, lost), 0);
 });
 
 t.test("a fenced task's stop is timed from when this leader first saw it", async (t) => {
@@ -181,14 +180,13 @@ t.test("a fenced task's stop is timed from when this leader first saw it", async
     [ageAt(1, {}), ageAt(2, gone), ageAt(5, gone), ageAt(6, gone, {}), ageAt(7, gone)],
     [undefined, 0, 3, undefined, 0],
   );
-  tracker.reset();
-  t.equal(ageAt(9, gone), 0);
 });
 
 t.test("a reported time is trusted within a second of this leader's observation", async (t) => {
   const ageOf = (ms: number, before: NodeSketch = {}) => {
     const corrector = new ClockSkewCorrector();
-    corrector.correct(
+    correct(
+      corrector,
       new PlanFixture(
         {},
         { a: { status: { phase: "starting", sinceMs: now - ms } } },
@@ -196,7 +194,7 @@ t.test("a reported time is trusted within a second of this leader's observation"
       ),
       { wallMs: now, monotonicMs: 5 },
     );
-    const { observations } = corrector.correct(new PlanFixture({}, { a: upFor(ms) }), {
+    const { observations } = correct(corrector, new PlanFixture({}, { a: upFor(ms) }), {
       wallMs: now,
       monotonicMs: 5,
     });
@@ -218,7 +216,7 @@ t.test("future task and membership times are capped at now", async (t) => {
       { n2: { ...lost, sinceMs: ms } },
     );
   const { state, observations } = at(now);
-  t.strictSame(new ClockSkewCorrector().correct(at(now + 1), { wallMs: now, monotonicMs: 5 }), {
+  t.strictSame(correct(new ClockSkewCorrector(), at(now + 1), { wallMs: now, monotonicMs: 5 }), {
     state,
     observations,
   });

@@ -7,7 +7,10 @@ import type { NodeReport } from "./observations.ts";
 type Constraint = ServiceSpec["placement"]["constraints"][number];
 
 /** A node's replicated record and its latest report. */
-type KnownNode = { readonly node: ClusterNode; readonly report: NodeReport | undefined };
+type KnownNode = {
+  readonly node: ClusterNode;
+  readonly report: Pick<NodeReport, "platform"> | undefined;
+};
 
 /**
  * Returns the first placement constraint that a node does not meet, if any. Platform constraints

@@ -94,19 +94,27 @@ export function explainUnplaceable(
 ): PendingReplica {
   const waiting = refusals.find(({ wait }) => wait !== undefined);
   if (waiting?.wait) return buildPending(replica, waiting.wait, `is waiting: ${waiting.message}.`);
-  const nodes = [...Map.groupBy(refusals.toSorted(byName), ({ message }) => message)]
-    .map(([message, group]) => `${group.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
-    .join("; ");
+  const { nodes, volume } = summaries.getOrInsertComputed(refusals, summarizeRefusals);
   const before = preempted === undefined ? "" : ` ${preempted}`;
   const help = refusals.some(({ decision }) => decision)
     ? ` Resolve it by ${suggestPlacementRemedy(refusals)}.`
     : "";
   const predicate = `is pending: ${nodes || "the cluster has no eligible node"}.${before}${help}`;
-  const volume = refusals.toSorted(byName).find((each) => each.volume !== undefined)?.volume;
   return {
     ...buildPending(replica, "unplaceable", predicate, volume ? { volume } : {}),
     nodes: refusals,
   };
+}
+
+/** Replicas that fail alike share one list of refusals. */
+const summaries = new WeakMap<readonly PlacementRefusal[], ReturnType<typeof summarizeRefusals>>();
+
+function summarizeRefusals(refusals: readonly PlacementRefusal[]) {
+  const sorted = refusals.toSorted(byName);
+  const nodes = [...Map.groupBy(sorted, ({ message }) => message)]
+    .map(([message, group]) => `${group.map(({ nodeName }) => nodeName).join(", ")}: ${message}`)
+    .join("; ");
+  return { nodes, volume: sorted.find((each) => each.volume !== undefined)?.volume };
 }
 
 export function explainBackoff(

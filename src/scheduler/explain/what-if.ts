@@ -1,17 +1,21 @@
 // Simulates the scheduler on a hypothetical change, for dry runs and capacity planning.
 
 import { type NodeId, nodeId, type ServiceKey, taskId } from "../../lib/index.ts";
+import { editMap } from "../../lib/persistent-map.ts";
 import {
   apply,
   type ClusterState,
   type Command,
   imagesToPrefetch,
+  inCreationOrder,
   listStorageToProbe,
   type NodeReport,
   type Observations,
   type Outcome,
   type Task,
   type TaskStatus,
+  tasksOf,
+  tasksOnNode,
 } from "../../model/state/index.ts";
 import { plan } from "../plan.ts";
 import { isUpToDate, type SchedulerSettings } from "../scheduler-view.ts";
@@ -117,8 +121,9 @@ function isUpdating({ tasks, services }: ClusterState): boolean {
  * returns.
  */
 export function withoutTasksOn(state: ClusterState, gone: ReadonlySet<NodeId>): ClusterState {
-  const left = [...state.tasks].filter(([, task]) => !gone.has(task.nodeId));
-  return { ...state, tasks: new Map(left) };
+  const tasks = editMap(state.tasks);
+  for (const node of gone) for (const { id } of tasksOnNode(state, node)) tasks.delete(id);
+  return { ...state, tasks: tasks.finish() };
 }
 
 function withNodes(state: ClusterState, { addNodes }: WhatIfScenario): ClusterState {
@@ -136,15 +141,15 @@ function withNodes(state: ClusterState, { addNodes }: WhatIfScenario): ClusterSt
  * is about where tasks run, not when.
  */
 function withoutTimeDependence(state: ClusterState): ClusterState {
-  const services = new Map(state.services);
-  for (const [key, service] of services) {
+  const services = editMap(state.services);
+  for (const [key, service] of state.services) {
     const { schedule, dependsOn } = service.spec;
     if (dependsOn === undefined && (schedule === undefined || schedule.isSuspended)) continue;
     const { dependsOn: _dependsOn, ...rest } = service.spec;
     const suspended = schedule && { schedule: { ...schedule, isSuspended: true } };
     services.set(key, { ...service, spec: { ...rest, ...suspended } });
   }
-  return { ...state, services };
+  return { ...state, services: services.finish() };
 }
 
 function simulateObservations(
@@ -152,7 +157,6 @@ function simulateObservations(
   state: ClusterState,
   { gone, now }: { readonly gone: ReadonlySet<NodeId>; readonly now: number },
 ): Observations {
-  const byNode = Map.groupBy(state.tasks.values(), (task) => task.nodeId);
   const nextMembers = new Map(members);
   const nextReports = new Map<NodeId, NodeReport>();
   for (const id of state.nodes.keys()) {
@@ -170,7 +174,7 @@ function simulateObservations(
     const report = reports.get(id);
     if (report === undefined) continue;
     const statuses = new Map(report.tasks.map((each) => [each.taskId, each]));
-    const own = byNode.get(id) ?? [];
+    const own = tasksOnNode(state, id);
     const tasks = own
       .filter(({ desired }) => desired === "running")
       .map((task) => simulateStatus(task, statuses.get(task.id), now));
@@ -243,6 +247,7 @@ export type ServiceOutcome = {
 export function compareOutcome(before: ClusterState, after: ClusterState): ServiceOutcome[] {
   const keys = new Set([...before.services.keys(), ...after.services.keys()]);
   return [...keys].sort().flatMap((service) => {
+    if (tasksOf(before, service) === tasksOf(after, service)) return [];
     const old = tasksBySlot(before, service);
     const next = tasksBySlot(after, service);
     const moves = [...new Set([...old.keys(), ...next.keys()])].flatMap((slotKey) => {
@@ -259,10 +264,8 @@ function tasksBySlot(state: ClusterState, service: ServiceKey): ReadonlyMap<stri
   const kind = state.services.get(service)?.spec.mode.kind;
   const perNode = kind === "global" || kind === "global-job";
   const slots = new Map<string, Task>();
-  for (const task of state.tasks.values()) {
-    if (task.service !== service || task.desired !== "running" || task.result !== undefined) {
-      continue;
-    }
+  for (const task of inCreationOrder(state, tasksOf(state, service))) {
+    if (task.desired !== "running" || task.result !== undefined) continue;
     slots.set(perNode ? task.nodeId : String(task.slot), task);
   }
   return slots;

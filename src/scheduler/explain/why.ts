@@ -2,8 +2,9 @@
 // plan.
 
 import { type NodeId, type ServiceKey, taskId } from "../../lib/index.ts";
+import { editMap } from "../../lib/persistent-map.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
-import type { ClusterState, Observations } from "../../model/state/index.ts";
+import { type ClusterState, type Observations, tasksOf } from "../../model/state/index.ts";
 import {
   checkFeasibility,
   fitsWhenEmpty,
@@ -49,7 +50,12 @@ export function explainService(
   const service = input.state.services.get(key);
   if (service === undefined) return undefined;
   const newTaskId = () => taskId("dry-run");
-  const { explanations, delayedUntilMs } = plan({ ...input, newTaskId });
+  const alone = explainPending({ ...input, only: new Set([key]) });
+  // Other services matter only if this one wants capacity that they may get first.
+  const competes =
+    alone.command !== undefined ||
+    alone.explanations.get(key)?.some(({ reason }) => reason === "preempting");
+  const { explanations, delayedUntilMs } = competes ? explainPending(input) : alone;
   const leaderSinceMs = Number.NEGATIVE_INFINITY;
   const view = new SchedulerView({ ...input, settings: defaultSchedulerSettings, leaderSinceMs });
   const draft = new PlanDraft(view, newTaskId);
@@ -85,10 +91,11 @@ export function isSchedulable(
 ): boolean {
   const service = input.state.services.get(key);
   if (service === undefined) return false;
-  const tasks = new Map(input.state.tasks.entries().filter(([, task]) => task.service !== key));
+  const tasks = editMap(input.state.tasks);
+  for (const { id } of tasksOf(input.state, key)) tasks.delete(id);
   const view = new SchedulerView({
     ...input,
-    state: { ...input.state, tasks },
+    state: { ...input.state, tasks: tasks.finish() },
     settings: defaultSchedulerSettings,
     leaderSinceMs: Number.NEGATIVE_INFINITY,
   });
@@ -127,7 +134,7 @@ export function explainPending(
     PlanInput,
     "state" | "observations" | "now" | "leaderSinceMs" | "silentForMs" | "only"
   >,
-): Omit<Plan, "command"> {
+): Plan {
   let ids = 0;
   const newTaskId = () => {
     ids += 1;

@@ -1,172 +1,180 @@
 // Corrects the timestamps in the scheduler's input for clock skew and clock steps.
 
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
-import type {
-  ClusterState,
-  Member,
-  Observations,
-  Service,
-  Task,
-  TaskStatus,
+import { diffMaps, type MapChange } from "../../lib/persistent-map.ts";
+import {
+  type ClusterState,
+  emptyClusterState,
+  type Member,
+  noObservations,
+  type Observations,
+  type Service,
+  type Task,
+  type TaskStatus,
 } from "../../model/state/index.ts";
+import { statusesById } from "../../model/state/observations.ts";
 
-type Now = { readonly wallMs: number; readonly monotonicMs: number };
+export type Now = { readonly wallMs: number; readonly monotonicMs: number };
 
-/** When something entered its current state. */
-type Transition = {
-  /** The reported time, by the reporter's wall clock. */
-  readonly reportedMs: number;
-  readonly state: string;
-  /** The same time on this leader's monotonic clock. */
-  readonly atMs: number;
-};
+type Cluster = { readonly state: ClusterState; readonly observations: Observations };
 
 /** Allowance for propagation delay and for the skew between synchronized clocks. */
 const toleranceMs = 1_000;
+
+const noCluster: Cluster = { state: emptyClusterState, observations: noObservations };
+
+/** A timestamp that the scheduler waits from. */
+type Field<Value> = {
+  readonly get: (value: Value) => number | undefined;
+  readonly set: (value: Value, timeMs: number) => Value;
+  /** The state that began at that time, if there are several. */
+  readonly state?: (value: Value) => string;
+};
+
+const taskFields: readonly Field<Task>[] = [
+  { get: (task) => task.createdAtMs, set: (task, createdAtMs) => ({ ...task, createdAtMs }) },
+  {
+    get: (task) => task.result?.atMs,
+    set: (task, atMs) => (task.result ? { ...task, result: { ...task.result, atMs } } : task),
+  },
+];
+
+const serviceFields: readonly Field<Service>[] = [
+  {
+    get: (service) => service.traffic?.sinceMs,
+    set: (service, sinceMs) =>
+      service.traffic ? { ...service, traffic: { ...service.traffic, sinceMs } } : service,
+  },
+  {
+    get: (service) => service.revisions?.at(-1)?.atMs,
+    set: (service, atMs) => ({ ...service, revisions: changeLast(service.revisions, { atMs }) }),
+  },
+  {
+    get: (service) => service.runs?.at(-1)?.endedAtMs,
+    set: (service, endedAtMs) => ({ ...service, runs: changeLast(service.runs, { endedAtMs }) }),
+  },
+];
+
+function changeLast<Item>(items: readonly Item[] | undefined, change: Partial<Item>): Item[] {
+  return (items ?? []).map((item, i, all) =>
+    i === all.length - 1 ? { ...item, ...change } : item,
+  );
+}
+
+function sinceField<Value extends { readonly sinceMs: number }>(
+  state: (value: Value) => string,
+): Field<Value> {
+  return { get: (value) => value.sinceMs, set: (value, sinceMs) => ({ ...value, sinceMs }), state };
+}
 
 /**
  * Rebases timestamps onto this leader's wall clock. Clocks differ between nodes and may be stepped,
  * which could turn a five-second wait into a day, or into none. A change that this leader observed
  * is timed on its monotonic clock. An earlier one keeps its reported time, capped at now.
+ *
+ * An object's corrections change only when the object or `offsetMs` does.
  */
 export class ClockSkewCorrector {
-  #tasks = new Map<string, Transition>();
-  #services = new Map<string, Transition>();
-  #statuses = new Map<string, Transition>();
-  #members = new Map<string, Transition>();
-  /** The live nodes that had a report in the previous pass. */
-  #reporting: ReadonlySet<NodeId> = new Set();
+  readonly tasks = new Corrections<TaskId, Task>(taskFields);
+  readonly services = new Corrections<ServiceKey, Service>(serviceFields);
+  readonly members = new Corrections<NodeId, Member>([sinceField(({ status }) => status)]);
+  readonly statuses = new Corrections<TaskId, TaskStatus>([
+    sinceField(({ phase, health }) => `${phase} ${health}`),
+  ]);
+  #last = noCluster;
+  #offsetMs = 0;
 
-  /**
-   * Returns the input with times comparable to this node's clock. Unchanged objects keep their
-   * identity.
-   */
-  correct(
-    { state, observations }: { readonly state: ClusterState; readonly observations: Observations },
-    now: Now,
-  ): { readonly state: ClusterState; readonly observations: Observations } {
-    const created = new TransitionTable(this.#tasks, now);
-    const tasks = mapValues(state.tasks, (task) => correctTask(task, created));
-    const stamps = new TransitionTable(this.#services, now);
-    const services = mapValues(state.services, (service, key) =>
-      correctService(key, service, stamps),
-    );
-    this.#services = stamps.after;
-    const changes = new TransitionTable(this.#members, now);
-    const members = mapValues(observations.members, (member, node): Member => {
-      const sinceMs = changes.rebase(node, member.status, member.sinceMs);
-      return sinceMs === member.sinceMs ? member : { ...member, sinceMs };
-    });
-    const phases = new TransitionTable(this.#statuses, now);
-    const reports = mapValues(observations.reports, (report, node) => {
-      const wasObserved = this.#reporting.has(node);
-      let hasChanged = false;
-      const statuses = report.tasks.map((status) => {
-        const next = correctStatus(status, phases, wasObserved);
-        if (next !== status) hasChanged = true;
-        return next;
+  /** The wall clock minus the monotonic clock, as of the last step beyond the tolerance. */
+  get offsetMs(): number {
+    return this.#offsetMs;
+  }
+
+  /** Updates the corrections from what changed since the last call. It can pause at each yield. */
+  *observe(cluster: Cluster, { wallMs, monotonicMs }: Now): Generator<undefined, void> {
+    const stepMs = Math.round(wallMs - monotonicMs) - this.#offsetMs;
+    if (Math.abs(stepMs) > toleranceMs) {
+      this.#offsetMs += stepMs;
+      yield* this.#visitChanges(noCluster, this.#last, (corrections, { key, after }) => {
+        if (after !== undefined) corrections.shift(key, after, stepMs, wallMs);
       });
-      return hasChanged ? { ...report, tasks: statuses } : report;
-    });
-    this.#tasks = created.after;
-    this.#members = changes.after;
-    this.#statuses = phases.after;
-    this.#reporting = new Set(
-      [...observations.reports.keys()].filter(
-        (node) => observations.members.get(node)?.status === "alive",
-      ),
+    }
+    yield* this.#visitChanges(this.#last, cluster, (corrections, change, wasObserved = false) =>
+      corrections.update(change, wasObserved, wallMs),
     );
-    const isSame = members === observations.members && reports === observations.reports;
-    return {
-      state:
-        tasks === state.tasks && services === state.services
-          ? state
-          : { ...state, tasks, services },
-      observations: isSame ? observations : { members, reports },
-    };
+    this.#last = cluster;
+  }
+
+  *#visitChanges(
+    { state, observations: { members, reports } }: Cluster,
+    next: Cluster,
+    visit: <K, V>(
+      corrections: Corrections<K, V>,
+      change: MapChange<K, V>,
+      wasObserved?: boolean,
+    ) => void,
+  ): Generator<undefined, void> {
+    for (const change of diffMaps(state.tasks, next.state.tasks)) {
+      visit(this.tasks, change);
+      yield;
+    }
+    for (const change of diffMaps(state.services, next.state.services))
+      visit(this.services, change);
+    for (const change of diffMaps(members, next.observations.members)) visit(this.members, change);
+    for (const { key, before, after } of diffMaps(reports, next.observations.reports)) {
+      const wasObserved = before !== undefined && members.get(key)?.status === "alive";
+      for (const change of diffMaps(statusesById(before), statusesById(after)))
+        visit(this.statuses, change, wasObserved);
+      yield;
+    }
   }
 }
 
-/** Carries the transitions of one kind of object from the previous pass to this one. */
-class TransitionTable {
-  readonly after = new Map<string, Transition>();
-  readonly #before: ReadonlyMap<string, Transition>;
-  readonly #now: Now;
+/** The corrected times of one kind of object. Accurate times are not stored. */
+class Corrections<Key, Value> {
+  readonly #fields: readonly (Field<Value> & { readonly timesMs: Map<Key, number> })[];
 
-  constructor(before: ReadonlyMap<string, Transition>, now: Now) {
-    this.#before = before;
-    this.#now = now;
+  constructor(fields: readonly Field<Value>[]) {
+    this.#fields = fields.map((field) => ({ ...field, timesMs: new Map() }));
   }
 
-  /** Returns the time of a transition by this node's current wall clock. */
-  rebase(id: string, state: string, reportedMs: number, wasObserved = false): number {
-    const { wallMs, monotonicMs } = this.#now;
-    const before = this.#before.get(id);
-    const isKnown = before?.reportedMs === reportedMs && before.state === state;
-    const ageMs = wasObserved ? 0 : Math.max(0, wallMs - reportedMs);
-    const transition = isKnown ? before : { reportedMs, state, atMs: monotonicMs - ageMs };
-    this.after.set(id, transition);
-    const sinceMs = wallMs - (monotonicMs - transition.atMs);
-    const isAccurate = reportedMs <= wallMs && Math.abs(sinceMs - reportedMs) <= toleranceMs;
-    return isAccurate ? reportedMs : sinceMs;
+  /** Returns the value with corrected times, or the value itself if they are accurate. */
+  apply(key: Key, value: Value): Value {
+    let corrected = value;
+    for (const { timesMs, set } of this.#fields) {
+      const timeMs = timesMs.get(key);
+      if (timeMs !== undefined) corrected = set(corrected, timeMs);
+    }
+    return corrected;
+  }
+
+  update(
+    { key, before, after }: MapChange<Key, Value>,
+    wasObserved: boolean,
+    wallMs: number,
+  ): void {
+    for (const { get, state, timesMs } of this.#fields) {
+      if (before && after && get(before) === get(after) && state?.(before) === state?.(after))
+        continue;
+      timesMs.delete(key);
+      const reportedMs = after === undefined ? undefined : get(after);
+      if (reportedMs === undefined) continue;
+      const isWrong = wasObserved ? !isAccurate(reportedMs, wallMs, wallMs) : reportedMs > wallMs;
+      if (isWrong) timesMs.set(key, wallMs);
+    }
+  }
+
+  /** Keeps a value's ages across a step of the wall clock. */
+  shift(key: Key, value: Value, stepMs: number, wallMs: number): void {
+    for (const { get, timesMs } of this.#fields) {
+      const reportedMs = get(value);
+      if (reportedMs === undefined) continue;
+      const timeMs = (timesMs.get(key) ?? reportedMs) + stepMs;
+      if (isAccurate(reportedMs, timeMs, wallMs)) timesMs.delete(key);
+      else timesMs.set(key, timeMs);
+    }
   }
 }
 
-function correctTask(task: Task, transitions: TransitionTable): Task {
-  const createdAtMs = transitions.rebase(task.id, "created", task.createdAtMs);
-  const { result } = task;
-  const atMs =
-    result === undefined
-      ? undefined
-      : transitions.rebase(`${task.id} ended`, result.outcome, result.atMs);
-  if (createdAtMs === task.createdAtMs && atMs === result?.atMs) return task;
-  const ended = result === undefined || atMs === undefined ? {} : { result: { ...result, atMs } };
-  return { ...task, createdAtMs, ...ended };
-}
-
-/** Corrects the times that the scheduler waits from: the last traffic switch, revision and run. */
-function correctService(key: ServiceKey, service: Service, transitions: TransitionTable): Service {
-  const { traffic, revisions = [], runs = [] } = service;
-  const [revision, run] = [revisions.at(-1), runs.at(-1)];
-  let next = service;
-  if (traffic !== undefined) {
-    const sinceMs = transitions.rebase(`${key} traffic`, "switched", traffic.sinceMs);
-    if (sinceMs !== traffic.sinceMs) next = { ...next, traffic: { ...traffic, sinceMs } };
-  }
-  if (revision?.atMs !== undefined) {
-    const atMs = transitions.rebase(`${key} revision`, "created", revision.atMs);
-    if (atMs !== revision.atMs)
-      next = { ...next, revisions: revisions.with(-1, { ...revision, atMs }) };
-  }
-  if (run?.endedAtMs !== undefined) {
-    const endedAtMs = transitions.rebase(`${key} run`, "ended", run.endedAtMs);
-    if (endedAtMs !== run.endedAtMs) next = { ...next, runs: runs.with(-1, { ...run, endedAtMs }) };
-  }
-  return next;
-}
-
-function correctStatus(
-  status: TaskStatus,
-  transitions: TransitionTable,
-  wasObserved: boolean,
-): TaskStatus {
-  const { taskId, phase, health } = status;
-  const state = `${phase} ${health}`;
-  const sinceMs = transitions.rebase(taskId, state, status.sinceMs, wasObserved);
-  return sinceMs === status.sinceMs ? status : { ...status, sinceMs };
-}
-
-/** Maps the values of a map. Returns the same map if no value changes. */
-function mapValues<Key extends NodeId | ServiceKey | TaskId, Value>(
-  map: ReadonlyMap<Key, Value>,
-  change: (value: Value, key: Key) => Value,
-): ReadonlyMap<Key, Value> {
-  let next: Map<Key, Value> | undefined;
-  for (const [key, value] of map) {
-    const other = change(value, key);
-    if (other === value) continue;
-    next ??= new Map(map);
-    next.set(key, other);
-  }
-  return next ?? map;
+function isAccurate(reportedMs: number, actualMs: number, wallMs: number): boolean {
+  return reportedMs <= wallMs && Math.abs(actualMs - reportedMs) <= toleranceMs;
 }

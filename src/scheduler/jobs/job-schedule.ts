@@ -48,11 +48,14 @@ function startScheduled(
   runs: readonly JobRun[],
 ): readonly JobRun[] {
   const { schedule } = service.spec;
-  const { now } = draft.view;
+  const { view } = draft;
   if (schedule === undefined || schedule.isSuspended) return runs;
   const parsed = parseCron(schedule.cron);
   if (parsed.kind === "invalid") return runs;
-  const afterMs = handledUntilMs(draft.view.state, service, now);
+  // Nothing changes before the next due time, unless a wrong clock left a time in the future.
+  const isRegular = view.hasPassed(service.dueAfterMs ?? service.updatedAtMs);
+  const now = isRegular ? view.untrackedNow : view.now;
+  const afterMs = handledUntilMs(view.stateFor(key), service, now);
   const next = nextDueMs(parsed.cron, schedule.timezone, Math.max(now, afterMs));
   if (next !== undefined) draft.wakeAt(next);
   const due = lastDueMs(parsed.cron, schedule.timezone, { afterMs, untilMs: now });

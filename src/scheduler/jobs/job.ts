@@ -63,7 +63,7 @@ function removeEnded(draft: PlanDraft, key: ServiceKey, runs: readonly JobRun[])
   const last = runs.at(-1);
   if (last === undefined || runs.some(({ state }) => state === "active")) return;
   const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + keptAfterEndMs;
-  if (removeAtMs > draft.view.now) draft.wakeAt(removeAtMs);
+  if (!draft.view.hasPassed(removeAtMs)) draft.wakeAt(removeAtMs);
   else draft.remove(key);
 }
 
@@ -78,7 +78,7 @@ function recordResults(draft: PlanDraft, key: ServiceKey): void {
 function recordResult(draft: PlanDraft, task: Task): void {
   const { view } = draft;
   const status = view.status(task);
-  const node = view.nodes.get(task.nodeId);
+  const node = view.node(task.nodeId);
   if (rescheduleFailedStart(draft, task)) return;
   if (status !== undefined && isFinal(status)) {
     draft.finish(task, status);
@@ -174,9 +174,8 @@ function listSlots(draft: PlanDraft, { key, service, mode, run }: RunInput): rea
   const working = new Set(
     draft.activeTasks(key).flatMap((task) => (task.run === run.number ? task.nodeId : [])),
   );
-  const { now, nodesInOrder } = draft.view;
-  return nodesInOrder
-    .filter(({ lostAtMs = Infinity }) => lostAtMs > now)
+  return draft.view.nodesInOrder
+    .filter(({ lostAtMs = Infinity }) => !draft.view.hasPassed(lostAtMs))
     .filter(({ node, status }) => status === "alive" || working.has(node.id))
     .filter(({ node }) => node.eligibility === "active")
     .filter((node) => findUnmetConstraint(service.spec, node) === undefined)

@@ -11,8 +11,9 @@ import {
 } from "../../model/state/index.ts";
 import type { PlacementRefusal, RefusalCode } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
+import type { NodeTraits } from "../scheduling-report.ts";
 import { checkDevices, type DeviceRequirements, deviceRequirements } from "./devices.ts";
-import type { NodeUsages } from "./node-usage.ts";
+import type { NodeUsage, NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { locateMounts, storageConstraints } from "./storage-constraints.ts";
 import type { StorageConstraint } from "./storage-search.ts";
@@ -65,10 +66,11 @@ export function checkFeasibility(
       `it has ${pluralize(siblings, "replica")} and the limit is ${limit}`,
     );
   }
+  const usage = usages.of(node.id);
   // Check devices before the shortages that trigger preemption, which would not help here.
-  const lacking = checkDevices(needs.devices, report.equipment, usages.of(node.id).resources);
+  const lacking = checkDevices(needs.devices, report.equipment, usage.resources);
   if (lacking !== undefined) return refuse("equipment", lacking);
-  const shortage = findShortage(usages, request, candidate);
+  const shortage = findShortage(usage, request, candidate);
   if (shortage !== undefined) {
     const { code, message, ...amounts } = shortage;
     return { ...refuse(code, message), ...amounts };
@@ -160,12 +162,11 @@ function seconds(ms: number): number {
 }
 
 function findShortage(
-  usages: NodeUsages,
+  usage: NodeUsage,
   { template }: PlacementRequest,
-  { node, report }: NodeInfo,
+  { report }: NodeInfo,
 ): Shortage | undefined {
   if (report === undefined) return undefined;
-  const usage = usages.of(node.id);
   const { capacity } = report;
   const needs = reservationOf(template);
   const freeCpu = capacity.cpuMillis - usage.cpuMillis;
@@ -202,7 +203,7 @@ function checkTotalCapacity(
   return { tooSmall: { needs: { cpuMillis, memoryBytes }, capacity } };
 }
 
-function findMissingAddress({ template }: PlacementRequest, { portAddresses }: NodeReport) {
+function findMissingAddress({ template }: PlacementRequest, { portAddresses }: NodeTraits) {
   return template.hostPorts.find(
     ({ address }) => address !== undefined && !(portAddresses?.[address] ?? isLoopback(address)),
   )?.address;

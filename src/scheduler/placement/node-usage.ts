@@ -12,9 +12,11 @@ import {
   storageOfTask,
   type Task,
   taskResources,
+  tasksOnNode,
   writtenStorage,
 } from "../../model/state/index.ts";
 import type { SchedulerView } from "../scheduler-view.ts";
+import { tasksThatMayUse } from "./storage-users.ts";
 
 /** The resources reserved on one node by tasks that are running, planned or still stopping. */
 export type NodeUsage = {
@@ -36,26 +38,34 @@ const noUsage: NodeUsage = {
 
 /** Tracks reserved resources and storage claims per node while a plan is built. */
 export class NodeUsages {
-  readonly #usages = new Map<NodeId, NodeUsage>();
-  readonly #counted = new Set<TaskId>();
-  readonly #state: ClusterState;
   readonly #view: SchedulerView;
-  #claimants: Map<string, NodeId> | undefined;
-  #writers: Map<string, Task[]> | undefined;
+  readonly #state: ClusterState;
+  readonly #committed: ReadonlyMap<NodeId, NodeUsage>;
+  /** The nodes that this plan has changed or measured. */
+  readonly #usages = new Map<NodeId, NodeUsage>();
+  readonly #added = new Set<TaskId>();
+  /** By storage name, then by the slot of its location. */
+  readonly #claimants = new Map<string, Map<number, NodeId>>();
+  readonly #writers = new Map<string, readonly Task[]>();
   readonly #plannedNodes = new Map<string, NodeId>();
-  /** Built lazily, since most plans do not need it. */
-  #tasksBySlot: ReadonlyMap<string, readonly Task[]> | undefined;
 
-  constructor(view: SchedulerView) {
+  constructor(view: SchedulerView, committed: ReadonlyMap<NodeId, NodeUsage> = new Map()) {
     this.#view = view;
     this.#state = view.state;
-    for (const task of view.state.tasks.values()) {
-      if (holdsResources(task, view)) this.add(task, taskResources(view.state, task));
-    }
+    this.#committed = committed;
+  }
+
+  /** Increases whenever a node's usage changes. */
+  get version(): number {
+    return this.#added.size;
   }
 
   of(nodeId: NodeId): NodeUsage {
-    return this.#usages.get(nodeId) ?? noUsage;
+    return (
+      this.#usages.get(nodeId) ??
+      this.#committed.get(nodeId) ??
+      this.#usages.getOrInsert(nodeId, measureUsage(this.#view, nodeId))
+    );
   }
 
   /** The node that has a volume, or will have it once the plan is applied. */
@@ -65,86 +75,96 @@ export class NodeUsages {
 
   /** The node of a task that is about to claim this storage, so that its sharers go there too. */
   claimantOf(mount: StorageMount): NodeId | undefined {
-    return this.#allClaimants().get(this.#claimKey(mount));
+    return this.#claimantsOf(mount.name).get(this.#slotOf(mount));
   }
 
   /** The tasks that mount some storage writable, as they were before this plan. */
   writersOf(name: string): readonly Task[] {
-    if (this.#writers === undefined) {
-      this.#writers = new Map();
-      for (const task of this.#state.tasks.values()) {
-        const hasAnonymous =
-          this.#view.status(task)?.holdsVolumes || this.#state.storage?.has(task.service);
-        for (const each of [
-          ...writtenStorage(this.#state, task),
-          ...(hasAnonymous ? [task.service] : []),
-        ])
-          this.#writers.getOrInsert(each, []).push(task);
-      }
-    }
-    return this.#writers.get(name) ?? [];
+    const hasAnonymous = (task: Task) =>
+      task.service === name &&
+      (this.#view.status(task)?.holdsVolumes || this.#state.storage?.has(name));
+    return this.#writers.getOrInsertComputed(name, () =>
+      tasksThatMayUse(this.#state, name).filter(
+        (task) => hasAnonymous(task) || writtenStorage(this.#state, task).includes(name),
+      ),
+    );
   }
 
-  #claimKey(mount: StorageMount): string {
-    return `${mount.name}#${locationSlot(this.#state.storage?.get(mount.name), mount)}`;
+  #slotOf(mount: StorageMount): number {
+    return locationSlot(this.#state.storage?.get(mount.name), mount);
   }
 
-  #allClaimants(): Map<string, NodeId> {
-    if (this.#claimants !== undefined) return this.#claimants;
-    this.#claimants = new Map();
-    for (const task of this.#state.storage === undefined ? [] : this.#state.tasks.values()) {
+  #claimantsOf(name: string): Map<number, NodeId> {
+    return this.#claimants.getOrInsertComputed(name, () => this.#findClaimants(name));
+  }
+
+  #findClaimants(name: string): Map<number, NodeId> {
+    const claimants = new Map<number, NodeId>();
+    for (const task of this.#state.storage === undefined
+      ? []
+      : tasksThatMayUse(this.#state, name)) {
       if (task.desired !== "running" || task.result !== undefined) continue;
       const { phase = "preparing", holdsVolumes, startFailures } = this.#view.status(task) ?? {};
       // A task that cannot start binds nothing.
       if (startFailures || (phase === "preparing" && this.#view.isLost(task))) continue;
       for (const mount of storageOfTask(this.#state, task)) {
         const isClaimed = mount.kind === "image" ? holdsVolumes : isClaimedAtStart(mount);
-        if (isClaimed) this.#claimants.getOrInsert(this.#claimKey(mount), task.nodeId);
+        if (isClaimed && mount.name === name)
+          claimants.getOrInsert(this.#slotOf(mount), task.nodeId);
       }
     }
-    return this.#claimants;
+    return claimants;
   }
 
   /** The node where a replica will run after the plan, or else where it last ran, if known. */
   lastNodeOf(service: ServiceKey, slot: number): NodeId | undefined {
     const key = slotKey({ service, slot });
-    this.#tasksBySlot ??= Map.groupBy(this.#state.tasks.values(), slotKey);
     const rank = ({ desired }: Task) => Number(desired === "running");
-    const tasks = this.#tasksBySlot
-      .get(key)
-      ?.toSorted((a, b) => rank(a) - rank(b) || a.createdAtMs - b.createdAtMs);
-    return this.#plannedNodes.get(key) ?? tasks?.at(-1)?.nodeId;
+    const tasks = this.#view
+      .committedTasks(service)
+      .filter((task) => task.slot === slot)
+      .sort((a, b) => rank(a) - rank(b) || a.createdAtMs - b.createdAtMs);
+    return this.#plannedNodes.get(key) ?? tasks.at(-1)?.nodeId;
   }
 
   addVolumes({ service, slot, nodeId }: Task, template: TaskTemplate): void {
     this.#plannedNodes.set(slotKey({ service, slot }), nodeId);
     const spec = this.#state.services.get(service)?.spec;
     for (const mount of spec ? declaredStorage(spec, template, slot) : []) {
-      if (isClaimedAtStart(mount)) this.#allClaimants().getOrInsert(this.#claimKey(mount), nodeId);
+      if (isClaimedAtStart(mount))
+        this.#claimantsOf(mount.name).getOrInsert(this.#slotOf(mount), nodeId);
     }
   }
 
-  add(
-    task: Task,
-    { cpuMillis = 0, memoryBytes = 0, hostPorts: ports = [], resources }: HeldResources,
-  ): void {
-    if (this.#counted.has(task.id)) return;
-    this.#counted.add(task.id);
-    const before = this.of(task.nodeId);
-    const held = ports.map((key): [string, Task] => [key, task]);
-    const hostPorts =
-      held.length === 0 ? before.hostPorts : new Map([...before.hostPorts, ...held]);
-    this.#usages.set(task.nodeId, {
-      tasks: before.tasks + 1,
-      cpuMillis: before.cpuMillis + cpuMillis,
-      memoryBytes: before.memoryBytes + memoryBytes,
-      resources:
-        resources === undefined
-          ? before.resources
-          : sumResources([...before.resources, ...resources]),
-      hostPorts,
-    });
+  /** Reserves resources for a task that is not committed yet. */
+  add(task: Task, held: HeldResources): void {
+    if (this.#added.has(task.id)) return;
+    this.#added.add(task.id);
+    this.#usages.set(task.nodeId, withTask(this.of(task.nodeId), task, held));
   }
+}
+
+/** Sums the resources that a node's committed tasks hold. */
+export function measureUsage(view: SchedulerView, nodeId: NodeId): NodeUsage {
+  const { state } = view;
+  return tasksOnNode(state, nodeId)
+    .filter((task) => holdsResources(task, view))
+    .reduce((usage, task) => withTask(usage, task, taskResources(state, task)), noUsage);
+}
+
+function withTask(
+  before: NodeUsage,
+  task: Task,
+  { cpuMillis = 0, memoryBytes = 0, hostPorts, resources }: HeldResources,
+): NodeUsage {
+  const ports = hostPorts?.map((key) => [key, task] as const);
+  return {
+    tasks: before.tasks + 1,
+    cpuMillis: before.cpuMillis + cpuMillis,
+    memoryBytes: before.memoryBytes + memoryBytes,
+    resources: resources ? sumResources([...before.resources, ...resources]) : before.resources,
+    hostPorts: ports ? new Map([...before.hostPorts, ...ports]) : before.hostPorts,
+  };
 }
 
 function isClaimedAtStart(mount: StorageMount): boolean {

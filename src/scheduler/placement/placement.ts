@@ -3,10 +3,10 @@
 import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { clampCpuLimit, containersOf } from "../../model/spec/index.ts";
-import { getNodeAttribute } from "../../model/state/index.ts";
+import { getNodeAttribute, sameValue } from "../../model/state/index.ts";
 import type { PlacementRefusal } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
-import { checkFeasibility, taskRequirements } from "./feasibility.ts";
+import { checkFeasibility, type TaskRequirements, taskRequirements } from "./feasibility.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { pathAffinity } from "./shared-paths.ts";
@@ -42,9 +42,37 @@ export function placeTask(
   usages: NodeUsages,
   request: PlacementRequest,
 ): Placement {
+  const needs = taskRequirements(view, usages, request);
+  // The pending replicas of a service mostly fail for the same reasons, which are found only once.
+  const { service, template, only, siblings, leaving } = request;
+  const inputs = () => [
+    usages.version,
+    only,
+    needs,
+    service.spec,
+    template,
+    [...siblings],
+    [...leaving],
+  ];
+  const last = lastFailures.get(usages);
+  if (last !== undefined && sameValue(last.inputs, inputs())) return last.placement;
+  const placement = chooseNode(view, usages, request, needs);
+  if (placement.kind === "placed") lastFailures.delete(usages);
+  else lastFailures.set(usages, { inputs: inputs(), placement });
+  return placement;
+}
+
+/** The last placement of each plan if it failed, and all that its feasibility checks depend on. */
+const lastFailures = new WeakMap<NodeUsages, { inputs: unknown; placement: Placement }>();
+
+function chooseNode(
+  view: SchedulerView,
+  usages: NodeUsages,
+  request: PlacementRequest,
+  needs: TaskRequirements,
+): Placement {
   const refusals: PlacementRefusal[] = [];
   const rankNode = createRanker(view, usages, request);
-  const needs = taskRequirements(view, usages, request);
   let best: Ranked | undefined;
   let second: Ranked | undefined;
   let feasible = 0;
@@ -122,7 +150,7 @@ function describeChoice(
 
 function listCandidates(view: SchedulerView, only: NodeId | undefined): readonly NodeInfo[] {
   if (only === undefined) return view.nodesInOrder;
-  const node = view.nodes.get(only);
+  const node = view.node(only);
   return node === undefined ? [] : [node];
 }
 
@@ -134,7 +162,7 @@ function createRanker(
   request: PlacementRequest,
 ): (node: NodeInfo) => readonly number[] {
   const { service, siblings, failures, preferredNode } = request;
-  const missingPaths = unreportedPaths(request);
+  const missingPaths = unreportedPaths(view, request);
   const distance = distanceFromProject(view, usages, request);
   const affinity = pathAffinity(view, usages, request);
   const conflicts = sharerConflicts(view, usages, request);
@@ -190,7 +218,7 @@ function countByAttribute(
 ): ReadonlyMap<string | undefined, number> {
   const spreadCounts = new Map<string | undefined, number>();
   for (const [id, count] of siblings) {
-    const node = view.nodes.get(id);
+    const node = view.node(id);
     if (node === undefined) continue;
     const value = getNodeAttribute(node, key);
     spreadCounts.set(value, (spreadCounts.get(value) ?? 0) + count);

@@ -18,6 +18,9 @@ import { chooseVictims, type PreemptionCandidate } from "./victims.ts";
 
 type Preemption = { readonly node: NodeInfo; readonly victims: readonly PreemptionCandidate[] };
 
+/** Refusals that no preemption resolves. Replicas that fail alike share one list. */
+const unresolvable = new WeakSet<readonly PlacementRefusal[]>();
+
 /**
  * Preempts lower-priority tasks for a task that fits nowhere, choosing the node with the fewest and
  * lowest victims. The freed capacity is reserved in this and later plans until the victims have
@@ -31,14 +34,18 @@ export function preempt(
   const { service, template, slot } = request;
   const priority = priorityOf(service);
   if (priority <= draft.view.lowestPriority) return false;
+  if (unresolvable.has(refusals)) return false;
   let best: Preemption | undefined;
-  for (const { nodeId, code } of refusals) {
-    if (!isPreemptionUseful(code)) continue;
+  for (const { nodeId, code, tooSmall } of refusals) {
+    if (!isPreemptionUseful(code) || tooSmall !== undefined) continue;
     const option = planPreemption(draft, request, nodeId);
     if (option !== undefined && (best === undefined || costsLess(option, best))) best = option;
     if (best?.victims.length === 0) break;
   }
-  if (best === undefined) return false;
+  if (best === undefined) {
+    unresolvable.add(refusals);
+    return false;
+  }
   const replica = { service: serviceKeyOf(service.spec), slot };
   const { id, name: nodeName } = best.node.node;
   const { state } = draft.view;
@@ -80,7 +87,7 @@ function planPreemption(
   nodeId: NodeId,
 ): Preemption | undefined {
   const { view, usages } = draft;
-  const node = view.nodes.get(nodeId);
+  const node = view.node(nodeId);
   if (node?.report === undefined) return undefined;
   const { capacity } = node.report;
   const ports = staticHostPorts(request.template);
@@ -99,7 +106,7 @@ function planPreemption(
     if (!holdsResources(task, view)) continue;
     const { cpuMillis = 0, memoryBytes = 0 } = taskResources(view.state, task);
     const holdsNeededPort = holders.has(task.id);
-    const taskPriority = priorityOf(view.state.services.get(task.service));
+    const taskPriority = priorityOf(view.service(task.service));
     if (task.desired === "stopped") {
       stoppingCpu += cpuMillis;
       stoppingMemory += memoryBytes;

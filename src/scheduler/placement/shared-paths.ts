@@ -1,3 +1,5 @@
+import type { ServiceKey } from "../../lib/index.ts";
+import { selectIndex } from "../../lib/map-index.ts";
 import {
   dataPaths,
   mountsOf,
@@ -6,10 +8,10 @@ import {
   type ServiceSpec,
 } from "../../model/spec/index.ts";
 import {
-  type ClusterState,
   declaredStorage,
   expandVolumeName,
   findUnmetConstraint,
+  type Service,
   serviceKeyOf,
 } from "../../model/state/index.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
@@ -19,7 +21,17 @@ import { pinningVolumes } from "./shared-volumes.ts";
 
 type Groups = ReadonlyMap<ServiceSpec, readonly ServiceSpec[]>;
 
-const groupsByServices = new WeakMap<object, Groups>();
+type Specs = ReadonlyMap<ServiceKey, ServiceSpec>;
+
+/** Only these services can be in a group, so changes to others keep the groups. */
+const linkableSpecs = selectIndex<ServiceKey, Service, ServiceSpec>(({ spec }) =>
+  isLinkable(spec) ? spec : undefined,
+);
+const groupsBySpecs = new WeakMap<Specs, Groups>();
+
+function isLinkable({ mode, template }: ServiceSpec): boolean {
+  return !runsPerNode(mode) && mountsOf(template).length + rendezvousPaths(template).length > 0;
+}
 
 /**
  * Scores a node's affinity by host paths: services that exchange files through a directory should
@@ -31,8 +43,9 @@ export function pathAffinity(
   usages: NodeUsages,
   { service, slot, siblings }: PlacementRequest,
 ): (node: NodeInfo) => number {
-  const group = groupsByServices
-    .getOrInsertComputed(state.services, () => groupServices(state))
+  if (!isLinkable(service.spec)) return () => 0;
+  const group = groupsBySpecs
+    .getOrInsertComputed(linkableSpecs(state.services), groupServices)
     .get(service.spec);
   if (group === undefined) return () => 0;
   const members = group.filter(({ mode }) => slot <= ("replicas" in mode ? mode.replicas : 1));
@@ -53,10 +66,8 @@ export function pathAffinity(
 /**
  * Maps each service with data paths to its connected component, linked by shared paths and volumes.
  */
-function groupServices({ services }: ClusterState): Groups {
-  const specs = [...services.values()]
-    .map(({ spec }) => spec)
-    .filter(({ mode }) => !runsPerNode(mode));
+function groupServices(linkable: Specs): Groups {
+  const specs = [...linkable.values()];
   const uses = specs.flatMap(pathUses);
   const files = linksBySyncedFiles(specs);
   if (uses.length + files.length === 0) return new Map();

@@ -1,13 +1,20 @@
+import { groupIndex } from "../../lib/map-index.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
 import {
   type ClusterState,
+  compareText,
   declaredStorage,
   isLocalVolume,
   maxReplicasOf,
+  type Service,
+  serviceKeyOf,
 } from "../../model/state/index.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 
-const usersByServices = new WeakMap<object, ReadonlyMap<string, readonly ServiceSpec[]>>();
+const usersByVolume = groupIndex(
+  ({ spec }: Service) => pinningVolumes(spec, 1).map(({ name }) => name),
+  (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
+);
 
 /**
  * Finds the services that share local volumes with this one, directly or transitively. Their
@@ -20,7 +27,7 @@ export function findVolumeSharers(
   const group = new Set([service.spec]);
   for (const spec of group) {
     for (const { name } of pinningVolumes(spec, 1)) {
-      for (const other of indexVolumeUsers(state).get(name) ?? []) group.add(other);
+      for (const other of usersByVolume(state.services).get(name) ?? []) group.add(other.spec);
     }
   }
   group.delete(service.spec);
@@ -31,14 +38,4 @@ export function pinningVolumes(spec: ServiceSpec, slot: number) {
   return declaredStorage(spec, spec.template, slot).filter(
     (mount) => isLocalVolume(mount) && !mount.isRoaming,
   );
-}
-
-function indexVolumeUsers({ services }: ClusterState): ReadonlyMap<string, readonly ServiceSpec[]> {
-  return usersByServices.getOrInsertComputed(services, () => {
-    const users = new Map<string, ServiceSpec[]>();
-    for (const { spec } of services.values()) {
-      for (const { name } of pinningVolumes(spec, 1)) users.getOrInsert(name, []).push(spec);
-    }
-    return users;
-  });
 }

@@ -1,7 +1,14 @@
 // Storage-related penalties for ranking nodes.
 
 import type { NodeId } from "../../lib/index.ts";
-import { findUnmetConstraint, hostPathsOf, slotCount } from "../../model/state/index.ts";
+import { groupIndex } from "../../lib/map-index.ts";
+import {
+  compareText,
+  findUnmetConstraint,
+  hostPathsOf,
+  type Service,
+  slotCount,
+} from "../../model/state/index.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
@@ -10,6 +17,12 @@ import { sharerConstraints } from "./storage-constraints.ts";
 import { probeOf } from "./storage-search.ts";
 
 type Penalty = (node: NodeInfo) => number;
+
+const singlesWithVolumes = groupIndex(
+  ({ spec }: Service) =>
+    slotCount(spec) <= 1 && pinningVolumes(spec, 1).length > 0 ? [spec.namespace] : [],
+  (a, b) => compareText(a.spec.name, b.spec.name),
+);
 
 /**
  * The first task of a volume chooses the node for every service that shares it, and for those that
@@ -29,11 +42,15 @@ export function sharerConflicts(
 }
 
 /** Counts the task's host paths that a node does not report. It matters for those not probed. */
-export function unreportedPaths({ service, template, slot }: PlacementRequest): Penalty {
+export function unreportedPaths(
+  view: SchedulerView,
+  { service, template, slot }: PlacementRequest,
+): Penalty {
   const paths = hostPathsOf(service.spec, template, slot).filter(
     ({ mount }) => !mount.createsSource,
   );
-  return (node) => paths.filter(({ name }) => !probeOf(node, name)?.isThere).length;
+  if (paths.length === 0) return () => 0;
+  return (node) => paths.filter(({ name }) => !probeOf(view, node, name)?.isThere).length;
 }
 
 /**
@@ -48,8 +65,7 @@ export function distanceFromProject(
   if (slotCount(spec) > 1 || spec.placement.preferences?.length) return () => 0;
   if (pinningVolumes(spec, slot).length === 0) return () => 0;
   const nodes = new Set<NodeId | undefined>();
-  for (const { spec: other } of state.services.values()) {
-    if (other.namespace !== spec.namespace || slotCount(other) > 1) continue;
+  for (const { spec: other } of singlesWithVolumes(state.services).get(spec.namespace) ?? []) {
     for (const mount of pinningVolumes(other, 1)) nodes.add(usages.locationOf(mount));
   }
   return ({ node }) => Number(!nodes.has(node.id));

@@ -81,7 +81,7 @@ export function locateMounts(
   const { spec, template, slot } = replica;
   const mounts = storageMounts(spec, template, slot);
   const data = mounts.flatMap((mount) => {
-    const locations = requiredLocations(view.state, mount, (id) => view.nodes.get(id)?.report);
+    const locations = requiredLocations(view.state, mount, (id) => view.node(id)?.report);
     if (locations.length > 0) return [recordedConstraint(view, mount, locations)];
     const claimant = usages.claimantOf(mount);
     if (claimant !== undefined) return [pinToData(view, mount.name, [claimant])];
@@ -102,7 +102,9 @@ function recordedConstraint(
 ): StorageConstraint {
   const nodesOf = (location: StorageLocation): NodeId[] => {
     const others = (kind === "path" ? view.nodesInOrder : [])
-      .filter((each) => isSharedWith(view.state, name, location, probeOf(each, name)?.shareId))
+      .filter((each) =>
+        isSharedWith(view.state, name, location, probeOf(view, each, name)?.shareId),
+      )
       .map(({ node }) => node.id)
       .filter((id) => id !== location.nodeId);
     return location.lost ? others : [location.nodeId, ...others];

@@ -24,8 +24,8 @@ export type StorageConstraint = Pick<PlacementRefusal, "volume" | "wait" | "deci
 
 type Replica = { readonly spec: ServiceSpec; readonly siblings: ReadonlyMap<NodeId, number> };
 
-export function probeOf({ report }: NodeInfo, name: string) {
-  return report?.volumes?.find((probe) => probe.name === name);
+export function probeOf(view: SchedulerView, { node }: NodeInfo, name: string) {
+  return view.report(node.id)?.volumes?.find((probe) => probe.name === name);
 }
 
 /** Uses the nodes' probes to place a volume that has no location yet, such as one left by Compose. */
@@ -43,11 +43,11 @@ export function findVolume(
   const record = state.storage?.get(name);
   const fitting = nodesInOrder.filter((node) => fits(replica, node));
   const probed = isExternal ? fitting : nodesInOrder;
-  const holders = probed.filter((node) => probeOf(node, name)?.isThere);
+  const holders = probed.filter((node) => probeOf(view, node, name)?.isThere);
   // An external volume is declared to exist, so a node that is down may have it.
   const mustExist = isExternal && !record?.hasOutdatedCopies;
-  const isFound = holders.some((node) => !needsLocation || !probeOf(node, name)?.isEmpty);
-  const waits = awaitProbes(probed, name, { includesDown: mustExist && !isFound });
+  const isFound = holders.some((node) => !needsLocation || !probeOf(view, node, name)?.isEmpty);
+  const waits = awaitProbes(view, probed, name, { includesDown: mustExist && !isFound });
   if (waits.length > 0) return waits;
   const existing = mustExist && holders.length > 0 ? [pinToData(view, name, idsOf(holders))] : [];
   if (!needsLocation || storageKind(mount.spec?.driver) !== "engine") return existing;
@@ -62,7 +62,7 @@ export function findVolume(
   const isFirst = !record?.locations.length && replica.siblings.size === 0;
   const free = copies.filter((each) => fits(replica, each) && !replica.siblings.get(each.node.id));
   if (free.length === 0) return isFirst ? [pinToData(view, name, idsOf(copies))] : existing;
-  const distinct = new Set(free.map((each) => probeOf(each, name)?.shareId ?? each.node.id));
+  const distinct = new Set(free.map((each) => probeOf(view, each, name)?.shareId ?? each.node.id));
   const slots = Math.max(...usesOfVolume(state, name).map(({ spec }) => slotCount(spec)));
   if (isExternal || !isFirst || distinct.size <= slots) return [pinToData(view, name, idsOf(free))];
   const why = `${formatNodeNames(free)} each have a volume ${name}, and it is not known which is current`;
@@ -98,12 +98,12 @@ export function findPath(
       fits(replica, each) &&
       (waitsForNode || (each.status === "alive" && each.node.eligibility === "active")),
   );
-  const waits = awaitProbes(fitting, name, { includesDown: false });
+  const waits = awaitProbes(view, fitting, name, { includesDown: false });
   if (waits.length > 0) return waits;
-  const holders = fitting.filter((node) => probeOf(node, name)?.isThere);
+  const holders = fitting.filter((node) => probeOf(view, node, name)?.isThere);
   const withFiles = needsLocation
     ? unrecordedCopies(view, name, holders).filter(({ node }) => !replica.siblings.get(node.id))
-    : holders.filter((node) => data?.isShared === false && !probeOf(node, name)?.isEmpty);
+    : holders.filter((node) => data?.isShared === false && !probeOf(view, node, name)?.isEmpty);
   if (withFiles.length > 0) return [pinToData(view, name, idsOf(withFiles))];
   if (holders.length === 0 || mount?.createsSource) return [];
   return [
@@ -116,7 +116,7 @@ export function pinToData(
   volume: string,
   nodes: readonly NodeId[],
 ): StorageConstraint {
-  const members = nodes.flatMap((id) => view.nodes.get(id) ?? []);
+  const members = nodes.flatMap((id) => view.node(id) ?? []);
   return {
     nodes,
     volume,
@@ -125,23 +125,24 @@ export function pinToData(
 }
 
 /** The holders that have files which belong to no location. */
-function unrecordedCopies({ state }: SchedulerView, name: string, holders: readonly NodeInfo[]) {
+function unrecordedCopies(view: SchedulerView, name: string, holders: readonly NodeInfo[]) {
   const located = new Set(
-    storageOf(state)
+    storageOf(view.state)
       .get(name)
       ?.locations.map(({ nodeId }) => nodeId),
   );
-  const idOf = (each: NodeInfo) => probeOf(each, name)?.shareId ?? each.node.id;
+  const idOf = (each: NodeInfo) => probeOf(view, each, name)?.shareId ?? each.node.id;
   const recorded = new Set(holders.filter(({ node }) => located.has(node.id)).map(idOf));
-  return holders.filter((each) => !probeOf(each, name)?.isEmpty && !recorded.has(idOf(each)));
+  return holders.filter((each) => !probeOf(view, each, name)?.isEmpty && !recorded.has(idOf(each)));
 }
 
 function awaitProbes(
+  view: SchedulerView,
   nodes: readonly NodeInfo[],
   name: string,
   { includesDown }: { readonly includesDown: boolean },
 ): StorageConstraint[] {
-  const silent = nodes.filter((node) => probeOf(node, name) === undefined);
+  const silent = nodes.filter((node) => probeOf(view, node, name) === undefined);
   const reachable = silent.find(
     ({ status, report }) => (status === "alive" || status === "suspect") && !report?.isEngineSilent,
   );

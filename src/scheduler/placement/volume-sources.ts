@@ -1,3 +1,4 @@
+import { serviceKey } from "../../lib/index.ts";
 import { volumeSourcesOf } from "../../model/spec/index.ts";
 import { type Service, type Task, volumeSourceTasks } from "../../model/state/index.ts";
 import type { SchedulerView } from "../scheduler-view.ts";
@@ -18,8 +19,9 @@ export function volumeSourceConstraints(
 }
 
 /** Whether a source of a task has moved to other nodes, so that they no longer share volumes. */
-export function isApartFromSource({ state }: SchedulerView, service: Service, task: Task): boolean {
+export function isApartFromSource(view: SchedulerView, service: Service, task: Task): boolean {
   return volumeSourcesOf(service.templates.get(task.revision) ?? {}).some((source) => {
+    const state = view.stateFor(serviceKey(service.spec.namespace, source.service));
     const tasks = volumeSourceTasks(state, service.spec.namespace, source.service);
     return tasks.length > 0 && tasks.every(({ nodeId }) => nodeId !== task.nodeId);
   });

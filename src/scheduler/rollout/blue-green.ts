@@ -72,8 +72,8 @@ function retireOldTasks(draft: PlanDraft, key: ServiceKey, service: Service, kee
   draft.wakeAt(untilMs);
   const isReliable = service.rollout !== "paused" && isComplete(draft, key, service);
   for (const task of old) {
-    const isOver = !hadTraffic(service, task.revision) || untilMs <= view.now;
-    const isDraining = view.nodes.get(task.nodeId)?.node.eligibility === "drain";
+    const isOver = !hadTraffic(service, task.revision) || view.hasPassed(untilMs);
+    const isDraining = view.node(task.nodeId)?.node.eligibility === "drain";
     if (view.isLost(task)) draft.stopLost(task);
     else if (isDraining) draft.stop(task, "Its node is draining.");
     else if (isOver && isReliable) draft.stop(task, `Replaced by revision ${service.revision}.`);

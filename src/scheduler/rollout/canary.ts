@@ -50,7 +50,7 @@ export function evaluateCanary(draft: PlanDraft, key: ServiceKey, service: Servi
     if (!isUpToDate(service, task.revision)) continue;
     const sinceMs = view.readySinceMs(task);
     if (sinceMs === undefined) return;
-    if (sinceMs + bakeMs > view.now) {
+    if (!view.hasPassed(sinceMs + bakeMs)) {
       draft.wakeAt(sinceMs + bakeMs);
       return;
     }

@@ -45,7 +45,7 @@ export function evaluateRollout(draft: PlanDraft, key: ServiceKey, service: Serv
   if (service.rollout === "paused" || failureAction === "continue") return false;
   const tasks = draft.tasksOf(key);
   const areAllNew = tasks.every((task) => isUpToDate(service, task.revision));
-  if (areAllNew && !wasWokenByUpdate(service, draft.view.now)) return false;
+  if (areAllNew && !wasWokenByUpdate(draft.view, service)) return false;
   if (service.resumedAtIndex !== undefined && service.forgivenRestarts === undefined) {
     draft.setRollout(key, "normal", { forgivenRestarts: countRestarts(draft, key, service) });
     return true;
@@ -140,7 +140,7 @@ function wasEmptiedByUpdate(draft: PlanDraft, service: Service, slotState: SlotS
 
 /** Whether only an update keeps the task from running: its node is up and should run it. */
 export function wasStoppedForUpdate({ view }: PlanDraft, service: Service, task: Task): boolean {
-  const node = view.nodes.get(task.nodeId);
+  const node = view.node(task.nodeId);
   if (!wasStoppedFirst(task) || node === undefined || view.isLost(task)) return false;
   if (service.spec.mode.kind !== "global") return true;
   // A global task is not replaced if its node is down, draining or no longer meets the constraints.
@@ -188,8 +188,7 @@ function stopRedundantTasks(
 
 /** Whether a task has been serving for the monitor period. */
 export function isStable({ view }: PlanDraft, service: Service, task: Task): boolean {
-  const sinceMs = view.readySinceMs(task);
-  return sinceMs !== undefined && view.now - sinceMs >= activeRolloutSpec(service).monitorMs;
+  return view.hasBeenReadyFor(task, activeRolloutSpec(service).monitorMs);
 }
 
 /**
@@ -244,7 +243,8 @@ function stopOutdatedDuplicates(
 
 /** Whether an unhealthy task is kept for debugging although another has taken over. */
 function isKeptForDebugging(draft: PlanDraft, task: Task): boolean {
-  const isKept = templateOf(draft.view.state, task)?.healthCheck?.keepUnhealthy === true;
+  const isKept =
+    templateOf(draft.view.stateFor(task.service), task)?.healthCheck?.keepUnhealthy === true;
   return isKept && draft.view.status(task)?.health === "unhealthy";
 }
 
@@ -293,7 +293,7 @@ function isWithinDelay(
     .filter((task) => task.revision === service.revision)
     .map((task) => draft.view.readySinceMs(task) ?? 0);
   const nextMs = Math.max(0, ...since) + delayMs;
-  if (nextMs <= draft.view.now) return false;
+  if (draft.view.hasPassed(nextMs)) return false;
   draft.delayUpdate(serviceKeyOf(service.spec), nextMs);
   return true;
 }

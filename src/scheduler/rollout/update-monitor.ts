@@ -105,11 +105,11 @@ export function isEstablished(draft: PlanDraft, task: Task, forMs: number): bool
   const sinceMs = view.readySinceMs(task);
   if (sinceMs === undefined) return false;
   const stableAtMs = sinceMs + forMs;
-  if (stableAtMs > view.now) {
+  if (!view.hasPassed(stableAtMs)) {
     draft.wakeAt(stableAtMs);
     return false;
   }
-  if (stableAtMs + maxProxyWaitMs <= view.now || view.isRoutedEverywhere(task)) return true;
+  if (view.hasPassed(stableAtMs + maxProxyWaitMs) || view.isRoutedEverywhere(task)) return true;
   draft.wakeAt(stableAtMs + maxProxyWaitMs);
   return false;
 }

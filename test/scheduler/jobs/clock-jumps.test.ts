@@ -3,6 +3,7 @@ import { storageMinVersion } from "../../../src/model/state/fsm/cluster-version.
 import { ClockSkewCorrector } from "../../../src/scheduler/jobs/clock-skew.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster, web } from "../fake-cluster.ts";
+import { correct } from "../steps.ts";
 
 const minuteMs = 60_000;
 const yearMs = 365 * 86_400_000;
@@ -70,7 +71,7 @@ t.test("before cluster version 7, a due time far in the future is not rewound", 
 t.test("the planner sees no run or revision in the future", async (t) => {
   const { cluster } = scheduled();
   const wallMs = cluster.now - yearMs;
-  const { state } = new ClockSkewCorrector().correct(cluster, { wallMs, monotonicMs: 0 });
+  const { state } = correct(new ClockSkewCorrector(), cluster, { wallMs, monotonicMs: 0 });
   t.equal(state.services.get(web)?.runs?.at(-1)?.endedAtMs, wallMs);
   t.equal(state.services.get(web)?.revisions?.at(-1)?.atMs, wallMs);
 });

@@ -161,7 +161,10 @@ export function serviceStorageMounts(
 }
 
 /** The slots that a service used last, or else those of the other users of its storage; in order. */
-export function slotsWithData({ storage }: ClusterState, spec: ServiceSpec): readonly number[] {
+export function slotsWithData(
+  { storage }: Pick<ClusterState, "storage">,
+  spec: ServiceSpec,
+): readonly number[] {
   const used = storageMounts(spec, spec.template, 1)
     .flatMap(({ name }) => storage?.get(name) ?? [])
     .flatMap(({ kind, isSingle, locations }) => (isSingle && kind !== "image" ? [] : locations))
