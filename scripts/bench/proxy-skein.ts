@@ -6,6 +6,7 @@ import { proxyCommand } from "../../src/node/start-proxy.ts";
 import type { Endpoint, RoutePlan } from "../../src/proxy/index.ts";
 import { ControlConnection } from "../../src/proxy/io/control/control-connection.ts";
 import { startProxyClient } from "../../src/proxy/io/control/proxy-client.ts";
+import { indexTable } from "../../src/proxy/table/indexed-table.ts";
 import { createClusterCredentials } from "../../src/transport/io/pki/credentials.ts";
 import { root } from "../run.ts";
 import { UnableToRun } from "./errors.ts";
@@ -52,7 +53,7 @@ export async function startSkeinProxy(testbed: ProxyTestbed & Ports): Promise<Co
     const pem = await readFile(testbed.pemPath, "utf8");
     const certificates = [{ names: [host], chainPem: pem, keyPem: pem }];
     await client.setKeys({ certificates, challenges: { http: [], alpn: [] } }, { signal });
-    const { problems } = await client.setTable(buildRoutes(testbed), { signal });
+    const { problems } = await client.setTable(indexTable(buildRoutes(testbed)), { signal });
     if (problems[0] !== undefined) throw new UnableToRun(problems[0].message);
     const pid = await fetchPid(socketPath, signal);
     return { name: "ours", port, securePort, pid, [Symbol.asyncDispose]: () => client.stop() };

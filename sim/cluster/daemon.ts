@@ -173,7 +173,7 @@ export async function startSimDaemon(
   const fence = startFenceWatch({ self, state, barrier, watchdog: host.watchdog, clock, logger });
   const isSettled = watchSettled({ barrier, clock, logger, signal });
   const proxy = host.proxy.clientFor(process);
-  const tableIndex = proxy.previous?.stateIndex ?? 0;
+  const tableIndex = proxy.previous?.head.stateIndex ?? 0;
   const isReady = watchRoutingReadiness({
     self,
     state,

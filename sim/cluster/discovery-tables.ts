@@ -1,5 +1,6 @@
 import type { Task } from "../../src/model/state/index.ts";
 import type { DiscoveryTable } from "../../src/proxy/discovery/index.ts";
+import { flattenTable } from "../../src/proxy/table/indexed-table.ts";
 import { findTaskAddress, indexAddresses } from "./address-checker.ts";
 import type { SimCluster } from "./cluster.ts";
 
@@ -23,7 +24,7 @@ export function checkDiscoveryTables(
     (task) => task.desired === "running" && isServing(task),
   );
   for (const { id, proxy } of running) {
-    const { names } = proxy.table;
+    const { names } = flattenTable(proxy.table);
     if (names === undefined) return `${id} has no discovery table`;
     const [problem] = [
       ...checkAddresses(cluster, names),

@@ -1,11 +1,10 @@
 import { type Random, randomBelow, type TaskId } from "../../src/lib/index.ts";
-import type { RoutePlan } from "../../src/proxy/index.ts";
-import { emptyRouteTable } from "../../src/proxy/route-table.ts";
+import { emptyTable, type IndexedTable } from "../../src/proxy/table/indexed-table.ts";
 import type { SimProcess } from "../gossip/process.ts";
 
 /** A host's simulated proxy process. It outlives the daemon, but not a power loss. */
 export class SimProxy {
-  table: RoutePlan = emptyRouteTable;
+  table: IndexedTable = emptyTable;
   /** The maximum time to apply a route table. It is higher during a slowdown. */
   maxDelayMs = 20;
   readonly #random: Random;
@@ -27,10 +26,10 @@ export class SimProxy {
 
   /** Whether a request may still reach the task from here. */
   routesTo(taskId: TaskId): boolean {
-    const { publishedPorts, hostRoutes } = this.table;
-    return [...publishedPorts, ...hostRoutes].some(({ backend }) =>
-      backend.endpoints.some((endpoint) => endpoint.taskId === taskId),
-    );
+    const { ports, hostRoutes } = this.table;
+    return [...ports.values(), ...hostRoutes.values()]
+      .flat()
+      .some(({ backend }) => backend.endpoints.some((endpoint) => endpoint.taskId === taskId));
   }
 
   isBusyWith(taskId: TaskId): boolean {
@@ -40,8 +39,8 @@ export class SimProxy {
   /** Creates the proxy client for one daemon process. */
   clientFor({ clock }: SimProcess) {
     return {
-      previous: this.table === emptyRouteTable ? undefined : this.table,
-      setTable: async (table: RoutePlan, { signal }: { readonly signal: AbortSignal }) => {
+      previous: this.table === emptyTable ? undefined : this.table,
+      setTable: async (table: IndexedTable, { signal }: { readonly signal: AbortSignal }) => {
         await clock.sleep(1 + randomBelow(this.#random, this.maxDelayMs), { signal });
         this.table = table;
         return { problems: [] };

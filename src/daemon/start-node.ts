@@ -64,7 +64,7 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
     barrier: (options) => raft.barrier(options),
     signal: AbortSignal.any([local.signal, stopped]),
   });
-  const tableIndex = proxy.previous?.stateIndex ?? 0;
+  const tableIndex = proxy.previous?.head.stateIndex ?? 0;
   const isReady = resources.use(watchRoutingReadiness({ ...member, isSettled, tableIndex }));
   // Starts last: its garbage collection must not run before the features have claimed their blobs.
   const content = await startBlobs(member);

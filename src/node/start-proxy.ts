@@ -49,7 +49,6 @@ export function proxyCommand(
   return [
     process.execPath,
     "--disable-sigusr1",
-    "--expose-gc",
     // Few objects survive a request, so scheduling helper threads costs more than the collection.
     "--no-parallel-scavenge",
     // For the same reason, V8 would keep the young generation tiny and pause more often.

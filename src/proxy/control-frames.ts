@@ -9,8 +9,8 @@ import type { ControlRequest, ControlResponse } from "./control-protocol.ts";
 const format: FrameFormat = {
   lengthBytes: 4,
   limit: {
-    // Fits a route table of about 100,000 endpoints.
-    maxBytes: 32 * 2 ** 20,
+    // A hot restart sends a flat table: about 300 bytes a task, and 120 for each further route.
+    maxBytes: 128 * 2 ** 20,
     error: (length) =>
       new Error(
         `A control frame of ${length} bytes exceeds the size limit. Check that the daemon and its proxy run the same version.`,

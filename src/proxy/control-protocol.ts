@@ -1,17 +1,11 @@
 import { z } from "zod";
-import { logLevels, nodeId, serviceKey, taskId } from "../lib/index.ts";
+import { logLevels } from "../lib/index.ts";
 import { nodeWarningSchema } from "../model/reasons/schemas.ts";
-import { balanceSpec } from "../model/spec/network/balance-spec.ts";
-import { routeOptionsSpec } from "../model/spec/network/ingress-spec.ts";
-import {
-  discoveryBackends,
-  discoveryStatusSchema,
-  discoveryTableSchema,
-  localityTiersSchema,
-  refusalsSchema,
-} from "./discovery/index.ts";
-import type { RouteTable } from "./route-table.ts";
+import { discoveryBackends, discoveryStatusSchema, refusalsSchema } from "./discovery/index.ts";
 import { servingKeysSchema } from "./serving-keys.ts";
+import { patchPartSchema } from "./table/table-patch.ts";
+import { fieldSchemas, tableSchema } from "./table/table-schema.ts";
+import { valuePatchSchema } from "./table/value-patch.ts";
 
 /**
  * Messages between a daemon and its proxy process on the control socket. The two may be of
@@ -28,15 +22,8 @@ export const proxyRevision = 5;
 
 export const proxyWorkersMax = 16;
 
-const port = z.number().int().min(1).max(65_535);
-const text = z.string().max(1024);
+const { port, text, node, task, service } = fieldSchemas;
 const level = z.enum(logLevels);
-const node = z.string().min(1).max(128).transform(nodeId);
-const task = z.string().min(1).max(64).transform(taskId);
-const service = text.transform((key) => {
-  const [namespace = "", name = ""] = key.split("/", 2);
-  return serviceKey(namespace, name);
-});
 
 const configurationSchema = z.object({
   nodeId: node,
@@ -95,78 +82,6 @@ const configurationSchema = z.object({
 /** The proxy's settings, which are sent separately from the routes. */
 export type ProxyConfiguration = z.infer<typeof configurationSchema>;
 
-const endpointSchema = z.object({
-  taskId: task,
-  target: port,
-  via: z.discriminatedUnion("kind", [
-    z.object({ kind: z.literal("local"), address: text, port }),
-    z.object({
-      kind: z.literal("node"),
-      nodeId: node,
-      host: text,
-      port,
-      isDetour: z.boolean().optional(),
-      proxyPid: z.number().optional(),
-      isUpgrading: z.boolean().optional(),
-    }),
-  ]),
-});
-
-const balancingSchema = z.object({
-  ...balanceSpec.shape,
-  affinity: z.enum(["cookie", "address"]).optional(),
-  tiers: localityTiersSchema.optional(),
-  canary: z.object({ taskIds: z.array(text).readonly(), share: z.number() }).optional(),
-});
-
-const backendSchema = z.object({
-  service,
-  isH2c: z.boolean().optional(),
-  endpoints: z.array(endpointSchema).readonly(),
-  balancing: balancingSchema.optional(),
-});
-
-const publishedSchema = z.object({
-  port,
-  proxyProtocol: z.enum(["v1", "v2"]).optional(),
-  appProtocol: z.enum(["auto", "http", "tcp"]),
-  readsHttp2: z.boolean().optional(),
-  backend: backendSchema,
-});
-
-const hostRouteSchema = z.object({
-  host: text,
-  path: text,
-  backend: backendSchema,
-  options: routeOptionsSpec.optional(),
-  hasNoTls: z.boolean().optional(),
-  redirectsToHttps: z.boolean().optional(),
-});
-
-const tableSchema = z.object({
-  version: z.number().int().positive(),
-  stateIndex: z.number().int().nonnegative(),
-  publishedPorts: z.array(publishedSchema).readonly(),
-  narrowPorts: z
-    .array(publishedSchema.extend({ address: text.optional() }))
-    .readonly()
-    .optional(),
-  hostRoutes: z.array(hostRouteSchema).readonly(),
-  local: z.array(z.object({ taskId: task, target: port, address: text, port })).readonly(),
-  httpsPortHolder: service.optional(),
-  silentNodes: z.array(z.object({ nodeId: node, isLost: z.boolean() })).readonly(),
-  removedNodes: z.array(node).readonly().optional(),
-  unattendedNodes: z
-    .array(z.object({ nodeId: node, host: text, port }))
-    .readonly()
-    .optional(),
-  metered: z
-    .array(z.object({ service, holdMs: z.number().optional(), isAsleep: z.boolean().optional() }))
-    .readonly()
-    .optional(),
-  names: discoveryTableSchema.optional(),
-}) satisfies z.ZodType<RouteTable>;
-
 /** Long-polls for the services that have held traffic. The only request answered out of order. */
 const heldServicesSchema = z.object({
   kind: z.literal("wanted"),
@@ -177,7 +92,13 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("hello") }),
   z.object({ kind: z.literal("configure"), configuration: configurationSchema }),
   z.object({ kind: z.literal("table"), table: tableSchema }),
+  /** A part of a table patch. The table takes effect with the last part. */
+  z.object({ kind: z.literal("patchTable"), part: patchPartSchema }),
+  /** Reads the next part of the current table, or its first part. */
+  z.object({ kind: z.literal("readTable"), isFirst: z.boolean() }),
   z.object({ kind: z.literal("keys"), keys: servingKeysSchema }),
+  /** Refused unless the proxy's keys have the version `base`. */
+  z.object({ kind: z.literal("patchKeys"), base: z.int(), patch: valuePatchSchema }),
   /** Reads the current route table. Older proxies refuse this request. */
   z.object({ kind: z.literal("routes") }),
   z.object({ kind: z.literal("inUse"), taskIds: z.array(task).readonly() }),
@@ -221,6 +142,8 @@ const helloResponseSchema = z.object({
   pid: z.number(),
   /** Path of the entry script. Absent if the proxy does not support hot restart. */
   program: z.string().optional(),
+  /** It accepts `patchTable`, `readTable` and `patchKeys`. */
+  hasPatches: z.boolean().optional(),
   /** 0 until the proxy has received a table. */
   tableVersion: z.number(),
 });
@@ -263,7 +186,10 @@ export const controlResponseSchema = z.discriminatedUnion("kind", [
   helloResponseSchema,
   z.object({ kind: z.literal("configure"), problems: z.array(problemSchema).readonly() }),
   tableAckSchema,
-  z.object({ kind: z.literal("keys") }),
+  tableAckSchema.extend({ kind: z.literal("patchTable"), isMismatch: z.boolean() }),
+  z.object({ kind: z.literal("readTable"), part: patchPartSchema.optional() }),
+  z.object({ kind: z.literal("keys"), version: z.int().optional() }),
+  z.object({ kind: z.literal("patchKeys"), version: z.int() }),
   z.object({ kind: z.literal("routes"), table: tableSchema.optional() }),
   z.object({ kind: z.literal("inUse"), counts: z.record(z.string(), z.number()) }),
   statsSchema,

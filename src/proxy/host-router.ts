@@ -46,14 +46,46 @@ type Rule<T> = Match<T> & {
 export class HostRouter<T> {
   /** Rules by host in match order, including those of the host's wildcard. */
   readonly #rules = new Map<string, readonly Rule<T>[]>();
+  /** Each host's own rules, by configured path. */
+  readonly #ownRules = new Map<string, Map<string, Rule<T>>>();
 
+  /** Of several routes with the same host and path, the first wins. */
   constructor(routes: readonly Route<T>[]) {
-    const byHost = Map.groupBy(routes, ({ host }) => host);
-    const compileHost = (host: string) =>
-      (byHost.get(host) ?? []).map(compileRule).sort(byPrecedence);
-    for (const host of byHost.keys()) {
-      this.#rules.set(host, [...new Set([host, toWildcardName(host)])].flatMap(compileHost));
+    this.update({ set: routes.toReversed(), remove: [] });
+  }
+
+  /** Adds, replaces and removes routes. Other hosts keep their compiled rules. */
+  update({
+    set,
+    remove,
+  }: {
+    readonly set: readonly Route<T>[];
+    readonly remove: readonly Pick<Route<T>, "host" | "path">[];
+  }): void {
+    for (const { host, path } of remove) this.#ownRules.get(host)?.delete(path);
+    for (const route of set) {
+      const own = this.#ownRules.get(route.host) ?? new Map<string, Rule<T>>();
+      this.#ownRules.set(route.host, own.set(route.path, compileRule(route)));
     }
+    const hosts = new Set([...set, ...remove].map(({ host }) => host));
+    if (hosts.values().some((host) => host === toWildcardName(host))) {
+      for (const host of this.#ownRules.keys())
+        if (hosts.has(toWildcardName(host))) hosts.add(host);
+    }
+    for (const host of hosts) this.#orderRules(host);
+  }
+
+  #orderRules(host: string): void {
+    if (!this.#ownRules.get(host)?.size) {
+      this.#ownRules.delete(host);
+      this.#rules.delete(host);
+      return;
+    }
+    const order = (name: string) =>
+      [...(this.#ownRules.get(name) ?? [])]
+        .sort(([pathA, a], [pathB, b]) => byPrecedence(a, b) || (pathA < pathB ? -1 : 1))
+        .map(([, rule]) => rule);
+    this.#rules.set(host, [...new Set([host, toWildcardName(host)])].flatMap(order));
   }
 
   /** `host` is a Host header, with or without a port. `target` is a request target. */

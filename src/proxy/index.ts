@@ -12,9 +12,10 @@ export { proxyRevision, proxyWorkersMax } from "./control-protocol.ts";
 export { HostRouter } from "./host-router.ts";
 export { readProxyHeader } from "./http/proxy-header.ts";
 export { RouteMiddleware } from "./middleware/route-middleware.ts";
-export { planRoutes, type RoutingInputs } from "./plan-routes.ts";
+export type { RoutingInputs } from "./plan-routes.ts";
 export { formatStopProxyCommand } from "./proxy-compat.ts";
 export { listHttpRouteNames } from "./route-names.ts";
+export { planRoutes, planTable } from "./route-planner.ts";
 export type {
   Backend,
   Endpoint,
@@ -24,3 +25,4 @@ export type {
   RouteTable,
 } from "./route-table.ts";
 export type { ServingKeys } from "./serving-keys.ts";
+export { discoveryOf } from "./table/indexed-table.ts";

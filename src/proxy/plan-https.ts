@@ -1,8 +1,18 @@
 // Decides how ingress TLS coexists with services that publish the HTTPS port.
 
 import type { NodeId, ServiceKey } from "../lib/index.ts";
+import { countIndex, filterIndex } from "../lib/map-index.ts";
 import { coversPort, type IngressRule, type PortSpec } from "../model/spec/index.ts";
-import { type ClusterState, templateOf } from "../model/state/index.ts";
+import { type ClusterState, type Service, tasksOnNode, templateOf } from "../model/state/index.ts";
+
+const servicesWithRanges = filterIndex<ServiceKey, Service>(({ spec }) =>
+  spec.ports.some(({ count }) => count),
+);
+const publisherCounts = countIndex(listPublishedTcpPorts);
+
+function listPublishedTcpPorts({ spec }: Service): readonly number[] {
+  return spec.ports.flatMap(({ protocol, published }) => (protocol === "tcp" && published) || []);
+}
 
 /**
  * Finds the service that holds a node's HTTPS port exclusively: as a `host` mode port bound by the
@@ -14,34 +24,36 @@ export function findHttpsPortHolder(
   httpsPort: number,
 ): ServiceKey | undefined {
   const isHttpsPort = (port: PortSpec) => port.protocol === "tcp" && coversPort(port, httpsPort);
-  for (const task of state.tasks.values()) {
-    if (task.nodeId !== node || task.result !== undefined) continue;
+  for (const task of tasksOnNode(state, node)) {
+    if (task.result !== undefined) continue;
     if (templateOf(state, task)?.hostPorts.some(isHttpsPort)) return task.service;
   }
-  for (const [key, { spec }] of state.services) {
+  for (const [key, { spec }] of servicesWithRanges(state.services)) {
     if (spec.ports.some((port) => port.mode === "ingress" && port.count && isHttpsPort(port)))
       return key;
   }
   return undefined;
 }
 
+export function isHttpsPortPublished({ services }: ClusterState, httpsPort = 0): boolean {
+  return publisherCounts(services).has(httpsPort);
+}
+
 /**
- * Returns a predicate for the ingress rules whose TLS the proxy does not terminate. Besides `tls:
- * off`, these are hosts served by a service that publishes the HTTPS port: its own hosts, and those
- * that predate HTTPS support in the cluster.
+ * Whether the proxy leaves an ingress rule's TLS alone. Besides `tls: off`, that holds for hosts
+ * served by a service that publishes the HTTPS port: its own hosts, and those that predate HTTPS
+ * support in the cluster.
  */
-export function createNoTlsPredicate(
-  { services, https }: ClusterState,
-  httpsPort: number | undefined,
-): (service: ServiceKey, rule: IngressRule) => boolean {
-  const isHttpsPort = ({ protocol, published }: PortSpec) =>
-    protocol === "tcp" && published === (httpsPort ?? 0);
-  const publishers = [...services].flatMap(([key, { spec }]) =>
-    spec.ports.some(isHttpsPort) ? key : [],
+export function hasNoTls(
+  state: ClusterState,
+  service: Service,
+  rule: IngressRule,
+  httpsPort = 0,
+): boolean {
+  if (rule.https !== undefined) return rule.https.mode === "off";
+  if (!isHttpsPortPublished(state, httpsPort)) return false;
+  return (
+    listPublishedTcpPorts(service).includes(httpsPort) ||
+    state.https?.plainHosts?.includes(rule.host) === true
   );
-  const legacyHosts = new Set(publishers.length > 0 ? https?.plainHosts : []);
-  return (service, rule) =>
-    rule.https === undefined
-      ? publishers.includes(service) || legacyHosts.has(rule.host)
-      : rule.https.mode === "off";
 }

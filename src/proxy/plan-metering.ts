@@ -1,21 +1,14 @@
-import {
-  type ClusterState,
-  isMetered,
-  isScaledToZero,
-  type Service,
-} from "../model/state/index.ts";
-import type { RoutePlan } from "./route-table.ts";
+import { isMetered, isScaledToZero, type Service, serviceKeyOf } from "../model/state/index.ts";
+import type { MeteredService } from "./route-table.ts";
 
-/** Lists the autoscaled services whose load the proxy must measure. */
-export function planMetering({ services }: ClusterState): Pick<RoutePlan, "metered"> {
-  const metered = [...services]
-    .filter(([, service]) => isMetered(service))
-    .map(([key, service]) => ({
-      service: key,
-      ...(isScaledToZero(service) && sharesRoute(service) && { isAsleep: true }),
-      ...(service.spec.autoscale?.min === 0 && { holdMs: service.spec.autoscale.holdMs }),
-    }));
-  return metered.length === 0 ? {} : { metered };
+/** Returns undefined unless the service autoscales on a load that the proxy must measure. */
+export function planMetering(service: Service): MeteredService | undefined {
+  if (!isMetered(service)) return undefined;
+  return {
+    service: serviceKeyOf(service.spec),
+    ...(isScaledToZero(service) && sharesRoute(service) && { isAsleep: true }),
+    ...(service.spec.autoscale?.min === 0 && { holdMs: service.spec.autoscale.holdMs }),
+  };
 }
 
 /**

@@ -1,12 +1,8 @@
-// Computes a node's route table from desired and observed state.
+// Computes the parts of a node's route table from desired and observed state.
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
-import {
-  formatBindAddress,
-  isHttpPort,
-  type PortSpec,
-  type ServiceSpec,
-} from "../model/spec/index.ts";
+import { isHttpPort, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
+import { redirectsToHttps } from "../model/state/certificates/views.ts";
 import {
   activeRolloutSpec,
   areRevisionsEquivalent,
@@ -19,24 +15,31 @@ import {
   nodeAvailabilities,
   type Observations,
   routeToNode,
+  type Service,
   splitAddress,
   statusOf,
   type Task,
+  tasksOf,
+  tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
-import { planDiscovery, planLocalityTiers } from "./discovery/index.ts";
-import { createNoTlsPredicate, findHttpsPortHolder } from "./plan-https.ts";
+import {
+  type DiscoveryService,
+  planDiscoveryService,
+  planLocalityTiers,
+} from "./discovery/index.ts";
+import { hasNoTls } from "./plan-https.ts";
 import { planMetering } from "./plan-metering.ts";
 import { isRelayedPort, isRoutedPort } from "./route-names.ts";
-import {
-  type Backend,
-  type Balancing,
-  type Endpoint,
-  type HostRoute,
-  listRoutedPorts,
-  type RoutePlan,
-  type ScopedPort,
+import type {
+  Backend,
+  Balancing,
+  Endpoint,
+  HostRoute,
+  MeteredService,
+  RoutePlan,
 } from "./route-table.ts";
+import { type IndexedTable, listBackends, type PortRoute } from "./table/indexed-table.ts";
 
 export type RoutingInputs = {
   readonly state: ClusterState;
@@ -47,12 +50,25 @@ export type RoutingInputs = {
   readonly httpPort?: number | undefined;
   readonly httpsPort?: number | undefined;
   /**
-   * The plan that the proxy was serving when this daemon started. It supplies the replicas of nodes
-   * that have not reported since then.
+   * The table that the proxy was serving when this daemon started. It supplies the replicas of
+   * nodes that have not reported since then.
    */
-  readonly previous?: RoutePlan | undefined;
+  readonly previous?: IndexedTable | undefined;
   /** The `dns` setting of the node's container engine. */
   readonly dnsServers?: readonly string[] | undefined;
+  /** Local tasks that are starting a container whose address is not known yet. */
+  readonly starting?: ReadonlySet<TaskId> | undefined;
+  /** Decides which certificates are valid. Without it, no route redirects to HTTPS. */
+  readonly nowMs?: number | undefined;
+};
+
+/** One service's part of a route table. */
+export type ServicePlan = {
+  readonly key: ServiceKey;
+  readonly ports: readonly PortRoute[];
+  readonly hostRoutes: readonly HostRoute[];
+  readonly metered?: MeteredService | undefined;
+  readonly discovery: DiscoveryService | undefined;
 };
 
 /** A serving replica and the reachability of its node. */
@@ -64,59 +80,37 @@ type Candidate = {
 };
 
 /**
- * Plans the routes of one node's proxy. The result is deterministic: services are sorted by key and
- * endpoints by task id.
+ * Plans one service, with its endpoints sorted by task id. Returns undefined once nothing is left
+ * of it. `findChanges` must know every input that this reads.
  */
-export function planRoutes(inputs: RoutingInputs): RoutePlan {
-  const candidates = groupCandidatesByService(inputs);
-  const ports = new Map<string, ScopedPort>();
-  const hostRoutes = new Map<string, HostRoute>();
-  const hasNoTls = createNoTlsPredicate(inputs.state, inputs.httpsPort);
-  const services = [...inputs.state.services].sort(([a], [b]) => compareText(a, b));
-  for (const [service, { spec }] of services) {
-    const byTarget = Map.groupBy(candidates.get(service) ?? [], ({ endpoint }) => endpoint.target);
-    const planBackend = (target: number, affinity: Balancing["affinity"]): Backend => {
-      const endpoints = selectEndpoints(byTarget.get(target) ?? []);
-      const protocol = usesH2c(spec, target) && { isH2c: true };
-      return withBalancing({ service, ...protocol, endpoints }, inputs, affinity);
-    };
-    for (const port of spec.ports.filter(isRoutedPort)) {
-      const route = planPortRoute(port, planBackend(port.target, port.isSticky && "address"));
-      const key = formatBindAddress(route.address, route.port);
-      // The cluster rejects duplicate claims. If one exists anyway, all nodes pick the same winner.
-      if (!ports.has(key)) ports.set(key, route);
-    }
-    for (const rule of spec.ingress) {
-      const { host, path, port, options } = rule;
-      const plain = hasNoTls(service, rule) && { hasNoTls: true };
-      const key = `${host}${path} ${options?.weight === undefined ? "" : service}`;
-      const backend = planBackend(port, options?.isSticky && "cookie");
-      if (!hostRoutes.has(key))
-        hostRoutes.set(key, { host, path, backend, ...plain, ...(options && { options }) });
-    }
-  }
-  const sorted = [...ports.values()].sort((a, b) => a.port - b.port);
-  const narrowPorts = [
-    ...sorted.filter(({ address }) => address),
-    ...planHostModeHttpPorts(inputs),
-  ];
-  const names = planDiscovery({ ...inputs, previous: inputs.previous?.names });
-  const holder =
-    inputs.httpsPort && findHttpsPortHolder(inputs.state, inputs.self, inputs.httpsPort);
-  return {
-    stateIndex: inputs.state.index,
-    publishedPorts: sorted.filter(({ address }) => address === undefined),
-    ...(narrowPorts.length > 0 && { narrowPorts }),
-    hostRoutes: inheritBasicAuth([...hostRoutes.values()]).toSorted(
-      (a, b) => compareText(a.host, b.host) || compareText(a.path, b.path),
-    ),
-    ...(holder && { httpsPortHolder: holder }),
-    local: listLocalEndpoints(inputs),
-    silentNodes: listSilentNodes(inputs),
-    ...planRemovals(inputs),
-    ...planMetering(inputs.state),
-    ...(names && { names }),
+export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan | undefined {
+  const { state, httpsPort, nowMs } = inputs;
+  const service = state.services.get(key);
+  const discovery = planDiscoveryService(inputs, key);
+  if (service === undefined) return discovery && { key, ports: [], hostRoutes: [], discovery };
+  const { spec } = service;
+  const byTarget = groupCandidatesByTarget(inputs, key, service);
+  const planBackend = (target: number, affinity: Balancing["affinity"]): Backend => {
+    const endpoints = selectEndpoints(byTarget.get(target) ?? []);
+    const protocol = usesH2c(spec, target) && { isH2c: true };
+    return withBalancing({ service: key, ...protocol, endpoints }, inputs, affinity);
   };
+  const ports = spec.ports
+    .filter(isRoutedPort)
+    .map((port) => planPortRoute(port, planBackend(port.target, port.isSticky && "address")));
+  const hostRoutes = spec.ingress.map((rule) => {
+    const { host, path, port, options } = rule;
+    return {
+      host,
+      path,
+      backend: planBackend(port, options?.isSticky && "cookie"),
+      ...(hasNoTls(state, service, rule, httpsPort) && { hasNoTls: true }),
+      ...(options && { options }),
+      ...(nowMs !== undefined &&
+        redirectsToHttps(state, rule, nowMs) && { redirectsToHttps: true }),
+    };
+  });
+  return { key, ports, hostRoutes, metered: planMetering(service), discovery };
 }
 
 /** Declaring h2c on one port or ingress rule applies to every route to that container port. */
@@ -127,11 +121,11 @@ function usesH2c({ ports, ingress }: ServiceSpec, target: number): boolean {
   );
 }
 
-function planPortRoute(port: PortSpec, backend: Backend): ScopedPort {
+function planPortRoute(port: PortSpec, backend: Backend): PortRoute {
   const { published = 0, address, proxyProtocol, appProtocol, isH2c } = port;
   return {
     port: published,
-    ...(address && { address }),
+    ...(address && { address, isNarrow: true }),
     appProtocol: isRelayedPort(port) ? "tcp" : appProtocol,
     ...(proxyProtocol && { proxyProtocol }),
     ...(isH2c && !proxyProtocol && { readsHttp2: true }),
@@ -142,49 +136,48 @@ function planPortRoute(port: PortSpec, backend: Backend): ScopedPort {
 /**
  * Routes the HTTP port to local tasks that publish it in `host` mode: the engine cannot bind it.
  */
-function planHostModeHttpPorts(inputs: RoutingInputs): readonly ScopedPort[] {
+export function planHostModeHttpPorts(inputs: RoutingInputs): readonly PortRoute[] {
   const { state, self, httpPort } = inputs;
-  const isLocal = ({ nodeId, desired, result }: Task) =>
-    nodeId === self && desired === "running" && result === undefined;
-  return selectSortedTasks(state.tasks, isLocal).flatMap((task) =>
-    (templateOf(state, task)?.hostPorts ?? [])
-      .filter((port) => isHttpPort(port, httpPort))
-      .map((port) => {
-        const endpoints = listCandidates(task, inputs, collectPreviousEndpoints(inputs))
-          .map(({ endpoint }) => endpoint)
-          .filter(({ target }) => target === port.target);
-        return planPortRoute(port, { service: task.service, endpoints });
-      }),
-  );
+  const isActive = ({ desired, result }: Task) => desired === "running" && result === undefined;
+  return tasksOnNode(state, self)
+    .filter(isActive)
+    .flatMap((task) =>
+      (templateOf(state, task)?.hostPorts ?? [])
+        .filter((port) => isHttpPort(port, httpPort))
+        .map((port) => {
+          const endpoints = listCandidates(
+            task,
+            inputs,
+            collectPreviousEndpoints(inputs, task.service),
+          )
+            .map(({ endpoint }) => endpoint)
+            .filter(({ target }) => target === port.target);
+          return { ...planPortRoute(port, { service: task.service, endpoints }), isNarrow: true };
+        }),
+    );
 }
 
-function groupCandidatesByService(
+function groupCandidatesByTarget(
   inputs: RoutingInputs,
-): ReadonlyMap<ServiceKey, readonly Candidate[]> {
-  const byService = new Map<ServiceKey, Candidate[]>();
-  const previous = collectPreviousEndpoints(inputs);
-  const isRouted = ({ service }: Task): boolean => {
-    const spec = inputs.state.services.get(service)?.spec;
-    return spec !== undefined && spec.ports.length + spec.ingress.length > 0;
-  };
-  for (const task of selectSortedTasks(inputs.state.tasks, isRouted)) {
-    const candidates = listCandidates(task, inputs, previous);
-    const others = byService.get(task.service);
-    if (others === undefined) byService.set(task.service, [...candidates]);
-    else others.push(...candidates);
-  }
-  return byService;
+  key: ServiceKey,
+  { spec }: Service,
+): ReadonlyMap<number, readonly Candidate[]> {
+  if (spec.ports.length + spec.ingress.length === 0) return new Map();
+  const previous = collectPreviousEndpoints(inputs, key);
+  const candidates = tasksOf(inputs.state, key)
+    .toSorted((a, b) => compareText(a.id, b.id))
+    .flatMap((task) => listCandidates(task, inputs, previous));
+  return Map.groupBy(candidates, ({ endpoint }) => endpoint.target);
 }
 
 /** Collects the previous plan's endpoints on nodes that have not reported yet. */
-function collectPreviousEndpoints({
-  previous,
-  state,
-  observations,
-}: RoutingInputs): ReadonlyMap<TaskId, ReadonlyMap<number, Endpoint>> {
+function collectPreviousEndpoints(
+  { previous, state, observations }: RoutingInputs,
+  service: ServiceKey,
+): ReadonlyMap<TaskId, ReadonlyMap<number, Endpoint>> {
   const endpoints = new Map<TaskId, Map<number, Endpoint>>();
   if (previous === undefined) return endpoints;
-  for (const { backend } of [...listRoutedPorts(previous), ...previous.hostRoutes]) {
+  for (const backend of listBackends(previous, service)) {
     for (const endpoint of backend.endpoints) {
       const node = state.tasks.get(endpoint.taskId)?.nodeId;
       if (node === undefined || observations.reports.has(node)) continue;
@@ -240,27 +233,32 @@ function selectEndpoints(all: readonly Candidate[]): readonly Endpoint[] {
   return [];
 }
 
-function listLocalEndpoints({
+export function planLocalEndpoints({
   state,
   observations,
   self,
   previous,
-}: RoutingInputs): RoutePlan["local"] {
+}: RoutingInputs): IndexedTable["local"] {
   if (previous !== undefined && !observations.reports.has(self)) return previous.local;
   const local: RoutePlan["local"][number][] = [];
-  for (const task of selectSortedTasks(state.tasks, ({ nodeId }) => nodeId === self)) {
+  for (const task of tasksOnNode(state, self)) {
     const status = statusOf(observations, task);
     if (status?.phase !== "running" && status?.phase !== "stopping") continue;
     for (const { target, address, port } of status.endpoints) {
       local.push({ taskId: task.id, target, address, port });
     }
   }
-  return local;
+  return Map.groupBy(local, ({ taskId }) => taskId);
+}
+
+/** Lists the nodes that are unresponsive, removed or without a daemon. */
+export function planNodeStatus(inputs: RoutingInputs) {
+  return { silentNodes: listSilentNodes(inputs), ...planRemovals(inputs) };
 }
 
 function listSilentNodes({ state, observations, self }: RoutingInputs): RoutePlan["silentNodes"] {
   const silent: RoutePlan["silentNodes"][number][] = [];
-  for (const nodeId of [...state.nodes.keys()].sort(compareText)) {
+  for (const nodeId of state.nodes.keys()) {
     if (nodeId === self) continue;
     // Skip nodes with no observations. A daemon that has just started has none, and must not make
     // its proxy close every connection.
@@ -271,7 +269,7 @@ function listSilentNodes({ state, observations, self }: RoutingInputs): RoutePla
     const reachability = availabilityOf(member);
     if (reachability !== "ended") silent.push({ nodeId, isLost: reachability === undefined });
   }
-  return silent;
+  return silent.sort((a, b) => compareText(a.nodeId, b.nodeId));
 }
 
 function planRemovals({
@@ -292,13 +290,6 @@ function planRemovals({
       ? {}
       : { unattendedNodes: unattendedNodes.sort((a, b) => compareText(a.nodeId, b.nodeId)) }),
   };
-}
-
-function selectSortedTasks(
-  tasks: ReadonlyMap<TaskId, Task>,
-  predicate: (task: Task) => boolean,
-): readonly Task[] {
-  return [...tasks.values()].filter(predicate).sort((a, b) => compareText(a.id, b.id));
 }
 
 /** Adds the service's load balancing settings, affinity, locality and canary share to a backend. */
@@ -344,15 +335,20 @@ function planCanary(
   return { taskIds, share };
 }
 
-/** On a shared route, a service without basic auth users inherits those of the first with any. */
-function inheritBasicAuth(routes: readonly HostRoute[]): readonly HostRoute[] {
-  const protectedRoutes = Map.groupBy(
-    routes.filter(({ options }) => options?.users !== undefined),
-    ({ host, path }) => host + path,
+/**
+ * Merges the routes that services claim for one host and path. Only weighted routes can share it.
+ * They redirect together, and one without basic auth users inherits those of the first with any.
+ */
+export function mergeHostRoutes(claims: readonly HostRoute[]): readonly HostRoute[] {
+  const rivals = Map.groupBy(claims, ({ options, backend }) =>
+    options?.weight === undefined ? undefined : backend.service,
   );
-  return routes.map((route) => {
-    const users = protectedRoutes.get(route.host + route.path)?.[0]?.options?.users;
-    if (users === undefined || route.options?.users !== undefined) return route;
-    return { ...route, options: { ...route.options, users } };
-  });
+  const routes = [...rivals.values()].flatMap((group) => group.slice(0, 1));
+  const users = routes.find(({ options }) => options?.users !== undefined)?.options?.users;
+  const redirects = claims.some((route) => route.redirectsToHttps);
+  return routes.map((route) => ({
+    ...route,
+    ...(users && route.options?.users === undefined && { options: { ...route.options, users } }),
+    ...(redirects && { redirectsToHttps: true }),
+  }));
 }

@@ -5,6 +5,7 @@ import { formatBindAddress, formatPortRange } from "../model/spec/index.ts";
 import type { ProxyPortProblem } from "./control-protocol.ts";
 import { changesPath, isGuarded } from "./middleware/classify-options.ts";
 import type { HostRoute, RoutePlan, ScopedPort } from "./route-table.ts";
+import { flattenTable, type IndexedTable } from "./table/indexed-table.ts";
 
 /** The first revision with address-specific ports, large port ranges and a shared HTTP port. */
 const scopedPortsRevision = 4;
@@ -27,9 +28,10 @@ export function formatStopProxyCommand(socketPath: string): string {
  */
 export function findUnsupportedPorts(
   { revision, socketPath }: ProxyInfo,
-  plan: RoutePlan | undefined,
+  table: IndexedTable | undefined,
 ): readonly ProxyPortProblem[] {
-  if (revision >= scopedPortsRevision || plan === undefined) return [];
+  if (revision >= scopedPortsRevision || table === undefined) return [];
+  const plan = flattenTable(table);
   const tcp: readonly ScopedPort[] = [
     ...(plan.narrowPorts ?? []),
     ...plan.publishedPorts.filter((each) => each.proxyProtocol),
@@ -56,9 +58,9 @@ export function findUnsupportedPorts(
  */
 export function findUnsupportedHosts(
   revision: number,
-  plan: RoutePlan | undefined,
+  hostRoutes: readonly HostRoute[],
 ): ReadonlySet<string> {
-  const routes = revision >= middlewareRevision ? [] : (plan?.hostRoutes ?? []);
+  const routes = revision >= middlewareRevision ? [] : hostRoutes;
   const withMiddleware = routes.filter(
     ({ options = {} }) => isGuarded(options) || changesPath(options),
   );
@@ -71,7 +73,7 @@ export function findUnsupportedHosts(
  */
 export function downgradePlan(revision: number, plan: RoutePlan): RoutePlan {
   if (revision >= middlewareRevision) return plan;
-  const closed = findUnsupportedHosts(revision, plan);
+  const closed = findUnsupportedHosts(revision, plan.hostRoutes);
   const hostRoutes = keepHighestWeight(plan.hostRoutes).map((route) =>
     closed.has(route.host)
       ? { host: route.host, path: "/", backend: { ...route.backend, endpoints: [] } }

@@ -3,7 +3,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
 import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
-import { type DiscoveryTable, type LocalityTiers, withoutTasks } from "./discovery/index.ts";
+import type { DiscoveryTable, LocalityTiers } from "./discovery/index.ts";
 
 /** A replica that can receive traffic. */
 export type Endpoint = {
@@ -73,7 +73,7 @@ export type HostRoute = {
 };
 
 /** A service that autoscales on request load. */
-type MeteredService = {
+export type MeteredService = {
   readonly service: ServiceKey;
   /** How long traffic is held for a replica. Set if the service can scale to zero. */
   readonly holdMs?: number | undefined;
@@ -81,7 +81,7 @@ type MeteredService = {
   readonly isAsleep?: boolean | undefined;
 };
 
-/** The complete routing state of a proxy. Each update replaces it and increases `version`. */
+/** The complete routing state of a proxy, in the flat form that every release reads. */
 export type RouteTable = {
   readonly version: number;
   /** Index of the cluster state that the table was planned from. */
@@ -120,56 +120,3 @@ export type RouteTable = {
 
 /** A route table before the proxy client assigns its version. */
 export type RoutePlan = Omit<RouteTable, "version">;
-
-export const emptyRouteTable: RouteTable = {
-  version: 0,
-  stateIndex: 0,
-  publishedPorts: [],
-  hostRoutes: [],
-  local: [],
-  silentNodes: [],
-};
-
-export function listRoutedPorts({
-  publishedPorts,
-  narrowPorts = [],
-}: RoutePlan): readonly ScopedPort[] {
-  return [...publishedPorts, ...narrowPorts];
-}
-
-/**
- * Finds fallbacks for an endpoint that a peer with a stale table requested: those of the same
- * service and container port, preferably local. Returns none if this node still routes to the
- * endpoint. In that case it merely failed, and the peer can retry elsewhere.
- */
-export function findFallbackEndpoints(
-  table: RouteTable,
-  requested: Pick<Endpoint, "taskId" | "target"> & { readonly service?: ServiceKey | undefined },
-): readonly Endpoint[] {
-  const matches = ({ service, endpoints: [first] }: Backend) =>
-    service === requested.service && first?.target === requested.target;
-  const backends = [...listRoutedPorts(table), ...table.hostRoutes].map(({ backend }) => backend);
-  const endpoints = backends.find(matches)?.endpoints ?? [];
-  if (endpoints.some(({ taskId }) => taskId === requested.taskId)) return [];
-  const local = endpoints.filter(({ via }) => via.kind === "local");
-  return local.length > 0 ? local : endpoints;
-}
-
-/** Marks `nodes` as removed and drops their endpoints from the table. */
-export function withoutNodes(table: RouteTable, nodes: readonly NodeId[]): RouteTable {
-  const isExcluded = ({ via }: Endpoint) => via.kind === "node" && nodes.includes(via.nodeId);
-  const filterRoute = <T extends { readonly backend: Backend }>(route: T): T => {
-    const endpoints = route.backend.endpoints.filter((endpoint) => !isExcluded(endpoint));
-    return { ...route, backend: { ...route.backend, endpoints } };
-  };
-  return {
-    ...table,
-    publishedPorts: table.publishedPorts.map(filterRoute),
-    ...(table.narrowPorts && { narrowPorts: table.narrowPorts.map(filterRoute) }),
-    hostRoutes: table.hostRoutes.map(filterRoute),
-    removedNodes: [...new Set([...(table.removedNodes ?? []), ...nodes])],
-    ...(table.names && {
-      names: withoutTasks(table.names, ({ nodeId }) => nodes.includes(nodeId)),
-    }),
-  };
-}

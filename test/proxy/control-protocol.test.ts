@@ -105,11 +105,11 @@ t.test("the reader returns frames in order for any chunk size", async (t) => {
   }
 });
 
-t.test("the reader rejects a frame over 32 MiB by its length prefix", async (t) => {
-  t.strictSame(new ControlFrameReader().push(Buffer.of(2, 0, 0, 0)), []);
-  t.throws(() => new ControlFrameReader().push(Buffer.of(2, 0, 0, 1)), {
+t.test("the reader rejects a frame over 128 MiB by its length prefix", async (t) => {
+  t.strictSame(new ControlFrameReader().push(Buffer.of(8, 0, 0, 0)), []);
+  t.throws(() => new ControlFrameReader().push(Buffer.of(8, 0, 0, 1)), {
     message:
-      "A control frame of 33554433 bytes exceeds the size limit. Check that the daemon and its proxy run the same version.",
+      "A control frame of 134217729 bytes exceeds the size limit. Check that the daemon and its proxy run the same version.",
   });
 });
 

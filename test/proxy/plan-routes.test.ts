@@ -12,6 +12,7 @@ import type {
 } from "../../src/model/state/index.ts";
 import { splitAddress } from "../../src/model/state/node-routes.ts";
 import { planRoutes } from "../../src/proxy/index.ts";
+import { indexTable } from "../../src/proxy/table/indexed-table.ts";
 import { clusterNode, clusterOf, serviceSpec, task } from "../builders.ts";
 
 const web = serviceKey("shop", "web");
@@ -370,7 +371,7 @@ t.test("planRoutes reuses the previous plan for nodes that have not reported", a
   const { members, reports } = before.observations;
   const after = (...reported: readonly string[]) => {
     const known = new Map([...reports].filter(([node]) => reported.includes(node)));
-    return { ...before, previous, observations: { members, reports: known } };
+    return { ...before, previous: indexTable(previous), observations: { members, reports: known } };
   };
   const ids = (plan: typeof previous) =>
     plan.publishedPorts.flatMap(({ backend }) => backend.endpoints.map((each) => each.taskId));
@@ -508,7 +509,7 @@ t.test(
     };
     const observations = { ...given.observations, reports: new Map() };
     t.strictSame(
-      planRoutes({ ...given, observations, previous: routesTo("a", "gone") }),
+      planRoutes({ ...given, observations, previous: indexTable(routesTo("a", "gone")) }),
       routesTo("a"),
     );
   },
@@ -517,7 +518,7 @@ t.test(
 t.test(
   "planRoutes replaces previous local endpoints once the local agent has reported",
   async (t) => {
-    const previous = planRoutes(routingInputs([{ id: "a", node: "n1" }]));
+    const previous = indexTable(planRoutes(routingInputs([{ id: "a", node: "n1" }])));
     t.strictSame(planRoutes({ ...routingInputs([{ id: "b", node: "n1" }]), previous }).local, [
       { taskId: "b", target: 80, address: "172.17.0.2", port: 80 },
     ]);

@@ -1,13 +1,14 @@
 import t from "tap";
 import { nodeId, serviceKey, taskId } from "../../src/lib/index.ts";
+import type { Backend, Endpoint } from "../../src/proxy/route-table.ts";
 import {
-  type Backend,
-  type Endpoint,
-  emptyRouteTable,
+  emptyTable,
   findFallbackEndpoints,
-  type RouteTable,
+  flattenTable,
+  type IndexedTable,
+  indexTable,
   withoutNodes,
-} from "../../src/proxy/route-table.ts";
+} from "../../src/proxy/table/indexed-table.ts";
 
 const service = serviceKey("shop", "web");
 const localEndpoint: Endpoint = {
@@ -24,16 +25,16 @@ function on(node: string): Endpoint {
 
 const web = (...endpoints: readonly Endpoint[]): Backend => ({ service, endpoints });
 
-function table(byPort: readonly Backend[], byHost: readonly Backend[] = []): RouteTable {
-  return {
-    ...emptyRouteTable,
+function table(byPort: readonly Backend[], byHost: readonly Backend[] = []): IndexedTable {
+  return indexTable({
+    ...flattenTable(emptyTable),
     publishedPorts: byPort.map((backend, i) => ({ port: 8080 + i, appProtocol: "auto", backend })),
     hostRoutes: byHost.map((backend, i) => ({ host: "a.example", path: `/${i}`, backend })),
-  };
+  });
 }
 
 t.test("the empty table has no routes", async (t) => {
-  const { publishedPorts, hostRoutes, local, silentNodes } = emptyRouteTable;
+  const { publishedPorts, hostRoutes, local, silentNodes } = flattenTable(emptyTable);
   t.strictSame([...publishedPorts, ...hostRoutes, ...local, ...silentNodes], []);
 });
 
@@ -76,6 +77,12 @@ t.test("withoutNodes drops the nodes' endpoints and lists each node once", async
   const after = withoutNodes(table([web(localEndpoint, on("n2"), on("n3"))], [web(on("n2"))]), [
     n2,
   ]);
-  t.strictSame(after, { ...table([web(localEndpoint, on("n3"))], [web()]), removedNodes: [n2] });
-  t.strictSame(withoutNodes(after, [n4, n2]), { ...after, removedNodes: [n2, n4] });
+  t.strictSame(after, {
+    ...table([web(localEndpoint, on("n3"))], [web()]),
+    head: { ...emptyTable.head, removedNodes: [n2] },
+  });
+  t.strictSame(withoutNodes(after, [n4, n2]), {
+    ...after,
+    head: { ...emptyTable.head, removedNodes: [n2, n4] },
+  });
 });

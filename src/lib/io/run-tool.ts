@@ -5,6 +5,8 @@ import { messageOf, shellQuote } from "../index.ts";
 import { ToolShell } from "./tool-shell.ts";
 
 const timeoutMs = 10_000;
+/** A long script gets more time. Otherwise every retry on a busy host would time out as well. */
+const inputCharsPerMs = 50;
 /** One for the host's firewall rules, and one for those inside containers. */
 const idleShellsMax = 2;
 /**
@@ -50,7 +52,7 @@ async function runInShell(command: string) {
   idleShells = idleShells?.filter(({ isAlive }) => isAlive);
   const shell = idleShells?.pop() ?? new ToolShell(toolEnvironment());
   try {
-    return await shell.run(command, timeoutMs);
+    return await shell.run(command, timeoutMs + Math.floor(command.length / inputCharsPerMs));
   } finally {
     if (idleShells !== undefined && idleShells.length < idleShellsMax) idleShells.push(shell);
     else shell[Symbol.dispose]();

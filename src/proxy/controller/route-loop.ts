@@ -8,28 +8,32 @@ import {
   type Logger,
   type NodeId,
   type ReadableCell,
+  type ServiceKey,
   startController,
   type TaskId,
 } from "../../lib/index.ts";
-import { ingressRules } from "../../model/state/certificates/desired-certificates.ts";
-import { redirectsToHttps } from "../../model/state/certificates/views.ts";
-import type { ClusterState, Observations, PortProblem } from "../../model/state/index.ts";
-import { sameValue } from "../../model/state/index.ts";
-import { planStartupIsolation } from "../discovery/index.ts";
-import { planRoutes, type RoutePlan, type RoutingInputs } from "../index.ts";
+import {
+  type ClusterState,
+  type Observations,
+  type PortProblem,
+  sameValue,
+} from "../../model/state/index.ts";
+import type { RoutingInputs } from "../index.ts";
+import { nothingPlanned, replanRoutes, sliceServices } from "../route-planner.ts";
+import type { IndexedTable } from "../table/indexed-table.ts";
 import { listAwaitedTasks } from "./awaited-tasks.ts";
 import type { StartGate } from "./start-gate.ts";
 
 /** The daemon's client of the proxy process. */
 interface RouteSink {
   setTable(
-    table: RoutePlan,
+    table: IndexedTable,
     options: Abortable,
   ): Promise<{ readonly problems: readonly PortProblem[] }>;
   /** Returns the ports that the proxy currently cannot serve. */
   problems(options: Abortable): Promise<readonly PortProblem[]>;
-  /** The plan that the proxy was serving before this daemon sent one. */
-  readonly previous?: RoutePlan | undefined;
+  /** The table that the proxy was serving before this daemon sent one. */
+  readonly previous?: IndexedTable | undefined;
 }
 
 type RouteLoopOptions = {
@@ -50,6 +54,8 @@ type RouteLoopOptions = {
 
 /** The proxy retries a failed bind within this time, so the problem is checked again after it. */
 const problemRecheckMs = 1_500;
+/** Interval between the slices of the full pass, which corrects what a missed change left. */
+const resyncMs = 10_000;
 
 export type RouteLoop = AsyncDisposable & {
   /** Index of the cluster state whose routes this node's proxy has confirmed. */
@@ -66,13 +72,35 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   const routesIndex = new Cell(0);
   const awaited = new Cell<readonly TaskId[]>([]);
   const starting = gate?.starting ?? new Cell(new Set<TaskId>());
-  let confirmed: Omit<RoutePlan, "stateIndex"> | undefined;
+  let confirmed: IndexedTable | undefined;
   const problems = new Cell<readonly PortProblem[]>([]);
   const setProblems = (found: readonly PortProblem[]) => {
     if (!sameValue(found, problems.get())) problems.set(found);
   };
-  /** The inputs of the confirmed table. */
-  let confirmedDependencies: readonly unknown[] = [];
+  let planned = nothingPlanned;
+  /** The slices that remain of the current full pass. */
+  let resyncSlices: (readonly ServiceKey[])[] = [];
+  let resyncAtMs = clock.monotonic() + resyncMs;
+
+  function takeResyncSlice(inputs: RoutingInputs): readonly ServiceKey[] | undefined {
+    if (clock.monotonic() < resyncAtMs) return undefined;
+    // The controller's timer may fire early.
+    resyncAtMs = clock.monotonic() + 0.8 * resyncMs;
+    if (resyncSlices.length === 0) {
+      const all = new Set([...planned.plans.keys(), ...inputs.state.services.keys()]);
+      resyncSlices = [...sliceServices(inputs, all)];
+    }
+    return resyncSlices.pop();
+  }
+
+  async function replan(inputs: RoutingInputs, signal: AbortSignal) {
+    const planning = replanRoutes(planned, inputs, takeResyncSlice(inputs));
+    for (;;) {
+      const step = planning.next();
+      if (step.done) return step.value;
+      await clock.sleep(1, { signal });
+    }
+  }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
     // After a failure, the proxy's table is unknown.
@@ -87,33 +115,18 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       httpsPort: options.httpsPort,
       previous,
       dnsServers: options.engineDns?.get().dnsServers,
+      starting: starting.get(),
+      nowMs: clock.now(),
     };
-    const startingTasks = starting.get();
-    const nowMs = clock.now();
-    const dependencies = [
-      startingTasks,
-      inputs.dnsServers,
-      ...listRouteInputs(inputs),
-      ...listRedirectInputs(inputs.state, nowMs),
-    ];
-    // Most changes affect no route. Replanning on each would dominate CPU time in a large cluster.
-    const isSame = confirmed !== undefined && areIdentical(dependencies, confirmedDependencies);
-    if (isSame && problems.get().length === 0) {
-      routesIndex.set(inputs.state.index);
-      return;
-    }
-    const table = withStartupIsolation(
-      withRedirects(planRoutes(inputs), inputs.state, nowMs),
-      startingTasks,
-    );
-    const { stateIndex, ...routes } = table;
-    if (!sameValue(routes, confirmed)) {
+    planned = await replan(inputs, signal);
+    const { table } = planned;
+    if (table !== confirmed) {
       const ack = await proxy.setTable(table, { signal });
       if (ack.problems.length > 0 && !sameValue(ack.problems, problems.get())) {
         logger.warn({ problems: ack.problems }, "some ports cannot be served; see `skein status`");
       }
       setProblems(ack.problems);
-      confirmed = routes;
+      confirmed = table;
     } else if (problems.get().length > 0) {
       // The proxy retries by itself, so the port may be bound by now.
       setProblems(await proxy.problems({ signal }));
@@ -121,15 +134,14 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     if (problems.get().length > 0) controller.wakeAfter(problemRecheckMs);
     const notServing = listAwaitedTasks(inputs.state, inputs.observations);
     if (!sameValue(notServing, awaited.get())) awaited.set(notServing);
-    routesIndex.set(stateIndex);
-    gate?.confirmed.set(startingTasks);
-    confirmedDependencies = dependencies;
+    routesIndex.set(inputs.state.index);
+    gate?.confirmed.set(inputs.starting);
   }
 
   const controller = startController({
     watch: [state, observations, isReady, starting, options.engineDns ?? []].flat(),
     reconcile,
-    resyncMs: 10_000,
+    resyncMs,
     retryMaxMs: 2_000,
     failureMessage: "failed to update the route table; will retry",
     clock,
@@ -141,45 +153,4 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
     problems,
     [Symbol.asyncDispose]: () => controller[Symbol.asyncDispose](),
   };
-}
-
-function withStartupIsolation(plan: RoutePlan, starting: ReadonlySet<TaskId>): RoutePlan {
-  const { names } = plan;
-  const expects = names && planStartupIsolation(names, starting);
-  return expects ? { ...plan, names: { ...names, expects } } : plan;
-}
-
-/** Lists the inputs of route planning. They are immutable, so they can be compared by identity. */
-function listRouteInputs({
-  state: { services, tasks, nodes, removedNodes, addresses },
-  observations: { members, reports },
-}: Pick<RoutingInputs, "state" | "observations">): readonly unknown[] {
-  const inputs: unknown[] = [services, tasks, nodes, removedNodes, addresses, members];
-  for (const [node, report] of reports)
-    inputs.push(node, report.tasks, report.isDialOutOnly, report.proxyPid);
-  return inputs;
-}
-
-function areIdentical(left: readonly unknown[], right: readonly unknown[]): boolean {
-  return left.length === right.length && left.every((each, i) => each === right[i]);
-}
-
-/** Marks the routes that redirect HTTP requests to HTTPS. */
-function withRedirects(plan: RoutePlan, state: ClusterState, nowMs: number): RoutePlan {
-  const rules = ingressRules(state).filter((rule) => redirectsToHttps(state, rule, nowMs));
-  if (rules.length === 0) return plan;
-  const locations = new Set(rules.map(({ host, path }) => host + path));
-  const hostRoutes = plan.hostRoutes.map((route) =>
-    locations.has(route.host + route.path) ? { ...route, redirectsToHttps: true } : route,
-  );
-  return { ...plan, hostRoutes };
-}
-
-/** Returns the inputs of redirects other than services. A redirect expires with its certificate. */
-function listRedirectInputs({ https }: ClusterState, nowMs: number): readonly unknown[] {
-  let valid = 0;
-  for (const { record } of https?.hosts.values() ?? []) {
-    if ((record.certificate?.untilMs ?? 0) > nowMs) valid += 1;
-  }
-  return [https, valid];
 }

@@ -1,6 +1,7 @@
 // Derives each service's aliases, networks and allow list from the desired state.
 
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
+import { filterIndex, groupIndex } from "../../lib/map-index.ts";
 import {
   defaultAttachment,
   hasSwarmTemplate,
@@ -9,7 +10,14 @@ import {
   oneOffOrigin,
   type ServiceSpec,
 } from "../../model/spec/index.ts";
-import { type ClusterState, substituteClusterAddresses } from "../../model/state/index.ts";
+import {
+  type ClusterState,
+  compareText,
+  type Service,
+  type ServiceAddresses,
+  serviceKeyOf,
+  substituteClusterAddresses,
+} from "../../model/state/index.ts";
 import type { DiscoveryService } from "./discovery-table.ts";
 import { planPublishedRanges } from "./published-ranges.ts";
 
@@ -18,44 +26,122 @@ export type ServiceDescription = Omit<DiscoveryService, "address" | "places" | "
 
 /** Describes every service that has an address, including those just removed. */
 export function describeServices(state: ClusterState): readonly ServiceDescription[] {
-  const all = [...(state.addresses?.services ?? [])].map(([key, { left }]) => {
-    const spec = state.services.get(key)?.spec;
-    const network = spec?.network ?? left ?? {};
-    return { key, spec, network, attachments: listAttachments(key, network, spec) };
-  });
+  return [...(state.addresses?.services.keys() ?? [])].map((key) => describeService(state, key));
+}
+
+export function describeService(state: ClusterState, key: ServiceKey): ServiceDescription {
+  const { spec, network, attachments } = findDeclaration(state, key);
+  const { aliases = [], allow, links, externals } = network;
+  const commonAliases = [...aliases, ...listContainerNames(spec)];
   // A service that joins an external network does not repeat that the network is internal.
-  const internal = new Set(
-    all.flatMap(({ attachments }) => attachments.flatMap((on) => (on.isInternal ? on.name : []))),
-  );
-  const oneOffs = Map.groupBy(all, ({ key, spec }) => {
-    const origin = spec && oneOffOrigin(spec);
-    return origin && serviceKey(splitServiceKey(key).namespace, origin);
-  });
-  /** A one-off task may reach whatever its origin service may, including that service. */
-  const expandAllowList = (key: ServiceKey, allow: readonly string[]) => {
-    const named = allow.map((name) => resolveServiceKey(key, name));
-    const oneOffServices = [key, ...named].flatMap((each) => oneOffs.get(each) ?? []);
-    return [...named, ...oneOffServices.map((each) => each.key)];
+  const isInternalNetwork = ({ name, isInternal, isExternal }: (typeof attachments)[number]) =>
+    isInternal === true || (isExternal === true && isProvided(state, facts.internalNetwork(name)));
+  return {
+    key,
+    networks: attachments.map(({ name, aliases: networkAliases = [] }) => ({
+      name,
+      aliases: [...new Set([...networkAliases, ...commonAliases].map(normalizeDnsName))],
+    })),
+    ...(attachments.every(isInternalNetwork) && { isInternal: true }),
+    ...(allow && { allow: expandAllowList(state, key, allow) }),
+    ...(links && { links: normalizeDnsNames(links) }),
+    ...(externals && { externals: normalizeDnsNames(externals) }),
+    ...(spec === undefined ? { isRemoved: true } : describeSpec(state, spec)),
   };
-  return all.map(
-    ({ key, spec, network: { aliases = [], allow, links, externals }, attachments }) => {
-      const commonAliases = [...aliases, ...listContainerNames(spec)];
-      const isInternalNetwork = ({ name, isInternal, isExternal }: (typeof attachments)[number]) =>
-        isInternal === true || (isExternal === true && internal.has(name));
-      return {
-        key,
-        networks: attachments.map(({ name, aliases: networkAliases = [] }) => ({
-          name,
-          aliases: [...new Set([...networkAliases, ...commonAliases].map(normalizeDnsName))],
-        })),
-        ...(attachments.every(isInternalNetwork) && { isInternal: true }),
-        ...(allow && { allow: expandAllowList(key, allow) }),
-        ...(links && { links: normalizeDnsNames(links) }),
-        ...(externals && { externals: normalizeDnsNames(externals) }),
-        ...(spec === undefined ? { isRemoved: true } : describeSpec(state, spec)),
-      };
-    },
+}
+
+/** A one-off task may reach whatever its origin service may, including that service. */
+function expandAllowList(state: ClusterState, key: ServiceKey, allow: readonly string[]) {
+  const named = allow.map((name) => resolveServiceKey(key, name));
+  const oneOffs = [key, ...named].flatMap(
+    (each) => providers(state.services).get(facts.oneOffOf(each)) ?? [],
   );
+  return [...named, ...oneOffs.map(keyOf)];
+}
+
+/** Lists the services whose description may differ because of the changed ones. */
+export function listDependentServices(
+  before: ClusterState,
+  after: ClusterState,
+  changed: Iterable<ServiceKey>,
+): readonly ServiceKey[] {
+  const changedFacts = new Set<string>();
+  for (const key of changed) {
+    const [was, is] = [findDeclaration(before, key), findDeclaration(after, key)];
+    for (const fact of listProvidedFacts(was).symmetricDifference(listProvidedFacts(is)))
+      changedFacts.add(fact);
+    // The address that stands for a static one also depends on the service's tasks.
+    if ([was, is].some(({ network }) => network.attachments?.some(({ address }) => address)))
+      changedFacts.add(facts.staticAddresses(key));
+  }
+  if (changedFacts.size === 0) return [];
+  const dependents = [...changedFacts].flatMap((fact) => readers(after.services).get(fact) ?? []);
+  return [...dependents.map(keyOf), ...listRemovedServices(after)];
+}
+
+/** Names the facts that one service's description takes from other services. */
+const facts = {
+  internalNetwork: (name: string) => `internal ${name}`,
+  oneOffOf: (origin: ServiceKey) => `one-off ${origin}`,
+  staticAddresses: (key: ServiceKey) => `addresses ${splitServiceKey(key).namespace}`,
+};
+
+function listProvidedFacts({ key, spec, attachments }: Declaration): ReadonlySet<string> {
+  const origin = spec && oneOffOrigin(spec);
+  return new Set([
+    ...attachments.flatMap((on) => (on.isInternal ? facts.internalNetwork(on.name) : [])),
+    ...(origin ? [facts.oneOffOf(serviceKey(splitServiceKey(key).namespace, origin))] : []),
+  ]);
+}
+
+function listReadFacts({
+  key,
+  spec,
+  network: { allow },
+  attachments,
+}: Declaration): readonly string[] {
+  const allowed = allow ? [key, ...allow.map((name) => resolveServiceKey(key, name))] : [];
+  return [
+    ...attachments.flatMap((on) => (on.isExternal ? facts.internalNetwork(on.name) : [])),
+    ...allowed.map(facts.oneOffOf),
+    ...(spec?.template.engine?.dnsServers ? [facts.staticAddresses(key)] : []),
+  ];
+}
+
+const keyOf = ({ spec }: Service) => serviceKeyOf(spec);
+const indexByFact = (listFacts: (declaration: Declaration) => Iterable<string>) =>
+  groupIndex(
+    (service: Service) => listFacts(toDeclaration(keyOf(service), service.spec)),
+    (a, b) => compareText(keyOf(a), keyOf(b)),
+  );
+const providers = indexByFact(listProvidedFacts);
+const readers = indexByFact(listReadFacts);
+const removed = filterIndex<ServiceKey, ServiceAddresses>(({ left }) => left !== undefined);
+
+/** Lists the removed services whose tasks are still stopping. */
+function listRemovedServices({ addresses }: ClusterState): readonly ServiceKey[] {
+  return addresses === undefined ? [] : [...removed(addresses.services).keys()];
+}
+
+function isProvided(state: ClusterState, fact: string): boolean {
+  return (
+    providers(state.services).has(fact) ||
+    listRemovedServices(state).some((key) =>
+      listProvidedFacts(findDeclaration(state, key)).has(fact),
+    )
+  );
+}
+
+/** A service's network settings, which the address table keeps after its removal. */
+type Declaration = ReturnType<typeof toDeclaration>;
+
+function findDeclaration({ services, addresses }: ClusterState, key: ServiceKey): Declaration {
+  return toDeclaration(key, services.get(key)?.spec, addresses?.services.get(key)?.left);
+}
+
+function toDeclaration(key: ServiceKey, spec: ServiceSpec | undefined, left?: NetworkSpec) {
+  const network = spec?.network ?? left ?? {};
+  return { key, spec, network, attachments: listAttachments(key, network, spec) };
 }
 
 /** Normalizes a DNS name for comparison: lower case, without a trailing dot. */

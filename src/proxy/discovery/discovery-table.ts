@@ -53,7 +53,7 @@ const publishedRangeSchema = z.object({
   count: port,
 });
 
-const serviceSchema = z.object({
+export const discoveryServiceSchema = z.object({
   key: id<ServiceKey>(),
   address,
   /** Its networks by cluster-wide name, with its lower-case aliases on each. */
@@ -87,7 +87,7 @@ const serviceSchema = z.object({
   tasks: z.array(taskSchema).readonly(),
 });
 
-const nodeSchema = z.object({
+export const nodeRouteSchema = z.object({
   nodeId: id<NodeId>(),
   host: text,
   port,
@@ -99,11 +99,11 @@ const nodeSchema = z.object({
 export const discoveryTableSchema = z.object({
   range: z.cidrv4(),
   self: id<NodeId>(),
-  services: z.array(serviceSchema).readonly(),
+  services: z.array(discoveryServiceSchema).readonly(),
   /** The engine's upstream DNS servers, for services that name none. Defaults to the host's. */
   dnsServers: texts.optional(),
   /** The other nodes that run tasks. */
-  nodes: z.array(nodeSchema).readonly(),
+  nodes: z.array(nodeRouteSchema).readonly(),
   /**
    * Set while a container is starting and its address is unknown. Other containers then cannot
    * reach unknown ones, which in turn reach no container (`apart`) or nothing at all (`internal`).
@@ -114,9 +114,16 @@ export const discoveryTableSchema = z.object({
 export type IpProtocol = z.infer<typeof protocol>;
 export type PublishedRange = Readonly<z.infer<typeof publishedRangeSchema>>;
 export type DiscoveryTask = Readonly<z.infer<typeof taskSchema>>;
-export type DiscoveryService = Readonly<z.infer<typeof serviceSchema>>;
-export type NodeRoute = Readonly<z.infer<typeof nodeSchema>>;
+export type DiscoveryService = Readonly<z.infer<typeof discoveryServiceSchema>>;
+export type NodeRoute = Readonly<z.infer<typeof nodeRouteSchema>>;
 export type DiscoveryTable = Readonly<z.infer<typeof discoveryTableSchema>>;
+export type DiscoverySettings = Omit<DiscoveryTable, "services" | "nodes">;
+
+/** A discovery table with its services and nodes by key. Unchanged ones keep their identity. */
+export type IndexedDiscovery = DiscoverySettings & {
+  readonly services: ReadonlyMap<string, DiscoveryService>;
+  readonly nodes: ReadonlyMap<string, NodeRoute>;
+};
 
 /** Penalties that add up to a task's rank. Lower is better. */
 export const ranks = {

@@ -1,6 +1,6 @@
 /** Service discovery: DNS names, virtual IPs and the network policy between services. */
 
-export { describeServices } from "./describe-services.ts";
+export { describeServices, listDependentServices } from "./describe-services.ts";
 export {
   type DiscoveryBackend,
   type DiscoveryStatus,
@@ -11,11 +11,15 @@ export {
 } from "./discovery-status.ts";
 export {
   type DiscoveryService,
+  type DiscoverySettings,
   type DiscoveryTable,
   type DiscoveryTask,
+  discoveryServiceSchema,
   discoveryTableSchema,
+  type IndexedDiscovery,
   type IpProtocol,
   type NodeRoute,
+  nodeRouteSchema,
   ranks,
 } from "./discovery-table.ts";
 export { findBridges, isEngineBridge } from "./host-routes.ts";
@@ -33,7 +37,7 @@ export {
   type NftSet,
   type NftTable,
 } from "./nft-script.ts";
-export { planDiscovery } from "./plan-discovery.ts";
+export { planDiscoveryService, planDiscoverySettings } from "./plan-discovery.ts";
 export { withoutTasks } from "./plan-nat.ts";
 export { isAddressUnavailable } from "./published-ranges.ts";
 export { serviceZone, taskSearchDomain } from "./resolution.ts";

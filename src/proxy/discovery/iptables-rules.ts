@@ -28,6 +28,11 @@ export function parseChainOwner(chain: string): string | undefined {
   return /^SKEIN-([\d.]+)-\w+$/.exec(chain)?.[1];
 }
 
+/** Whether a chain has rules for each virtual IP. They are disjoint, so their order is irrelevant. */
+export function isAddressChain(table: IptablesTable, chain: string): boolean {
+  return table === "nat" && /-(DOORS|C\d+)$/.test(chain);
+}
+
 type Parts = Readonly<Record<string, readonly string[]>>;
 type Namer = (part: string) => string;
 
@@ -63,8 +68,8 @@ function buildNatChains(
     ],
     BRIDGE: [toListeners(resolver), ...dispatchByGroup(groups, chain)],
     ...Object.fromEntries(
-      groups.map(({ addresses }, index) => [
-        `C${index}`,
+      groups.map(({ addresses, id }) => [
+        `C${id}`,
         addresses.filter((address) => served.has(address)).map(toListeners),
       ]),
     ),
@@ -79,16 +84,15 @@ function buildNatChains(
 
 /** Builds the `filter` chains for traffic to the host itself. */
 function buildInputChains(natPlan: NatPlan, chain: Namer): Parts {
-  const { range, bridges, servicePorts, containers } = natPlan;
+  const { range, bridges, listeners, containers } = natPlan;
   const refuse = `-j ${chain("REFUSE")}`;
-  const listeners = new Set(
-    servicePorts.flatMap(({ protocol, listener }) => (protocol === "tcp" ? listener : [])),
-  );
   return {
     FIRST: [`${isUntranslated} -j ${chain("NEW")}`],
     NEW: [
       `-d ${range} -p icmp -j RETURN`,
-      ...[...listeners].map((port) => `! -d ${range} -p tcp --dport ${port} ${refuse}`),
+      ...listeners
+        .toSorted((a, b) => a - b)
+        .map((port) => `! -d ${range} -p tcp --dport ${port} ${refuse}`),
       `-i lo -d ${range} ${refuse}`,
       ...bridges.map((bridge) => `-i ${bridge} -j ${chain("BRIDGE")}`),
     ],
@@ -123,13 +127,13 @@ function buildForwardChains(natPlan: NatPlan, chain: Namer): Parts {
   const internal = new Set(
     containers.flatMap(({ address, isInternal }) => (isInternal ? address : [])),
   );
-  const groupChains = groups.map(({ members, neighbours }, index) => {
+  const groupChains = groups.map(({ members, neighbours, id }) => {
     const rules = [
       ...neighbours.map((neighbour) => `-d ${neighbour} -j RETURN`),
       ...members.filter((member) => internal.has(member)).map((member) => `-s ${member} -j DROP`),
       `-j ${chain("APART")}`,
     ];
-    return [`C${index}`, rules] as const;
+    return [`C${id}`, rules] as const;
   });
   return {
     FIRST: [
@@ -154,7 +158,7 @@ function buildForwardChains(natPlan: NatPlan, chain: Namer): Parts {
 
 /** Dispatches by source with `-g`, so that group members skip the rules that follow. */
 function dispatchByGroup(groups: NatPlan["groups"], chain: Namer): readonly string[] {
-  return groups.flatMap(({ members }, index) =>
-    members.map((member) => `-s ${member} -g ${chain(`C${index}`)}`),
+  return groups.flatMap(({ members, id }) =>
+    members.map((member) => `-s ${member} -g ${chain(`C${id}`)}`),
   );
 }

@@ -3,6 +3,7 @@ import {
   chainName,
   type IptablesTable,
   iptablesTables,
+  isAddressChain,
   parseChainOwner,
   type Ruleset,
   sharedChain,
@@ -34,14 +35,36 @@ export function listResolvers(actual: Ruleset): readonly string[] {
   return [...new Set(chains.flatMap((chain) => parseChainOwner(chain) ?? []))];
 }
 
+/** The number of rules in each chain. */
+export type RuleCounts = Readonly<Record<IptablesTable, ReadonlyMap<string, number>>>;
+
+/** Counts the rules once `after` is written, whole or as an update from `base.before`. */
+export function countRules(
+  after: Ruleset,
+  base?: { readonly counts: RuleCounts; readonly before: Ruleset },
+): RuleCounts {
+  const count = (table: IptablesTable) => {
+    const countOmitted = (name: string) =>
+      (base?.counts[table].get(name) ?? 0) - (base?.before[table].get(name)?.length ?? 0);
+    return new Map(
+      [...after[table]].map(([name, { length }]) => [name, countOmitted(name) + length]),
+    );
+  };
+  return { mangle: count("mangle"), nat: count("nat"), filter: count("filter") };
+}
+
 /** Whether the rules are installed. Compares counts, since iptables normalizes the rule text. */
-export function isRulesetInstalled(resolver: string, desired: Ruleset, actual: Ruleset): boolean {
+export function isRulesetInstalled(
+  resolver: string,
+  desired: RuleCounts,
+  actual: Ruleset,
+): boolean {
   return iptablesTables.every((table) => {
     const chains = actual[table];
     return (
       hooks[table].every((hook) => chains.get(hook)?.[0] === toShared) &&
       jumpRules(resolver).every((link) => chains.get(sharedChain)?.includes(link)) &&
-      desired[table].entries().every(([name, { length }]) => chains.get(name)?.length === length)
+      desired[table].entries().every(([name, length]) => chains.get(name)?.length === length)
     );
   });
 }
@@ -67,16 +90,34 @@ export function formatInstallScript(resolver: string, desired: Ruleset, actual: 
   });
 }
 
-/** Returns a script that rewrites only the changed chains. It is empty if there are none. */
-export function formatUpdateScript(written: Ruleset, desired: Ruleset): string {
-  return formatScript((table) =>
-    replaceChains(
-      [...desired[table]].filter(
-        ([name, rules]) => written[table].get(name)?.join("\n") !== rules.join("\n"),
+/**
+ * Returns a script that edits address chains rule by rule, and rewrites the other changed chains.
+ * It is empty if nothing differs.
+ */
+export function formatUpdateScript(before: Ruleset, after: Ruleset): string {
+  return formatScript((table) => {
+    const old = before[table];
+    const changed = [...after[table]].filter(
+      ([name, rules]) => old.get(name)?.join("\n") !== rules.join("\n"),
+    );
+    const { edited = [], replaced = [] } = Object.groupBy(changed, ([name]) =>
+      old.has(name) && isAddressChain(table, name) ? "edited" : "replaced",
+    );
+    return [
+      ...replaceChains(
+        replaced,
+        [...old.keys()].filter((name) => !after[table].has(name)),
       ),
-      [...written[table].keys()].filter((name) => !desired[table].has(name)),
-    ),
-  );
+      ...edited.flatMap(([name, rules]) => editChain(name, new Set(old.get(name)), new Set(rules))),
+    ];
+  });
+}
+
+function editChain(name: string, before: ReadonlySet<string>, after: ReadonlySet<string>) {
+  return [
+    ...[...before.difference(after)].map((rule) => `-D ${name} ${rule}`),
+    ...[...after.difference(before)].map((rule) => `-A ${name} ${rule}`),
+  ];
 }
 
 /** Returns a script that removes a resolver's chains, and the shared chain if no other uses it. */

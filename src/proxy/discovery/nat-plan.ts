@@ -11,6 +11,8 @@ export type ServiceAddressPort = {
 
 /** Local containers that share a network policy. */
 export type PolicyGroup = {
+  /** Names its sets and chains. It stays the same while members come and go. */
+  readonly id: number;
   /** Their addresses on the engine's bridge. */
   readonly members: readonly string[];
   /** The virtual IPs that they may connect to. */
@@ -39,6 +41,8 @@ export type NatPlan = {
   readonly subnets: readonly string[];
   /** Each service port with the proxy port that serves it. Equal TCP ports share a listener. */
   readonly servicePorts: readonly (ServiceAddressPort & { readonly listener: number })[];
+  /** The ports of all TCP listeners. */
+  readonly listeners: readonly number[];
   /** Local containers: the bridge address, and the virtual IPs of the slot and the service. */
   readonly containers: readonly {
     readonly address: string;
@@ -53,6 +57,12 @@ export type NatPlan = {
   readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];
   readonly expects: DiscoveryTable["expects"];
 };
+
+/**
+ * Two plans that omit the virtual IPs of the same unchanged services. Each rule for a virtual IP
+ * stands alone, so they differ exactly as the complete plans do.
+ */
+export type NatUpdate = { readonly before: NatPlan; readonly after: NatPlan };
 
 /** Returns the subnets whose unknown containers may reach nothing. */
 export function listQuarantinedSubnets({ expects, subnets }: NatPlan): readonly string[] {

@@ -206,15 +206,12 @@ function buildSnatRules({ range, containers }: NatPlan, hasTimeouts: boolean): P
 }
 
 function buildInputRules(natPlan: NatPlan): Part {
-  const { range, bridges, servicePorts: all } = natPlan;
-  const listeners = all.flatMap(({ protocol, listener }) =>
-    protocol === "tcp" ? `${listener}` : [],
-  );
+  const { range, bridges, listeners } = natPlan;
   const exempt = ["ct state != new accept", "ct status dnat accept", "meta l4proto icmp accept"];
   return {
     sets: {
       bridges: { type: "ifname", elements: bridges.map((name) => `"${name}"`) },
-      listeners: { type: "inet_service", elements: listeners },
+      listeners: { type: "inet_service", elements: listeners.map(String) },
     },
     chains: {
       refuse: { rules: ["meta l4proto tcp reject with tcp reset", "reject"] },
@@ -304,8 +301,8 @@ function addressSet(elements: readonly string[]): NftSet {
   return { type: "ipv4_addr", elements };
 }
 
-function groupObjectName({ members: [first = ""] }: PolicyGroup, prefix: string): string {
-  return `${prefix}_${toIdentifier(first)}`;
+function groupObjectName({ id }: PolicyGroup, prefix: string): string {
+  return `${prefix}_${id}`;
 }
 
 function toIdentifier(address: string): string {

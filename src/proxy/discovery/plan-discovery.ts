@@ -1,6 +1,6 @@
 // Computes a node's service discovery table from desired and observed state.
 
-import { type NodeId, nodeId, type TaskId } from "../../lib/index.ts";
+import { type NodeId, nodeId, type ServiceKey } from "../../lib/index.ts";
 import { expandOrKeep, hasSwarmTemplate } from "../../model/spec/index.ts";
 import {
   activeRolloutSpec,
@@ -8,7 +8,6 @@ import {
   areRevisionsEquivalent,
   availabilityOf,
   type ClusterState,
-  compareText,
   desiredReplicas,
   getsTraffic,
   ipv4ToNumber,
@@ -17,74 +16,79 @@ import {
   numberToIpv4,
   type Observations,
   parseCidr,
-  routeToNode,
   type Service,
   type ServiceAddresses,
+  statusOf,
   type Task,
   type TaskStatus,
+  tasksOf,
   taskTemplateContext,
 } from "../../model/state/index.ts";
-import { describeServices, normalizeDnsName } from "./describe-services.ts";
-import { type DiscoveryTable, type DiscoveryTask, ranks } from "./discovery-table.ts";
+import { describeService, normalizeDnsName } from "./describe-services.ts";
+import {
+  type DiscoveryService,
+  type DiscoverySettings,
+  type DiscoveryTask,
+  type IndexedDiscovery,
+  ranks,
+} from "./discovery-table.ts";
 import { planLocalityTiers } from "./locality.ts";
 import { planScaleFromZero } from "./scale-from-zero.ts";
 
-export type DiscoveryInputs = {
+type DiscoveryInputs = {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly self: NodeId;
   /** The proxy's table when this daemon started. Used for nodes that have not reported since. */
-  readonly previous?: DiscoveryTable | undefined;
+  readonly previous?: Pick<IndexedDiscovery, "services"> | undefined;
   /** The `dns` setting of this node's engine. */
   readonly dnsServers?: readonly string[] | undefined;
 };
 
-/**
- * Plans names and virtual IPs from the desired state, and their tasks from the observed state.
- * Deterministic. Returns undefined until all nodes are upgraded.
- */
-export function planDiscovery(inputs: DiscoveryInputs): DiscoveryTable | undefined {
-  const { state, self } = inputs;
-  const allocations = state.addresses;
-  if (allocations === undefined) return undefined;
-  const { first } = parseCidr(allocations.range);
-  const unfinished = state.tasks.values().filter(({ result }) => result === undefined);
-  const tasksByService = Map.groupBy(unfinished, ({ service }) => service);
-  const describeTask = createTaskDescriber(inputs);
-  const services = describeServices(state).flatMap((description) => {
-    const entry = allocations.services.get(description.key);
-    if (entry === undefined) return [];
-    const tasks = tasksByService.get(description.key) ?? [];
-    const service = state.services.get(description.key);
-    const slots = listSlotsInUse(entry, tasks, service);
-    const addresses = new Map(slots.map(([slot, offset]) => [slot, numberToIpv4(first + offset)]));
-    return {
-      ...description,
-      ...(service && planScaleFromZero(service)),
-      ...(service && planLocality(service, tasks, inputs)),
-      address: numberToIpv4(first + entry.own),
-      places: [...addresses].map(([slot, address]) => ({
-        name: nodeName(state, nodeId(slot)),
-        address,
-      })),
-      tasks: tasks.flatMap((task) => {
-        const address = addresses.get(addressSlotKey(entry, task));
-        return address === undefined
-          ? []
-          : { ...describeTask(task, address), ...expandHostname(task, inputs) };
-      }),
-    };
-  });
-  const others = new Set(services.flatMap(({ tasks }) => tasks.map((task) => task.nodeId)));
-  others.delete(self);
+/** Returns undefined until all nodes are upgraded. */
+export function planDiscoverySettings({
+  state,
+  self,
+  dnsServers: all = [],
+}: DiscoveryInputs): DiscoverySettings | undefined {
+  if (state.addresses === undefined) return undefined;
   // A loopback address means the container itself, not the host.
-  const dnsServers = inputs.dnsServers?.filter((server) => !server.startsWith("127.")) ?? [];
+  const dnsServers = all.filter((server) => !server.startsWith("127."));
+  return { range: state.addresses.range, self, ...(dnsServers.length > 0 && { dnsServers }) };
+}
+
+/**
+ * Plans a service's names and virtual IPs from the desired state, and its tasks from the observed
+ * state. Returns undefined if it has no address.
+ */
+export function planDiscoveryService(
+  inputs: DiscoveryInputs,
+  key: ServiceKey,
+): DiscoveryService | undefined {
+  const { state } = inputs;
+  const entry = state.addresses?.services.get(key);
+  if (state.addresses === undefined || entry === undefined) return undefined;
+  const { first } = parseCidr(state.addresses.range);
+  const tasks = tasksOf(state, key).filter(({ result }) => result === undefined);
+  const service = state.services.get(key);
+  const slots = listSlotsInUse(entry, tasks, service);
+  const addresses = new Map(slots.map(([slot, offset]) => [slot, numberToIpv4(first + offset)]));
+  const describeTask = createTaskDescriber(inputs, key);
   return {
-    range: allocations.range,
-    self,
-    ...(dnsServers.length > 0 && { dnsServers }),
-    services: services.sort((a, b) => compareText(a.key, b.key)),
-    nodes: [...others].sort(compareText).flatMap((node) => routeToNode(inputs, node) ?? []),
+    ...describeService(state, key),
+    ...(service && planScaleFromZero(service)),
+    ...(service && planLocality(service, tasks, inputs)),
+    address: numberToIpv4(first + entry.own),
+    places: [...addresses].map(([slot, address]) => ({
+      name: nodeName(state, nodeId(slot)),
+      address,
+    })),
+    tasks: tasks.flatMap((task) => {
+      const address = addresses.get(addressSlotKey(entry, task));
+      return address === undefined
+        ? []
+        : { ...describeTask(task, address), ...expandHostname(task, inputs) };
+    }),
   };
 }
 
@@ -129,20 +133,15 @@ function listSlotsInUse(
 
 function createTaskDescriber(
   inputs: DiscoveryInputs,
+  key: ServiceKey,
 ): (task: Task, address: string) => DiscoveryTask {
   const { observations, self, previous } = inputs;
-  const before = new Map(
-    previous?.services.flatMap(({ tasks }) => tasks.map((each) => [each.id, each])),
-  );
-  const statuses = new Map<NodeId, ReadonlyMap<TaskId, TaskStatus>>();
-  for (const [node, { tasks }] of observations.reports) {
-    statuses.set(node, new Map(tasks.map((status) => [status.taskId, status])));
-  }
+  const before = new Map(previous?.services.get(key)?.tasks.map((each) => [each.id, each]));
   return (task, address) => {
     const bare = { id: task.id, nodeId: task.nodeId, address, tcp: [], udp: [] };
-    const reported = statuses.get(task.nodeId);
-    if (reported === undefined) return reusePrevious(task, before.get(task.id) ?? bare);
-    const status = reported.get(task.id);
+    if (!observations.reports.has(task.nodeId))
+      return reusePrevious(task, before.get(task.id) ?? bare);
+    const status = statusOf(observations, task);
     if (status?.network === undefined) return bare;
     const { tcp, udp, address: real, pid, sockets, hostname } = status.network;
     const hasOwnAddress = real !== undefined && !Number.isNaN(ipv4ToNumber(real));

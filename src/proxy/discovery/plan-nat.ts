@@ -1,11 +1,14 @@
 // Plans the listeners, NAT rules and network isolation that a discovery table needs on this host.
 
-import type { DiscoveryService, DiscoveryTable, DiscoveryTask } from "./discovery-table.ts";
-import type { FastPath, NatPlan, PolicyGroup, ServiceAddressPort } from "./nat-plan.ts";
+import { countIndex } from "../../lib/map-index.ts";
+import { diffMaps, editMap } from "../../lib/persistent-map.ts";
+import type { DiscoveryService, DiscoveryTask, IndexedDiscovery } from "./discovery-table.ts";
+import type { FastPath, NatPlan, NatUpdate, PolicyGroup, ServiceAddressPort } from "./nat-plan.ts";
 import { findPolicyDenial } from "./network-policy.ts";
 import {
   type DirectoryEntry,
   listEligibleTasks,
+  listEntries,
   type ServiceDirectory,
   type ServiceTask,
   selectTargetTasks,
@@ -14,17 +17,27 @@ import {
 export const dnsPort = 53;
 const protocols = ["tcp", "udp"] as const;
 
-/** Lists every port with a task or the resolver behind it. The kernel rejects all others. */
-export function planServicePorts(
-  directory: ServiceDirectory,
-  resolver: string,
-): readonly ServiceAddressPort[] {
-  const resolverPorts = protocols.map((protocol) => ({
-    protocol,
-    address: resolver,
-    port: dnsPort,
-  }));
-  return [...resolverPorts, ...directory.entries.values().flatMap(listEntryPorts)];
+/** Identifies a network policy of local containers. `source` is any service that has it. */
+type Policy = {
+  readonly id: number;
+  readonly source: DiscoveryService;
+  readonly members: readonly string[];
+};
+
+export type NatInputs = Pick<NatPlan, "resolver" | "bridges" | "subnets"> & {
+  readonly directory: ServiceDirectory;
+  readonly policies: ReadonlyMap<string, Policy>;
+  /** The ports that have a listener, by owner: a service key, or the resolver's address. */
+  readonly ports: ReadonlyMap<string, NatPlan["servicePorts"]>;
+};
+
+export function planResolverPorts(resolver: string): readonly ServiceAddressPort[] {
+  return protocols.map((protocol) => ({ protocol, address: resolver, port: dnsPort }));
+}
+
+/** Lists a service's ports that have a task behind them. The kernel rejects all others. */
+export function planServicePorts(service: DiscoveryService): readonly ServiceAddressPort[] {
+  return listEntries(service).flatMap(listEntryPorts);
 }
 
 function listEntryPorts(entry: DirectoryEntry): readonly ServiceAddressPort[] {
@@ -36,12 +49,21 @@ function listEntryPorts(entry: DirectoryEntry): readonly ServiceAddressPort[] {
   });
 }
 
+const tcpListeners = countIndex((ports: NatPlan["servicePorts"]) =>
+  ports.flatMap(({ protocol, listener }) => (protocol === "tcp" ? listener : [])),
+);
+
+/** Plans the rules for the local containers, and for the virtual IPs of `owners`: by default, all. */
 export function planNat(
-  directory: ServiceDirectory,
-  host: Pick<NatPlan, "resolver" | "bridges" | "subnets" | "servicePorts">,
+  { directory, policies, ports, ...host }: NatInputs,
+  owners: readonly string[] = [host.resolver, ...directory.table.services.keys()],
 ): NatPlan {
+  const services = owners.flatMap((key) => directory.table.services.get(key) ?? []);
+  const servicePorts = owners.flatMap((key) => ports.get(key) ?? []);
   return {
     ...host,
+    servicePorts,
+    listeners: [...tcpListeners(ports).keys()],
     range: directory.table.range,
     containers: [...directory.containers].map(([address, { task, service }]) => ({
       address,
@@ -49,11 +71,9 @@ export function planNat(
       service: service.address,
       isInternal: service.isInternal === true,
     })),
-    groups: planPolicyGroups(directory),
-    fastPaths: host.servicePorts.flatMap(
-      (servicePort) => planFastPath(directory, servicePort) ?? [],
-    ),
-    soleTargets: [...directory.entries.values()].flatMap((entry) => {
+    groups: [...policies.values()].map((policy) => planPolicyGroup(policy, directory, services)),
+    fastPaths: servicePorts.flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
+    soleTargets: services.flatMap(listEntries).flatMap((entry) => {
       const tasks = listEligibleTasks(entry);
       const targets = tasks.length === 1 && !entry.service.isMetered ? bridgeAddresses(tasks) : [];
       return targets.map((target) => ({ address: entry.address, target }));
@@ -62,31 +82,77 @@ export function planNat(
   };
 }
 
+/** Plans only the services that changed, and those that an added or removed policy reaches. */
+export function planNatUpdate(before: NatInputs, after: NatInputs): NatUpdate {
+  const { services } = after.directory.table;
+  const changes = [
+    ...diffMaps(before.directory.table.services, services),
+    ...diffMaps(before.ports, after.ports),
+  ];
+  const owners = new Set(changes.map(({ key }) => key));
+  for (const change of diffMaps(before.policies, after.policies)) {
+    const policy = change.before ?? change.after;
+    if (policy === undefined || change.before?.id === change.after?.id) continue;
+    for (const to of services.values()) if (mayReach(policy, to)) owners.add(to.key);
+  }
+  return { before: planNat(before, [...owners]), after: planNat(after, [...owners]) };
+}
+
+const allowListMentions = countIndex(({ key, allow }: DiscoveryService) =>
+  allow ? [key, ...allow] : [],
+);
+
 /**
  * Groups containers by policy. Most services of a project share one, so the number of rules grows
- * with projects rather than with pairs of services.
+ * with projects rather than with pairs of services. A policy keeps the id that it has in `previous`.
  */
-function planPolicyGroups({
-  containers,
-  table: { services },
-}: ServiceDirectory): readonly PolicyGroup[] {
-  const inAllowLists = new Set(
-    services.flatMap(({ key, allow }) => (allow ? [key, ...allow] : [])),
-  );
+export function planPolicies(
+  { containers, table }: ServiceDirectory,
+  previous: NatInputs["policies"] = new Map(),
+): NatInputs["policies"] {
+  const mentions = allowListMentions(table.services);
   const policyKey = ({ key, networks }: DiscoveryService) =>
-    JSON.stringify(inAllowLists.has(key) ? key : networks.map(({ name }) => name));
-  const groups = new Map<string, PolicyGroup & { readonly members: string[] }>();
+    JSON.stringify([mentions.has(key) && key, networks.map(({ name }) => name)]);
+  const taken = new Set(previous.values().map(({ id }) => id));
+  let free = 0;
+  const policies = new Map<string, Policy & { readonly members: string[] }>();
   for (const [address, { service }] of containers) {
-    const groupKey = policyKey(service);
-    if (groups.get(groupKey)?.members.push(address)) continue;
-    const reachable = services.filter((to) => findPolicyDenial(service, to) === undefined);
-    groups.set(groupKey, {
-      members: [address],
-      addresses: reachable.flatMap((to) => [to, ...to.places].map((each) => each.address)),
-      neighbours: reachable.flatMap(({ tasks }) => bridgeAddresses(tasks)),
-    });
+    const key = policyKey(service);
+    if (policies.get(key)?.members.push(address)) continue;
+    while (taken.has(free)) free += 1;
+    const id = previous.get(key)?.id ?? free;
+    taken.add(id);
+    policies.set(key, { id, source: service, members: [address] });
   }
-  return [...groups.values()];
+  return policies;
+}
+
+function planPolicyGroup(
+  policy: Policy,
+  { containers }: ServiceDirectory,
+  services: readonly DiscoveryService[],
+): PolicyGroup {
+  const reachable = services.filter((to) => mayReach(policy, to));
+  return {
+    id: policy.id,
+    members: policy.members,
+    addresses: reachable.flatMap((to) => [to, ...to.places].map((each) => each.address)),
+    neighbours: [...containers]
+      .filter(([, { service }]) => mayReach(policy, service))
+      .map(([address]) => address),
+  };
+}
+
+function mayReach({ source }: Policy, to: DiscoveryService): boolean {
+  return findPolicyDenial(source, to) === undefined;
+}
+
+/** Whether some local container may not reach one of the services. */
+export function deniesAny(
+  policies: NatInputs["policies"],
+  services: readonly DiscoveryService[],
+): boolean {
+  return policies.values().some((policy) => services.some((to) => !mayReach(policy, to)));
 }
 
 /**
@@ -114,26 +180,28 @@ export function canUseFastPath({ task, service }: ServiceTask, address: string):
 
 /** Whether removing the rules would let local containers reach more than they are allowed to. */
 export function enforcesIsolation(directory: ServiceDirectory): boolean {
-  const { containers } = directory;
-  return (
-    containers.values().some(({ service }) => service.isInternal) ||
-    planPolicyGroups(directory).some(({ neighbours }) => neighbours.length < containers.size)
-  );
+  const local = [...directory.containers.values()].map(({ service }) => service);
+  return local.some(({ isInternal }) => isInternal) || deniesAny(planPolicies(directory), local);
 }
 
-/** Returns the table with the matching tasks stripped of their ports, rank and real address. */
-export function withoutTasks(
-  table: DiscoveryTable,
+/**
+ * Returns the table with the matching tasks stripped of their ports, rank and real address.
+ * `candidates` limits the search.
+ */
+export function withoutTasks<Table extends Pick<IndexedDiscovery, "services">>(
+  table: Table,
   isGone: (task: DiscoveryTask) => boolean,
-): DiscoveryTable {
-  if (!table.services.some(({ tasks }) => tasks.some(isGone))) return table;
+  candidates: Iterable<DiscoveryService> = table.services.values(),
+): Table {
   const strip = (task: DiscoveryTask): DiscoveryTask => {
     const { id, nodeId, address } = task;
     return isGone(task) ? { id, nodeId, address, tcp: [], udp: [] } : task;
   };
-  const services = table.services.map((service) => ({
-    ...service,
-    tasks: service.tasks.map(strip),
-  }));
-  return { ...table, services };
+  const draft = editMap(table.services);
+  for (const service of candidates) {
+    if (service.tasks.some(isGone))
+      draft.set(service.key, { ...service, tasks: service.tasks.map(strip) });
+  }
+  const services = draft.finish();
+  return services === table.services ? table : { ...table, services };
 }

@@ -163,7 +163,7 @@ class NameLookup {
     if (namespace === undefined || (client !== undefined && namespace !== this.#namespace))
       return undefined;
     const target =
-      ownValue(client?.externals, name) ?? this.#directory.externals.get(`${namespace}/${name}`);
+      ownValue(client?.externals, name) ?? this.#directory.findExternal(namespace, name);
     if (target === undefined) return undefined;
     if (!Number.isNaN(ipv4ToNumber(target))) return toAddressResult([{ address: target }]);
     return {
@@ -224,7 +224,7 @@ class NameLookup {
 
   /** Resolves a task's host name, which clustered applications advertise to their peers. */
   #host(name: string): LookupResult | undefined {
-    const candidates = this.#directory.hosts.get(name) ?? this.#swarmTask(name);
+    const candidates = this.#directory.findByHostname(name) ?? this.#swarmTask(name);
     const visible = candidates.filter(
       ({ service }) => this.#isVisible(service) && this.#matchesUnqualified(service),
     );

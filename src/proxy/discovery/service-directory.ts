@@ -2,11 +2,13 @@
 // address.
 
 import { type NodeId, splitServiceKey, type TaskId } from "../../lib/index.ts";
-import { type AddressRange, parseCidr } from "../../model/state/index.ts";
+import { deriveFromMap, groupIndex, selectIndex } from "../../lib/map-index.ts";
+import { editMap } from "../../lib/persistent-map.ts";
+import { type AddressRange, compareText, parseCidr } from "../../model/state/index.ts";
 import {
   type DiscoveryService,
-  type DiscoveryTable,
   type DiscoveryTask,
+  type IndexedDiscovery,
   type IpProtocol,
   type NodeRoute,
   ranks,
@@ -25,34 +27,55 @@ export type DirectoryEntry = {
 
 export type ServiceTask = { readonly task: DiscoveryTask; readonly service: DiscoveryService };
 
-/** A discovery table, indexed for the lookups that each connection needs. */
+/**
+ * A discovery table, indexed for the lookups that each connection needs. It is immutable, and shares
+ * the indexes of unchanged services with the directory of the previous table.
+ */
 export class ServiceDirectory {
-  readonly table: DiscoveryTable;
+  readonly table: IndexedDiscovery;
   readonly range: AddressRange;
   /** By virtual IP. */
-  readonly entries = new Map<string, DirectoryEntry>();
-  readonly tasks = new Map<TaskId, ServiceTask>();
+  readonly entries: ReadonlyMap<string, DirectoryEntry>;
+  readonly tasks: ReadonlyMap<TaskId, ServiceTask>;
   /** Local tasks by bridge address. */
   readonly containers = new Map<string, ServiceTask>();
-  readonly nodes: ReadonlyMap<NodeId, NodeRoute>;
+  readonly nodes: ReadonlyMap<string, NodeRoute>;
   /** Services by name and by alias on any network. */
-  readonly byName = new Map<string, DiscoveryService[]>();
-  /** Tasks by the host name that the engine or a template assigned. */
-  readonly hosts = new Map<string, ServiceTask[]>();
-  /** By `NAMESPACE/NAME`. */
-  readonly externals = new Map<string, string>();
-  /** By node: the services with a task that uses the host network. */
-  readonly #hostNetworkServices = new Map<NodeId, Set<DiscoveryService>>();
+  readonly byName: ServiceGroups;
+  readonly #byHostname: ServiceGroups;
+  readonly #byExternalName: ServiceGroups;
 
-  constructor(table: DiscoveryTable) {
+  constructor(table: IndexedDiscovery) {
     this.table = table;
     this.range = parseCidr(table.range);
-    this.nodes = new Map(table.nodes.map((node) => [node.nodeId, node]));
-    for (const service of table.services) {
-      this.#indexAddresses(service);
-      for (const task of service.tasks) this.#indexTask({ task, service });
-      if (!service.isRemoved) this.#indexNames(service);
+    this.nodes = table.nodes;
+    this.entries = entriesByAddress(table.services);
+    this.tasks = tasksById(table.services);
+    this.byName = servicesByName(table.services);
+    this.#byHostname = servicesByHostname(table.services);
+    this.#byExternalName = servicesByExternalName(table.services);
+    for (const local of listLocalTasks(table)) {
+      const address = local.task.here?.address;
+      if (address !== undefined) this.containers.set(address, local);
     }
+  }
+
+  listServices(): readonly DiscoveryService[] {
+    return [...this.table.services.values()].sort(compareServices);
+  }
+
+  /** Finds tasks by the host name that the engine or a template assigned. */
+  findByHostname(name: string): readonly ServiceTask[] | undefined {
+    return this.#byHostname
+      .get(name)
+      ?.flatMap((service) =>
+        service.tasks.flatMap((task) => (task.hostname === name ? { task, service } : [])),
+      );
+  }
+
+  /** Finds the target of an external name that a service of the namespace declares. */
+  findExternal(namespace: string, name: string): string | undefined {
+    return this.#byExternalName.get(`${namespace}/${name}`)?.at(-1)?.externals?.[name];
   }
 
   /**
@@ -62,47 +85,83 @@ export class ServiceDirectory {
    */
   findHostDenial(node: NodeId, to: DiscoveryService): PolicyDenial | undefined {
     if (to.allow === undefined) return undefined;
-    const services = this.#hostNetworkServices.get(node)?.values();
-    return services?.some((from) => findPolicyDenial(from, to) === undefined)
-      ? undefined
-      : "not_allowed";
+    const isAllowed = [to.key, ...to.allow].some((key) => {
+      const from = this.table.services.get(key);
+      if (from === undefined || findPolicyDenial(from, to) !== undefined) return false;
+      return from.tasks.some(({ nodeId, isOnMachine }) => isOnMachine && nodeId === node);
+    });
+    return isAllowed ? undefined : "not_allowed";
   }
+}
 
-  #indexAddresses(service: DiscoveryService): void {
-    const { address, tasks, places } = service;
-    this.entries.set(address, { address, service, tasks });
-    const bySlot = Map.groupBy(tasks, (task) => task.address);
-    for (const { name: slot, address: at } of places) {
-      this.entries.set(at, { address: at, service, slot, tasks: bySlot.get(at) ?? [] });
-    }
-  }
+type ServiceGroups = ReadonlyMap<string, readonly DiscoveryService[]>;
 
-  #indexTask(serviceTask: ServiceTask): void {
-    const { id, nodeId, here, hostname, isOnMachine } = serviceTask.task;
-    this.tasks.set(id, serviceTask);
-    if (here?.address !== undefined) this.containers.set(here.address, serviceTask);
-    if (hostname !== undefined && !this.hosts.get(hostname)?.push(serviceTask)) {
-      this.hosts.set(hostname, [serviceTask]);
-    }
-    if (!isOnMachine) return;
-    this.#hostNetworkServices.set(
-      nodeId,
-      (this.#hostNetworkServices.get(nodeId) ?? new Set<DiscoveryService>()).add(
-        serviceTask.service,
-      ),
-    );
-  }
+export function compareServices(a: DiscoveryService, b: DiscoveryService): number {
+  return compareText(a.key, b.key);
+}
 
-  #indexNames(service: DiscoveryService): void {
-    const { namespace, name } = splitServiceKey(service.key);
-    const aliases = service.networks.flatMap((network) => network.aliases);
-    for (const each of new Set([name.toLowerCase(), ...aliases])) {
-      if (!this.byName.get(each)?.push(service)) this.byName.set(each, [service]);
-    }
-    for (const [each, target] of Object.entries(service.externals ?? {})) {
-      this.externals.set(`${namespace}/${each}`, target);
-    }
-  }
+/** Defines an index whose keys each belong to one service at a time. */
+function uniqueIndex<K, V>(entriesOf: (service: DiscoveryService) => readonly (readonly [K, V])[]) {
+  return deriveFromMap<string, DiscoveryService, ReadonlyMap<K, V>>(
+    new Map(),
+    (previous, changes) => {
+      const current = new Map(changes.flatMap(({ after }) => (after ? entriesOf(after) : [])));
+      const index = editMap(previous);
+      for (const [key] of changes.flatMap(({ before }) => (before ? entriesOf(before) : []))) {
+        if (!current.has(key)) index.delete(key);
+      }
+      for (const [key, value] of current) index.set(key, value);
+      return index.finish();
+    },
+  );
+}
+
+const entriesByAddress = uniqueIndex((service) =>
+  listEntries(service).map((entry) => [entry.address, entry]),
+);
+const tasksById = uniqueIndex((service) =>
+  service.tasks.map((task) => [task.id, { task, service }]),
+);
+
+const servicesByName = groupIndex(({ key, networks, isRemoved }) => {
+  const aliases = networks.flatMap((network) => network.aliases);
+  return isRemoved ? [] : [splitServiceKey(key).name.toLowerCase(), ...aliases];
+}, compareServices);
+
+const servicesByHostname = groupIndex(
+  ({ tasks }) => tasks.flatMap(({ hostname }) => hostname ?? []),
+  compareServices,
+);
+
+const servicesByExternalName = groupIndex(({ key, externals = {}, isRemoved }) => {
+  const { namespace } = splitServiceKey(key);
+  return isRemoved ? [] : Object.keys(externals).map((name) => `${namespace}/${name}`);
+}, compareServices);
+
+const localTasksByService = selectIndex((service: DiscoveryService) => {
+  const local = service.tasks.flatMap((task) => (task.here ? { task, service } : []));
+  return local.length === 0 ? undefined : local;
+});
+
+/** Lists the tasks that run on this node, sorted by service. */
+export function listLocalTasks({ services }: IndexedDiscovery): readonly ServiceTask[] {
+  return [...localTasksByService(services).values()]
+    .flat()
+    .sort((a, b) => compareServices(a.service, b.service));
+}
+
+/** Lists a service's own virtual IP and those of its slots. */
+export function listEntries(service: DiscoveryService): readonly DirectoryEntry[] {
+  const bySlot = Map.groupBy(service.tasks, (task) => task.address);
+  return [
+    { address: service.address, service, tasks: service.tasks },
+    ...service.places.map(({ name: slot, address }) => ({
+      address,
+      service,
+      slot,
+      tasks: bySlot.get(address) ?? [],
+    })),
+  ];
 }
 
 /** Lists the tasks that may receive connections. */

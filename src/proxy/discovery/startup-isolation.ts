@@ -4,7 +4,7 @@ import { findPolicyDenial } from "./network-policy.ts";
 
 /** Decides how to isolate containers with unknown addresses while the given tasks are starting. */
 export function planStartupIsolation(
-  { services, self }: DiscoveryTable,
+  { services, self }: Pick<DiscoveryTable, "services" | "self">,
   starting: ReadonlySet<TaskId>,
 ): DiscoveryTable["expects"] {
   const startingServices = services.filter(({ tasks }) => tasks.some(({ id }) => starting.has(id)));

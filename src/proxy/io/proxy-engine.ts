@@ -18,8 +18,15 @@ import type {
   TrafficCounts,
 } from "../control-protocol.ts";
 import { normalizeHostName } from "../http/client-hello.ts";
-import { emptyRouteTable, type RouteTable, withoutNodes } from "../route-table.ts";
+import type { RouteTable } from "../route-table.ts";
 import type { ServingKeys } from "../serving-keys.ts";
+import { flattenTable, indexTable, withoutNodes } from "../table/indexed-table.ts";
+import {
+  noTable,
+  type PatchPart,
+  PatchReceiver,
+  type VersionedTable,
+} from "../table/table-patch.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { FailureLog } from "./failure-log.ts";
@@ -80,11 +87,13 @@ export class ProxyEngine implements AsyncDisposable {
   readonly #https: HttpsPort;
   #configuration: ProxyConfiguration | undefined;
   #clusterPort: ClusterPort | undefined;
-  #table: RouteTable = emptyRouteTable;
+  #current = noTable;
+  readonly #patches = new PatchReceiver();
   /** The removed nodes that the daemon has reported. */
   #removedNodes: ReadonlySet<NodeId> = new Set();
   readonly #backends: LiveBackends;
-  #local = new Map<string, RouteTable["local"][number]>();
+  /** Identifies the table's ports as of the last update of the listeners. */
+  #listenersKey: string | undefined;
 
   constructor(options: ProxyEngineOptions) {
     this.#options = options;
@@ -118,12 +127,17 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   get tableVersion(): number {
-    return this.#table.version;
+    return this.#current.version;
   }
 
-  /** Undefined until the first table is applied. */
+  get current(): VersionedTable {
+    return this.#current;
+  }
+
+  /** A flat copy of the table. Undefined until the first one is applied. */
   get table(): RouteTable | undefined {
-    return this.#table.version === 0 ? undefined : this.#table;
+    const { version, table } = this.#current;
+    return version === 0 ? undefined : { ...flattenTable(table), version };
   }
 
   get problems(): readonly ProxyPortProblem[] {
@@ -139,32 +153,46 @@ export class ProxyEngine implements AsyncDisposable {
     if (this.#clusterPort === undefined) {
       this.#clusterPort = new ClusterPort(configuration, {
         targets: {
-          findLocal: (task, target) => this.#local.get(`${task}:${target}`),
-          findFallback: (requested) => this.#backends.findFallback(this.#table, requested),
+          findLocal: (task, target) =>
+            this.#current.table.local.get(task)?.findLast((each) => each.target === target),
+          findFallback: (requested) => this.#backends.findFallback(requested),
           usage: this.#usage,
         },
         isDaemonAttached: this.#options.isDaemonAttached,
         serveMesh: (socket, nodes) => this.mesh.transport.serve(socket, nodes),
         onRemovals: (removedNodes, senders) => this.#onRemovalNotice(removedNodes, senders),
       });
-      this.#clusterPort.refuse(this.#table.removedNodes ?? []);
+      this.#clusterPort.refuse(this.#current.table.head.removedNodes ?? []);
     } else {
       this.#clusterPort.reconfigure(configuration);
     }
-    this.#https.applyTable(configuration, this.#table);
-    await this.#listeners.apply(this.#desiredListeners());
+    this.#https.applyTable(configuration, this.#current.table);
+    this.#listenersKey = undefined;
+    await this.#updateListeners();
   }
 
   setKeys(keys: ServingKeys): void {
     this.#context.keys.replace(keys);
   }
 
-  /** Applies a table, unless it is no newer than the current one. */
-  async apply(table: RouteTable): Promise<void> {
-    if (table.version <= this.#table.version) return;
-    this.#removedNodes = new Set(table.removedNodes);
-    this.#removalNotifier.apply(table);
-    await this.#applyTable(table);
+  /** Applies a flat table, unless it is no newer than the current one. */
+  async apply({ version, ...plan }: RouteTable): Promise<void> {
+    if (version <= this.tableVersion) return;
+    await this.#accept({ version, table: indexTable(plan, this.#current.table) });
+  }
+
+  /** Takes a part of a patch, and applies the table with the last. Returns false on a mismatch. */
+  async patch(part: PatchPart): Promise<boolean> {
+    const result = this.#patches.receive(this.#current, part);
+    if (typeof result === "object") await this.#accept(result);
+    return result !== "mismatch";
+  }
+
+  async #accept(next: VersionedTable): Promise<void> {
+    const { head } = next.table;
+    this.#removedNodes = new Set(head.removedNodes);
+    this.#removalNotifier.apply(head);
+    await this.#applyTable(next);
     this.#listeners.dropInherited();
   }
 
@@ -180,16 +208,23 @@ export class ProxyEngine implements AsyncDisposable {
     if (senders.some((node) => this.#removedNodes.has(node)))
       throw new Error("The sender of the notice was removed from the cluster.");
     if (!this.#options.isDaemonAttached())
-      await this.#applyTable(withoutNodes(this.#table, removedNodes));
+      await this.#applyTable({
+        ...this.#current,
+        table: withoutNodes(this.#current.table, removedNodes),
+      });
   }
 
-  async #applyTable(table: RouteTable): Promise<void> {
-    this.#table = table;
+  /** Routes and discovery switch before the first `await`, so no connection sees a mixture. */
+  async #applyTable(next: VersionedTable): Promise<void> {
+    this.#current = next;
+    const { table } = next;
     const releaseHeld = this.demands.applyTable(table);
-    this.#local = new Map(table.local.map((each) => [`${each.taskId}:${each.target}`, each]));
-    this.#backends.applyTable(table, this.#frontends);
-    this.#clusterPort?.refuse(table.removedNodes ?? []);
-    const applying = Promise.all([this.#options.workerRole?.applyTable?.(table), this.listen()]);
+    this.#backends.applyTable(next, this.#frontends);
+    this.#clusterPort?.refuse(table.head.removedNodes ?? []);
+    const applying = Promise.all([
+      this.#options.workerRole?.applyTable?.(table),
+      this.#updatePorts(),
+    ]);
     releaseHeld();
     await applying;
     await this.#listeners.share();
@@ -241,15 +276,28 @@ export class ProxyEngine implements AsyncDisposable {
 
   /** Opens and closes ports to match the configuration and the table. */
   async listen(): Promise<void> {
+    this.#listenersKey = undefined;
+    await this.#updatePorts();
+  }
+
+  async #updatePorts(): Promise<void> {
     const configuration = this.#configuration;
     if (configuration === undefined) return;
     do {
-      this.#https.applyTable(configuration, this.#table);
+      this.#https.applyTable(configuration, this.#current.table);
       await Promise.all([
-        this.#listeners.apply(this.#desiredListeners()),
-        this.mesh.applyTable(this.#table, configuration, this.#https.port),
+        this.#updateListeners(),
+        this.mesh.applyTable(this.#current.table, configuration, this.#https.port),
       ]);
     } while (await this.#https.cedeIfTaken(configuration, this.#listeners));
+  }
+
+  /** Most tables change only endpoints, which needs no pass over the listeners. */
+  async #updateListeners(): Promise<void> {
+    const key = `${this.tableVersion > 0} ${this.#frontends.listenersVersion} ${this.#https.port}`;
+    if (key === this.#listenersKey && this.#listeners.areAllOpen) return;
+    this.#listenersKey = key;
+    await this.#listeners.apply(this.#desiredListeners());
   }
 
   #desiredListeners(): readonly DesiredListener[] {
@@ -264,7 +312,7 @@ export class ProxyEngine implements AsyncDisposable {
     // Keep ports closed until there is a table: a refused client tries another node, but not after
     // a 404.
     const others =
-      this.table === undefined ? [] : this.#frontends.listeners(configuration, this.#https.port);
+      this.tableVersion === 0 ? [] : this.#frontends.listeners(configuration, this.#https.port);
     const own = this.#options.workerRole?.selectListeners(cluster, others) ?? [cluster, ...others];
     return own.map((each) => ({ ...each, serve: this.mesh.intercept(each.serve) }));
   }

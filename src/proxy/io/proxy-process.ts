@@ -13,11 +13,13 @@ import {
   type ControlResponse,
   controlProtocolVersion,
   proxyRevision,
+  type TableAck,
 } from "../control-protocol.ts";
-import type { RouteTable } from "../route-table.ts";
+import { diffTables, noTable, type PatchPart, type VersionedTable } from "../table/table-patch.ts";
 import { ControlSocket } from "./control/control-socket.ts";
 import { isSuccessor, startSuccessor, takeOverFromPredecessor } from "./control/hot-restart.ts";
 import { type InheritedPort, inheritPorts } from "./listeners/inherited-ports.ts";
+import type { ProxyEngine } from "./proxy-engine.ts";
 import { WorkerPool } from "./workers/worker-pool.ts";
 
 /** How often a detached proxy checks that a daemon could still find its socket. */
@@ -93,10 +95,12 @@ export async function startProxyServer({
       if (hasHandedOver) setImmediate(resolve);
     });
   };
+  const readTable = createTableReader(pool.engine);
   const handle = (request: ControlRequest) =>
     handleControlRequest(pool, request, {
       requestStop: createStopHandler(1),
       handOver,
+      readTable,
       logger,
       levels,
     });
@@ -143,11 +147,13 @@ async function handleControlRequest(
   {
     requestStop,
     handOver,
+    readTable,
     logger,
     levels,
   }: {
     readonly requestStop: () => void;
     readonly handOver: (command: readonly string[]) => Promise<void>;
+    readonly readTable: ReturnType<typeof createTableReader>;
     readonly logger: Logger;
     readonly levels: LogLevelSwitch;
   },
@@ -162,6 +168,7 @@ async function handleControlRequest(
         revision: proxyRevision,
         pid: process.pid,
         program: process.argv[1],
+        hasPatches: true,
         tableVersion: engine.tableVersion,
       };
     case "configure":
@@ -177,16 +184,20 @@ async function handleControlRequest(
       return { kind: "configure", problems: engine.problems };
     case "table":
       await engine.apply(request.table);
-      logger.debug(summarizeTable(request.table), "table applied");
-      return {
-        kind: "table",
-        version: engine.tableVersion,
-        problems: engine.problems,
-        ...(network.status && { names: network.status }),
-      };
+      logger.debug(summarizeTable(engine.current), "table applied");
+      return { kind: "table", ...acknowledgeTable(engine) };
+    case "patchTable": {
+      const isMismatch = !(await engine.patch(request.part));
+      if (!isMismatch && request.part.head)
+        logger.debug(summarizeTable(engine.current), "table applied");
+      return { kind: "patchTable", isMismatch, ...acknowledgeTable(engine) };
+    }
+    case "readTable":
+      return { kind: "readTable", part: readTable(request) };
     case "keys":
-      await pool.setKeys(request.keys);
-      return { kind: "keys" };
+      return { kind: "keys", version: await pool.setKeys(request.keys) };
+    case "patchKeys":
+      return { kind: "patchKeys", version: await pool.patchKeys(request.base, request.patch) };
     case "routes":
       return { kind: "routes", table: engine.table };
     case "inUse":
@@ -218,14 +229,23 @@ async function handleControlRequest(
   }
 }
 
-function summarizeTable({
-  version,
-  stateIndex,
-  publishedPorts,
-  hostRoutes,
-  local,
-  silentNodes,
-}: RouteTable) {
-  const counts = { ports: publishedPorts.length, hosts: hostRoutes.length, local: local.length };
-  return { version, stateIndex, ...counts, silentNodes };
+/** Returns a function that reads the parts of the table that was current at the first of them. */
+function createTableReader(engine: ProxyEngine) {
+  let parts: Iterator<PatchPart, undefined> | undefined;
+  return ({ isFirst }: { readonly isFirst: boolean }) => {
+    if (isFirst && engine.tableVersion > 0) parts = diffTables(noTable, engine.current);
+    const part = parts?.next().value;
+    if (part?.head !== undefined) parts = undefined;
+    return part;
+  };
+}
+
+function acknowledgeTable({ tableVersion, problems, mesh }: ProxyEngine): TableAck {
+  const { status } = mesh.network;
+  return { version: tableVersion, problems, ...(status && { names: status }) };
+}
+
+function summarizeTable({ version, table: { head, ports, hostRoutes, local } }: VersionedTable) {
+  const counts = { ports: ports.size, hosts: hostRoutes.size, local: local.size };
+  return { version, stateIndex: head.stateIndex, ...counts, silentNodes: head.silentNodes };
 }

@@ -3,7 +3,9 @@ import { Cell, nodeId, silentLogger, whenCell } from "../../../src/lib/index.ts"
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { apply, type ClusterState, noObservations } from "../../../src/model/state/index.ts";
 import { startRouteLoop } from "../../../src/proxy/controller/route-loop.ts";
+import type { IndexedTable } from "../../../src/proxy/table/indexed-table.ts";
 import { clusterOf } from "../../builders.ts";
+import { LargeCluster } from "../fixtures/large-cluster.ts";
 
 const { signal } = new AbortController();
 
@@ -37,4 +39,43 @@ t.test("the route loop reports a port problem until the proxy has bound the port
   problems = [];
   await next();
   t.strictSame(routes.problems.get(), [], "the problem clears once the port is bound");
+});
+
+t.test("the periodic pass corrects a missed change, a slice at a time", async (t) => {
+  const cluster = new LargeCluster(1_000);
+  const { state, observations } = cluster;
+  const endpoints = new Cell(0);
+  let nowMs = 0;
+  const setTable = async ({ hostRoutes }: IndexedTable) => {
+    endpoints.set(
+      [...hostRoutes.values()].flat().flatMap(({ backend }) => backend.endpoints).length,
+    );
+    return { problems: [] };
+  };
+  await using routes = startRouteLoop({
+    self: cluster.node(0),
+    state,
+    observations,
+    proxy: { setTable, problems: async () => [] },
+    isReady: new Cell(true),
+    clock: { ...clock, monotonic: () => nowMs },
+    logger: silentLogger,
+  });
+  const countAfter = async (ms: number) => {
+    nowMs += ms;
+    cluster.apply({ kind: "set_max_voters", maxVoters: 3 });
+    await whenCell(routes.routesIndex, (index) => index === state.get().index, { signal });
+    return endpoints.get();
+  };
+  t.equal(await countAfter(0), 1_000);
+  // A change in place is invisible to a comparison of two versions.
+  for (const status of observations
+    .get()
+    .reports.values()
+    .flatMap(({ tasks }) => tasks))
+    Object.assign(status, { health: "unhealthy" });
+  t.strictSame(
+    [await countAfter(0), await countAfter(10_000), await countAfter(10_000)],
+    [1_000, 500, 0],
+  );
 });

@@ -13,11 +13,11 @@ import { ConnectionRouter } from "../../../src/proxy/discovery/io/connection-rou
 import { identifySource } from "../../../src/proxy/discovery/io/dns/identify-source.ts";
 import { planNat, planServicePorts } from "../../../src/proxy/discovery/plan-nat.ts";
 import { RefusalCounts } from "../../../src/proxy/discovery/refusal-counts.ts";
+import { planTable } from "../../../src/proxy/index.ts";
 import { DemandTracker } from "../../../src/proxy/io/upstream/demand-tracker.ts";
 import { LocalUsage } from "../../../src/proxy/io/upstream/local-usage.ts";
-import { planMetering } from "../../../src/proxy/plan-metering.ts";
 import { times } from "../../features/autoscale/services.ts";
-import { DiscoveryFixture, defined, on } from "./discovery-fixture.ts";
+import { DiscoveryFixture, defined, natInputsOf, on } from "./discovery-fixture.ts";
 
 /** Creates n1's router, with a transport that records its routes and returns `failure`. */
 function createRouter(cluster: DiscoveryFixture, failure?: ConnectionFailure) {
@@ -34,7 +34,9 @@ function createRouter(cluster: DiscoveryFixture, failure?: ConnectionFailure) {
   };
   const hostNetwork = () => ({ resolver: "198.18.0.1", hasFastPath: false });
   const demands = new DemandTracker(() => 0);
-  demands.applyTable(planMetering(cluster.state));
+  demands.applyTable(
+    planTable({ state: cluster.state, observations: cluster.observations, self: nodeId("n1") }),
+  );
   const router = new ConnectionRouter({
     demands,
     transport,
@@ -295,16 +297,11 @@ t.test("an allowed connection to a service at zero replicas is held and counted"
   const awake = cluster.directory();
   cluster.statuses.delete("db1");
   const { demands, directory, servicePort, connect } = createRouter(cluster);
-  const servicePorts = planServicePorts(cluster.directory(), "198.18.0.1").filter(
+  const servicePorts = planServicePorts(cluster.entry("db").service).filter(
     ({ address }) => address === servicePort.address,
   );
   t.strictSame(servicePorts, [servicePort]);
-  const { fastPaths, soleTargets = [] } = planNat(awake, {
-    subnets: [],
-    resolver: "198.18.0.1",
-    bridges: [],
-    servicePorts: servicePorts.map((each) => ({ ...each, listener: 1 })),
-  });
+  const { fastPaths, soleTargets = [] } = planNat(natInputsOf(awake));
   t.notOk([...fastPaths, ...soleTargets].some(({ address }) => address === servicePort.address));
 
   t.equal(await connect("far1"), false);

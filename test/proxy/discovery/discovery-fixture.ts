@@ -7,11 +7,15 @@ import {
   type TaskNetwork,
   type TaskStatus,
 } from "../../../src/model/state/index.ts";
+import { type DiscoveryTable, ServiceDirectory } from "../../../src/proxy/discovery/index.ts";
 import {
-  type DiscoveryTable,
-  planDiscovery,
-  ServiceDirectory,
-} from "../../../src/proxy/discovery/index.ts";
+  type NatInputs,
+  planPolicies,
+  planResolverPorts,
+  planServicePorts,
+} from "../../../src/proxy/discovery/plan-nat.ts";
+import { planRoutes } from "../../../src/proxy/index.ts";
+import { discoveryOf, indexTable } from "../../../src/proxy/table/indexed-table.ts";
 import { applyAll, clusterOf, serviceSpec, task, updateTasks } from "../../builders.ts";
 import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 
@@ -20,6 +24,39 @@ const nodes = ["n1", "n2", "n3"];
 export function defined<T>(value: T | undefined): T {
   if (value === undefined) throw new Error("The test refers to something that does not exist.");
   return value;
+}
+
+function toTable(names: DiscoveryTable) {
+  return indexTable({
+    stateIndex: 1,
+    publishedPorts: [],
+    hostRoutes: [],
+    local: [],
+    silentNodes: [],
+    names,
+  });
+}
+
+export function directoryOf(names: DiscoveryTable): ServiceDirectory {
+  return new ServiceDirectory(defined(discoveryOf(toTable(names))));
+}
+
+/** Returns the inputs of a host on which every listener opened, at 61,000 above its port. */
+export function natInputsOf(directory: ServiceDirectory): NatInputs {
+  const resolver = "198.18.0.1";
+  const desired = new Map([[resolver, planResolverPorts(resolver)]]);
+  for (const [key, service] of directory.table.services)
+    desired.set(key, planServicePorts(service));
+  const ports = new Map(
+    desired
+      .entries()
+      .map(([owner, all]) => [
+        owner,
+        all.map((each) => ({ ...each, listener: 61_000 + each.port })),
+      ]),
+  );
+  const policies = planPolicies(directory);
+  return { directory, resolver, bridges: ["docker0"], subnets: ["172.17.0.0/16"], policies, ports };
 }
 
 export const on = (...keys: readonly string[]) => ({
@@ -104,17 +141,17 @@ export class DiscoveryFixture {
 
   table(self = "n1", previous?: DiscoveryTable): DiscoveryTable {
     return defined(
-      planDiscovery({
+      planRoutes({
         state: this.state,
         observations: this.observations,
         self: nodeId(self),
-        previous,
-      }),
+        previous: previous && toTable(previous),
+      }).names,
     );
   }
 
   directory(self = "n1"): ServiceDirectory {
-    return new ServiceDirectory(this.table(self));
+    return directoryOf(this.table(self));
   }
 
   /** Returns the name of a virtual IP, such as `web`, `web.2` or `blog/web`. */

@@ -5,7 +5,7 @@ import { selectTargetTasks } from "../../../src/proxy/discovery/index.ts";
 import { planNat } from "../../../src/proxy/discovery/plan-nat.ts";
 import { TaskRoundRobin } from "../../../src/proxy/discovery/round-robin.ts";
 import { serviceSpec } from "../../builders.ts";
-import { DiscoveryFixture, defined } from "./discovery-fixture.ts";
+import { DiscoveryFixture, defined, natInputsOf } from "./discovery-fixture.ts";
 
 /** Runs `db` on n1, n2 and n3, which are in the given zones. */
 function createCluster(locality: "node" | "zone", zones = ["a", "b", "a"]) {
@@ -50,9 +50,8 @@ t.test("the NAT fast path shares connections among the preferred tasks only", as
   const totals = (["node", "zone"] as const).map((locality) => {
     const cluster = createCluster(locality);
     const { address } = cluster.entry("db");
-    const servicePorts = [{ protocol: "tcp", address, port: 80, listener: 1 }] as const;
-    const host = { resolver: "198.18.0.1", bridges: [], subnets: [], servicePorts };
-    return planNat(cluster.directory(), host).fastPaths[0]?.total;
+    const { fastPaths } = planNat(natInputsOf(cluster.directory()));
+    return fastPaths.find((each) => each.address === address)?.total;
   });
   t.strictSame(totals, [1, 2]);
 });

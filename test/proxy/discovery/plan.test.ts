@@ -18,10 +18,9 @@ import {
   canUseFastPath,
   enforcesIsolation,
   planNat,
-  planServicePorts,
 } from "../../../src/proxy/discovery/plan-nat.ts";
 import { TaskRoundRobin } from "../../../src/proxy/discovery/round-robin.ts";
-import { DiscoveryFixture, defined, on } from "./discovery-fixture.ts";
+import { DiscoveryFixture, defined, directoryOf, natInputsOf, on } from "./discovery-fixture.ts";
 
 const resolver = "198.18.0.1";
 const ids = (tasks: Iterable<{ readonly id: string }>) => [...tasks].map(({ id }) => id).join(" ");
@@ -30,11 +29,7 @@ const targetIds = (cluster: DiscoveryFixture, name: string, port = 80) =>
 const internal = { network: { attachments: [{ key: "default", isInternal: true as const }] } };
 
 function natPlanFor(cluster: DiscoveryFixture) {
-  const servicePorts = planServicePorts(cluster.directory(), resolver).map((servicePort) => ({
-    ...servicePort,
-    listener: 1,
-  }));
-  return planNat(cluster.directory(), { resolver, bridges: [], subnets: [], servicePorts });
+  return planNat(natInputsOf(cluster.directory()));
 }
 
 t.test("selectTargetTasks picks the best-ranked tasks", async (t) => {
@@ -109,7 +104,7 @@ t.test("planDiscovery reuses the previous table for nodes that have not reported
   const cluster = new DiscoveryFixture().add("web", ["n1", "n2", "n2"]);
   const found = cluster.table();
   cluster.stop("web3").unreported.add("n1").add("n2");
-  const directory = new ServiceDirectory(cluster.table("n1", found));
+  const directory = directoryOf(cluster.table("n1", found));
   t.equal(
     ids(selectTargetTasks(defined(directory.entries.get("198.18.1.0")), "tcp", 80)),
     "web1 web2",
@@ -213,7 +208,7 @@ t.test(
 );
 
 t.test("withoutTasks removes a task as both source and destination", async (t) => {
-  const table = new DiscoveryFixture().add("web", ["n1", "n1"]).add("db", ["n2"]).table();
+  const table = new DiscoveryFixture().add("web", ["n1", "n1"]).add("db", ["n2"]).directory().table;
   t.equal(
     withoutTasks(table, () => false),
     table,

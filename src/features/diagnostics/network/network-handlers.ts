@@ -23,11 +23,11 @@ import type { FactsSource } from "../../../node/facts.ts";
 import {
   type DiscoveryService,
   findPolicyDenial,
-  planDiscovery,
   resolveDnsName,
   ServiceDirectory,
   serviceZone,
 } from "../../../proxy/discovery/index.ts";
+import { discoveryOf, planTable } from "../../../proxy/index.ts";
 
 /** Checks that must run on the nodes of the tasks. */
 export interface ConnectivityBackend {
@@ -87,7 +87,7 @@ export function findInDirectory(
   if (!facts.state.services.has(key)) {
     throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }
-  const table = planDiscovery(facts);
+  const table = discoveryOf(planTable(facts));
   if (table === undefined) {
     const old = membersBelowVersion(discoveryMinVersion, facts).map(({ name }) => name);
     const remedy =
@@ -99,7 +99,7 @@ export function findInDirectory(
       `Service discovery is unavailable until every node is upgraded. ${remedy}`,
     );
   }
-  const service = table.services.find((each) => each.key === key);
+  const service = table.services.get(key);
   if (service !== undefined) return { directory: new ServiceDirectory(table), service };
   throw new ApiError(
     "conflict",
@@ -110,7 +110,7 @@ export function findInDirectory(
 function networkView({ directory, service }: DirectoryMatch): NetworkView {
   const { key, address, networks, allow, places } = service;
   const { namespace, name } = splitServiceKey(key);
-  const others = directory.table.services.filter((each) => each !== service && !each.isRemoved);
+  const others = directory.listServices().filter((each) => each !== service && !each.isRemoved);
   const own = [name, `${name}.${namespace}`, `${name}.${namespace}.${serviceZone}`];
   // A service name takes precedence over an alias.
   const resolvesToService = (each: string) => {

@@ -2,6 +2,7 @@
 // proxy.
 
 import { messageOf } from "../../../lib/index.ts";
+import { diffMaps } from "../../../lib/persistent-map.ts";
 import { isInRange, parseCidr } from "../../../model/state/index.ts";
 import type { DiscoveryBackend, DiscoveryStatus } from "../discovery-status.ts";
 import {
@@ -11,7 +12,16 @@ import {
   listContainerSubnets,
 } from "../host-routes.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
-import { enforcesIsolation, planNat, planServicePorts } from "../plan-nat.ts";
+import {
+  deniesAny,
+  enforcesIsolation,
+  type NatInputs,
+  planNat,
+  planNatUpdate,
+  planPolicies,
+  planResolverPorts,
+  planServicePorts,
+} from "../plan-nat.ts";
 import type { ServiceDirectory } from "../service-directory.ts";
 import { EmbeddedResolver } from "./dns/embedded-resolver.ts";
 import {
@@ -30,11 +40,7 @@ import {
 import type { RefusedPackets } from "./netfilter/firewall.ts";
 import { permitInput } from "./netfilter/input-permit.ts";
 import { acquireResolverLock, isResolverLocked, type ResolverLock } from "./resolver-lock.ts";
-import {
-  type ListenerHandler,
-  type OpenedListeners,
-  ServiceListeners,
-} from "./service-listeners.ts";
+import { type ListenerHandler, type ListenFailure, ServiceListeners } from "./service-listeners.ts";
 
 const problemsMax = 5;
 
@@ -55,6 +61,10 @@ export type HostEnvironment = {
   readonly hasChosenNetwork?: boolean | undefined;
 };
 
+/** The inputs and failures of the last update of the listeners. */
+type OpenedServices = Pick<ServiceDirectory["table"], "services"> &
+  Pick<HostEnvironment, "ownPorts"> & { readonly failures: readonly ListenFailure[] };
+
 /** The host's network setup for one address range. Callers must serialize its operations. */
 export class HostNetwork {
   readonly #options: HostNetworkOptions;
@@ -65,7 +75,9 @@ export class HostNetwork {
   #bridges: readonly KernelRoute[] = [];
   #problems: readonly string[] = [];
   #shadowedNetwork: string | undefined;
-  #refusesAny = false;
+  #opened: OpenedServices = { services: new Map(), ownPorts: new Set(), failures: [] };
+  /** What the kernel's rules were planned from. Undefined while they are unknown. */
+  #written: NatInputs | undefined;
 
   /** Rejects if no backend works. The error message is a sentence fragment. */
   static async open(options: HostNetworkOptions): Promise<HostNetwork> {
@@ -165,14 +177,9 @@ export class HostNetwork {
     directory: ServiceDirectory,
     { ownPorts, hasChosenNetwork }: HostEnvironment,
   ): Promise<void> {
-    const { firewall } = this.#choice;
     const { resolver } = this;
-    const isNeeded = ({ protocol, port }: ServiceAddressPort) =>
-      firewall !== undefined || protocol === "udp" || !ownPorts.has(port);
-    const opened = await this.#listeners.open(
-      planServicePorts(directory, resolver).filter(isNeeded),
-    );
-    const fatal = opened.failures.find(({ servicePort }) => servicePort.address === resolver);
+    const failures = await this.#openListeners(directory, ownPorts);
+    const fatal = failures.find(({ owner }) => owner === resolver);
     if (fatal !== undefined)
       throw new Error(`the resolver cannot listen on port 53: ${fatal.reason}`);
     const before = this.#devices.join();
@@ -181,19 +188,12 @@ export class HostNetwork {
     const subnets = listContainerSubnets(this.#bridges, containers, { hasChosenNetwork });
     const bridges = this.#devices;
     if (bridges.join() !== before) await this.#permit();
-    const natPlan = planNat(directory, {
-      resolver,
-      bridges,
-      subnets,
-      servicePorts: opened.servicePorts,
-    });
-    this.#refusesAny = natPlan.groups.some(
-      ({ addresses }) => addresses.length < directory.entries.size,
-    );
-    this.#problems = describeFailures(opened, directory);
+    const policies = planPolicies(directory, this.#written?.policies);
+    const { ports } = this.#listeners;
+    this.#problems = describeFailures(failures);
     try {
-      await firewall?.apply(natPlan);
-      opened.closeUnused();
+      await this.#writeRules({ directory, resolver, bridges, subnets, policies, ports });
+      this.#listeners.closeUnused();
     } catch (error) {
       this.#problems = [
         `Failed to update the firewall rules for service connections: ${messageOf(error)}. The proxy keeps retrying.`,
@@ -203,21 +203,66 @@ export class HostNetwork {
     this.#embedded.update(directory);
   }
 
+  /** Opens the listeners of changed services, and retries those that failed. */
+  async #openListeners(
+    { table: { services } }: ServiceDirectory,
+    ownPorts: ReadonlySet<number>,
+  ): Promise<readonly ListenFailure[]> {
+    const { resolver, hasFirewall } = this;
+    const before = this.#opened;
+    const affectsAll = !hasFirewall && ownPorts.symmetricDifference(before.ownPorts).size > 0;
+    const owners = new Set([
+      resolver,
+      ...diffMaps(before.services, services).map(({ key }) => key),
+      ...before.failures.map(({ owner }) => owner),
+      ...(affectsAll ? services.keys() : []),
+    ]);
+    const planPorts = (owner: string) => {
+      if (owner === resolver) return planResolverPorts(resolver);
+      const service = services.get(owner);
+      return service === undefined ? [] : planServicePorts(service);
+    };
+    const isNeeded = ({ protocol, port }: ServiceAddressPort) =>
+      hasFirewall || protocol === "udp" || !ownPorts.has(port);
+    const failures = await this.#listeners.open(
+      owners.values().map((owner) => [owner, planPorts(owner).filter(isNeeded)]),
+    );
+    this.#opened = { services, ownPorts, failures };
+    return failures;
+  }
+
+  async #writeRules(inputs: NatInputs): Promise<void> {
+    const { firewall } = this.#choice;
+    if (firewall === undefined) return;
+    const written = this.#written;
+    const writeAll = () => firewall.apply(planNat(inputs));
+    this.#written = undefined;
+    // An update fails if another program has changed the rules.
+    await (written ? firewall.update(planNatUpdate(written, inputs)).catch(writeAll) : writeAll());
+    this.#written = inputs;
+  }
+
   /** Whether the host still matches the last table. If not, the next `apply` rebuilds the rules. */
   async isInSync(): Promise<boolean> {
     const { range } = this.#options;
     const { firewall } = this.#choice;
     void this.#embedded.reconcile();
-    if ((await probeResolver(range, this.resolver)) && (await firewall?.isIntact()) !== false) {
+    const probe = () => probeResolver(range, this.resolver);
+    // One timeout may only mean that this process is slow, which rewriting all rules would worsen.
+    const isReachable = (await probe()) || (await probe());
+    if (isReachable && (await firewall?.isIntact()) !== false) {
       return this.#problems.length === 0;
     }
-    firewall?.invalidate();
+    this.#written = undefined;
     await routeRange(range);
     return false;
   }
 
   async takeRefused(): Promise<readonly RefusedPackets[]> {
-    return (this.#refusesAny && (await this.#choice.firewall?.takeRefused())) || [];
+    const written = this.#written;
+    const refusesAny =
+      written && deniesAny(written.policies, [...written.directory.table.services.values()]);
+    return (refusesAny && (await this.#choice.firewall?.takeRefused())) || [];
   }
 
   /** Releases the ports. The rules stay for the next proxy, so local connections keep working. */
@@ -255,13 +300,10 @@ export class HostNetwork {
   }
 }
 
-function describeFailures(
-  { failures }: OpenedListeners,
-  { entries }: ServiceDirectory,
-): readonly string[] {
+function describeFailures(failures: readonly ListenFailure[]): readonly string[] {
   const messages = failures.map(
-    ({ servicePort: { address, port, protocol }, reason }) =>
-      `Port ${port}/${protocol} of ${entries.get(address)?.service.key} is unreachable from this node: ${reason}. Fix that, or give the service another port.`,
+    ({ owner, servicePort: { port, protocol }, reason }) =>
+      `Port ${port}/${protocol} of ${owner} is unreachable from this node: ${reason}. Fix that, or give the service another port.`,
   );
   return [...new Set(messages)];
 }

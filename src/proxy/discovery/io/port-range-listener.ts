@@ -8,7 +8,7 @@ import type { PublishedRange } from "../discovery-table.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import { isAddressUnavailable } from "../published-ranges.ts";
 import type { ConnectionDispatcher } from "./connection-dispatcher.ts";
-import { type OpenedListeners, ServiceListeners } from "./service-listeners.ts";
+import { type BindFailure, ServiceListeners } from "./service-listeners.ts";
 
 /** Ports bound per event loop turn, so that traffic continues in between. */
 const batchSize = 256;
@@ -54,14 +54,14 @@ export class PortRangeListener implements Disposable {
 
   /** Binds the ports that are still unbound. An address that the host lacks is not an error. */
   async open(): Promise<PortProblem | undefined> {
-    const failures: OpenedListeners["failures"][number][] = [];
+    const failures: BindFailure[] = [];
     for (let at = 0; at < this.#unbound.length; at += batchSize) {
       if (at > 0) await nextTurn();
       for (const servicePort of this.#unbound.slice(at, at + batchSize)) {
-        const [failure] = (await this.#listeners.open([servicePort])).failures;
-        if (failure === undefined) continue;
-        if (isAddressUnavailable(failure.error)) return undefined;
-        failures.push(failure);
+        const result = await this.#listeners.bind(servicePort);
+        if (typeof result === "number") continue;
+        if (isAddressUnavailable(result.error)) return undefined;
+        failures.push(result);
       }
     }
     this.#unbound = failures.map(({ servicePort }) => servicePort);

@@ -3,7 +3,10 @@
 import type { Socket as DatagramSocket, RemoteInfo } from "node:dgram";
 import type { AddressInfo, Server, Socket } from "node:net";
 import { codeOf, messageOf } from "../../../lib/index.ts";
+import { countIndex } from "../../../lib/map-index.ts";
+import { editMap } from "../../../lib/persistent-map.ts";
 import type { NatPlan, ServiceAddressPort } from "../nat-plan.ts";
+import type { NatInputs } from "../plan-nat.ts";
 import { listenTcp, listenUdp } from "./listen.ts";
 import { resolverLockPort } from "./resolver-lock.ts";
 
@@ -33,21 +36,24 @@ export type ListenerHandler = {
 
 type Listener = { readonly port: number; readonly socket: Server | DatagramSocket };
 
-export type OpenedListeners = {
-  readonly servicePorts: NatPlan["servicePorts"];
-  readonly failures: readonly {
-    readonly servicePort: ServiceAddressPort;
-    readonly reason: string;
-    readonly error: unknown;
-  }[];
-  /** Closes the listeners that are no longer needed. Call it once no rule points to them. */
-  readonly closeUnused: () => void;
+export type BindFailure = {
+  readonly servicePort: ServiceAddressPort;
+  readonly reason: string;
+  readonly error: unknown;
 };
+
+export type ListenFailure = BindFailure & { readonly owner: string };
 
 export class ServiceListeners implements Disposable {
   readonly #handler: ListenerHandler;
   readonly #isRedirected: boolean;
   readonly #listeners = new Map<string, Listener>();
+  #ports: NatInputs["ports"] = new Map();
+  readonly #countUsers = countIndex((ports: readonly ServiceAddressPort[]) =>
+    ports.map((port) => this.#listenerKey(port)),
+  );
+  /** Listeners that may have lost their last user. */
+  readonly #released = new Set<string>();
 
   /** `isRedirected`: the firewall rewrites destination ports. Otherwise the real port is bound. */
   constructor(handler: ListenerHandler, { isRedirected }: { readonly isRedirected: boolean }) {
@@ -55,34 +61,63 @@ export class ServiceListeners implements Disposable {
     this.#isRedirected = isRedirected;
   }
 
-  async open(desired: readonly ServiceAddressPort[]): Promise<OpenedListeners> {
-    const servicePorts: NatPlan["servicePorts"][number][] = [];
-    const failures: OpenedListeners["failures"][number][] = [];
-    const keys = new Set<string>();
-    for (const servicePort of desired) {
-      const key = `${servicePort.protocol} ${this.#bindAddress(servicePort)} ${servicePort.port}`;
-      keys.add(key);
-      try {
-        const listener = this.#listeners.get(key) ?? (await this.#listen(servicePort));
-        this.#listeners.set(key, listener);
-        servicePorts.push({ ...servicePort, listener: listener.port });
-      } catch (error) {
-        failures.push({ servicePort, reason: describeBindError(error), error });
-      }
+  /** The ports that have a listener, by owner. */
+  get ports(): NatInputs["ports"] {
+    return this.#ports;
+  }
+
+  /** Opens a listener unless one exists, and returns its port. */
+  async bind(servicePort: ServiceAddressPort): Promise<number | BindFailure> {
+    const key = this.#listenerKey(servicePort);
+    try {
+      const listener = this.#listeners.get(key) ?? (await this.#listen(servicePort));
+      this.#listeners.set(key, listener);
+      return listener.port;
+    } catch (error) {
+      return { servicePort, reason: describeBindError(error), error };
     }
-    return { servicePorts, failures, closeUnused: () => this.#closeExcept(keys) };
+  }
+
+  /** Replaces the ports of the given owners. */
+  async open(
+    desired: Iterable<readonly [string, readonly ServiceAddressPort[]]>,
+  ): Promise<readonly ListenFailure[]> {
+    const ports = editMap(this.#ports);
+    const failures: ListenFailure[] = [];
+    for (const [owner, servicePorts] of desired) {
+      const opened: NatPlan["servicePorts"][number][] = [];
+      for (const servicePort of servicePorts) {
+        const listener = await this.bind(servicePort);
+        if (typeof listener === "number") opened.push({ ...servicePort, listener });
+        else failures.push({ ...listener, owner });
+      }
+      for (const old of ports.get(owner) ?? []) this.#released.add(this.#listenerKey(old));
+      if (opened.length === 0) ports.delete(owner);
+      else ports.set(owner, opened);
+    }
+    this.#ports = ports.finish();
+    return failures;
+  }
+
+  /** Closes the listeners that are no longer needed. Call it once no rule points to them. */
+  closeUnused(): void {
+    this.#close(this.#released.difference(this.#countUsers(this.#ports)));
+    this.#released.clear();
   }
 
   [Symbol.dispose](): void {
-    this.#closeExcept(new Set());
+    this.#close(this.#listeners.keys());
   }
 
-  #closeExcept(keys: ReadonlySet<string>): void {
-    for (const [key, { socket }] of this.#listeners) {
-      if (keys.has(key)) continue;
+  #close(keys: Iterable<string>): void {
+    for (const key of keys) {
+      this.#listeners.get(key)?.socket.close();
       this.#listeners.delete(key);
-      socket.close();
     }
+  }
+
+  #listenerKey(servicePort: ServiceAddressPort): string {
+    return `${servicePort.protocol} ${this.#bindAddress(servicePort)} ${servicePort.port}`;
   }
 
   /** One TCP listener serves all addresses. Datagrams do not reveal their destination address. */

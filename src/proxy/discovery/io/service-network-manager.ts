@@ -14,11 +14,11 @@ import { hasInheritedSockets } from "../../../lib/io/inherited-sockets.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { type PortProblem, reservedAddresses } from "../../../model/state/index.ts";
 import type { DiscoveryBackend, DiscoveryStatus, PolicyRefusal } from "../discovery-status.ts";
-import type { DiscoveryTable } from "../discovery-table.ts";
+import type { IndexedDiscovery } from "../discovery-table.ts";
 import { findPolicyDenial } from "../network-policy.ts";
 import { withoutTasks } from "../plan-nat.ts";
 import { RefusalCounts } from "../refusal-counts.ts";
-import { ServiceDirectory } from "../service-directory.ts";
+import { listLocalTasks, ServiceDirectory } from "../service-directory.ts";
 import { ConnectionDispatcher } from "./connection-dispatcher.ts";
 import { ConnectionRouter, type ConnectionRouterOptions } from "./connection-router.ts";
 import { hasProcessExited } from "./dns/identify-source.ts";
@@ -91,10 +91,10 @@ export class ServiceNetworkManager {
   }
 
   /** Resolves once the table is applied or `status` explains why it is not. */
-  async apply(table: DiscoveryTable, settings: ServiceNetworkSettings): Promise<void> {
+  async apply(table: IndexedDiscovery, settings: ServiceNetworkSettings): Promise<void> {
     if (settings.way !== this.#settings?.way) this.#offStatus = undefined;
     this.#settings = settings;
-    this.#setTable(withoutTasks(table, hasProcessExited));
+    this.#setTable(withoutExitedTasks(table));
     await this.#enqueue(() => this.#reconcile());
   }
 
@@ -129,7 +129,7 @@ export class ServiceNetworkManager {
     this.#dispatcher.sweep(nowMs);
     const table = this.#directory.get()?.table;
     if (table === undefined || this.#isChecking) return;
-    const pruned = withoutTasks(table, hasProcessExited);
+    const pruned = withoutExitedTasks(table);
     if (pruned === table && nowMs < this.#checkAtMs) return;
     if (pruned !== table) this.#setTable(pruned);
     this.#isChecking = true;
@@ -156,16 +156,14 @@ export class ServiceNetworkManager {
       this.#hostNetwork?.close();
       const table = this.#directory.get()?.table;
       if (isReplaced || table === undefined) return;
-      await this.#hostNetwork?.tearDown(
-        new ServiceDirectory(withoutTasks(table, hasProcessExited)),
-      );
+      await this.#hostNetwork?.tearDown(new ServiceDirectory(withoutExitedTasks(table)));
     });
     const signal = drainSignal ?? timeoutSignal(shutdownGraceMs);
     const ended = whenCell(this.#dispatcher.connections, (open) => open === 0, { signal });
     return { ended: ended.catch(() => undefined) };
   }
 
-  #setTable(table: DiscoveryTable): void {
+  #setTable(table: IndexedDiscovery): void {
     this.#directory.set(new ServiceDirectory(table));
     this.#dispatcher.sweep(performance.now());
   }
@@ -246,4 +244,9 @@ export class ServiceNetworkManager {
     this.#failedChecks = isInSync ? 0 : this.#failedChecks + 1;
     await (isInSync ? this.#published.apply(directory, settings.host) : this.#reconcile());
   }
+}
+
+function withoutExitedTasks(table: IndexedDiscovery): IndexedDiscovery {
+  const local = new Set(listLocalTasks(table).map(({ service }) => service));
+  return withoutTasks(table, hasProcessExited, local);
 }

@@ -11,8 +11,23 @@ import {
 import { ProxyError } from "../../errors.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
 
-/** Long enough to bind many ports. A slower proxy is considered hung. */
+/** A proxy that takes longer is reported as unresponsive. */
 const responseTimeoutMs = 10_000;
+
+/**
+ * Requests that stay pending until the proxy responds or exits. It carries them out however late,
+ * so repeating one would only add to the work of a slow proxy.
+ */
+const requestsWithoutDeadline: ReadonlySet<ControlRequest["kind"]> = new Set([
+  "configure",
+  "table",
+  "patchTable",
+  "routes",
+  "readTable",
+  "keys",
+  "patchKeys",
+  "handOver",
+]);
 
 type PendingRequest = PromiseWithResolvers<ControlResponse>;
 
@@ -20,11 +35,8 @@ type RequestOptions = {
   readonly signal: AbortSignal;
   /** Shortens the default timeout. */
   readonly timeoutMs?: number | undefined;
-  /**
-   * If set, it is called on timeout, and the request stays pending until the proxy responds or
-   * exits.
-   */
-  readonly onTimeout?: () => void;
+  /** Whether the request fails on timeout. The default depends on its kind. */
+  readonly hasDeadline?: boolean;
 };
 
 export class ControlConnection implements Disposable {
@@ -84,7 +96,11 @@ export class ControlConnection implements Disposable {
    */
   async request<K extends ControlRequest["kind"]>(
     request: Extract<ControlRequest, { readonly kind: K }>,
-    { signal, timeoutMs = responseTimeoutMs, onTimeout }: RequestOptions,
+    {
+      signal,
+      timeoutMs = responseTimeoutMs,
+      hasDeadline = !requestsWithoutDeadline.has(request.kind),
+    }: RequestOptions,
   ): Promise<Extract<ControlResponse, { readonly kind: K }>> {
     if (this.#socket.destroyed) throw unreachableError();
     this.#lastId += 1;
@@ -94,8 +110,7 @@ export class ControlConnection implements Disposable {
     using _limit = setTimeout(
       () => {
         this.#isUnresponsive.set(true);
-        if (onTimeout === undefined) pending.reject(unreachableError());
-        else onTimeout();
+        if (hasDeadline) pending.reject(unreachableError());
       },
       Math.min(timeoutMs, responseTimeoutMs),
     );

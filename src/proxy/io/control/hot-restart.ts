@@ -16,8 +16,9 @@ import { type ControlRequest, controlRequestSchema } from "../../control-protoco
 
 /** Set in the successor's environment to the version of this protocol. */
 const hotRestartVariable = "SKEIN_SUCCESSION";
-/** Less than the daemon's response timeout. */
 const hotRestartTimeoutMs = 9_000;
+/** A large table gets more time: a minute for 50,000 tasks. */
+const replayBytesPerMs = 250;
 
 /** `orders` holds the control frames to replay, in base64 because the IPC channel carries JSON. */
 type HotRestartState = { readonly sockets: readonly ListenerDescriptor[]; readonly orders: string };
@@ -30,6 +31,7 @@ export async function startSuccessor(options: {
   readonly onServing: () => void;
 }): Promise<void> {
   const [program = "", ...args] = options.command;
+  const orders = Buffer.concat(options.orders.map((body, id) => encodeControlFrame({ id, body })));
   const own = await listListeningSockets(process.pid);
   const stdio = ["ignore", "inherit", "inherit", "ipc"] as const;
   const child = spawn(program, args, {
@@ -44,16 +46,15 @@ export async function startSuccessor(options: {
   );
   const timer = setTimeout(
     () => failed.abort(new Error("it did not start serving in time")),
-    hotRestartTimeoutMs,
+    hotRestartTimeoutMs + orders.length / replayBytesPerMs,
   );
   const nextMessage = () => once(child, "message", { signal: failed.signal });
   try {
     await nextMessage();
     const sockets = own.map((socket, at) => ({ ...socket, fd: stdio.length + at }));
-    const frames = options.orders.map((body, id) => encodeControlFrame({ id, body }));
     child.send({
       sockets,
-      orders: Buffer.concat(frames).toString("base64"),
+      orders: orders.toString("base64"),
     } satisfies HotRestartState);
     await nextMessage();
     options.onServing();

@@ -21,8 +21,6 @@ import type {
   ProxyConfiguration,
   ProxyPortProblem,
   ProxyStats,
-  RoutePlan,
-  RouteTable,
   ServingKeys,
   TableAck,
   TrafficCounts,
@@ -33,10 +31,13 @@ import {
   formatStopProxyCommand,
   httpsRevision,
 } from "../../proxy-compat.ts";
+import type { IndexedTable } from "../../table/indexed-table.ts";
+import { diffValues } from "../../table/value-patch.ts";
 import { listBindings } from "../listeners/bindings.ts";
 import { HeldPorts } from "./held-ports.ts";
 import { ProxyHealth } from "./proxy-health.ts";
 import {
+  ignoreRefused,
   ignoreUnreachable,
   type ProxyClientOptions,
   type ProxySession,
@@ -67,7 +68,7 @@ export class ProxyClient implements AsyncDisposable {
   readonly #health: ProxyHealth;
   #configuration: ProxyConfiguration;
   #keys: ServingKeys | undefined;
-  #previous: RouteTable | undefined;
+  #previous: IndexedTable | undefined;
   #done: Promise<void> = Promise.resolve();
 
   /**
@@ -106,7 +107,7 @@ export class ProxyClient implements AsyncDisposable {
       configuration: () => this.#configuration,
       sendKeys: (session) => this.#sendKeys(session, signal),
       hasHung: () => this.#health.hasHung,
-      onHung: () => void this.#health.reportHung(),
+      onConnected: (connection) => this.#health.watch(connection),
       signal,
     });
     this.#tables = new RouteTableSender({
@@ -124,7 +125,7 @@ export class ProxyClient implements AsyncDisposable {
   }
 
   /** The table of the proxy that was already running, if any. */
-  get previous(): RouteTable | undefined {
+  get previous(): IndexedTable | undefined {
     return this.#previous;
   }
 
@@ -136,7 +137,8 @@ export class ProxyClient implements AsyncDisposable {
     if (revision >= proxyRevision) return [];
     const limitation =
       revision < httpsRevision ? "does not serve HTTPS" : "lacks the new version's fixes";
-    const closed = [...findUnsupportedHosts(revision, this.#tables.newest)].join(", ");
+    const hostRoutes = [...(this.#tables.newest?.hostRoutes.values() ?? [])].flat();
+    const closed = [...findUnsupportedHosts(revision, hostRoutes)].join(", ");
     const summary = (node = "this machine") =>
       `the proxy of ${node} runs since before the upgrade, and ${limitation}${closed && `. It returns 503 for ${closed}, whose middleware it does not support`}`;
     const remedy = "Restart the proxy, which briefly closes its ports";
@@ -158,17 +160,17 @@ export class ProxyClient implements AsyncDisposable {
     return this.#pid;
   }
 
-  /** Whether a control session is open. */
+  /** Whether a control session is open and the proxy responds. */
   get isAttached(): boolean {
-    return this.#session.get() !== undefined;
+    return this.#session.get()?.connection.isUnresponsive.get() === false;
   }
 
   /**
    * Resolves once the proxy has applied this table or a newer one, waiting across proxy restarts.
    * Superseded tables are never sent.
    */
-  async setTable(plan: RoutePlan, { signal }: Abortable): Promise<TableAck> {
-    return await this.#tables.set(plan, signal);
+  async setTable(table: IndexedTable, { signal }: Abortable): Promise<TableAck> {
+    return await this.#tables.set(table, signal);
   }
 
   /**
@@ -187,9 +189,23 @@ export class ProxyClient implements AsyncDisposable {
     }
   }
 
-  async #sendKeys({ connection, revision }: ProxySession, signal: AbortSignal): Promise<boolean> {
+  /** Sends only the changed keys if the proxy still has the previous ones. */
+  async #sendKeys(session: ProxySession, signal: AbortSignal): Promise<boolean> {
+    const { connection, revision, sentKeys } = session;
     if (revision < httpsRevision || this.#keys === undefined) return false;
-    await connection.request({ kind: "keys", keys: this.#keys }, { signal });
+    let keys = this.#keys;
+    let response: { readonly version?: number | undefined } | undefined;
+    if (sentKeys !== undefined) {
+      const patch = diffValues(sentKeys.keys, keys);
+      response = await connection
+        .request({ kind: "patchKeys", base: sentKeys.version, patch }, { signal })
+        .catch(ignoreRefused);
+    }
+    if (response === undefined) {
+      keys = this.#keys;
+      response = await connection.request({ kind: "keys", keys }, { signal });
+    }
+    if (response.version !== undefined) session.sentKeys = { version: response.version, keys };
     return true;
   }
 
@@ -310,7 +326,7 @@ export class ProxyClient implements AsyncDisposable {
       if (session !== undefined) {
         this.#session.set(session);
         this.#pid.set(session.pid);
-        this.#health.watchSession(session);
+        this.#health.reportAttached(session.pid);
         this.#tables.send();
         await session.connection.closed;
         this.#session.set(undefined);

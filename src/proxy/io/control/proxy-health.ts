@@ -1,11 +1,14 @@
-// Raises a node warning while the proxy process is hung or cannot be started.
+// Raises a node warning while the proxy process is unresponsive or cannot be started, and kills a
+// hung one.
 
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { readdir, readFile, readlink } from "node:fs/promises";
 import { Cell, messageOf, type ReadableCell } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import type { ProxyClientOptions, ProxySession } from "./proxy-sessions.ts";
+import { waitUntilHung } from "../../hang-detector.ts";
+import type { ControlConnection } from "./control-connection.ts";
+import type { ProxyClientOptions } from "./proxy-sessions.ts";
 
 /** Leaves space for the remedy in a node report. */
 const maxReasonLength = 300;
@@ -14,12 +17,11 @@ export class ProxyHealth {
   readonly #options: ProxyClientOptions;
   readonly #warning = new Cell<NodeWarning | undefined>(undefined);
   readonly warning: ReadableCell<NodeWarning | undefined> = this.#warning;
-  /** Incremented on each update, so that a slow pid lookup cannot overwrite a newer status. */
-  #generation = 0;
   /**
    * A marker file for a hung proxy. Operators then restart the daemon, which must not block on it.
    */
   readonly #markerPath: string;
+  #sessionPid: number | undefined;
 
   constructor(options: ProxyClientOptions) {
     this.#options = options;
@@ -31,20 +33,46 @@ export class ProxyHealth {
     return existsSync(this.#markerPath);
   }
 
-  /** Watches a session, and clears the warning while it responds. */
-  watchSession({ connection, pid }: ProxySession): void {
-    const check = () =>
-      connection.isUnresponsive.get() ? this.#warnHung(pid) : this.#set(undefined);
-    const stop = connection.isUnresponsive.subscribe(check);
-    void connection.closed.then(stop);
-    check();
+  /** Warns while the connection is unresponsive. */
+  watch({ isUnresponsive, closed }: ControlConnection): void {
+    let outage: AbortController | undefined;
+    const stop = isUnresponsive.subscribe(() => {
+      outage?.abort();
+      if (!isUnresponsive.get()) return this.#set(undefined);
+      outage = new AbortController();
+      void this.#handleOutage(outage.signal);
+    });
+    void closed.then(() => {
+      stop();
+      this.#sessionPid = undefined;
+      outage?.abort();
+    });
   }
 
-  /** Reports a proxy that hung before sending its pid. Never rejects. */
-  async reportHung(): Promise<void> {
-    const generation = this.#generation;
-    const pid = await findSocketOwner(this.#options.socketPath);
-    if (generation === this.#generation) this.#warnHung(pid);
+  reportAttached(pid: number): void {
+    this.#sessionPid = pid;
+    this.#set(undefined);
+  }
+
+  /** Runs until the proxy responds, exits or proves to be hung. Never rejects. */
+  async #handleOutage(signal: AbortSignal): Promise<void> {
+    const { socketPath, clock, logger } = this.#options;
+    const pid = await findSocketOwner(socketPath);
+    if (signal.aborted) return;
+    this.#warnHung(pid ?? this.#sessionPid);
+    // The pid that a proxy reports may be of another namespace, so it is never killed unverified.
+    if (pid === undefined) return;
+    try {
+      const reason = await waitUntilHung(() => readCpuMs(pid), { clock, signal });
+      logger.error({ pid, reason }, "killing the hung proxy, will restart it");
+      process.kill(pid, "SIGKILL");
+    } catch (error) {
+      if (signal.aborted) return;
+      logger.warn(
+        { pid, error: messageOf(error) },
+        "failed to kill the hung proxy; see `skein status`",
+      );
+    }
   }
 
   /** Reports that no proxy could be attached to or started. */
@@ -82,7 +110,6 @@ export class ProxyHealth {
   }
 
   #set(warning: NodeWarning | undefined, { hangs = false } = {}): void {
-    this.#generation += 1;
     this.#warning.set(warning);
     try {
       if (hangs) writeFileSync(this.#markerPath, "");
@@ -96,12 +123,25 @@ export class ProxyHealth {
   }
 }
 
+/** Linux reports CPU time in hundredths of a second. */
+const tickMs = 10;
+
+/** Reads the user and system time of the main thread, which serves the control socket. */
+async function readCpuMs(pid: number): Promise<number> {
+  const stat = await readFile(`/proc/${pid}/task/${pid}/stat`, "utf8");
+  const [user, system] = stat
+    .slice(stat.lastIndexOf(")") + 2)
+    .split(" ")
+    .slice(11);
+  return (Number(user) + Number(system)) * tickMs;
+}
+
 /** A listener in /proc/net/unix: `Num RefCount Protocol Flags Type St Inode Path`. */
 const listenerRow = /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) (.*)$/gm;
 
 /**
  * Returns the pid of the listener that has `path` in its command line. Returns undefined if the
- * socket is ambiguous, since the operator will be advised to kill the result.
+ * socket is ambiguous, since the result may be killed.
  */
 async function findSocketOwner(path: string): Promise<number | undefined> {
   const sockets = (await readFileOrEmpty("/proc/net/unix"))

@@ -1,17 +1,22 @@
 // Spawns, attaches to and stops the proxy process.
 
+import type { ChildProcess } from "node:child_process";
 import { type Clock, type Logger, messageOf } from "../../../lib/index.ts";
 import { spawnDetached } from "../../../lib/io/spawn-detached.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { controlProtocolVersion } from "../../control-protocol.ts";
 import { ProxyError } from "../../errors.ts";
-import type { ProxyConfiguration, ProxyPortProblem, RouteTable } from "../../index.ts";
+import type { ProxyConfiguration, ProxyPortProblem, ServingKeys } from "../../index.ts";
+import { type IndexedTable, indexTable } from "../../table/indexed-table.ts";
+import { noTable, PatchReceiver, type VersionedTable } from "../../table/table-patch.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { HeldPorts } from "./held-ports.ts";
 
 /** Time for a new process to respond, even on a busy host. */
 const startTimeoutMs = 15_000;
+/** A process that is still running gets longer, since a second one would only slow it down. */
+const slowStartTimeoutMs = 120_000;
 const startPollMs = 50;
 /** A shorter response timeout for a process that is known to have hung. */
 const hungRetryTimeoutMs = 500;
@@ -32,11 +37,15 @@ export type ProxyClientOptions = {
 export type ProxySession = {
   readonly connection: ControlConnection;
   version: number;
+  readonly hasPatches: boolean;
+  /** The last table and keys that the proxy acknowledged in this session: the bases of patches. */
+  sentTable?: VersionedTable;
+  sentKeys?: { readonly version: number; readonly keys: ServingKeys };
   readonly pid: number;
   /** Configured ports that could not be bound immediately. */
   readonly problems: readonly ProxyPortProblem[];
-  /** The proxy's table at the time of attaching. */
-  readonly table: RouteTable | undefined;
+  /** The proxy's table at the time of attaching. Only a daemon's first session reads it. */
+  readonly table: IndexedTable | undefined;
   /** Lower than `proxyRevision` if the process predates an upgrade. */
   readonly revision: number;
 };
@@ -45,11 +54,8 @@ type Supervisor = {
   readonly configuration: () => ProxyConfiguration;
   readonly sendKeys: (session: ProxySession) => Promise<unknown>;
   readonly hasHung: () => boolean;
-  /**
-   * Called if a process holds the socket but does not respond. The wait goes on, as no other can
-   * start.
-   */
-  readonly onHung: () => void;
+  /** Called for each new connection, before the first request. */
+  readonly onConnected: (connection: ControlConnection) => void;
   readonly signal: AbortSignal;
 };
 
@@ -58,6 +64,7 @@ export class ProxySessions {
   readonly #options: ProxyClientOptions;
   readonly #supervisor: Supervisor;
   #hasStarted = false;
+  #hasAttached = false;
 
   constructor(options: ProxyClientOptions, supervisor: Supervisor) {
     this.#options = options;
@@ -97,18 +104,21 @@ export class ProxySessions {
     } finally {
       if (child.connected) child.disconnect();
     }
-    return await this.#awaitStart();
+    return await this.#awaitStart(child);
   }
 
-  async #awaitStart(): Promise<ProxySession> {
+  async #awaitStart(child: ChildProcess): Promise<ProxySession> {
     const { clock, socketPath, logPath } = this.#options;
-    const deadlineMs = clock.monotonic() + startTimeoutMs;
+    const sinceMs = clock.monotonic();
     for (;;) {
       const session = await this.#attach().catch(ignoreUnreachable);
       if (session !== undefined) return session;
-      if (clock.monotonic() > deadlineMs) {
+      const isRunning = child.exitCode === null && child.signalCode === null;
+      const timeoutMs = isRunning ? slowStartTimeoutMs : startTimeoutMs;
+      if (clock.monotonic() - sinceMs > timeoutMs) {
+        if (isRunning) child.kill("SIGKILL");
         const log = logPath ?? `${socketPath}.log`;
-        const message = `The proxy did not respond at ${socketPath} within ${formatSeconds(startTimeoutMs)}. See its log at ${log}.`;
+        const message = `The proxy did not respond at ${socketPath} within ${formatSeconds(timeoutMs)}. See its log at ${log}.`;
         throw new ProxyError("proxy_unreachable", message);
       }
       await clock.sleep(startPollMs, { signal: this.#supervisor.signal });
@@ -117,13 +127,15 @@ export class ProxySessions {
 
   /** Attaches to the running proxy and configures it. Stops it if its protocol is incompatible. */
   async #attach(timeoutMs?: number): Promise<ProxySession | undefined> {
-    const { signal, onHung } = this.#supervisor;
+    const { signal, onConnected } = this.#supervisor;
     const { socketPath, logger } = this.#options;
     const connection = await ControlConnection.open(socketPath);
+    onConnected(connection);
     try {
+      // No other proxy can start while this one holds the socket, so the wait goes on.
       const hello = await connection.request(
         { kind: "hello" },
-        { signal, timeoutMs, onTimeout: onHung },
+        { signal, timeoutMs, hasDeadline: false },
       );
       if (hello.protocol !== controlProtocolVersion) {
         logger.info(
@@ -140,12 +152,23 @@ export class ProxySessions {
       );
       if (problems.length > 0)
         logger.warn({ problems }, "some ports cannot be served; see `skein status`");
-      const table = hello.tableVersion > 0 ? await readTable(connection, signal) : undefined;
+      const { revision = 1, pid, hasPatches = false } = hello;
+      const read = hasPatches ? readTable : readFlatTable;
+      const table =
+        hello.tableVersion > 0 && !this.#hasAttached ? await read(connection, signal) : undefined;
       logger.info({ pid: hello.pid, tableVersion: hello.tableVersion }, "proxy attached");
-      const { revision = 1, pid } = hello;
-      const session = { connection, pid, version: hello.tableVersion, problems, table, revision };
+      const session = {
+        connection,
+        pid,
+        version: hello.tableVersion,
+        problems,
+        table,
+        revision,
+        hasPatches,
+      };
       // Keys go before the first table, which admits the waiting clients.
       await this.#supervisor.sendKeys(session);
+      this.#hasAttached = true;
       return session;
     } catch (error) {
       connection[Symbol.dispose]();
@@ -161,17 +184,27 @@ export async function stopProxyAt(socketPath: string): Promise<void> {
   await stopProxy(connection).catch(ignoreUnreachable);
 }
 
-/** Returns undefined if the proxy is too old for the request. */
 async function readTable(
   connection: ControlConnection,
   signal: AbortSignal,
-): Promise<RouteTable | undefined> {
-  try {
-    return (await connection.request({ kind: "routes" }, { signal })).table;
-  } catch (error) {
-    if (error instanceof ProxyError && error.code === "proxy_refused") return undefined;
-    throw error;
+): Promise<IndexedTable | undefined> {
+  const receiver = new PatchReceiver();
+  for (let isFirst = true; ; isFirst = false) {
+    const { part } = await connection.request({ kind: "readTable", isFirst }, { signal });
+    const result = part && receiver.receive(noTable, part);
+    if (result !== "incomplete") return typeof result === "object" ? result.table : undefined;
   }
+}
+
+/** Returns undefined if the proxy is too old for the request. */
+async function readFlatTable(
+  connection: ControlConnection,
+  signal: AbortSignal,
+): Promise<IndexedTable | undefined> {
+  const response = await connection.request({ kind: "routes" }, { signal }).catch(ignoreRefused);
+  if (response?.table === undefined) return undefined;
+  const { version: _version, ...plan } = response.table;
+  return indexTable(plan);
 }
 
 /** Asks a proxy to stop, and waits until it has released its ports and closed the connection. */
@@ -185,5 +218,10 @@ export async function stopProxy(
 
 export function ignoreUnreachable(error: unknown): undefined {
   if (error instanceof ProxyError && error.code === "proxy_unreachable") return undefined;
+  throw error;
+}
+
+export function ignoreRefused(error: unknown): undefined {
+  if (error instanceof ProxyError && error.code === "proxy_refused") return undefined;
   throw error;
 }

@@ -1,10 +1,12 @@
-// Assigns versions to route tables and sends the newest to the current proxy process.
+// Assigns versions to route tables and sends the proxy process what differs in the newest.
 
 import { Cell, type Logger, messageOf, type ReadableCell, whenCell } from "../../../lib/index.ts";
 import type { DiscoveryStatus } from "../../discovery/index.ts";
-import type { ProxyPortProblem, RoutePlan, TableAck } from "../../index.ts";
+import type { ProxyPortProblem, TableAck } from "../../index.ts";
 import { downgradePlan } from "../../proxy-compat.ts";
-import type { ProxySession } from "./proxy-sessions.ts";
+import { flattenTable, type IndexedTable } from "../../table/indexed-table.ts";
+import { diffTables, noTable, type VersionedTable } from "../../table/table-patch.ts";
+import { ignoreRefused, type ProxySession } from "./proxy-sessions.ts";
 
 /** The acknowledgement of a table, with the sequence number of its `set` call. */
 type Acknowledged = { readonly sequence: number; readonly ack: TableAck };
@@ -24,20 +26,20 @@ type SenderOptions = {
 export class RouteTableSender {
   readonly #options: SenderOptions;
   readonly #acknowledged = new Cell<Acknowledged | undefined>(undefined);
-  #desired: { readonly sequence: number; readonly plan: RoutePlan } | undefined;
+  #desired: { readonly sequence: number; readonly table: IndexedTable } | undefined;
   #isSending = false;
 
   constructor(options: SenderOptions) {
     this.#options = options;
   }
 
-  get newest(): RoutePlan | undefined {
-    return this.#desired?.plan;
+  get newest(): IndexedTable | undefined {
+    return this.#desired?.table;
   }
 
-  async set(plan: RoutePlan, signal: AbortSignal): Promise<TableAck> {
+  async set(table: IndexedTable, signal: AbortSignal): Promise<TableAck> {
     const sequence = (this.#desired?.sequence ?? 0) + 1;
-    this.#desired = { sequence, plan };
+    this.#desired = { sequence, table };
     this.send();
     const either = AbortSignal.any([signal, this.#options.signal]);
     const isReached = (value: Acknowledged | undefined) =>
@@ -58,16 +60,57 @@ export class RouteTableSender {
     });
   }
 
+  async #sendTable(session: ProxySession, table: IndexedTable): Promise<TableAck> {
+    const { connection, revision, sentTable } = session;
+    const { signal, logger } = this.#options;
+    if (!session.hasPatches) {
+      const flat = {
+        ...downgradePlan(revision, flattenTable(table)),
+        version: session.version + 1,
+      };
+      return await connection.request({ kind: "table", table: flat }, { signal });
+    }
+    if (sentTable !== undefined) {
+      const ack = await this.#sendPatch(session, sentTable, table).catch(ignoreRefused);
+      if (ack !== undefined) return ack;
+      logger.info(
+        { base: sentTable.version },
+        "the proxy rejected a patch, sending the whole table",
+      );
+    }
+    const ack = await this.#sendPatch(session, noTable, table);
+    if (ack === undefined) throw new Error("another process changed the proxy's table");
+    return ack;
+  }
+
+  /**
+   * Waits for each part's response, so that both processes do other work between parts. Returns
+   * undefined if the proxy does not have `base`.
+   */
+  async #sendPatch(
+    session: ProxySession,
+    base: VersionedTable,
+    table: IndexedTable,
+  ): Promise<TableAck | undefined> {
+    const { signal } = this.#options;
+    const next = { version: session.version + 1, table };
+    let ack: TableAck | undefined;
+    for (const part of diffTables(base, next)) {
+      const response = await session.connection.request({ kind: "patchTable", part }, { signal });
+      session.version = response.version;
+      if (response.isMismatch) return undefined;
+      ack = response;
+    }
+    session.sentTable = next;
+    return ack;
+  }
+
   async #sendNewest(session: ProxySession): Promise<void> {
     let sent = 0;
     try {
       while (this.#desired !== undefined && this.#desired.sequence !== sent) {
-        const { sequence, plan } = this.#desired;
-        const table = { ...downgradePlan(session.revision, plan), version: session.version + 1 };
-        const { version, problems, names } = await session.connection.request(
-          { kind: "table", table },
-          { signal: this.#options.signal },
-        );
+        const { sequence, table } = this.#desired;
+        const { version, problems, names } = await this.#sendTable(session, table);
         session.version = version;
         this.#options.onDiscoveryStatus(names);
         sent = sequence;

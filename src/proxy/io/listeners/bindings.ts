@@ -1,8 +1,8 @@
 // Computes the addresses and ports that a proxy binds for a configuration and route table.
 
-import { formatBindAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
-import { listRoutedPorts, type RoutePlan, type ScopedPort } from "../../route-table.ts";
+import type { ScopedPort } from "../../route-table.ts";
+import type { IndexedTable } from "../../table/indexed-table.ts";
 import { dualStackWildcard, type PortSharing } from "../sockets/bind.ts";
 
 /** A port as a service requests it: on one address, or on the node's listen address. */
@@ -12,10 +12,6 @@ export type Binding = RequestedPort & {
   readonly host: string;
   readonly sharing?: PortSharing | undefined;
 };
-
-export function formatPortKey({ address, port }: RequestedPort): string {
-  return formatBindAddress(address, port);
-}
 
 export function toBinding(
   { listenAddress, isEverywhere }: ProxyConfiguration,
@@ -31,9 +27,11 @@ export function toBinding(
 /** Returns the HTTPS port, or undefined while no route uses TLS. */
 export function desiredHttpsPort(
   { httpsPort }: ProxyConfiguration,
-  { hostRoutes }: RoutePlan,
+  { hostRoutes }: IndexedTable,
 ): number | undefined {
-  return hostRoutes.some(({ hasNoTls }) => !hasNoTls) ? httpsPort : undefined;
+  return hostRoutes.values().some((routes) => routes.some(({ hasNoTls }) => !hasNoTls))
+    ? httpsPort
+    : undefined;
 }
 
 /** Whether a published port overlaps an ingress listener, and so must be served through it. */
@@ -48,14 +46,14 @@ export function sharesIngressPort(
   return host === "0.0.0.0" && !address.includes(":");
 }
 
-/** Lists everything that a proxy with this plan listens on. */
+/** Lists everything that a proxy with this table listens on. */
 export function listBindings(
   configuration: ProxyConfiguration,
-  plan: RoutePlan | undefined,
+  table: IndexedTable | undefined,
 ): readonly Binding[] {
   const httpsPort =
-    plan && !plan.httpsPortHolder ? desiredHttpsPort(configuration, plan) : undefined;
-  const published = (plan ? listRoutedPorts(plan) : []).filter(
+    table && !table.head.httpsPortHolder ? desiredHttpsPort(configuration, table) : undefined;
+  const published = [...(table?.ports.values() ?? [])].filter(
     (port) => !sharesIngressPort(configuration, httpsPort, port),
   );
   const own = [configuration.edgePort, configuration.httpPort, httpsPort].flatMap((port) =>

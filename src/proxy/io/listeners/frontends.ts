@@ -1,17 +1,19 @@
 import type { Socket } from "node:net";
+import { countIndex } from "../../../lib/map-index.ts";
 import { parseBindAddress } from "../../../model/spec/network/port-address.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { type ClientHello, normalizeHostName, toWildcardName } from "../../http/client-hello.ts";
 import { portRouteName } from "../../route-names.ts";
-import { listRoutedPorts, type RouteTable, type ScopedPort } from "../../route-table.ts";
+import type { HostRoute, ScopedPort } from "../../route-table.ts";
+import { comparePorts, formatPortKey, type PortRoute } from "../../table/indexed-table.ts";
 import type { ProxyContext } from "../context.ts";
 import type { RouteLookup } from "../http1/dispatch.ts";
 import { createClientOrigin } from "../http1/origin.ts";
 import { Http2Connection } from "../http2/http2-connection.ts";
 import { RelayedConnection } from "../tcp-relay.ts";
-import type { LiveBackend, RetainBackend } from "../upstream/find-endpoint.ts";
+import type { LiveBackend, RouteUpdate } from "../upstream/find-endpoint.ts";
 import { LiveHosts } from "../upstream/live-hosts.ts";
-import { formatPortKey, sharesIngressPort, toBinding } from "./bindings.ts";
+import { sharesIngressPort, toBinding } from "./bindings.ts";
 import { HttpVersionSniffer } from "./http-version-sniffer.ts";
 import type { DesiredListener } from "./listener-set.ts";
 import { withProxyProtocol } from "./proxy-protocol.ts";
@@ -20,7 +22,19 @@ import { SniSniffer } from "./sni-sniffer.ts";
 import type { ServedConnection, ServeSocket } from "./tcp-listener.ts";
 import { TlsTerminator } from "./tls-terminator.ts";
 
-type LivePort = ScopedPort & { readonly live: LiveBackend };
+type LivePort = PortRoute & { readonly live: LiveBackend };
+
+const countHosts = countIndex((routes: readonly HostRoute[]) => routes.map(({ host }) => host));
+const countTlsHosts = countIndex((routes: readonly HostRoute[]) =>
+  routes.flatMap(({ host, hasNoTls }) => (hasNoTls ? [] : host)),
+);
+const countScopedPorts = countIndex(({ address, port }: PortRoute) => (address ? [port] : []));
+
+/** Describes what a port's listener is for. It is rebound when this changes. */
+function describeUse({ readsHttp2, appProtocol, backend }: PortRoute): string {
+  const protocol = readsHttp2 ? "h2c" : appProtocol;
+  return `service ${backend.service}${protocol === "auto" ? "" : ` (${protocol})`}`;
+}
 
 /**
  * Chooses the handler of each external connection: ingress hosts first, then the service that
@@ -29,33 +43,39 @@ type LivePort = ScopedPort & { readonly live: LiveBackend };
 export class Frontends {
   readonly #context: ProxyContext;
   readonly #tls: TlsTerminator;
-  #ports = new Map<string, LivePort>();
+  /** Increases whenever the published ports need other listeners. */
+  listenersVersion = 0;
+  readonly #ports = new Map<string, LivePort>();
   readonly #hosts = new LiveHosts();
-  /** The routed host names, and whether the proxy terminates their TLS. */
-  readonly #tlsByHost = new Map<string, boolean>();
+  #routedHosts: ReadonlyMap<string, number> = new Map();
+  /** The host names whose TLS the proxy terminates. */
+  #tlsHosts: ReadonlyMap<string, number> = new Map();
   /** Ports with address-specific routes. Reading the local address costs a system call. */
-  #scopedPorts: ReadonlySet<number> = new Set();
+  #scopedPorts: ReadonlyMap<number, number> = new Map();
 
   constructor(context: ProxyContext) {
     this.#context = context;
     this.#tls = new TlsTerminator(context);
   }
 
-  applyTable(table: RouteTable, retain: RetainBackend): void {
-    this.#ports = new Map();
-    for (const port of listRoutedPorts(table)) {
-      const key = formatPortKey(port);
+  update(update: RouteUpdate): void {
+    const { table, retain, release } = update;
+    for (const { key, before, after: port } of update.ports) {
+      if ((before && describeUse(before)) !== (port && describeUse(port)))
+        this.listenersVersion += 1;
+      if (port === undefined) {
+        this.#ports.delete(key);
+        release(key);
+        continue;
+      }
       const { proxyProtocol } = port;
       const live = retain({ key, route: portRouteName(port.address, port.port) }, port.backend);
       this.#ports.set(key, { ...port, live: proxyProtocol ? { ...live, proxyProtocol } : live });
     }
-    this.#scopedPorts = new Set(
-      table.narrowPorts?.flatMap(({ address, port }) => (address ? port : [])),
-    );
-    this.#tlsByHost.clear();
-    for (const { host, hasNoTls } of table.hostRoutes)
-      this.#tlsByHost.set(host, this.#tlsByHost.get(host) || !hasNoTls);
-    this.#hosts.applyTable(table, retain);
+    this.#scopedPorts = countScopedPorts(table.ports);
+    this.#routedHosts = countHosts(table.hostRoutes);
+    this.#tlsHosts = countTlsHosts(table.hostRoutes);
+    this.#hosts.update(update);
   }
 
   /** Lists the listeners to open. `httpsPort` is undefined while HTTPS is not served. */
@@ -75,16 +95,15 @@ export class Frontends {
       isShared: true,
       serve: (socket) => this.#serveSecure(socket, port),
     });
-    const dedicated = [...this.#ports.values()].filter(
-      (port) => !sharesIngressPort(configuration, httpsPort, port),
-    );
+    const dedicated = [...this.#ports.values()]
+      .sort(comparePorts)
+      .filter((port) => !sharesIngressPort(configuration, httpsPort, port));
     const all = [
       ingress,
       ...(httpsPort === undefined ? [] : [secure(httpsPort, "the HTTPS routes")]),
       ...dedicated.map((port): DesiredListener => {
-        const protocol = port.readsHttp2 ? "h2c" : port.appProtocol;
         const { service } = port.backend;
-        const use = `service ${service}${protocol === "auto" ? "" : ` (${protocol})`}`;
+        const use = describeUse(port);
         if (port.port === configuration.httpsPort && !port.address)
           return { ...secure(port.port, use), service };
         return {
@@ -153,7 +172,7 @@ export class Frontends {
   }
 
   terminatesTls(name: string): boolean {
-    return this.#tlsByHost.get(name) ?? this.#tlsByHost.get(toWildcardName(name)) ?? false;
+    return this.#tlsHosts.has(this.#routedHosts.has(name) ? name : toWildcardName(name));
   }
 
   #serveIngress(socket: Socket, port: number): ServedConnection {
@@ -165,7 +184,7 @@ export class Frontends {
       this.#hosts.find(host, target) ?? toFallback(host, target);
     const { appProtocol = "http", readsHttp2 } = published() ?? {};
     const isHttpOnly = appProtocol === "http";
-    if (this.#tlsByHost.size === 0 && !readsHttp2) {
+    if (this.#routedHosts.size === 0 && !readsHttp2) {
       if (isHttpOnly) return serveHttp(socket, route, context);
       if (appProtocol === "tcp") return new RelayedConnection(socket, fallback, { context });
       return new ProtocolSniffer(socket, fallback, context, { route });
@@ -182,7 +201,7 @@ export class Frontends {
       if (found === undefined || found.backend !== fallback()) return found;
       return { ...found, backend: { ...found.backend, isH2c: true } };
     };
-    const hasHostRoutes = this.#tlsByHost.size > 0;
+    const hasHostRoutes = this.#routedHosts.size > 0;
     return new ProtocolSniffer(socket, fallback, context, { route, http2Route, hasHostRoutes });
   }
 

@@ -3,7 +3,7 @@ import { type Logger, messageOf } from "../../../lib/index.ts";
 import { writeFileInPlaceSync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import type { ProxyConfiguration, ProxyPortProblem } from "../../control-protocol.ts";
-import type { RoutePlan } from "../../route-table.ts";
+import type { IndexedTable, TableHead } from "../../table/indexed-table.ts";
 import { desiredHttpsPort } from "./bindings.ts";
 import type { ListenerSet } from "./listener-set.ts";
 
@@ -32,10 +32,10 @@ export class HttpsPort {
     return this.#problem === undefined ? [] : [this.#problem];
   }
 
-  applyTable(configuration: ProxyConfiguration, plan: RoutePlan): void {
-    const port = desiredHttpsPort(configuration, plan);
-    this.#wasHeldByService ||= plan.httpsPortHolder !== undefined;
-    const conflict = port === undefined ? undefined : findConflict(port, configuration, plan);
+  applyTable(configuration: ProxyConfiguration, table: IndexedTable): void {
+    const port = desiredHttpsPort(configuration, table);
+    this.#wasHeldByService ||= table.head.httpsPortHolder !== undefined;
+    const conflict = port === undefined ? undefined : findConflict(port, configuration, table.head);
     this.#port = conflict === undefined ? port : undefined;
     this.#problem =
       port === undefined || conflict === undefined ? undefined : { port, ...conflict };
@@ -70,7 +70,7 @@ export class HttpsPort {
 function findConflict(
   port: number,
   { httpsPort, httpsLeftPath }: ProxyConfiguration,
-  { httpsPortHolder }: RoutePlan,
+  { httpsPortHolder }: TableHead,
 ): NodeWarning | undefined {
   const warning = (reason: NodeWarning["reason"], state: string, remedy: string) => ({
     reason,

@@ -1,8 +1,8 @@
 // Receives the listeners and connections that the daemon held while no proxy was running.
 
 import { Server, Socket } from "node:net";
+import { formatPortKey } from "../../table/indexed-table.ts";
 import type { Handover } from "../control/held-ports.ts";
-import { formatPortKey } from "./bindings.ts";
 
 const handoverTimeoutMs = 5_000;
 

@@ -27,7 +27,10 @@ export class RemovalNotifier {
     this.#nowMs = options.nowMs;
   }
 
-  apply({ unattendedNodes = [], removedNodes = [] }: RouteTable): void {
+  apply({
+    unattendedNodes = [],
+    removedNodes = [],
+  }: Pick<RouteTable, "unattendedNodes" | "removedNodes">): void {
     this.#nodes = removedNodes.length === 0 ? [] : unattendedNodes;
     this.#removedNodes = removedNodes;
     const desired = new Set(this.#nodes.map((node) => this.#noticeKey(node)));

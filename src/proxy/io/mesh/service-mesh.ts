@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
+import { countIndex } from "../../../lib/map-index.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
-import type { DiscoveryTable } from "../../discovery/index.ts";
 import { ServiceNetworkManager } from "../../discovery/io/service-network-manager.ts";
-import type { RouteTable } from "../../route-table.ts";
+import { discoveryOf, type IndexedTable, type PortRoute } from "../../table/indexed-table.ts";
 import type { ServedConnection, ServeSocket } from "../listeners/tcp-listener.ts";
 import type { Dialer } from "../upstream/dialer.ts";
 import { LinkTransport } from "./link-transport.ts";
@@ -14,11 +14,12 @@ type ServiceMeshOptions = Omit<
   readonly dialer: Dialer;
 };
 
+const publishedPorts = countIndex(({ port, isNarrow }: PortRoute) => (isNarrow ? [] : [port]));
+
 /** Connects services: the network manager routes each connection, and the transport carries it. */
 export class ServiceMesh implements AsyncDisposable {
   readonly network: ServiceNetworkManager;
   readonly transport: LinkTransport;
-  readonly #gc = new TableGcScheduler();
 
   constructor({ dialer, ...options }: ServiceMeshOptions) {
     this.transport = new LinkTransport({
@@ -29,18 +30,18 @@ export class ServiceMesh implements AsyncDisposable {
   }
 
   async applyTable(
-    table: RouteTable,
+    table: IndexedTable,
     configuration: ProxyConfiguration,
     httpsPort: number | undefined,
   ): Promise<void> {
-    this.transport.updateNodes(table);
-    if (table.names === undefined || configuration.names === undefined) return;
-    this.#gc.add(table.names, performance.now());
+    this.transport.updateNodes(table.head);
+    const discovery = discoveryOf(table);
+    if (discovery === undefined || configuration.names === undefined) return;
     const { names, listenAddress, isEverywhere, edgePort, httpPort } = configuration;
     const bindsAllAddresses = isEverywhere === true || ["0.0.0.0", "::"].includes(listenAddress);
-    const ports = [edgePort, httpPort, ...table.publishedPorts.map(({ port }) => port)];
+    const ports = [edgePort, httpPort, ...publishedPorts(table.ports).keys()];
     if (httpsPort !== undefined) ports.push(httpsPort);
-    await this.network.apply(table.names, {
+    await this.network.apply(discovery, {
       ...names,
       host: isEverywhere === true ? undefined : listenAddress,
       ownPorts: new Set(bindsAllAddresses ? ports : []),
@@ -58,7 +59,6 @@ export class ServiceMesh implements AsyncDisposable {
   sweep(nowMs: number): void {
     this.network.sweep(nowMs);
     this.transport.sweep(nowMs);
-    this.#gc.sweep(nowMs);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -75,32 +75,4 @@ function createPassiveConnection(socket: Socket): ServedConnection {
     checkDeadline: noop,
     destroy: () => socket.destroy(),
   };
-}
-
-/** Tables with this many tasks in total leave about 10 MB of garbage. */
-const gcThresholdTasks = 3_000;
-const quietMs = 4_000;
-/** A collection pauses all traffic for about 50 ms. */
-const minIntervalMs = 60_000;
-
-/**
- * Forces a garbage collection after a burst of large route tables, to return memory to the OS.
- * Each table turns the previous one into garbage, and V8 keeps the heap that a burst made it grow.
- * Lower heap limits would also prevent that, but would slow down every request.
- */
-class TableGcScheduler {
-  #tasks = 0;
-  #dueAtMs = 0;
-
-  add({ services }: DiscoveryTable, nowMs: number): void {
-    for (const { tasks } of services) this.#tasks += tasks.length;
-    this.#dueAtMs = Math.max(this.#dueAtMs, nowMs + quietMs);
-  }
-
-  sweep(nowMs: number): void {
-    if (this.#tasks < gcThresholdTasks || nowMs < this.#dueAtMs) return;
-    this.#tasks = 0;
-    this.#dueAtMs = nowMs + minIntervalMs;
-    globalThis.gc?.({ type: "major", flavor: "last-resort" });
-  }
 }

@@ -1,14 +1,16 @@
 import type { ServiceKey } from "../../../lib/index.ts";
+import { diffMaps } from "../../../lib/persistent-map.ts";
 import type { DemandMetrics } from "../../control-protocol.ts";
-import type { RouteTable } from "../../route-table.ts";
+import type { IndexedTable } from "../../table/indexed-table.ts";
 import { heldPollMs } from "../limits.ts";
 import { ServiceDemand } from "./service-demand.ts";
 
 /** Tracks the load and the held traffic of all services that autoscale on requests. */
 export class DemandTracker {
   readonly #nowMs: () => number;
-  #all = new Map<ServiceKey, ServiceDemand>();
-  #poll: { readonly services: ReadonlySet<ServiceKey>; readonly resolve: () => void } | undefined;
+  readonly #all = new Map<string, ServiceDemand>();
+  #metered: IndexedTable["metered"] = new Map();
+  #poll: { readonly services: ReadonlySet<string>; readonly resolve: () => void } | undefined;
 
   constructor(nowMs: () => number) {
     this.#nowMs = nowMs;
@@ -21,21 +23,22 @@ export class DemandTracker {
   /**
    * Returns a function that releases held traffic. Call it once routes and discovery use the table.
    */
-  applyTable({ metered = [] }: Pick<RouteTable, "metered">): () => void {
-    const before = this.#all;
-    for (const demand of before.values()) demand.holdMs = undefined;
-    this.#all = new Map();
-    for (const { service, holdMs, isAsleep = false } of metered) {
+  applyTable({ metered }: Pick<IndexedTable, "metered">): () => void {
+    const removed: ServiceDemand[] = [];
+    for (const { key, after } of diffMaps(this.#metered, metered)) {
       const onHeld = () => {
-        if (this.#poll?.services.has(service)) this.#poll.resolve();
+        if (this.#poll?.services.has(key)) this.#poll.resolve();
       };
-      const demand = before.get(service) ?? new ServiceDemand({ nowMs: this.#nowMs, onHeld });
-      demand.holdMs = holdMs;
-      demand.isAsleep = isAsleep;
-      this.#all.set(service, demand);
+      const demand = this.#all.get(key) ?? new ServiceDemand({ nowMs: this.#nowMs, onHeld });
+      demand.holdMs = after?.holdMs;
+      demand.isAsleep = after?.isAsleep ?? false;
+      if (after !== undefined) this.#all.set(key, demand);
+      else if (this.#all.delete(key)) removed.push(demand);
     }
+    this.#metered = metered;
     return () => {
-      for (const demand of before.values()) demand.review();
+      for (const demand of removed) demand.review();
+      this.sweep();
     };
   }
 
@@ -66,6 +69,6 @@ export class DemandTracker {
 
   /** Fails all held traffic, since no further table will arrive. */
   close(): void {
-    this.applyTable({})();
+    this.applyTable({ metered: new Map() })();
   }
 }

@@ -3,9 +3,11 @@
 import type { Socket } from "node:net";
 import type { ServiceKey } from "../../../lib/index.ts";
 import { systemClock as clock } from "../../../lib/io/system.ts";
+import type { MapChange } from "../../../lib/persistent-map.ts";
 import type { RequestHistogram } from "../../../lib/stats/index.ts";
 import type { Balancer, BalancerClient } from "../../balancer/balancer.ts";
-import type { Backend } from "../../route-table.ts";
+import type { Backend, HostRoute } from "../../route-table.ts";
+import type { IndexedTable, PortRoute } from "../../table/indexed-table.ts";
 import type { ProxyContext } from "../context.ts";
 import { createClientOrigin } from "../http1/origin.ts";
 import { exitLagMs, findEndpointTimeoutMs, roundDelaysMs, triedEndpointsMin } from "../limits.ts";
@@ -33,11 +35,16 @@ export type LiveBackend = {
   readonly demand?: ServiceDemand | undefined;
 };
 
-/** Returns the live backend for a key of the new table. `route` is its name in metrics. */
-export type RetainBackend = (
-  identity: { readonly key: string; readonly route: string },
-  backend: Backend,
-) => LiveBackend;
+/** A table update, as the frontends see it. */
+export type RouteUpdate = {
+  readonly version: number;
+  readonly table: IndexedTable;
+  readonly ports: readonly MapChange<string, PortRoute>[];
+  readonly hostRoutes: readonly MapChange<string, readonly HostRoute[]>[];
+  /** Creates or updates the live backend for a key. `route` is its name in metrics. */
+  retain(identity: { readonly key: string; readonly route: string }, backend: Backend): LiveBackend;
+  release(key: string): void;
+};
 
 type SearchedBackend = {
   readonly balancer: Balancer<UpstreamEndpoint>;

@@ -1,15 +1,14 @@
 // Keeps the runtime state of backends and endpoints across route table updates.
 
 import { type Random, randomBelow } from "../../../lib/index.ts";
+import { diffMaps, type MapChange } from "../../../lib/persistent-map.ts";
+import { RefCountedMap } from "../../../lib/ref-counted.ts";
 import { RequestHistogram } from "../../../lib/stats/index.ts";
 import { Balancer } from "../../balancer/balancer.ts";
 import type { TrafficCounts } from "../../control-protocol.ts";
-import {
-  type Backend,
-  type Endpoint,
-  findFallbackEndpoints,
-  type RouteTable,
-} from "../../route-table.ts";
+import type { Backend, Endpoint } from "../../route-table.ts";
+import { emptyTable, findFallbackEndpoints, type IndexedTable } from "../../table/indexed-table.ts";
+import type { VersionedTable } from "../../table/table-patch.ts";
 import type { Preamble } from "../../tunnel-preamble.ts";
 import type { ProxyContext } from "../context.ts";
 import type { Frontends } from "../listeners/frontends.ts";
@@ -18,7 +17,7 @@ import {
   type FoundEndpoint,
   findEndpoint,
   type LiveBackend,
-  type RetainBackend,
+  type RouteUpdate,
 } from "./find-endpoint.ts";
 import { NodeLivenessMonitor, probeNode } from "./node-liveness-monitor.ts";
 import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
@@ -26,7 +25,11 @@ import { endpointKey, UpstreamEndpoint } from "./upstream-endpoint.ts";
 /** The range of the initial cursor, which is used modulo the number of endpoints. */
 const cursorRange = 1 << 20;
 
-type NamedBackend = LiveBackend & { readonly route: string };
+type NamedBackend = LiveBackend & {
+  readonly route: string;
+  /** The keys under which it holds its endpoints. */
+  readonly endpointKeys: readonly string[];
+};
 
 export class LiveBackends implements Disposable {
   /** Takes effect with the next table. Undefined disables liveness monitoring. */
@@ -34,12 +37,16 @@ export class LiveBackends implements Disposable {
   readonly #context: ProxyContext;
   readonly #demands: DemandTracker;
   readonly #random: Random;
-  #endpoints = new Map<string, UpstreamEndpoint>();
+  #applied: { readonly table: IndexedTable; readonly nodeTimeoutMs?: number | undefined } = {
+    table: emptyTable,
+  };
+  readonly #endpoints = new RefCountedMap<string, UpstreamEndpoint>();
   /** Endpoints that left the table while still in use. */
   readonly #retired = new Set<UpstreamEndpoint>();
   readonly #pooling = new Set<UpstreamEndpoint>();
-  #backends = new Map<string, NamedBackend>();
-  readonly #monitors = new Map<string, NodeLivenessMonitor>();
+  readonly #backends = new Map<string, NamedBackend>();
+  readonly #monitors = new RefCountedMap<string, NodeLivenessMonitor>();
+  readonly #monitorKeys = new WeakMap<NodeLivenessMonitor, string>();
 
   constructor(context: ProxyContext, demands: DemandTracker, random: Random) {
     this.#context = context;
@@ -47,19 +54,59 @@ export class LiveBackends implements Disposable {
     this.#random = random;
   }
 
-  /** Retains the backends that the frontends use, and retires all other endpoints. */
-  applyTable(table: RouteTable, frontends: Frontends): void {
-    const before = this.#endpoints;
-    const backendsBefore = this.#backends;
-    this.#endpoints = new Map();
-    this.#backends = new Map();
-    frontends.applyTable(table, (identity, backend) =>
-      this.#retainBackend(identity, backend, { before, backendsBefore }),
+  /** Updates the changed routes in one step, and retires the endpoints that no route uses. */
+  applyTable({ version, table }: VersionedTable, frontends: Frontends): void {
+    const replaced: (NamedBackend | undefined)[] = [];
+    frontends.update({
+      version,
+      table,
+      ...this.#listChangedRoutes(table),
+      retain: (identity, backend) => {
+        replaced.push(this.#backends.get(identity.key));
+        return this.#retainBackend(identity, backend);
+      },
+      release: (key) => {
+        replaced.push(this.#backends.get(key));
+        this.#backends.delete(key);
+      },
+    });
+    this.#applied = { table, nodeTimeoutMs: this.nodeTimeoutMs };
+    // Released last, so that an endpoint that moves to another route keeps its connections.
+    this.#releaseEndpoints(
+      replaced.flatMap((backend) => backend?.endpointKeys ?? []),
+      table,
     );
-    this.#retireMissing(table, before);
-    const needed = new Set(this.#endpoints.values().map(({ monitor }) => monitor));
-    for (const [key, monitor] of this.#monitors)
-      if (!needed.has(monitor)) this.#monitors.delete(key);
+  }
+
+  /** Includes unchanged routes whose backends refer to an outdated demand or liveness monitor. */
+  #listChangedRoutes(table: IndexedTable): Pick<RouteUpdate, "ports" | "hostRoutes"> {
+    const { table: old, nodeTimeoutMs } = this.#applied;
+    const hasNewTimeout = nodeTimeoutMs !== this.nodeTimeoutMs;
+    const remetered = new Set(
+      diffMaps(old.metered, table.metered).flatMap(({ key, before, after }) =>
+        before && after ? [] : key,
+      ),
+    );
+    const isOutdated = ({ backend }: { readonly backend: Backend }) =>
+      hasNewTimeout || remetered.has(backend.service);
+    const list = <V>(
+      before: ReadonlyMap<string, V>,
+      after: ReadonlyMap<string, V>,
+      test: (value: V) => boolean,
+    ): readonly MapChange<string, V>[] => {
+      const candidates = hasNewTimeout || remetered.size > 0 ? [...after] : [];
+      const outdated = candidates.filter(
+        ([key, value]) => test(value) && before.get(key) === value,
+      );
+      return [
+        ...diffMaps(before, after),
+        ...outdated.map(([key, value]) => ({ key, before: value, after: value })),
+      ];
+    };
+    return {
+      ports: list(old.ports, table.ports, isOutdated),
+      hostRoutes: list(old.hostRoutes, table.hostRoutes, (routes) => routes.some(isOutdated)),
+    };
   }
 
   sweep(nowMs: number): void {
@@ -81,29 +128,26 @@ export class LiveBackends implements Disposable {
 
   /** Carries over the balancer, health, connections and metrics of a backend and its endpoints. */
   #retainBackend(
-    { key, route }: Parameters<RetainBackend>[0],
+    { key, route }: Parameters<RouteUpdate["retain"]>[0],
     backend: Backend,
-    {
-      before,
-      backendsBefore,
-    }: {
-      readonly before: ReadonlyMap<string, UpstreamEndpoint>;
-      readonly backendsBefore: ReadonlyMap<string, LiveBackend>;
-    },
   ): LiveBackend {
     const nowMs = this.#context.nowMs();
     const demand = this.#demands.of(backend.service);
+    const endpointKeys: string[] = [];
     const endpoints = backend.endpoints.map((endpoint) => {
       const name = endpointKey(endpoint);
-      const known = this.#endpoints.get(name) ?? before.get(name);
-      const kept =
-        known ?? new UpstreamEndpoint(endpoint, this.#context.usage, nowMs, this.#pooling);
+      endpointKeys.push(name);
+      const kept = this.#endpoints.acquire(
+        name,
+        () => new UpstreamEndpoint(endpoint, this.#context.usage, nowMs, this.#pooling),
+      );
       kept.setDemand(demand);
-      kept.monitor = this.#getMonitor(endpoint);
-      this.#endpoints.set(name, kept);
+      const monitor = this.#acquireMonitor(endpoint);
+      this.#releaseMonitor(kept);
+      kept.monitor = monitor;
       return kept;
     });
-    const known = backendsBefore.get(key);
+    const known = this.#backends.get(key);
     // Use a wide range, since a backend starts with few endpoints and gains more later.
     const start = randomBelow(this.#random, cursorRange);
     const balancer = known?.balancer ?? new Balancer(endpoints, start);
@@ -117,6 +161,7 @@ export class LiveBackends implements Disposable {
       sniffBalancer,
       demand,
       route,
+      endpointKeys,
       // A port may pass from one service to another.
       histogram: known?.service === backend.service ? known.histogram : new RequestHistogram(),
     };
@@ -124,21 +169,29 @@ export class LiveBackends implements Disposable {
     return live;
   }
 
-  #getMonitor({ via }: Endpoint): NodeLivenessMonitor | undefined {
+  #acquireMonitor({ via }: Endpoint): NodeLivenessMonitor | undefined {
     const timeoutMs = this.nodeTimeoutMs;
     if (via.kind === "local" || via.isDetour || timeoutMs === undefined) return undefined;
     const { host, port } = via;
     const key = `${host} ${port} ${timeoutMs}`;
     const probe = () => probeNode({ host, port, timeoutMs });
-    const monitor = this.#monitors.get(key) ?? new NodeLivenessMonitor({ timeoutMs, probe });
+    const monitor = this.#monitors.acquire(
+      key,
+      () => new NodeLivenessMonitor({ timeoutMs, probe }),
+    );
     monitor.isSuspended = via.isUpgrading === true;
-    this.#monitors.set(key, monitor);
+    this.#monitorKeys.set(monitor, key);
     return monitor;
   }
 
+  #releaseMonitor({ monitor }: UpstreamEndpoint): void {
+    const key = monitor && this.#monitorKeys.get(monitor);
+    if (key !== undefined) this.#monitors.release(key);
+  }
+
   /** Dials without a service key, so that a third node does not fall back again. */
-  findFallback(table: RouteTable, requested: Preamble): Promise<FoundEndpoint | undefined> {
-    const endpoints = findFallbackEndpoints(table, requested)
+  findFallback(requested: Preamble): Promise<FoundEndpoint | undefined> {
+    const endpoints = findFallbackEndpoints(this.#applied.table, requested)
       .map((endpoint) => this.#endpoints.get(endpointKey(endpoint)))
       .filter((endpoint) => endpoint !== undefined);
     const start = randomBelow(this.#random, cursorRange);
@@ -146,13 +199,15 @@ export class LiveBackends implements Disposable {
     return findEndpoint({ balancer }, this.#context, { tried: new Set() });
   }
 
-  #retireMissing(table: RouteTable, before: ReadonlyMap<string, UpstreamEndpoint>): void {
-    for (const [key, endpoint] of before) {
-      if (this.#endpoints.has(key)) continue;
+  #releaseEndpoints(keys: readonly string[], { head }: IndexedTable): void {
+    for (const key of keys) {
+      const endpoint = this.#endpoints.release(key);
+      if (endpoint === undefined) continue;
+      this.#releaseMonitor(endpoint);
       endpoint.retire();
       this.#retired.add(endpoint);
     }
-    const silent = new Map(table.silentNodes.map((each) => [each.nodeId, each]));
+    const silent = new Map(head.silentNodes.map((each) => [each.nodeId, each]));
     for (const endpoint of this.#retired) {
       const { via } = endpoint.endpoint;
       const node = via.kind === "node" ? silent.get(via.nodeId) : undefined;

@@ -3,41 +3,40 @@ import { HostRouter } from "../../host-router.ts";
 import { hasMiddleware } from "../../middleware/classify-options.ts";
 import { RouteMiddleware } from "../../middleware/route-middleware.ts";
 import { hostRouteName } from "../../route-names.ts";
-import type { HostRoute, RouteTable } from "../../route-table.ts";
+import type { HostRoute } from "../../route-table.ts";
 import type { LiveRoute } from "../http1/dispatch.ts";
-import type { RetainBackend } from "./find-endpoint.ts";
+import type { RouteUpdate } from "./find-endpoint.ts";
 import { withSplits } from "./route-split.ts";
 
 /** The ingress routes of the current table, with their backends and middleware. */
 export class LiveHosts {
-  #router = new HostRouter<LiveRoute>([]);
-  #middleware = new Map<string, RouteMiddleware>();
+  readonly #router = new HostRouter<LiveRoute>([]);
+  readonly #middleware = new Map<string, RouteMiddleware>();
+
+  update({ hostRoutes, version, retain, release }: RouteUpdate): void {
+    const before = hostRoutes.flatMap((change) => change.before ?? []);
+    const after = hostRoutes.flatMap((change) => change.after ?? []);
+    const routes = after.map((route) => {
+      const key = formatRouteKey(route);
+      const backend = retain({ key, route: hostRouteName(route) }, route.backend);
+      const middleware = this.#retainMiddleware(key, route);
+      return { ...route, value: { backend, middleware, redirectsToHttps: route.redirectsToHttps } };
+    });
+    for (const key of new Set(before.map(formatRouteKey)).difference(
+      new Set(after.map(formatRouteKey)),
+    )) {
+      release(key);
+      this.#middleware.delete(key);
+    }
+    this.#router.update({ remove: before, set: withSplits<LiveRoute>(routes, version) });
+  }
 
   /** Unchanged middleware is reused, so that rate limits keep their state. */
-  applyTable(table: RouteTable, retain: RetainBackend): void {
-    const before = this.#middleware;
-    this.#middleware = new Map();
-    const retainMiddleware = (key: string, { path, options }: HostRoute) => {
-      if (options === undefined || !hasMiddleware(options)) return undefined;
-      const known = before.get(key);
-      const middleware =
-        known && isDeepStrictEqual(known.options, options)
-          ? known
-          : new RouteMiddleware(path, options, key);
-      this.#middleware.set(key, middleware);
-      return middleware;
-    };
-    const routes = table.hostRoutes.map((route) => {
-      const { backend, redirectsToHttps } = route;
-      const name = hostRouteName(route);
-      const key = `${name} ${backend.service}`;
-      const live = retain({ key, route: name }, backend);
-      return {
-        ...route,
-        value: { backend: live, middleware: retainMiddleware(key, route), redirectsToHttps },
-      };
-    });
-    this.#router = new HostRouter(withSplits<LiveRoute>(routes, table.version));
+  #retainMiddleware(key: string, { path, options }: HostRoute): RouteMiddleware | undefined {
+    if (options === undefined || !hasMiddleware(options)) this.#middleware.delete(key);
+    else if (!isDeepStrictEqual(this.#middleware.get(key)?.options, options))
+      this.#middleware.set(key, new RouteMiddleware(path, options, key));
+    return this.#middleware.get(key);
   }
 
   find(host: string, target: string): LiveRoute | undefined {
@@ -46,4 +45,8 @@ export class LiveHosts {
       ? match?.value
       : { ...match.value, normalized: match.normalized };
   }
+}
+
+function formatRouteKey(route: HostRoute): string {
+  return `${hostRouteName(route)} ${route.backend.service}`;
 }

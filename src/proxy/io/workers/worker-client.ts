@@ -1,5 +1,7 @@
 import type { Worker } from "node:worker_threads";
 import type { Logger } from "../../../lib/index.ts";
+import type { IndexedTable } from "../../table/indexed-table.ts";
+import { diffTables, noTable } from "../../table/table-patch.ts";
 import type { WorkerCommands, WorkerMessage } from "./worker-thread.ts";
 
 type Result<Name extends keyof WorkerCommands> = Awaited<ReturnType<WorkerCommands[Name]>>;
@@ -9,8 +11,10 @@ export class WorkerClient {
   readonly #thread: Worker;
   readonly #pending = new Map<number, (result: unknown) => void>();
   #lastId = 0;
+  #hasExited = false;
+  /** Resolves with the worker's table once all earlier ones are sent. */
+  #table = Promise.resolve(noTable);
 
-  /** No calls may be made after `onExit`. */
   constructor(thread: Worker, logger: Logger, onExit: () => void) {
     this.#thread = thread;
     thread.on("message", (report: WorkerMessage) => {
@@ -27,6 +31,7 @@ export class WorkerClient {
       ),
     );
     thread.once("exit", () => {
+      this.#hasExited = true;
       onExit();
       for (const resolve of this.#pending.values()) resolve(undefined);
     });
@@ -37,11 +42,23 @@ export class WorkerClient {
     name: Name,
     ...[argument]: Parameters<WorkerCommands[Name]>
   ): Promise<Result<Name> | undefined> {
+    if (this.#hasExited) return Promise.resolve(undefined);
     const { promise, resolve } = Promise.withResolvers<unknown>();
     this.#lastId += 1;
     this.#pending.set(this.#lastId, resolve);
     this.#thread.postMessage({ id: this.#lastId, name, argument });
     return promise as Promise<Result<Name> | undefined>;
+  }
+
+  /** Sends what differs from the worker's table, and resolves once the worker has applied it. */
+  async setTable(table: IndexedTable): Promise<void> {
+    this.#table = this.#table.then(async (base) => {
+      // Workers have their own versions, since a removal notice changes a table but not its version.
+      const next = { version: base.version + 1, table };
+      for (const part of diffTables(base, next)) await this.invoke("patchTable", part);
+      return next;
+    });
+    await this.#table;
   }
 
   async end(): Promise<void> {

@@ -8,8 +8,9 @@ import {
   proxyWorkersMax,
   type TrafficCounts,
 } from "../../control-protocol.ts";
-import type { RouteTable } from "../../route-table.ts";
-import type { ServingKeys } from "../../serving-keys.ts";
+import { type ServingKeys, servingKeysSchema } from "../../serving-keys.ts";
+import { emptyTable, type IndexedTable } from "../../table/indexed-table.ts";
+import { patchValue, type ValuePatch } from "../../table/value-patch.ts";
 import { busyShare, sharedPortsMax, workerRetryMs } from "../limits.ts";
 import type { DesiredListener, SharedPorts } from "../listeners/listener-set.ts";
 import { type ProxyCloseOptions, ProxyEngine, type ProxyEngineOptions } from "../proxy-engine.ts";
@@ -34,12 +35,13 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
   /** The state to send to a new worker. */
   #configuration: ProxyConfiguration | undefined;
   #keys: ServingKeys | undefined;
-  #table: RouteTable | undefined;
+  #keysVersion = 0;
+  #table: IndexedTable | undefined;
   #ports: SharedPorts = new Map();
   #portsApplied: Promise<unknown> | undefined;
   #size: ProxyConfiguration["workers"];
   #loop = performance.eventLoopUtilization();
-  #sweptTable: RouteTable | undefined;
+  #sweptTable: IndexedTable | undefined;
   #nextStartMs = 0;
   #trafficTakenAtMs = performance.now();
   #isClosed = false;
@@ -61,10 +63,22 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
     await this.#broadcast("configure", configuration);
   }
 
-  async setKeys(keys: ServingKeys): Promise<void> {
+  /** Resolves with the version that the next patch must name. */
+  async setKeys(keys: ServingKeys): Promise<number> {
     this.engine.setKeys(keys);
     this.#keys = keys;
+    this.#keysVersion += 1;
+    const version = this.#keysVersion;
     await this.#broadcast("keys", keys);
+    return version;
+  }
+
+  async patchKeys(base: number, patch: ValuePatch): Promise<number> {
+    if (base !== this.#keysVersion)
+      throw new Error(
+        `The patch is for keys of version ${base}, but the proxy has ${this.#keysVersion}. Send all keys.`,
+      );
+    return await this.setKeys(servingKeysSchema.parse(patchValue(this.#keys, patch)));
   }
 
   /** The control requests that bring a successor to the same state. */
@@ -93,9 +107,11 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
     return [cluster, ...shared, ...frontends.slice(count)];
   }
 
-  async applyTable(table: RouteTable): Promise<void> {
-    this.#table = { ...table, local: [], names: undefined, unattendedNodes: undefined };
-    await this.#broadcast("table", this.#table);
+  async applyTable({ head, ports, hostRoutes, metered }: IndexedTable): Promise<void> {
+    const { names: _names, unattendedNodes: _unattended, ...rest } = head;
+    const table = { ...emptyTable, head: rest, ports, hostRoutes, metered };
+    this.#table = table;
+    await Promise.all(this.#workers.values().map((worker) => worker.setTable(table)));
   }
 
   async share(open: SharedPorts): Promise<void> {
@@ -204,10 +220,11 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
       this.#workers.set(workerIndex, worker);
       void worker.invoke("configure", this.#configuration);
       if (this.#keys !== undefined) void worker.invoke("keys", this.#keys);
-      void worker.invoke("table", this.#table);
     }
     // End the current long poll, so that the daemon's next one includes the new workers.
     void this.engine.demands.pollHeldServices([]);
+    await this.applyTable(this.#table);
+    if (this.#isClosed) return;
     await this.#broadcast("ports", this.#ports);
     this.#logger.info({ workers: this.#workers.size + 1 }, "workers started");
   }

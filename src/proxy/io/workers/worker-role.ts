@@ -1,5 +1,5 @@
 import type { Buckets } from "../../middleware/rate-limiter.ts";
-import type { RouteTable } from "../../route-table.ts";
+import type { IndexedTable } from "../../table/indexed-table.ts";
 import type { ConnectionCounts } from "../listeners/connection-limit.ts";
 import type { DesiredListener, PortSharer } from "../listeners/listener-set.ts";
 
@@ -14,6 +14,6 @@ export interface WorkerRole extends PortSharer {
     frontends: readonly DesiredListener[],
   ): readonly DesiredListener[];
   /** Main thread only. Resolves once all other workers have applied the table. */
-  applyTable?(table: RouteTable): Promise<void>;
+  applyTable?(table: IndexedTable): Promise<void>;
   sweep?(nowMs: number): void;
 }

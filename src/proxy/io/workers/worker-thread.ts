@@ -4,9 +4,9 @@ import { type MessagePort, parentPort, Worker, workerData } from "node:worker_th
 import { type ServiceKey, silentLogger, type TaskId } from "../../../lib/index.ts";
 import { systemRandom } from "../../../lib/io/system.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
-import type { RouteTable } from "../../route-table.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
-import { formatPortKey } from "../listeners/bindings.ts";
+import { formatPortKey } from "../../table/indexed-table.ts";
+import type { PatchPart } from "../../table/table-patch.ts";
 import type { SharedPorts } from "../listeners/listener-set.ts";
 import { type ProxyCloseOptions, ProxyEngine } from "../proxy-engine.ts";
 import { SharedBuckets } from "./shared-buckets.ts";
@@ -50,8 +50,10 @@ function createCommands({ connectionCounts, buckets }: WorkerData, mainThread: M
     configure: (configuration: ProxyConfiguration) =>
       engine.configure({ ...configuration, httpsLeftPath: undefined }),
     keys: (keys: ServingKeys) => engine.setKeys(keys),
-    // Renumber the table, since a removal notice changes it without changing its version.
-    table: (table: RouteTable) => engine.apply({ ...table, version: engine.tableVersion + 1 }),
+    patchTable: async (part: PatchPart) => {
+      if (!(await engine.patch(part)))
+        throw new Error("A patch does not match the worker's table.");
+    },
     ports: (shared: SharedPorts) => {
       ports = shared;
       return engine.listen();

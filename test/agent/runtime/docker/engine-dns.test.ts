@@ -8,9 +8,9 @@ import { readEngineDns } from "../../../../src/agent/runtime/io/docker/engine-dn
 import { nodeId, taskId } from "../../../../src/lib/index.ts";
 import { maxClusterVersion, noObservations } from "../../../../src/model/state/index.ts";
 import { resolveDnsName } from "../../../../src/proxy/discovery/resolve-name.ts";
-import { ServiceDirectory } from "../../../../src/proxy/discovery/service-directory.ts";
-import { planRoutes } from "../../../../src/proxy/plan-routes.ts";
+import { planRoutes } from "../../../../src/proxy/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../../builders.ts";
+import { directoryOf } from "../../../proxy/discovery/discovery-fixture.ts";
 
 const defaults = {
   dnsServers: ["192.0.2.1", "127.0.0.1"],
@@ -85,9 +85,7 @@ t.test("external names go to the engine's servers unless the service has its own
     ...defaults,
   });
   t.strictSame(
-    names?.services.map((client) =>
-      resolveDnsName(new ServiceDirectory(names), client, "db.corp.test"),
-    ),
+    names?.services.map((client) => resolveDnsName(directoryOf(names), client, "db.corp.test")),
     ["192.0.2.9", "192.0.2.1"].map((server) => ({ kind: "outside", servers: [server] })),
   );
 });

@@ -19,13 +19,14 @@ async function getFirewall(resolver: string): Promise<DiscoveryFirewall> {
 const commands = {
   sh: async (script: string) => execFileSync("sh", ["-ec", script], { encoding: "utf8" }),
   apply: async (natPlan: NatPlan) => (await getFirewall(natPlan.resolver)).apply(natPlan),
+  update: async (before: NatPlan, after: NatPlan) =>
+    (await getFirewall(after.resolver)).update({ before, after }),
   restart: async () => firewalls.clear(),
   remove: async (by: string, resolver: string) => (await getFirewall(by)).remove(resolver),
 
   async examine(resolver: string) {
     const firewall = await getFirewall(resolver);
     const isIntact = await firewall.isIntact();
-    if (!isIntact) firewall.invalidate();
     return { isIntact, problems: firewall.problems, resolvers: await firewall.resolvers() };
   },
 

@@ -35,9 +35,10 @@ const natPlan: NatPlan = {
     isInternal: address === internal,
   })),
   groups: [
-    { members: [app, internal], addresses: [web], neighbours: [allowedPeer] },
-    { members: [allowedPeer, deniedPeer], addresses: [], neighbours: [] },
+    { id: 0, members: [app, internal], addresses: [web], neighbours: [allowedPeer] },
+    { id: 1, members: [allowedPeer, deniedPeer], addresses: [], neighbours: [] },
   ],
+  listeners: [61_000],
   fastPaths: [],
   expects: undefined,
 };
@@ -206,8 +207,12 @@ t.test("the iptables backend", { skip }, async (t) => {
   });
 
   await t.test("writes the same rules incrementally as from scratch", async (t) => {
-    const next = { ...natPlan, groups: [{ members: [app], addresses: [db], neighbours: [] }] };
-    await host("apply", next);
+    const next = {
+      ...natPlan,
+      groups: [{ id: 0, members: [app], addresses: [db], neighbours: [] }],
+    };
+    await host("update", natPlan, next);
+    t.ok((await host("examine", resolver)).isIntact);
     await expect(t, [app, `${web}:80`, "refused"], [app, `${db}:80`, `${db}:61000`]);
     const changed = await rules();
     await host("apply", natPlan);
@@ -245,6 +250,7 @@ t.test("the iptables backend", { skip }, async (t) => {
     const other: NatPlan = {
       ...natPlan,
       resolver: otherResolver,
+      listeners: [61_001],
       servicePorts: [web, shop].map((address) => ({
         protocol: "tcp",
         address,
@@ -252,7 +258,7 @@ t.test("the iptables backend", { skip }, async (t) => {
         listener: 61_001,
       })),
       containers: [{ address: unknown, virtualIp: "198.18.3.1", service: shop, isInternal: false }],
-      groups: [{ members: [unknown], addresses: [web], neighbours: [] }],
+      groups: [{ id: 0, members: [unknown], addresses: [web], neighbours: [] }],
     };
     await Promise.all([host("apply", natPlan), host("apply", other)]);
     await expect(

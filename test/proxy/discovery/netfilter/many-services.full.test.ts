@@ -6,6 +6,7 @@ import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { proxyCommand } from "../../../../src/node/start-proxy.ts";
 import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
+import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
 import { configuration, plan, shortDirectory, until } from "../../fixtures/harness.ts";
 import { DiscoveryFixture } from "../discovery-fixture.ts";
 
@@ -34,7 +35,7 @@ t.test(
     await using _stopped = { [Symbol.asyncDispose]: () => proxy.stop() };
     const pid = /"pid":(\d+)/.exec(readFileSync(`${socketPath}.log`, "utf8"))?.[1];
     const cluster = new DiscoveryFixture();
-    const send = () => proxy.setTable(plan({ names: cluster.table() }), { signal });
+    const send = () => proxy.setTable(indexTable(plan({ names: cluster.table() })), { signal });
     const megabytes = () => {
       return Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]) / 1024;
     };

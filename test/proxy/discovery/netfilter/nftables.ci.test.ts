@@ -10,21 +10,15 @@ import {
   parseTableName,
 } from "../../../../src/proxy/discovery/nft-rules.ts";
 import { diffNftTables, type NftTable } from "../../../../src/proxy/discovery/nft-script.ts";
-import { planNat, planServicePorts } from "../../../../src/proxy/discovery/plan-nat.ts";
-import { DiscoveryFixture, on } from "../discovery-fixture.ts";
+import { planNat } from "../../../../src/proxy/discovery/plan-nat.ts";
+import { DiscoveryFixture, natInputsOf, on } from "../discovery-fixture.ts";
 
 const resolver = "198.18.0.1";
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
 
 function buildTables(cluster: DiscoveryFixture, expects?: NatPlan["expects"]): readonly NftTable[] {
-  const directory = cluster.directory();
-  const servicePorts = planServicePorts(directory, resolver).map((servicePort) => ({
-    ...servicePort,
-    listener: 61_000 + servicePort.port + (servicePort.protocol === "udp" ? 1 : 0),
-  }));
-  const host = { resolver, bridges: ["docker0"], subnets: ["172.17.0.0/16"], servicePorts };
-  const natPlan = { ...planNat(directory, host), expects };
+  const natPlan = { ...planNat(natInputsOf(cluster.directory())), expects };
   return [buildIpTable(natPlan), buildBridgeTable(natPlan)];
 }
 

@@ -5,6 +5,7 @@ import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
 import { ControlConnection } from "../../../../src/proxy/io/control/control-connection.ts";
 import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
+import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
 import {
   configuration,
   freePort,
@@ -42,9 +43,12 @@ t.test(
       { certificates: [], challenges: { http: [], alpn: [] }, ticketKeys: Buffer.alloc(48) },
       { signal },
     );
-    await proxy.setTable(plan({ publishedPorts: [published(port, [local("a", backend.port)])] }), {
-      signal,
-    });
+    await proxy.setTable(
+      indexTable(plan({ publishedPorts: [published(port, [local("a", backend.port)])] })),
+      {
+        signal,
+      },
+    );
     const first = proxy.pid.get();
     using control = await ControlConnection.open(socketPath);
     await t.rejects(

@@ -4,11 +4,12 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import t from "tap";
-import { silentLogger, taskId } from "../../../../src/lib/index.ts";
+import { silentLogger, taskId, whenCell } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import { ControlFrameReader, encodeControlFrame } from "../../../../src/proxy/control-frames.ts";
 import { startProxyClient } from "../../../../src/proxy/io/control/proxy-client.ts";
 import { startProxyServer } from "../../../../src/proxy/io/proxy-process.ts";
+import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
 import type { FakeDaemonOptions } from "../../fixtures/fake-daemon-main.ts";
 import {
   assertPortTaken,
@@ -91,7 +92,7 @@ t.test(
     const next = await startProxyClient(clientOptions);
     t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
     t.strictSame(next.previous, { ...routes, version: 1 }, "the client reads its previous table");
-    t.equal((await next.setTable(routes, { signal })).version, 2);
+    t.equal((await next.setTable(indexTable(routes), { signal })).version, 2);
     await next.detach();
     t.equal((await sendRequest(port)).status, 200, "it serves after a detach");
     t.ok(isRunning(pid));
@@ -117,7 +118,7 @@ t.test("a proxy without its daemon reaches a replica that another node has repla
   const client = await startProxyClient(clientOptions);
   const port = await freePort();
   const publishedPorts = [published(port, [remote("a", "n2", other.configuration.edgePort)])];
-  await client.setTable(plan({ publishedPorts }), { signal });
+  await client.setTable(indexTable(plan({ publishedPorts })), { signal });
   await client.detach();
   t.equal((await sendRequest(port)).body.toString(), "old");
   await update("b", successor);
@@ -133,12 +134,14 @@ t.test("a killed proxy is restarted with its configuration and table", async (t)
   const backend = await startBackend(t, "a");
   const port = await freePort();
   const publishedPorts = [published(port, [local("a", backend.port)])];
-  await client.setTable(plan({ publishedPorts }), { signal });
+  await client.setTable(indexTable(plan({ publishedPorts })), { signal });
   t.equal((await sendRequest(port)).status, 200);
   process.kill(proxyPid(clientOptions.socketPath), "SIGKILL");
   await until(() => !client.isAttached, "the client notices");
   await t.rejects(client.inUse([taskId("a")], { signal }), { code: "proxy_unreachable" });
-  const again = await client.setTable(plan({ publishedPorts, stateIndex: 2 }), { signal });
+  const again = await client.setTable(indexTable(plan({ publishedPorts, stateIndex: 2 })), {
+    signal,
+  });
   t.ok(again.version >= 1, "setTable waits for the restart");
   t.equal((await sendRequest(port)).status, 200);
 });
@@ -153,7 +156,7 @@ t.test("clients of a killed proxy wait for the next one instead of being refused
   const tcp = await freePort();
   const echo = await startTcpServer(t, (socket) => socket.pipe(socket));
   const routes = [...publishedPorts, published(tcp, [local("b", echo)], "tcp")];
-  await client.setTable(plan({ publishedPorts: routes }), { signal });
+  await client.setTable(indexTable(plan({ publishedPorts: routes })), { signal });
   process.kill(proxyPid(clientOptions.socketPath), "SIGKILL");
   await until(() => !client.isAttached, "the client notices");
   // This happens before the next proxy can have started.
@@ -200,7 +203,7 @@ t.test("setTable coalesces tables and resolves every caller", async (t) => {
   const routes = plan({ publishedPorts: [published(taken.port, [])] });
   const acks = await Promise.all(
     Array.from({ length: 50 }, (_, stateIndex) =>
-      client.setTable({ ...routes, stateIndex }, { signal }),
+      client.setTable(indexTable({ ...routes, stateIndex }), { signal }),
     ),
   );
   const versions = acks.map(({ version }) => version);
@@ -213,7 +216,9 @@ t.test("a port problem clears once the port is free", async (t) => {
   const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   const taken = await startBackend(t, "other process");
-  await client.setTable(plan({ publishedPorts: [published(taken.port, [])] }), { signal });
+  await client.setTable(indexTable(plan({ publishedPorts: [published(taken.port, [])] })), {
+    signal,
+  });
   assertPortTaken(t, await client.problems({ signal }), taken.port);
   taken.close();
   await until(async () => (await client.problems({ signal })).length === 0, "it is bound");
@@ -229,10 +234,12 @@ t.test("inUse counts in-flight requests, but not idle connections", async (t) =>
   });
   const port = await freePort();
   const endpoint = local("a", backend.port);
-  await client.setTable(plan({ publishedPorts: [published(port, [endpoint])] }), { signal });
+  await client.setTable(indexTable(plan({ publishedPorts: [published(port, [endpoint])] })), {
+    signal,
+  });
   const responses = [sendRequest(port), sendRequest(port)];
   await until(() => waiting.length === 2, "two requests are in flight");
-  await client.setTable(plan({ publishedPorts: [published(port, [])] }), { signal });
+  await client.setTable(indexTable(plan({ publishedPorts: [published(port, [])] })), { signal });
   const [task, other] = [taskId("a"), taskId("b")];
   const counts = await client.inUse([task, other], { signal });
   t.strictSame(
@@ -258,7 +265,7 @@ t.test("a stopping proxy finishes in-flight requests while its successor runs", 
   });
   const port = await freePort();
   const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
-  await client.setTable(routes, { signal });
+  await client.setTable(indexTable(routes), { signal });
   const pid = proxyPid(clientOptions.socketPath);
   const response = sendRequest(port);
   const idle = connect(port, "127.0.0.1").on("error", () => undefined);
@@ -267,7 +274,7 @@ t.test("a stopping proxy finishes in-flight requests while its successor runs", 
   t.ok(isRunning(pid));
   const successor = await startProxyClient(clientOptions);
   t.teardown(() => successor.stop());
-  await successor.setTable(routes, { signal });
+  await successor.setTable(indexTable(routes), { signal });
   t.not(proxyPid(clientOptions.socketPath), pid);
   finish();
   t.equal((await response).body.toString(), "begun");
@@ -297,7 +304,7 @@ t.test("a proxy with another protocol version is stopped and replaced", async (t
   const client = await startProxyClient(clientOptions);
   t.teardown(() => client.stop());
   t.ok(wasStopped);
-  t.equal((await client.setTable(plan(), { signal })).version, 1);
+  t.equal((await client.setTable(indexTable(plan()), { signal })).version, 1);
 });
 
 t.test("startProxy names the program that it cannot start", async (t) => {
@@ -320,7 +327,7 @@ t.test("a live control socket blocks a second proxy, and a stale one does not", 
   const client = await startProxyClient({ ...clientOptions, command });
   process.kill(proxyPid(socketPath), "SIGKILL");
   await until(() => !client.isAttached, "its socket file is left behind");
-  await client.setTable(plan(), { signal });
+  await client.setTable(indexTable(plan()), { signal });
   t.ok(client.isAttached);
   await client.stop();
 });
@@ -333,7 +340,7 @@ t.test("an invalid configuration is refused and changes nothing", async (t) => {
   await t.rejects(client.configure({ ...clientOptions.configuration, tls }, { signal }), {
     code: "proxy_refused",
   });
-  t.equal((await client.setTable(plan(), { signal })).version, 1);
+  t.equal((await client.setTable(indexTable(plan()), { signal })).version, 1);
 });
 
 t.test("startProxy fails and stops the proxy if the cluster port is taken", async (t) => {
@@ -367,7 +374,7 @@ t.test("a daemon that finds a hung proxy reports its pid", async (t) => {
       t.match(client.outage.get()?.message, new RegExp(`hangs.*: sudo kill -9 ${pid}$`));
       const [backend, port] = [await startBackend(t, "back"), await freePort()];
       const routes = plan({ publishedPorts: [published(port, [local("a", backend.port)])] });
-      const routed = client.setTable(routes, { signal });
+      const routed = client.setTable(indexTable(routes), { signal });
       process.kill(pid, remedy);
       await routed;
       t.equal((await sendRequest(port)).body.toString(), "back");
@@ -375,6 +382,29 @@ t.test("a daemon that finds a hung proxy reports its pid", async (t) => {
       t.notOk(existsSync(mark));
       t.equal(client.hasStarted, remedy === "SIGKILL");
       await client.stop();
+    });
+  }
+});
+
+t.test("a table waits for a slow proxy, and goes to the successor of a hung one", async (t) => {
+  t.jobs = 2;
+  for (const isHung of [false, true]) {
+    t.test(isHung ? "hung" : "slow", async (t) => {
+      const sleep: typeof systemClock.sleep = (ms, sleepOptions) =>
+        systemClock.sleep(isHung ? Math.min(ms, 100) : ms, sleepOptions);
+      const client = await startProxyClient({
+        ...(await options(t)),
+        clock: { ...systemClock, sleep },
+      });
+      t.teardown(() => client.stop());
+      const pid = client.pid.get();
+      process.kill(pid, "SIGSTOP");
+      const routed = client.setTable(indexTable(plan()), { signal });
+      await whenCell(client.outage, (warning) => warning !== undefined, { signal });
+      if (!isHung) process.kill(pid, "SIGCONT");
+      t.equal((await routed).version, 1, "the proxy got one table");
+      t.equal(client.pid.get() !== pid, isHung);
+      t.equal(client.outage.get(), undefined);
     });
   }
 });

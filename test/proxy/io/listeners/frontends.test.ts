@@ -9,6 +9,7 @@ import { planPublishedRanges } from "../../../../src/proxy/discovery/published-r
 import { parseClientHello } from "../../../../src/proxy/http/client-hello.ts";
 import { planRoutes } from "../../../../src/proxy/index.ts";
 import { findUnsupportedPorts } from "../../../../src/proxy/proxy-compat.ts";
+import { indexTable } from "../../../../src/proxy/table/indexed-table.ts";
 import { web } from "../../../compose/parse.ts";
 import { put, stateAfter } from "../../../model/state/states.ts";
 import {
@@ -79,7 +80,7 @@ t.test(
     t.strictSame(routes.publishedPorts, []);
     t.strictSame(Object.keys(planPublishedRanges(ports)), ["openings"]);
     const problemsAt = (revision: number) =>
-      findUnsupportedPorts({ revision, socketPath: "/s" }, routes);
+      findUnsupportedPorts({ revision, socketPath: "/s" }, indexTable(routes));
     t.match(
       problemsAt(3)[0]?.message,
       /127.0.0.1:53\/tcp is closed.*skein proxy --stop --socket \/s/,

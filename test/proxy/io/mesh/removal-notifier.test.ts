@@ -1,7 +1,6 @@
 import t from "tap";
 import { nodeId } from "../../../../src/lib/index.ts";
 import { RemovalNotifier } from "../../../../src/proxy/io/mesh/removal-notifier.ts";
-import { emptyRouteTable } from "../../../../src/proxy/route-table.ts";
 
 t.test(
   "the notifier retries with backoff until confirmed, and sends again for a new removal",
@@ -17,7 +16,7 @@ t.test(
       nowMs: () => nowMs,
     });
     const unattendedNodes = [{ nodeId: nodeId("n2"), host: "n2", port: 7946 }];
-    const table = { ...emptyRouteTable, unattendedNodes, removedNodes: [nodeId("n3")] };
+    const table = { unattendedNodes, removedNodes: [nodeId("n3")] };
     const advanceTo = async (ms: number) => {
       for (; nowMs < ms; nowMs += 1_000) {
         notifier.retry();
@@ -37,7 +36,7 @@ t.test(
     notifier.apply(table);
     notifier.apply({ ...table, removedNodes: [nodeId("n3"), nodeId("n4")] });
     t.strictSame(sent, ["n2 at 100000: n3,n4"]);
-    notifier.apply(emptyRouteTable);
+    notifier.apply({});
     await advanceTo(200_000);
     t.equal(sent.length, 1, "a node whose daemon is back gets no notice");
   },

@@ -134,7 +134,7 @@ export function unknownNameVerdict({
   from,
   target: { host },
 }: ConnectionQuery): ReachabilityVerdict {
-  const known = directory.table.services.flatMap((service) => {
+  const known = directory.listServices().flatMap((service) => {
     const { namespace, name } = splitServiceKey(service.key);
     const own = [
       name,

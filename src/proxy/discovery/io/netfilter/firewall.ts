@@ -1,6 +1,6 @@
 // The interface that the nftables and iptables backends of service discovery implement.
 
-import type { NatPlan } from "../../nat-plan.ts";
+import type { NatPlan, NatUpdate } from "../../nat-plan.ts";
 
 /** A count of denied connection attempts from a container to a virtual IP. */
 export type RefusedPackets = { readonly from: string; readonly to: string; readonly count: number };
@@ -11,14 +11,12 @@ export interface DiscoveryFirewall {
   readonly hasFastPath: boolean;
   /** Limitations of this kernel, as full sentences. */
   readonly problems: readonly string[];
-  /** Applies a plan as atomically as it can. The first call replaces an earlier proxy's rules. */
+  /** Replaces all rules, including an earlier proxy's, as atomically as it can. */
   apply(natPlan: NatPlan): Promise<void>;
+  /** Edits the installed rules. After a rejection, they are unknown until the next `apply`. */
+  update(update: NatUpdate): Promise<void>;
   /** Whether the rules are still installed. The redirects are checked separately, by a probe. */
   isIntact(): Promise<boolean>;
-  /**
-   * Discards the cached rules after an external change, so that the next plan is written in full.
-   */
-  invalidate(): void;
   /** Returns and resets the counts of denied packets. */
   takeRefused(): Promise<readonly RefusedPackets[]>;
   /** Lists the resolver addresses that have rules on this host, including its own. */

@@ -4,14 +4,16 @@ import { runTool } from "../../../../lib/io/run-tool.ts";
 import { longestTimerMs } from "../../../../lib/io/system.ts";
 import { buildIptablesRules, type Ruleset } from "../../iptables-rules.ts";
 import {
+  countRules,
   formatInstallScript,
   formatRemovalScript,
   formatUpdateScript,
   isRulesetInstalled,
   listResolvers,
   parseIptablesSave,
+  type RuleCounts,
 } from "../../iptables-script.ts";
-import type { NatPlan } from "../../nat-plan.ts";
+import type { NatPlan, NatUpdate } from "../../nat-plan.ts";
 import type { DiscoveryFirewall, RefusedPackets } from "./firewall.ts";
 
 const retryDelaysMs = [20, 80, 200];
@@ -36,7 +38,7 @@ class Iptables implements DiscoveryFirewall {
   readonly hasFastPath = false;
   problems: readonly string[] = [];
   readonly #resolver: string;
-  #written: Ruleset | undefined;
+  #written: RuleCounts | undefined;
   #hasBridges = false;
 
   constructor(resolver: string) {
@@ -44,14 +46,22 @@ class Iptables implements DiscoveryFirewall {
   }
 
   async apply(natPlan: NatPlan): Promise<void> {
-    const [written, desired] = [this.#written, buildIptablesRules(natPlan)];
-    const writeAll = () =>
-      rewrite((actual) => formatInstallScript(this.#resolver, desired, actual));
-    this.invalidate();
-    await (written === undefined
-      ? writeAll()
-      : restore(formatUpdateScript(written, desired)).catch(writeAll));
-    this.#written = desired;
+    const desired = buildIptablesRules(natPlan);
+    await rewrite((actual) => formatInstallScript(this.#resolver, desired, actual));
+    await this.#record(natPlan, countRules(desired));
+  }
+
+  async update(update: NatUpdate): Promise<void> {
+    const [before, after] = [buildIptablesRules(update.before), buildIptablesRules(update.after)];
+    await restore(formatUpdateScript(before, after));
+    await this.#record(
+      update.after,
+      countRules(after, this.#written && { counts: this.#written, before }),
+    );
+  }
+
+  async #record(natPlan: NatPlan, written: RuleCounts): Promise<void> {
+    this.#written = written;
     this.#hasBridges = natPlan.bridges.length > 0;
     await this.#checkBridgeFilter();
   }
@@ -61,10 +71,6 @@ class Iptables implements DiscoveryFirewall {
     const actual = await save().catch(() => undefined);
     if (actual === undefined || this.#written === undefined) return false;
     return isRulesetInstalled(this.#resolver, this.#written, actual);
-  }
-
-  invalidate(): void {
-    this.#written = undefined;
   }
 
   /** Denials are not counted: without sets, that would need a rule per container and address. */
@@ -77,7 +83,7 @@ class Iptables implements DiscoveryFirewall {
   }
 
   async remove(resolver: string): Promise<void> {
-    if (resolver === this.#resolver) this.invalidate();
+    if (resolver === this.#resolver) this.#written = undefined;
     await rewrite((actual) => formatRemovalScript(resolver, actual));
   }
 

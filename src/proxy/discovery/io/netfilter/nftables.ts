@@ -1,5 +1,5 @@
 import { runTool } from "../../../../lib/io/run-tool.ts";
-import type { NatPlan } from "../../nat-plan.ts";
+import type { NatPlan, NatUpdate } from "../../nat-plan.ts";
 import {
   buildBridgeTable,
   buildIpTable,
@@ -42,8 +42,9 @@ function createSamplePlan(resolver: string): NatPlan {
     bridges: [],
     subnets: one,
     servicePorts: [],
+    listeners: [],
     containers: [],
-    groups: [{ members: one, addresses: one, neighbours: one }],
+    groups: [{ id: 0, members: one, addresses: one, neighbours: one }],
     fastPaths: [{ address: resolver, port: 1, targets: one, total: 2 }],
     expects: "internal",
   };
@@ -64,7 +65,6 @@ class Nftables implements DiscoveryFirewall {
   readonly problems: readonly string[];
   readonly #table: string;
   readonly #capabilities: Capabilities;
-  #written: readonly NftTable[] = [];
 
   constructor(resolver: string, capabilities: Capabilities) {
     this.#table = formatTableName(resolver);
@@ -77,33 +77,27 @@ class Nftables implements DiscoveryFirewall {
         ];
   }
 
-  async apply(fullPlan: NatPlan): Promise<void> {
+  async apply(natPlan: NatPlan): Promise<void> {
+    await nft(this.#buildTables(natPlan).flatMap((table) => diffNftTables(undefined, table)));
+  }
+
+  async update({ before, after }: NatUpdate): Promise<void> {
+    const old = this.#buildTables(before);
+    const lines = this.#buildTables(after).flatMap((table, i) => diffNftTables(old[i], table));
+    if (lines.length > 0) await nft(lines);
+  }
+
+  #buildTables(fullPlan: NatPlan): readonly NftTable[] {
     const natPlan = this.hasFastPath ? fullPlan : { ...fullPlan, fastPaths: [], soleTargets: [] };
-    const tables = [
+    return [
       buildIpTable(natPlan, this.#capabilities),
       ...(this.#capabilities.hasBridges ? [buildBridgeTable(natPlan)] : []),
     ];
-    const before = this.#written;
-    const lines = tables.flatMap((table, i) => diffNftTables(before[i], table));
-    if (lines.length === 0) return;
-    this.invalidate();
-    try {
-      await nft(lines);
-      this.#written = tables;
-    } catch (error) {
-      if (before.length === 0) throw error;
-      // The rules were changed externally, so the diff did not apply. Write them in full.
-      await this.apply(fullPlan);
-    }
   }
 
   /** All rules share a table with the redirects, so the probe covers them. */
   async isIntact(): Promise<boolean> {
-    return this.#written.length > 0;
-  }
-
-  invalidate(): void {
-    this.#written = [];
+    return true;
   }
 
   async takeRefused(): Promise<readonly RefusedPackets[]> {

@@ -1,0 +1,118 @@
+// Finds the services and nodes whose routes may differ between two sets of planner inputs.
+// Everything that `planService` reads must be compared here.
+
+import type { NodeId, ServiceKey } from "../lib/index.ts";
+import { groupIndex } from "../lib/map-index.ts";
+import { diffMaps } from "../lib/persistent-map.ts";
+import {
+  availabilityOf,
+  changedServices,
+  compareText,
+  routeToNode,
+  type Service,
+  sameValue,
+  serviceKeyOf,
+  tasksOnNode,
+} from "../model/state/index.ts";
+import { listDependentServices } from "./discovery/index.ts";
+import { isHttpsPortPublished } from "./plan-https.ts";
+import type { RoutingInputs } from "./plan-routes.ts";
+
+type RouteChanges = {
+  readonly services: ReadonlySet<ServiceKey>;
+  readonly nodes: ReadonlySet<NodeId>;
+};
+
+/** Without `before`, everything has changed. */
+export function findChanges(before: RoutingInputs | undefined, after: RoutingInputs): RouteChanges {
+  if (before === undefined) return listEverything([after]);
+  if (
+    before.previous !== after.previous ||
+    !sameValue(selectSharedInputs(before), selectSharedInputs(after))
+  )
+    return listEverything([before, after]);
+  const nodes = findChangedNodes(before, after);
+  const changed = changedServices(before, after);
+  const services = new Set([
+    ...changed,
+    ...listDependentServices(before.state, after.state, changed),
+    ...nodes
+      .values()
+      .flatMap((node) => tasksOnNode(after.state, node).map(({ service }) => service)),
+    ...listServicesWithChangedCertificates(before, after),
+  ]);
+  return { services, nodes };
+}
+
+function listEverything(versions: readonly RoutingInputs[]): RouteChanges {
+  const states = versions.map(({ state }) => state);
+  return {
+    services: new Set(
+      states.flatMap(({ services, addresses }) => [
+        ...services.keys(),
+        ...(addresses?.services.keys() ?? []),
+      ]),
+    ),
+    nodes: new Set(states.flatMap(({ nodes, removedNodes }) => [...nodes.keys(), ...removedNodes])),
+  };
+}
+
+/** Selects the inputs on which any service may depend. They rarely change. */
+function selectSharedInputs({ state, self, httpsPort }: RoutingInputs) {
+  return {
+    self,
+    httpsPort,
+    zone: state.nodes.get(self)?.labels["zone"],
+    range: state.addresses?.range,
+    issuer: state.https?.issuer,
+    plainHosts: state.https?.plainHosts,
+    isHttpsPortPublished: isHttpsPortPublished(state, httpsPort),
+  };
+}
+
+function findChangedNodes(before: RoutingInputs, after: RoutingInputs): ReadonlySet<NodeId> {
+  const changed = [
+    ...diffMaps(before.state.nodes, after.state.nodes),
+    ...diffMaps(before.observations.members, after.observations.members),
+    ...diffMaps(before.observations.reports, after.observations.reports),
+  ].flatMap(({ key }) =>
+    sameValue(selectNodeInputs(before, key), selectNodeInputs(after, key)) ? [] : key,
+  );
+  const [was, is] = [before.state.removedNodes, after.state.removedNodes];
+  return new Set([...changed, ...(was === is ? [] : was.symmetricDifference(is))]);
+}
+
+/** Most reports differ only in fields that routing ignores, such as resource usage. */
+function selectNodeInputs(inputs: RoutingInputs, node: NodeId) {
+  const { members, reports } = inputs.observations;
+  return {
+    record: inputs.state.nodes.get(node),
+    route: routeToNode(inputs, node),
+    status: members.get(node)?.status,
+    availability: availabilityOf(members.get(node)),
+    hasReported: reports.has(node),
+    platform: reports.get(node)?.platform,
+  };
+}
+
+const servicesByHost = groupIndex(
+  ({ spec }: Service) => spec.ingress.map(({ host }) => host),
+  (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
+);
+
+/** A redirect to HTTPS begins with its certificate, and ends when that expires. */
+function listServicesWithChangedCertificates(
+  before: RoutingInputs,
+  after: RoutingInputs,
+): readonly ServiceKey[] {
+  const hostsOf = ({ state }: RoutingInputs) => state.https?.hosts ?? new Map<string, never>();
+  const hosts = diffMaps(hostsOf(before), hostsOf(after)).map(({ key }) => key);
+  const isValid = (untilMs: number, { nowMs = Infinity }: RoutingInputs) => untilMs > nowMs;
+  for (const [host, { record }] of hostsOf(after)) {
+    const untilMs = record.certificate?.untilMs ?? 0;
+    if (isValid(untilMs, before) !== isValid(untilMs, after)) hosts.push(host);
+  }
+  return hosts
+    .flatMap((host) => servicesByHost(after.state.services).get(host) ?? [])
+    .map(({ spec }) => serviceKeyOf(spec));
+}
