@@ -4,7 +4,7 @@ import { IncrementalPlanner } from "../../../src/scheduler/incremental/planner.t
 import { defaultSchedulerSettings } from "../../../src/scheduler/scheduler-view.ts";
 import { template } from "../../builders.ts";
 import { FakeCluster, web } from "../fake-cluster.ts";
-import { manyTasks, now, PlanFixture, sized } from "../plan-fixture.ts";
+import { draining, manyTasks, now, PlanFixture, sized } from "../plan-fixture.ts";
 import { runSteps } from "../steps.ts";
 import { updateStrategies } from "../update-strategies.ts";
 
@@ -174,4 +174,40 @@ t.test("replicas that fit nowhere share one check of the nodes", async (t) => {
   );
   const pending = pass(new IncrementalPlanner(), fixture).result.explanations.get(web) ?? [];
   t.strictSame([pending.length, new Set(pending.map(({ nodes }) => nodes)).size], [3, 1]);
+});
+
+t.test("a drain is planned before any report changes", async (t) => {
+  const [planner, fixture] = [new IncrementalPlanner(), new PlanFixture({}, { a: {} })];
+  pass(planner, fixture);
+  const { nodes } = new PlanFixture({}, {}, { n1: draining }).state;
+  fixture.state = { ...fixture.state, nodes };
+  t.equal(pass(planner, fixture).result.command?.create[0]?.nodeId, "n2");
+});
+
+t.test("a preempted service is planned in the same pass", async (t) => {
+  const large = { template: { reservations: { cpuMillis: 1_000 } } };
+  const planner = new IncrementalPlanner();
+  const fixture = new PlanFixture(large, { a: {} }, { n1: sized(1_000), n2: sized(1) });
+  pass(planner, fixture);
+  fixture.withService("urgent", { ...large, placement: { constraints: [], priority: 1 } });
+  t.strictSame([...pass(planner, fixture).result.explanations.keys()], ["shop/urgent", web]);
+});
+
+t.test("a node's usage follows the templates of its tasks", async (t) => {
+  const large = { template: { reservations: { cpuMillis: 1_000 } } };
+  const planner = new IncrementalPlanner();
+  const fixture = new PlanFixture(large, { a: {} }, { n1: sized(1_000), n2: sized(1) });
+  t.equal(pass(planner, fixture.withService("other", large)).result.command, undefined);
+  t.equal(pass(planner, fixture.withService("web")).result.command?.create.length, 1);
+});
+
+t.test("a change of the storage records plans the services with an empty slot", async (t) => {
+  const dependsOn = [
+    { service: "absent", condition: "started", restart: false, isRequired: true } as const,
+  ];
+  const planner = new IncrementalPlanner();
+  const fixture = withOthers(2).withService("waiting", { dependsOn });
+  pass(planner, fixture);
+  fixture.state = { ...fixture.state, storage: new Map() };
+  t.strictSame(pass(planner, fixture).planned, ["shop/waiting"]);
 });
