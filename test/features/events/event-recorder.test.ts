@@ -129,13 +129,14 @@ t.test("leader changes and a sustained quorum loss are recorded", async (t) => {
 });
 
 t.test("membership events are recorded only by voters and by nodes without a quorum", async (t) => {
-  for (const { name, voters, hasQuorum, expected } of [
+  for (const { name, voters, hasQuorum, isElection, expected } of [
     { name: "voter", voters: [n1], hasQuorum: true, expected: 1 },
     { name: "follower", voters: [n2], hasQuorum: true, expected: 0 },
     { name: "alone", voters: [n2], hasQuorum: false, expected: 1 },
+    { name: "election", voters: [n2], hasQuorum: false, isElection: true, expected: 0 },
   ]) {
     const directory = join(t.testdir({ [name]: {} }), name);
-    const { store, recorder, storedReasons } = await startRecorder(t, directory);
+    const { store, recorder, storedReasons, clock } = await startRecorder(t, directory);
     store.apply({ index: 1, data: encodeCommand(commands[0] as Command) });
     const token = { id: "t", role: "node", secretHash: "0".repeat(64), expiresAtMs: 9e9 } as const;
     store.apply({
@@ -150,13 +151,16 @@ t.test("membership events are recorded only by voters and by nodes without a quo
     const members = new Cell<ReadonlyMap<NodeId, ObservedMember>>(
       new Map([[n2, { status: "alive", incarnation: 1 }]]),
     );
+    const log = new Cell<LogStatus>({ ...status, voters, hasQuorum });
     const stop = recorder.watch({
       statuses: new Cell<readonly TaskStatus[]>([]),
       members,
-      log: new Cell<LogStatus>({ ...status, voters, hasQuorum }),
+      log,
       explanations: new Cell<Explanations>(new Map()),
     });
     members.set(new Map([[n2, { status: "failed", incarnation: 1 }]]));
+    if (isElection) log.set({ ...log.get(), hasQuorum: true });
+    await clock.advance(60_000);
     const failed = (await storedReasons()).filter((reason) => reason === "NodeFailed");
     t.equal(failed.length, expected, name);
     stop();

@@ -49,6 +49,11 @@ const startupGraceMs = 15_000;
 export class EventRecorder {
   readonly journal: EventJournal;
   readonly #options: RecorderOptions;
+  /**
+   * Member events that a non-voter holds back until it is clear that the quorum is lost. Otherwise
+   * every node would record, and gossip, the failure of a leader.
+   */
+  #held: EventDraft[] | undefined;
 
   constructor(options: RecorderOptions) {
     this.#options = options;
@@ -136,8 +141,9 @@ export class EventRecorder {
       const drafts = watch.changes(members.get(), this.#stateWithSelf(), isUpgrading);
       const { voters, hasQuorum } = log.get();
       // Only voters record what every node sees, unless this node has no quorum.
-      const isReporter = voters.includes(self) || !hasQuorum;
+      const isReporter = voters.includes(self) || (!hasQuorum && this.#held === undefined);
       this.note(...drafts.filter(({ key }) => isReporter || key === undefined));
+      if (!isReporter) this.#held?.push(...drafts.filter(({ key }) => key !== undefined));
     });
   }
 
@@ -165,6 +171,8 @@ export class EventRecorder {
     let reported: boolean | undefined;
     let waiting: AbortController | undefined;
     const report = (hasQuorum: boolean) => {
+      this.note(...(this.#held ?? []));
+      this.#held = undefined;
       if (reported !== undefined || !hasQuorum) {
         this.note(quorumEvent(hasQuorum, { self, state: this.#stateWithSelf() }));
       }
@@ -175,9 +183,11 @@ export class EventRecorder {
       if (hasQuorum) {
         waiting?.abort();
         waiting = undefined;
+        this.#held = undefined;
         if (reported !== true) report(true);
       } else if (reported !== false && waiting === undefined) {
         waiting = new AbortController();
+        this.#held = [];
         const graceMs = reported === undefined ? startupGraceMs : quorumGraceMs;
         clock.sleep(graceMs, { signal: waiting.signal }).then(
           () => report(false),
