@@ -29,11 +29,12 @@ import {
   priorityOf,
   type SchedulerSettings,
   SchedulerView,
+  type SchedulerViewInput,
 } from "./scheduler-view.ts";
 import { globalSlots, occupiedSlots, type SlotState } from "./slots.ts";
 import { lockedReason } from "./stop-reasons.ts";
 
-export type PlanInput = {
+export type PlanInput = Pick<SchedulerViewInput, "assumesAcks"> & {
   readonly state: ClusterState;
   readonly observations: Observations;
   /** Wall clock, ms. */

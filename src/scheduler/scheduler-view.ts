@@ -69,6 +69,11 @@ export type SchedulerViewInput = {
   readonly silentForMs?: ReadonlyMap<NodeId, number>;
   /** How long this leader has seen each task as stopped. Defaults to 0. */
   readonly stoppedForMs?: ReadonlyMap<TaskId, number>;
+  /**
+   * For a dry run without the leader's acks: live nodes are taken to have confirmed all routes, and
+   * to lack the storage that they do not report.
+   */
+  readonly assumesAcks?: boolean;
   /** Without them, all timestamps are taken as reported. */
   readonly corrections?: ClockSkewCorrector;
 };
@@ -110,6 +115,10 @@ export class SchedulerView {
   constructor(input: SchedulerViewInput, nodes: NodeIndex = indexNodes(input)) {
     this.#input = input;
     this.#nodes = nodes;
+  }
+
+  get assumesAcks(): boolean {
+    return this.#input.assumesAcks === true;
   }
 
   /** Returns what `action` read. */
@@ -286,6 +295,7 @@ export class SchedulerView {
 
   /** Whether every live node has seen the task serving, and so may route requests to it. */
   isRoutedEverywhere(task: Task): boolean {
+    if (this.assumesAcks) return true;
     this.dependOnEverything();
     this.#routing ??= summarizeRouting(this);
     return (task.createdAtIndex ?? 0) <= this.#routing.index && !this.#routing.awaited.has(task.id);

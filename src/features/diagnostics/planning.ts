@@ -37,7 +37,8 @@ export function whyView(
 ): Omit<WhyView, "events" | "unreachable"> {
   const { state, observations, log } = facts;
   const service = state.services.get(key);
-  const explained = explainService({ state, observations, now }, key);
+  const assumesAcks = log.leader !== facts.self;
+  const explained = explainService({ state, observations, now, assumesAcks }, key);
   if (service === undefined || explained === undefined) {
     throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
   }

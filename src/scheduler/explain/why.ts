@@ -4,7 +4,7 @@
 import { type NodeId, type ServiceKey, taskId } from "../../lib/index.ts";
 import { editMap } from "../../lib/persistent-map.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
-import { type ClusterState, type Observations, tasksOf } from "../../model/state/index.ts";
+import { tasksOf } from "../../model/state/index.ts";
 import {
   checkFeasibility,
   fitsWhenEmpty,
@@ -36,15 +36,10 @@ export type ServiceExplanation = {
 
 /**
  * Explains why a service's replicas are pending, and whether each node could take one more. Any
- * node can compute this from the same inputs as the leader.
+ * node can compute this. Unless `assumesAcks` is false, these dry runs need no acks.
  */
 export function explainService(
-  input: {
-    readonly state: ClusterState;
-    readonly observations: Observations;
-    /** Wall clock, ms. */
-    readonly now: number;
-  },
+  input: Pick<PlanInput, "state" | "observations" | "now" | "assumesAcks">,
   key: ServiceKey,
 ): ServiceExplanation | undefined {
   const service = input.state.services.get(key);
@@ -57,7 +52,12 @@ export function explainService(
     alone.explanations.get(key)?.some(({ reason }) => reason === "preempting");
   const { explanations, delayedUntilMs } = competes ? explainPending(input) : alone;
   const leaderSinceMs = Number.NEGATIVE_INFINITY;
-  const view = new SchedulerView({ ...input, settings: defaultSchedulerSettings, leaderSinceMs });
+  const view = new SchedulerView({
+    assumesAcks: true,
+    ...input,
+    settings: defaultSchedulerSettings,
+    leaderSinceMs,
+  });
   const draft = new PlanDraft(view, newTaskId);
   const siblings = countByNode(draft.activeTasks(key));
   const slots = draft.runningTasks(key).map(({ slot }) => slot);
@@ -95,6 +95,7 @@ export function isSchedulable(
   for (const { id } of tasksOf(input.state, key)) tasks.delete(id);
   const view = new SchedulerView({
     ...input,
+    assumesAcks: true,
     state: { ...input.state, tasks: tasks.finish() },
     settings: defaultSchedulerSettings,
     leaderSinceMs: Number.NEGATIVE_INFINITY,
@@ -132,7 +133,7 @@ function permanentRequirements(
 export function explainPending(
   input: Pick<
     PlanInput,
-    "state" | "observations" | "now" | "leaderSinceMs" | "silentForMs" | "only"
+    "state" | "observations" | "now" | "leaderSinceMs" | "silentForMs" | "only" | "assumesAcks"
   >,
 ): Plan {
   let ids = 0;
@@ -140,5 +141,5 @@ export function explainPending(
     ids += 1;
     return taskId(`dry-run-${ids}`);
   };
-  return plan({ ...input, newTaskId });
+  return plan({ assumesAcks: true, ...input, newTaskId });
 }

@@ -142,7 +142,10 @@ function awaitProbes(
   name: string,
   { includesDown }: { readonly includesDown: boolean },
 ): StorageConstraint[] {
-  const silent = nodes.filter((node) => probeOf(view, node, name) === undefined);
+  const silent = nodes.filter(
+    (node) =>
+      probeOf(view, node, name) === undefined && !(view.assumesAcks && node.status === "alive"),
+  );
   const reachable = silent.find(
     ({ status, report }) => (status === "alive" || status === "suspect") && !report?.isEngineSilent,
   );

@@ -48,6 +48,7 @@ t.test(
     observations.set(observationsOf({ index: 20, value: 5 }));
     observations.set(observationsOf({ index: 20, value: 5 }));
     matchWhole(t, watch.warnings(), [{ message: /index 20 differs between n1 and n2/ }]);
+    t.equal(watch.hasDiverged(), true);
     t.strictSame(errors, [{ node: "n1", other: "n2", index: 20 }]);
     observations.set(observationsOf({ index: 10, value: 111 }));
     t.strictSame(watch.warnings(), []);
