@@ -34,6 +34,7 @@ export class ConnectionMonitor {
   /** Connections opened before their peer was admitted. Gossipsub never uses them. */
   readonly #openedUnauthenticated = new WeakSet<Connection>();
   readonly #unauthenticated = new Set<Connection>();
+  readonly #joining = new WeakSet<Connection>();
 
   constructor(options: ConnectionMonitorOptions) {
     this.#options = options;
@@ -52,6 +53,24 @@ export class ConnectionMonitor {
     void this.#enforceDeadline(connection);
   }
 
+  /**
+   * Marks the connection of a join. Its peer is a member once this or an earlier attempt commits,
+   * but neither gossips nor responds to pings yet. A deadline replaces those checks.
+   */
+  trackJoin(connection: Connection): void {
+    this.#joining.add(connection);
+    const closed = new AbortController();
+    connection.addEventListener("close", () => closed.abort());
+    this.#options.clock.sleep(admissionTimeoutMs, { signal: closed.signal }).then(
+      () => connection.abort(new Error("the join did not finish in time")),
+      () => undefined,
+    );
+  }
+
+  isJoining(connection: Connection): boolean {
+    return this.#joining.has(connection);
+  }
+
   /** Whether the peer was a member when the connection opened, so that gossipsub uses it. */
   wasKnown(connection: Connection): boolean {
     return !this.#openedUnauthenticated.has(connection);
@@ -65,7 +84,7 @@ export class ConnectionMonitor {
     return connections.filter((connection) => {
       const ageMs = now - (this.#openedAtMs.get(connection) ?? now);
       const peer = connection.remotePeer.toString();
-      if (this.#unauthenticated.has(connection)) return false;
+      if (this.#unauthenticated.has(connection) || this.isJoining(connection)) return false;
       if (ageMs > missingStreamTimeoutMs && outbound !== undefined && !outbound.has(peer))
         return true;
       return ageMs > droppedPeerTimeoutMs && !gossipPeers.has(peer);

@@ -186,6 +186,11 @@ export class Libp2pNetwork implements PeerNetwork {
     return this.#host;
   }
 
+  /** Exempts the connection of a join from the liveness checks for members. */
+  trackJoin(connection: Connection): void {
+    this.#monitor.trackJoin(connection);
+  }
+
   /** Admits a node that has just joined, before the local replicated state lists it. */
   certify(node: NodeId): void {
     this.#parts.certified.add(node);
@@ -418,6 +423,7 @@ export class Libp2pNetwork implements PeerNetwork {
   drop(peer: NodeId, message = "The peer does not respond."): void {
     const reason = new NetworkError("unreachable", message);
     for (const connection of this.#host.getConnections(peerIdFromString(peer))) {
+      if (this.#monitor.isJoining(connection) && !this.#parts.isRemoved(peer)) continue;
       // Abort, because a graceful close would wait for the peer.
       connection.abort(reason);
     }

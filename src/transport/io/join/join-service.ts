@@ -165,6 +165,7 @@ export class JoinService {
     const handler = (stream: Stream, connection: Connection): Promise<void> => {
       const count = (requests.get(connection) ?? 0) + 1;
       requests.set(connection, count);
+      if (count === 1) network.trackJoin(connection);
       if (count > maxRequestsPerConnection) {
         connection.abort(
           new NetworkError(
@@ -232,7 +233,7 @@ export class JoinService {
       );
     }
     // Sign before committing, since signing may fail or be slow. The commit spends a use of the
-    // token, and the new member is then disconnected if it does not respond to pings.
+    // token.
     const issued = await this.#issue(joiner, publicKeyPem);
     const members = await admit({ ...admission, nodeId: joiner }, { signal });
     return { ...issued, clusterId, caPem, members };
