@@ -7,15 +7,16 @@ import {
 } from "../../../agent/runtime/io/docker/volumes/tar-entries.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { volumeViewSchema } from "../../../api/contract/storage/volumes.ts";
-import { type BlobRef, blobRefSchema } from "../../../lib/blob-ref.ts";
+import { blobRefSchema } from "../../../lib/blob-ref.ts";
 import { batchChunks, readAhead } from "../../../lib/chunks.ts";
 import { type Abortable, type NodeId, nodeId } from "../../../lib/index.ts";
+import { fetchSeries, seriesBlobSchema, storeSeries } from "../../../transport/blobs/index.ts";
 import { VolumeFiller } from "./fill-volume.ts";
 import type { LocalVolumes } from "./local-volumes.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
 import { serveVolumeRpc } from "./volume-rpc.ts";
 
-/** Only one blob is on each disk at a time, so a copy needs little space beyond the volume. */
+/** Only two blobs are on each disk at a time, so a copy needs little space beyond the volume. */
 const blobBytes = 16 * 2 ** 20;
 const viewsPerResponse = 200;
 const progressMs = 500;
@@ -51,7 +52,7 @@ export const volumeProtocols = {
   },
   remove: { id: "/skein/volume-remove/1", request: named, response: named },
   path: { id: "/skein/volume-path/1", request: named, response: z.boolean() },
-  send: { id: "/skein/volume-send/1", request: named, response: blobRefSchema },
+  send: { id: "/skein/volume-send/1", request: named, response: seriesBlobSchema },
   fingerprint: { id: "/skein/volume-fingerprint/1", request: named, response: z.string() },
   fill: { id: "/skein/volume-fill/1", request: fillSchema, response: progressSchema },
 };
@@ -82,13 +83,9 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
   const { content, self } = deps;
   const filling = new Set<string>();
 
-  const send = serveVolumeRpc(deps, volumeProtocols.send, async function* ({ name }, options) {
-    for await (const chunk of readAhead(batchChunks(read(self, name, options), blobBytes))) {
-      const blob = await content.put([chunk], options);
-      await using _held = holdTemporarily(blob);
-      yield blob;
-    }
-  });
+  const send = serveVolumeRpc(deps, volumeProtocols.send, ({ name }, options) =>
+    storeSeries(content, readAhead(batchChunks(read(self, name, options), blobBytes)), options),
+  );
 
   const fingerprint = serveVolumeRpc(
     deps,
@@ -101,26 +98,7 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
   /** Reads a volume on any node as an archive. */
   function read(node: NodeId, name: string, options: Abortable): AsyncIterable<Uint8Array> {
     if (node === self) return verifyTarComplete(local.store.read(name, options));
-    return fetchBlobs(node, send(node, { name }, options), options);
-  }
-
-  async function* fetchBlobs(
-    node: NodeId,
-    blobs: AsyncIterable<BlobRef> | BlobRef[],
-    { signal }: Abortable,
-  ) {
-    for await (const blob of blobs) {
-      await using _held = holdTemporarily(blob);
-      await content.fetch(blob, { from: [node], signal });
-      yield* content.read(blob.digest);
-    }
-  }
-
-  function holdTemporarily({ digest }: BlobRef): AsyncDisposable {
-    const cleanup = new AsyncDisposableStack();
-    cleanup.defer(() => content.drop(digest));
-    cleanup.use(content.hold([digest]));
-    return cleanup;
+    return fetchSeries(content, send(node, { name }, options), { ...options, from: node });
   }
 
   /** Both are read again, which also detects a change of the original. */
@@ -146,7 +124,13 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
       const options = { signal: AbortSignal.any([context.signal, finished.signal]) };
       const progress = { step: "copying", bytes: 0 };
       async function* archive() {
-        const source = blobs ? fetchBlobs(from, blobs, options) : read(from, name, options);
+        const source = blobs
+          ? fetchSeries(
+              content,
+              blobs.map((blob, index) => ({ ...blob, next: blobs[index + 1] })),
+              { ...options, from },
+            )
+          : read(from, name, options);
         for await (const bytes of readAhead(batchChunks(source, blobBytes))) {
           progress.bytes += bytes.length;
           yield bytes;
