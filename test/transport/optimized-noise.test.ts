@@ -60,3 +60,14 @@ t.test("a message that arrives byte by byte is reassembled", async (t) => {
   await from.dial(multiaddr(`/ip4/127.0.0.1/tcp/${relayPort}/p2p/${to.peerId}`));
   t.ok((await from.services.ping.ping(to.peerId)) >= 0);
 });
+
+t.test("a frame's length and ciphertext are written together", async (t) => {
+  const [from, to] = [await newHost(t), await newHost(t)];
+  await from.dial(to.getMultiaddrs());
+  // A socket passes single chunks to `_write`, and batches to `_writev`.
+  const { prototype } = net.Socket;
+  const writes = t.capture(prototype, "_write", prototype._write);
+  await from.services.ping.ping(to.peerId);
+  const lonePrefixes = writes().filter(({ args: [chunk] }) => chunk.length === 2);
+  t.equal(lonePrefixes.length, 0);
+});
