@@ -9,6 +9,7 @@ export const alertReasons = {
   disk_full: "The disk that holds a data directory is at least 90% full.",
   port_closed: "A node cannot open a port that it should serve.",
   link_broken: "A node cannot reach a peer that other nodes can reach.",
+  mtu_black_hole: "The network between two nodes silently drops large packets.",
   clock_wrong: "A node's clock differs from the others by 30 s or more.",
   proxy_down: "A node's proxy hangs or cannot start: none of its ports responds.",
   proxy_old: "A node's proxy is too old to hand over to the upgraded version.",

@@ -179,8 +179,13 @@ const dedicatedReasons = [
   "proxy_old",
   "proxy_down",
   "link_broken",
+  "mtu_black_hole",
 ] as const;
-const brokenReasons: ReadonlySet<AlertReason> = new Set(["proxy_down", "link_broken"]);
+const brokenReasons: ReadonlySet<AlertReason> = new Set([
+  "proxy_down",
+  "link_broken",
+  "mtu_black_hole",
+]);
 
 /** Turns a warning that a node reports about itself into an alert. */
 function nodeWarningAlert(

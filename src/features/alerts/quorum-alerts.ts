@@ -65,7 +65,7 @@ function explainMissingLeader(
   if (hasVoterReturned(context)) {
     return [`${voters} again, but this node does not know the leader yet`, "Wait a few seconds."];
   }
-  if (warnings.some(({ reason }) => reason === "link_broken")) {
+  if (warnings.some(({ reason }) => reason === "link_broken" || reason === "mtu_black_hole")) {
     return [
       `${name} has a broken link and cannot reach a leader`,
       `Fix the link; until then, use a node other than ${name}.`,

@@ -44,6 +44,7 @@ export const warningCodes = {
   clock_wrong: "The node's clock differs from those of the others.",
   disk_slow: "Writes to the Raft log take too long.",
   link_broken: "The node cannot reach a node that others reach.",
+  mtu_black_hole: "The network between the node and a peer silently drops large packets.",
   node_copied: "A copy of the node's data directory was started.",
   state_diverged: "The replicated state differs between two nodes.",
   cluster_key_missing: "A voter does not have the cluster key.",

@@ -93,6 +93,7 @@ const publicWarnings: ReadonlySet<NodeWarning["reason"]> = new Set([
   "clock_wrong",
   "disk_slow",
   "link_broken",
+  "mtu_black_hole",
   "node_copied",
   "state_diverged",
   "cluster_key_missing",

@@ -18,6 +18,8 @@ import { clockWarnings } from "./clock-warning.ts";
 import { diskWarnings } from "./disk-warning.ts";
 import { type HostMeter, watchUsage } from "./host-usage.ts";
 import { linkWarnings } from "./link-warning.ts";
+import { createEcho } from "./mtu-probe.ts";
+import { watchPathMtu } from "./mtu-watch.ts";
 import { watchReachability } from "./reachability.ts";
 import { startReportLoop, type UpgradeReportFields } from "./report-loop.ts";
 
@@ -59,7 +61,18 @@ export async function startReporting(
   const reachability = watchReachability({ ...context, network: context.libp2p, signal });
   const { clockAheadMs, isDialOutOnly } = reachability;
   resources.defer(clockAheadMs.subscribe(() => tokenClock.setSkew(clockAheadMs.get())));
-  const { warnings, componentWarnings } = collectWarnings(context, sources, reachability);
+  const mtuWarnings = watchPathMtu({
+    ...context,
+    unreached: () => gossip.unreached(),
+    createEcho,
+    signal,
+  });
+  const { warnings, componentWarnings } = collectWarnings(
+    context,
+    sources,
+    reachability,
+    mtuWarnings,
+  );
   const { images } = resources.use(
     startImagePrefetch({ self, state, statuses: agent.statuses, runtime: sources, clock, logger }),
   );
@@ -87,7 +100,7 @@ export async function startReporting(
       portProblems: routes.problems,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
-      warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs],
+      warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs, mtuWarnings],
       usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
       upgrade: sources.upgrade,
       images,
@@ -123,6 +136,7 @@ function collectWarnings(
   { settings, paths, state, raft, gossip, proxy, trust, content, isLeader }: NodeContext,
   { agent, featureWarnings, discoveryWarnings }: ReportSources,
   { isDialOutOnly, clockAheadMs }: ReturnType<typeof watchReachability>,
+  mtuWarnings: ReturnType<typeof watchPathMtu>,
 ): NodeWarnings {
   const componentWarnings = () => [
     ...[proxy.outage.get() ?? []].flat(),
@@ -137,6 +151,7 @@ function collectWarnings(
     ...(agent.isEngineUnreachable.get() ? [engineUnreachableWarning] : []),
     ...componentWarnings(),
     ...discoveryWarnings(),
+    ...mtuWarnings.get(),
     // Two dial-out-only nodes can never connect, and any other broken link is reported by its other
     // end.
     ...(isDialOutOnly.get() ? [] : linkWarnings(state.get(), gossip.unreached())),

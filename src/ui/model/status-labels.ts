@@ -203,6 +203,7 @@ const alertLabels: Readonly<Record<string, string>> = {
   port_closed: "port closed",
   proxy_down: "proxy down",
   link_broken: "link broken",
+  mtu_black_hole: "MTU black hole",
   clock_wrong: "clock wrong",
   dependency: "awaits dependency",
   image_unavailable: "no image",

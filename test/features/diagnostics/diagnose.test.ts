@@ -63,6 +63,27 @@ const cases: readonly {
   readonly findings: readonly (readonly [severity: string, message: RegExp, remedy: RegExp])[];
 }[] = [
   {
+    title: "an MTU black hole is named in place of the daemon behind it",
+    nodes: [
+      ...["n1", "n2"].map((name) => withLink(name, "n3", { ...noResponse, blackHoleMtu: 1280 })),
+      unreachable("n3"),
+    ],
+    findings: [["problem", /black hole between n3 and n1, n2: .* 1280 bytes/, /on n3 .*mtu 1280/]],
+  },
+  {
+    title: "an MTU black hole explains the timeouts in both directions of its path",
+    nodes: [
+      healthy("n1"),
+      withLink("n2", "n3", { ...noResponse, blackHoleMtu: 1400 }),
+      withLink("n3", "n2", {
+        ...noResponse,
+        dataPathProblem: "No answer.",
+        isDataPathTimeout: true,
+      }),
+    ],
+    findings: [["problem", /black hole between n2 and n3/, /on n2 or n3 .*mtu 1400/]],
+  },
+  {
     title: "a link that is broken in one direction names both ends and the port",
     nodes: [
       healthy("n1"),

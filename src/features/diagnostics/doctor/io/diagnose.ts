@@ -11,6 +11,7 @@ import { formatDuration } from "../../../../lib/units.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
 import { clockSkewWarningMs } from "../../../../node/report/clock-warning.ts";
+import { describeMtuBlackHole } from "../../../../node/report/mtu-watch.ts";
 import type { ProbeReport } from "../../network/io/task-prober.ts";
 import { findClosedPorts, type PortProbe } from "../published-ports.ts";
 import { findDiscoveryProblems, toDiscoveryView } from "./discovery-findings.ts";
@@ -42,6 +43,8 @@ export type NodeCheckResult = {
     /** Why requests cannot be proxied from this node to the peer's tasks. */
     readonly dataPathProblem?: string | undefined;
     readonly isDataPathTimeout?: boolean | undefined;
+    /** The packet size above which the path silently drops packets, if it does. */
+    readonly blackHoleMtu?: number | undefined;
   }[];
 };
 
@@ -69,14 +72,25 @@ export function diagnose(checked: readonly CheckedNode[], self: NodeId): DoctorV
   const links = collectLinks(results);
   const clocks = computeClockOffsets(results, self);
   const by = results.find(({ node }) => node.id === self)?.name ?? self;
+  const holes = collectBlackHoles(results);
+  // A black hole explains the timeouts on its path, which would otherwise be blamed on a daemon.
+  const hasHole = (a: string, b: string) => holes.get(a)?.has(b) === true;
   return {
     by,
     nodes: results.map((each) => toDoctorNode(each, clocks.get(each.node.id))),
     links,
     findings: [
-      ...findUnreachableNodes(results, links, by),
-      ...findBrokenLinks(results, links),
-      ...findBrokenDataPaths(results),
+      ...findBlackHoles(holes),
+      ...findUnreachableNodes(
+        results.filter(({ name }) => !hasHole(by, name)),
+        links,
+        by,
+      ),
+      ...findBrokenLinks(
+        results,
+        links.filter(({ from, to }) => !hasHole(from, to)),
+      ),
+      ...findBrokenDataPaths(results, hasHole),
       ...results.flatMap((each) =>
         "result" in each ? findNodeProblems(each.name, each.result) : [],
       ),
@@ -136,6 +150,37 @@ function toDoctorNode(each: NamedResult, clockAheadMs: number | undefined): Doct
   const disk = { diskSyncMs, diskFreeBytes, diskCapacityBytes };
   const names = each.result.names && { names: toDiscoveryView(each.result.names) };
   return { name: each.name, error: null, version, engine, ...disk, clockAheadMs: clock, ...names };
+}
+
+/** The MTU of each path with a black hole, by the names of its ends in either order. */
+type BlackHoles = ReadonlyMap<string, ReadonlyMap<string, number>>;
+
+function collectBlackHoles(checked: readonly NamedResult[]): BlackHoles {
+  const names = new Map(checked.map(({ node, name }) => [node.id, name]));
+  const holes = new Map<string, Map<string, number>>();
+  for (const each of checked) {
+    for (const { to, blackHoleMtu } of "result" in each ? each.result.links : []) {
+      const peer = names.get(to);
+      if (peer === undefined || blackHoleMtu === undefined) continue;
+      holes.getOrInsert(each.name, new Map()).set(peer, blackHoleMtu);
+      holes.getOrInsert(peer, new Map()).set(each.name, blackHoleMtu);
+    }
+  }
+  return holes;
+}
+
+/** Reports each path once, under the end that has more of them and is thus the likely cause. */
+function findBlackHoles(holes: BlackHoles): Finding[] {
+  const reported = new Set<string>();
+  return [...holes]
+    .sort(([, a], [, b]) => b.size - a.size)
+    .flatMap(([node, peers]) => {
+      reported.add(node);
+      const paths = [...peers].flatMap(([name, mtu]) => (reported.has(name) ? [] : { name, mtu }));
+      if (paths.length === 0) return [];
+      const { cause, remedy } = describeMtuBlackHole(node, paths);
+      return problem(`${cause}.`, `${remedy}.`);
+    });
 }
 
 function findUnreachableNodes(
@@ -208,12 +253,16 @@ function findBrokenLinks(checked: readonly NamedResult[], links: readonly Doctor
 }
 
 /** Groups by target and cause, since a fault on one node affects all its peers. */
-function findBrokenDataPaths(checked: readonly NamedResult[]): Finding[] {
+function findBrokenDataPaths(
+  checked: readonly NamedResult[],
+  hasHole: (from: string, to: string) => boolean,
+): Finding[] {
   const broken = checked.flatMap((each) => {
     if (!("result" in each)) return [];
     return each.result.links.flatMap(({ to, dataPathProblem, isDataPathTimeout }) => {
       const target = checked.find(({ node }) => node.id === to);
       if (dataPathProblem === undefined || target === undefined || !("result" in target)) return [];
+      if (hasHole(each.name, target.name)) return [];
       return [{ from: each.name, to: target.name, why: dataPathProblem, isDataPathTimeout }];
     });
   });

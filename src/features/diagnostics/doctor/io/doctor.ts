@@ -19,6 +19,7 @@ import {
   probePort,
   readDiskSpace,
 } from "../../../../node/report/doctor-checks.ts";
+import { createEcho, findMtuBlackHole } from "../../../../node/report/mtu-probe.ts";
 import { formatAddress } from "../../../../node/settings.ts";
 import { tlsFiles } from "../../../../node/start-proxy.ts";
 import { createTlsIdentity } from "../../../../proxy/io/mesh/data-path.ts";
@@ -73,6 +74,8 @@ const checkResultSchema = z.object({
         dataPathProblem: z.string().max(maxTextLength).optional(),
         /** Not sent by 0.2. */
         isDataPathTimeout: z.boolean().optional(),
+        /** Not sent by 0.2. */
+        blackHoleMtu: z.int().optional(),
       }),
     )
     .max(maxLinks),
@@ -225,11 +228,12 @@ export class Doctor {
     { id, address }: ClusterNode,
     signal: AbortSignal,
   ): Promise<NodeCheckResult["links"][number]> {
-    const [paths, ping] = await Promise.all([
+    const [paths, ping, blackHoleMtu] = await Promise.all([
       this.#tryPaths({ id, address }, signal),
       this.#ping(id, signal),
+      findMtuBlackHole(createEcho(address, { signal })),
     ]);
-    return { to: id, ...paths, ...ping };
+    return { to: id, ...paths, ...ping, ...(blackHoleMtu && { blackHoleMtu }) };
   }
 
   async #tryPaths(
