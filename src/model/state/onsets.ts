@@ -2,6 +2,7 @@
 
 import { elapsedMs, type ServiceKey, type TaskId } from "../../lib/index.ts";
 import { warningOnsetKey } from "../reasons/legacy/warnings.ts";
+import type { NodeWarning } from "../reasons/schemas.ts";
 import type { NodeReport, Onset, PortProblem } from "./observations.ts";
 import { isServing, type TaskStatus } from "./task.ts";
 
@@ -24,7 +25,11 @@ export const onsetKeys = {
   pending: (service: ServiceKey): string => `pending:${service}`.slice(0, maxOnsetKeyLength),
   port: ({ address = "", port, protocol }: PortProblem): string =>
     `port:${address && `${address}:`}${port}/${protocol ?? "tcp"}`,
-  warning: warningOnsetKey,
+  // Warnings about blocked ports differ only in their numbers, which the usual key omits.
+  warning: (warning: NodeWarning): string =>
+    warning.reason === "port_blocked"
+      ? `blocked:${warning.details.command?.replaceAll(/\W+/g, "-")}`.slice(0, maxOnsetKeyLength)
+      : warningOnsetKey(warning),
 } as const;
 
 /** Returns the disk usage in percent if it has reached the alert threshold. */

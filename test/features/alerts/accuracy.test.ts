@@ -1,6 +1,7 @@
 import t from "tap";
 import { AlertEvaluator } from "../../../src/features/alerts/index.ts";
 import { Cell } from "../../../src/lib/index.ts";
+import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
 import { DuplicateNodeTracker } from "../../../src/node/identity/duplicate-warning.ts";
 import { explainService, suggestPlacementRemedy } from "../../../src/scheduler/index.ts";
@@ -247,4 +248,14 @@ t.test("no_place stays raised while unrelated tasks stop", async (t) => {
     [alertId],
     "stopping tasks without reservations do not delay it",
   );
+});
+
+t.test("each warning about blocked ports has its own alert", async (t) => {
+  const { looking } = cluster();
+  const warnings = [7946, 8080].map((port) =>
+    nodeWarning("port_blocked", `ufw blocks ${port}`, { command: `ufw allow ${port}` }),
+  );
+  looking.reportOverrides.set("n2", { warnings });
+  looking.run(10_000);
+  t.equal(looking.alerts().length, 2);
 });
