@@ -22,7 +22,6 @@ export type {
   HostRoute,
   PublishedPort,
   RoutePlan,
-  RouteTable,
 } from "./route-table.ts";
 export type { ServingKeys } from "./serving-keys.ts";
 export { discoveryOf } from "./table/indexed-table.ts";

@@ -35,7 +35,7 @@ import {
 } from "./table/indexed-table.ts";
 
 /** A route table, with what the next pass needs to update it. */
-export type PlannedRoutes = {
+type PlannedRoutes = {
   /** Keeps its identity, and its `stateIndex`, until a route changes. */
   readonly table: IndexedTable;
   readonly inputs: RoutingInputs | undefined;

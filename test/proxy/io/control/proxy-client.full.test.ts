@@ -91,7 +91,7 @@ t.test(
 
     const next = await startProxyClient(clientOptions);
     t.equal((await next.stats({ signal })).tableVersion, 1, "it is the same proxy");
-    t.strictSame(next.previous, { ...routes, version: 1 }, "the client reads its previous table");
+    t.strictSame(next.previous, indexTable(routes), "the client reads its previous table");
     t.equal((await next.setTable(indexTable(routes), { signal })).version, 2);
     await next.detach();
     t.equal((await sendRequest(port)).status, 200, "it serves after a detach");
