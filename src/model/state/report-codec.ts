@@ -21,7 +21,7 @@ import {
 } from "./observations.ts";
 import { maxOnsetKeyLength, maxOnsets } from "./onsets.ts";
 import { sameValue } from "./same-value.ts";
-import { maxListeningPorts } from "./task.ts";
+import { maxListeningPorts, type TaskStatus } from "./task.ts";
 import { maxProbeNameLength, maxProbes } from "./volumes/probed-storage.ts";
 
 const packr = new Packr({ useRecords: false });
@@ -164,7 +164,7 @@ const reportSchema = z.object({
     )
     .max(maxProbes)
     .optional(),
-  tasks: z.array(statusSchema).max(maxTasksPerNode),
+  tasks: z.array(statusSchema),
   eventsHead: z.int().nonnegative().optional(),
   portAddresses: z.record(z.string().max(64), z.boolean()).optional(),
   portProblems: z
@@ -293,8 +293,25 @@ export function decodeReport(
     return undefined;
   }
   if (typeof value !== "object" || value === null || !("tasks" in value)) return undefined;
-  const unchanged = before && sameValue(value.tasks, before.tasks) ? before.tasks : undefined;
-  const parsed = reportSchema.safeParse(unchanged ? { ...value, tasks: [] } : value);
+  const { tasks: received } = value;
+  if (!Array.isArray(received) || received.length > maxTasksPerNode) return undefined;
+  const known = new Map<unknown, TaskStatus>(
+    before?.tasks.map((status) => [status.taskId, status]),
+  );
+  const reused = received.map((status?: { readonly taskId?: unknown }) => {
+    const previous = known.get(status?.taskId);
+    return sameValue(status, previous) ? previous : undefined;
+  });
+  const parsed = reportSchema.safeParse({
+    ...value,
+    tasks: received.filter((_, at) => !reused[at]),
+  });
   if (!parsed.success || parsed.data.nodeId !== owner) return undefined;
-  return { ...fromWire(parsed.data), ...(unchanged && { tasks: unchanged }) } as NodeReport;
+  const report = fromWire(parsed.data);
+  const changed = report.tasks.values();
+  const tasks = reused.map((status) => status ?? changed.next().value);
+  return {
+    ...report,
+    tasks: sameValue(tasks, before?.tasks) ? before?.tasks : tasks,
+  } as NodeReport;
 }

@@ -170,6 +170,9 @@ t.test("decodeReport reuses unchanged tasks and validates everything else", asyn
   const tasks = [taskStatus({ restarts: 7 })];
   t.strictSame(after({ tasks })?.tasks, tasks);
   t.equal(after({ tasks: [taskStatus({ restarts: -1 })] }), undefined);
+  const more = [taskStatus({ taskId: taskId("added") }), ...before.tasks];
+  t.strictSame(after({ tasks: more })?.tasks, more);
+  t.equal(after({ tasks: more })?.tasks[1], before.tasks[0]);
   t.equal(after({ httpPort: -1 }), undefined);
 });
 
