@@ -2,11 +2,13 @@
 
 import { type NodeId, type Random, randomBelow } from "../src/lib/index.ts";
 import type { PeerMessage, RaftTransport } from "../src/raft/index.ts";
+import { encodeRaftFrame, encodeRaftMessage } from "../src/raft/message-codec.ts";
 import { NetworkError, type PeerNetwork, type PeerStream } from "../src/transport/index.ts";
 import { type MemoryStreamPair, memoryStreamPair } from "../src/transport/memory-stream.ts";
 import type { EventQueue } from "./event-queue.ts";
 import { type NetworkConditions, SimNetwork } from "./gossip/network.ts";
 import type { SimProcess } from "./gossip/process.ts";
+import type { WireMeter } from "./wire-meter.ts";
 
 const proposeProtocol = "/skein/propose/1";
 /** Simulated TCP retransmission delay. */
@@ -65,6 +67,10 @@ export class SimClusterNetwork {
 
   set conditions(conditions: NetworkConditions) {
     this.#gossip.conditions = conditions;
+  }
+
+  set meter(meter: WireMeter) {
+    this.#gossip.meter = meter;
   }
 
   get requests(): number {
@@ -149,6 +155,7 @@ export class SimClusterNetwork {
   #send(process: SimProcess, to: NodeId, messages: readonly PeerMessage[]): void {
     const { queue, random } = this.#options;
     const from = process.id;
+    this.#gossip.meter?.count("raft", encodeRaftFrame(messages.map(encodeRaftMessage)).length);
     if (this.#isCut(from, to) || random.next() < this.conditions.lossRate) return;
     const link = `${from}>${to}`;
     const at = Math.max(queue.now + this.#delayMs(), this.#arrivals.get(link) ?? 0);
@@ -196,13 +203,25 @@ export class SimClusterNetwork {
       const stream: Stream = { ends: [process, served.process], pair };
       this.#streams.add(stream);
       served.process.dispatch(() => {
-        served.onStream(from, pair.acceptor).catch((error: unknown) => {
+        served.onStream(from, this.#metered(pair.acceptor)).catch((error: unknown) => {
           pair.acceptor.abort(error instanceof Error ? error : new Error(String(error)));
         });
       });
-      process.dispatch(() => resolve(pair.opener));
+      process.dispatch(() => resolve(this.#metered(pair.opener)));
     });
     return promise;
+  }
+
+  #metered(stream: PeerStream): PeerStream {
+    return {
+      send: (frame, options) => {
+        this.#gossip.meter?.count("raft", frame.length);
+        return stream.send(frame, options);
+      },
+      frames: () => stream.frames(),
+      close: (options) => stream.close(options),
+      abort: (reason) => stream.abort(reason),
+    };
   }
 
   /** Resolves when a frame arrives. It is retransmitted for as long as the link is cut. */

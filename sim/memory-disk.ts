@@ -1,5 +1,6 @@
 import { type Random, randomBelow } from "../src/lib/index.ts";
-import { type LogStorage, MemoryLogStorage } from "../src/raft/index.ts";
+import { type LogStorage, MemoryLogStorage, type SnapshotMeta } from "../src/raft/index.ts";
+import { AppliedProposals } from "../src/raft/runner/applied-proposals.ts";
 import type { SimProcess } from "./gossip/process.ts";
 
 /** A simulated node's durable state, which survives crashes and power loss. */
@@ -14,6 +15,13 @@ export class MemoryDisk {
 
   constructor(random: Random) {
     this.#random = random;
+  }
+
+  /** Stores a snapshot, as if the node had run before. */
+  seed(meta: SnapshotMeta, state: Uint8Array): void {
+    this.#log.saveSnapshotNow(meta, new AppliedProposals().encode(state));
+    const hardState = { ...this.#log.hardState(), term: meta.term, commit: meta.index };
+    this.#log.saveNow({ hardState, entries: [] });
   }
 
   /** Opens the Raft log for one process. Writes still in flight when it dies are lost. */

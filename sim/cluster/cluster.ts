@@ -15,6 +15,9 @@ import type { ClusterSwarmConfig } from "./swarm.ts";
 
 export type SimClusterOptions = {
   readonly swarm: ClusterSwarmConfig;
+  /** Pads node ids, which are short by default to keep traces readable. */
+  readonly idLength?: number;
+  readonly engineRandom?: Random;
   readonly random: Random;
   readonly trace: (text: () => string) => void;
   readonly onDaemon: (host: SimHost, daemon: SimDaemon) => void;
@@ -60,10 +63,11 @@ export class SimCluster extends VirtualTime {
       const wallErrorMs = Math.round(swarm.wallErrorMs * (2 * random.next() - 1));
       const clocks = { clockRate, wallErrorMs };
       return new SimHost(this.context, {
-        name: `n${at}`,
+        name: `n${at}`.padEnd(options.idLength ?? 0, "x"),
         cpuMillis,
         ...clocks,
         busyRate,
+        engineRandom: options.engineRandom ?? random,
         onDaemon,
       });
     });

@@ -1,6 +1,6 @@
 // A simulated host that can start, crash, pause and lose power.
 
-import { Cell, type NodeId, nodeId, silentLogger } from "../../src/lib/index.ts";
+import { Cell, type NodeId, nodeId, type Random, silentLogger } from "../../src/lib/index.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
 import {
   type Deadlines,
@@ -21,6 +21,8 @@ export type HostOptions = {
   readonly wallErrorMs: number;
   /** The fraction of draining tasks that have a request in flight. */
   readonly busyRate: number;
+  /** Draws the delays and faults of the engine and its containers. */
+  readonly engineRandom: Random;
   readonly onDaemon: (host: SimHost, daemon: SimDaemon) => void;
 };
 
@@ -59,7 +61,7 @@ export class SimHost {
       clusterId,
       cpuMillis: options.cpuMillis,
       queue,
-      random,
+      random: options.engineRandom,
       host: this.#newProcess(),
     });
     this.proxy = this.#newProxy();

@@ -1,7 +1,7 @@
 import { decodeReport, type NodeReport } from "../../src/model/state/index.ts";
 
-/** Far more than the number of reports in flight at once. */
-const maxCachedReports = 256;
+/** More than the reports in flight at once when 1,000 nodes start. */
+const maxCachedReports = 4_096;
 
 const reportCache = new Map<string, NodeReport | undefined>();
 

@@ -174,13 +174,17 @@ export async function deploy(cluster: SimCluster, specs: readonly ServiceSpec[])
   return cluster.queue.now - fromMs;
 }
 
-function toClusterNode({ id, process }: SimHost) {
+export function toClusterNode({ id, process }: SimHost) {
   const address = `${id}:7946`;
   const admittedAtMs = process.clock.now();
   return { id, name: id, address, labels: {}, eligibility: "active", admittedAtMs } as const;
 }
 
-async function submitAndWait(cluster: SimCluster, host: SimHost, command: Command): Promise<void> {
+export async function submitAndWait(
+  cluster: SimCluster,
+  host: SimHost,
+  command: Command,
+): Promise<void> {
   let isDone = false;
   const send = () => {
     const onOutcome = ({ kind }: ChangeOutcome) => {

@@ -1,8 +1,10 @@
 // Checks the invariants of gossip during a simulation.
 
 import type { Gossip } from "../../src/gossip/index.ts";
+import { recordSigningBytes } from "../../src/gossip/record-table.ts";
 import type { NodeId } from "../../src/lib/index.ts";
 import type { GossipCluster, SimNode } from "./cluster.ts";
+import { simSigner } from "./signer.ts";
 import type { GossipSwarmConfig } from "./swarm.ts";
 
 type Version = { readonly epoch: number; readonly version: number };
@@ -155,8 +157,8 @@ export class GossipChecker {
         this.#trace(
           () => `${observer.id} has record ${record.epoch}.${record.version} of ${owner}`,
         );
-        if (!Buffer.from(record.body).toString().startsWith(`${owner} `)) {
-          this.#fail(`${observer.id} has a forged record of ${owner}`);
+        if (!simSigner(owner).verify(owner, recordSigningBytes(record), record.signature)) {
+          this.#fail(`${observer.id} has a record that ${owner} never signed`);
         }
         if (was !== undefined && !isAtLeast(record, was)) {
           this.#fail(

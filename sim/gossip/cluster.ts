@@ -159,8 +159,19 @@ export class GossipCluster extends VirtualTime {
 
   publish(node: SimNode): void {
     node.records += 1;
-    const body = Buffer.from(`${node.id} ${node.records}`);
+    // Consecutive bodies share most lines, so they travel as deltas. Every 16th must be fetched.
+    const lines = [0, 1, 2, 3].map((line) => `the status of task number ${node.records + line}`);
+    const text = `${node.id} ${lines.join("\n")}`;
+    const body = Buffer.from(node.records % 16 === 0 ? text.padEnd(16_000) : text);
     node.process?.dispatch(() => node.gossip?.publish(body));
+  }
+
+  /** Publishes a record whose broadcast is lost, unless the node delays it. */
+  publishLost(node: SimNode): void {
+    this.#options.trace?.(() => `${node.id} publishes a record that is LOST`);
+    this.network.dropsPublications = true;
+    this.publish(node);
+    this.network.dropsPublications = false;
   }
 
   /** Sends a record in the victim's name, signed with the attacker's own key. */

@@ -269,8 +269,15 @@ export class GossipNemesis {
     const node = this.#pickVictim();
     if (node === undefined) return;
     const times = this.#pick([1, 1, 5]) ?? 1;
-    for (let time = 0; time < times; time += 1) this.#cluster.publish(node);
-    this.#checker.expectPropagation(node);
+    if (times > 1 && this.#random.next() < 0.5) this.#cluster.publishLost(node);
+    else this.#cluster.publish(node);
+    // Some of these are coalesced, and others overtake each other.
+    const { queue } = this.#cluster;
+    const burstMs = 200;
+    for (let time = 1; time < times; time += 1) {
+      queue.after(this.#random.next() * burstMs, () => this.#cluster.publish(node));
+    }
+    queue.after(burstMs, () => this.#checker.expectPropagation(node));
   }
 
   /** Makes a member relay a record that its owner never wrote. */

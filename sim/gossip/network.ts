@@ -10,7 +10,9 @@ import {
 } from "../../src/lib/index.ts";
 import { NetworkError, type PeerNetwork, type PeerStream } from "../../src/transport/index.ts";
 import type { EventQueue } from "../event-queue.ts";
+import type { WireMeter } from "../wire-meter.ts";
 import type { SimProcess } from "./process.ts";
+import { type Publication, SimRouter } from "./router.ts";
 import { SimStreamPair } from "./streams.ts";
 
 type Handler = Parameters<PeerNetwork["handle"]>[1];
@@ -44,6 +46,7 @@ class Endpoint implements PeerNetwork {
   readonly admits: (node: NodeId) => boolean;
   /** Its actual links. `connected` may reflect them later. */
   readonly links = new Set<NodeId>();
+  readonly router: SimRouter;
   redials = 0;
   isRedialling = false;
   readonly #net: SimNetwork;
@@ -53,6 +56,7 @@ class Endpoint implements PeerNetwork {
     this.process = process;
     this.self = process.id;
     this.admits = admits;
+    this.router = net.createRouter(this);
   }
 
   drop(peer: NodeId): void {
@@ -110,6 +114,9 @@ type Request = Call & { readonly body: Uint8Array };
  */
 export class SimNetwork {
   conditions: NetworkConditions;
+  meter: WireMeter | undefined;
+  /** While this is set, publications reach no node. */
+  dropsPublications = false;
   readonly sent = { requests: 0, frames: 0, publications: 0, bytes: 0, largestBytes: 0 };
   readonly #queue: EventQueue;
   readonly #random: Random;
@@ -206,10 +213,13 @@ export class SimNetwork {
 
   async request(endpoint: Endpoint, { body, ...call }: Request): Promise<Uint8Array> {
     this.#count(body, "requests");
-    return await this.#call(endpoint, call, (target) => {
+    this.meter?.countUnary(call.protocol, body);
+    return await this.#call(endpoint, call, async (target) => {
       const handler = target.handlers.get(call.protocol);
       if (handler === undefined) throw new Error(`${call.protocol} is not served`);
-      return handler(endpoint.self, body, { signal: this.#never.signal });
+      const response = await handler(endpoint.self, body, { signal: this.#never.signal });
+      this.meter?.countUnary(call.protocol, response);
+      return response;
     });
   }
 
@@ -219,7 +229,10 @@ export class SimNetwork {
       if (handler === undefined) throw new Error(`${call.protocol} is not served`);
       const created = new SimStreamPair(endpoint.process, target.process, {
         queue: this.#queue,
-        onSend: (frame) => this.#count(frame, "frames"),
+        onSend: (frame) => {
+          this.#count(frame, "frames");
+          this.meter?.count("streams", frame.length);
+        },
         delayMs: () => this.#delayMs(),
         isDropped: (from, to) => this.#isCut(from, to) || this.#isLost(),
         timeoutMs: brokenAfterMs,
@@ -292,41 +305,37 @@ export class SimNetwork {
   publish(endpoint: Endpoint, topic: string, body: Uint8Array): void {
     this.#count(body, "publications");
     this.#trace(() => `${endpoint.self} publishes ${body.byteLength} bytes on ${topic}`);
-    this.#relay(endpoint, { author: endpoint.self, topic, body, seen: new Set([endpoint.self]) });
+    if (!this.dropsPublications) endpoint.router.publish(topic, body);
   }
 
-  /** Floods a message: each node forwards it to its neighbours on first receipt. */
-  #relay(
-    endpoint: Endpoint,
-    message: {
-      readonly author: NodeId;
-      readonly topic: string;
-      readonly body: Uint8Array;
-      readonly seen: Set<NodeId>;
-    },
-  ): void {
-    const { author, topic, body, seen } = message;
-    for (const peer of endpoint.links) {
-      if (seen.has(peer) || this.#isCut(endpoint.self, peer)) continue;
-      if (this.#isLost()) {
-        this.#trace(() => `${endpoint.self} -> ${peer} LOST a message of ${author} on ${topic}`);
-        continue;
-      }
-      const deliver = () => {
-        const other = this.#endpoints.get(peer);
-        if (other === undefined || seen.has(peer)) return;
-        seen.add(peer);
-        other.process.dispatch(() => {
-          if (!this.#accepts(other, author)) return;
-          const times = this.#random.next() < this.conditions.duplicateRate ? 2 : 1;
-          for (let time = 0; time < times; time += 1) {
-            for (const listener of other.listeners.get(topic) ?? []) listener(author, body);
-          }
-          this.#relay(other, message);
+  createRouter(endpoint: Endpoint): SimRouter {
+    const { self, links, process } = endpoint;
+    return new SimRouter({
+      self,
+      links,
+      random: this.#random,
+      routerOf: (node) => this.#endpoints.get(node)?.router,
+      after: (ms, run) => this.#queue.after(ms, () => process.dispatch(run)),
+      transmit: (to, bytes, arrive) => {
+        this.meter?.count("gossip", bytes);
+        if (this.#isCut(self, to)) return;
+        if (this.#isLost()) return this.#trace(() => `${self} -> ${to} gossipsub LOST`);
+        this.#queue.after(this.#delayMs(), () => {
+          const peer = this.#endpoints.get(to);
+          peer?.process.dispatch(() => arrive(peer.router));
         });
-      };
-      this.#queue.after(this.#delayMs(), deliver);
+      },
+      deliver: (publication) => this.#deliver(endpoint, publication),
+    });
+  }
+
+  #deliver(endpoint: Endpoint, { author, topic, body }: Publication): boolean {
+    if (!this.#accepts(endpoint, author)) return false;
+    const times = this.#random.next() < this.conditions.duplicateRate ? 2 : 1;
+    for (let time = 0; time < times; time += 1) {
+      for (const listener of endpoint.listeners.get(topic) ?? []) listener(author, body);
     }
+    return true;
   }
 
   #accepts(endpoint: Endpoint, from: NodeId): boolean {
@@ -374,6 +383,7 @@ export class SimNetwork {
   }
 
   #publishLinks(endpoint: Endpoint): void {
+    endpoint.router.repairMesh();
     endpoint.process.dispatch(() => endpoint.connected.set(new Set(endpoint.links)));
   }
 

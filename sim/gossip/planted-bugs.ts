@@ -159,4 +159,20 @@ export const plantedGossipBugs: readonly PlantedGossipBug[] = [
     find: "record.signature)) return false;",
     replace: "record.signature) && false) return false;",
   },
+  {
+    name: "does not fetch a record after a lost delta",
+    section: "deltas",
+    seeds: 20,
+    file: "gossip/record-receiver.ts",
+    find: "if (!this.#lacks(id)) return;",
+    replace: "return;",
+  },
+  {
+    name: "fetches only the first missing record of each owner",
+    section: "deltas",
+    seeds: 20,
+    file: "gossip/record-receiver.ts",
+    find: "    this.#gaps.delete(owner);\n",
+    replace: "",
+  },
 ];

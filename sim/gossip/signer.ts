@@ -17,7 +17,8 @@ export function simSigner(
 }
 
 function computeSignature(author: NodeId, bytes: Uint8Array): Buffer {
-  const signature = Buffer.alloc(4);
+  // As long as an Ed25519 signature, so that messages have their real size.
+  const signature = Buffer.alloc(64);
   signature.writeUInt32BE(crc32(bytes, crc32(author)));
   return signature;
 }

@@ -23,6 +23,8 @@ export type GossipRun = {
 
 /** How long converged views must stay unchanged. */
 const stableMs = 5_000;
+/** Enough for all fetch attempts, but not for anti-entropy at its usual interval. */
+const repairMs = 15_000;
 const settleMs = 15_000;
 
 /**
@@ -74,6 +76,7 @@ export async function runGossipWorld({
   const healedMs = await awaitConvergence(cluster, checker, { withinMs, phase: "after healing" });
   traceLine(() => `views converged ${healedMs} ms after healing`);
   await assertStaysConverged(cluster, checker);
+  await assertRepairsLostDeltas(cluster, checker, swarm);
   const { requests, frames, publications } = cluster.network.sent;
   return {
     nodes: cluster.nodes.size,
@@ -117,4 +120,23 @@ async function assertStaysConverged(cluster: GossipCluster, checker: GossipCheck
     const difference = checker.findDivergence();
     if (difference !== undefined) throw new Error(`views differ again: ${difference}`);
   }
+}
+
+async function assertRepairsLostDeltas(
+  cluster: GossipCluster,
+  checker: GossipChecker,
+  swarm: GossipSwarmConfig,
+): Promise<void> {
+  const node = cluster.running.find(({ id }) => cluster.admitted.has(id));
+  if (node === undefined) return;
+  for (let time = 0; time < 2; time += 1) {
+    cluster.publishLost(node);
+    cluster.publish(node);
+    await awaitConvergence(cluster, checker, { withinMs: repairMs, phase: "after a lost delta" });
+  }
+  // Without a next delta only anti-entropy helps, which takes long to simulate if it is rare.
+  if (swarm.timing.syncIntervalMs > 5_000) return;
+  cluster.publishLost(node);
+  const withinMs = convergenceDeadlineMs(swarm);
+  await awaitConvergence(cluster, checker, { withinMs, phase: "after losing the last delta" });
 }

@@ -243,7 +243,7 @@ t.test("a flood of announcements causes few syncs", async (t) => {
   const fixture = await createFixture(11);
   const { world, attacker, honest } = fixture;
   const requests = () =>
-    world.trace.filter((line) => line.endsWith(`-> ${attacker} /skein/sync/1`)).length;
+    world.trace.filter((line) => /\/skein\/(sync|record)\/1$/.test(line)).length;
   const before = requests();
   for (let version = 1; version <= 200; version += 1) {
     const id = { owner: attacker, epoch: 50, version };
@@ -251,7 +251,7 @@ t.test("a flood of announcements causes few syncs", async (t) => {
   }
   await world.clock.advance(1_000);
   const each = (requests() - before) / (world.ids.length - 1);
-  t.ok(each >= 1 && each <= 3, `${each} syncs per member`);
+  t.ok(each >= 1 && each <= 6, `${each} syncs and fetches per member`);
   t.equal(fixture.bodyOf(fixture.victim, honest), "mine");
 });
 

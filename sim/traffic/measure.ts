@@ -1,0 +1,135 @@
+// Counts the bytes that one task's start and stop send between simulated daemons.
+
+import { parseManifest } from "../../src/compose/parse-manifest.ts";
+import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
+import { assert, seededRandom, serviceKey } from "../../src/lib/index.ts";
+import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
+import { apply, emptyClusterState, maxClusterVersion } from "../../src/model/state/index.ts";
+import { raftTimings } from "../../src/raft/index.ts";
+import { SimCluster } from "../cluster/cluster.ts";
+import { clusterId } from "../cluster/daemon.ts";
+import type { Behaviour } from "../cluster/services.ts";
+import { drawClusterSwarm } from "../cluster/swarm.ts";
+import { submitAndWait, toClusterNode } from "../cluster/world.ts";
+import { WireMeter } from "../wire-meter.ts";
+
+export type Traffic = WireMeter["bytes"] & { readonly total: number };
+
+/** Covers a change with its delayed reports and acks. */
+const windowMs = 8_000;
+/** The measurement must end within a minute of the start, when all nodes repeat their acks. */
+const startMs = 18_000;
+const peerIdLength = 52;
+
+/** Returns the traffic above that of an idle period. @throws if a change does not reach all nodes */
+export async function measureTraffic(nodes: number): Promise<Record<"start" | "stop", Traffic>> {
+  const cluster = await startCluster(nodes);
+  const [host] = cluster.hosts;
+  assert(host !== undefined, "a cluster has a host");
+  const now = () => host.process.clock.now();
+  await submitAndWait(cluster, host, { kind: "put_services", specs: createSpecs(), nowMs: now() });
+  await cluster.advanceTo(cluster.queue.now + 2 * windowMs);
+  const measure = async (replicas: number) => {
+    const meter = new WireMeter();
+    cluster.links.meter = meter;
+    await cluster.advanceTo(cluster.queue.now + windowMs);
+    assertRunning(cluster, replicas);
+    return meter.bytes;
+  };
+  const idle = await measure(1);
+  const scale = async (replicas: number): Promise<Traffic> => {
+    const service = serviceKey("sim", "web");
+    cluster.submit(host, { kind: "scale_service", service, replicas, nowMs: now() });
+    const traffic = { ...(await measure(replicas)), total: 0 };
+    for (const kind of Object.keys(idle) as (keyof typeof idle)[]) {
+      traffic[kind] -= idle[kind];
+      traffic.total += traffic[kind];
+    }
+    return traffic;
+  };
+  return { start: await scale(2), stop: await scale(1) };
+}
+
+/** Starts all nodes from one snapshot, since a thousand joins take too long to simulate. */
+async function startCluster(nodes: number): Promise<SimCluster> {
+  const gossip = { ...gossipTimings.lan, syncIntervalMs: 3_000 };
+  const cluster = createCluster(nodes, gossip);
+  const members = cluster.hosts.map(toClusterNode);
+  const [node] = members;
+  assert(node !== undefined, "a cluster has a node");
+  const bootstrap = { kind: "bootstrap", clusterId, node, rules: maxClusterVersion } as const;
+  const { state } = apply(emptyClusterState, 1, bootstrap);
+  const snapshot = encodeState({
+    ...state,
+    nodes: new Map(members.map((each) => [each.id, each])),
+  });
+  const seeds = members.map(({ id }) => id);
+  const voters = seeds.slice(0, 5);
+  const configuration = { voters, votersOutgoing: [], learners: [], learnersNext: [] };
+  for (const host of cluster.hosts) {
+    host.disk.seed({ index: 1, term: 1, configuration }, snapshot);
+    host.start({ isFirst: false, seeds });
+  }
+  const hasConverged = () =>
+    cluster.leader !== undefined &&
+    cluster.hosts.every(({ daemon }) => {
+      const observed = daemon?.observations.get();
+      return (
+        observed?.reports.size === nodes &&
+        observed.members.values().every(({ status }) => status === "alive")
+      );
+    });
+  assert((await cluster.until(startMs, hasConverged, 500)) !== undefined, "the cluster forms");
+  // Periodic anti-entropy does not depend on changes, and its jitter would drown them.
+  gossip.syncIntervalMs = 3_600_000;
+  return cluster;
+}
+
+function createCluster(nodes: number, gossip: GossipTiming): SimCluster {
+  const random = seededRandom(1);
+  const drawn = drawClusterSwarm(random);
+  const ignore = () => undefined;
+  return new SimCluster({
+    swarm: {
+      ...drawn,
+      nodes,
+      timing: { ...drawn.timing, gossip, raft: raftTimings.lan },
+      conditions: { lossRate: 0, duplicateRate: 0, maxDelayMs: 2, hasGate: true },
+      clockSkew: 0,
+      wallErrorMs: 0,
+      busyRate: 0,
+    },
+    idLength: peerIdLength,
+    // Fixed container delays, so that the same reports are coalesced at every size.
+    engineRandom: { next: () => 0.5 },
+    random,
+    trace: ignore,
+    onDaemon: ignore,
+    onRequest: ignore,
+    onResponse: ignore,
+  });
+}
+
+function createSpecs() {
+  const behaviour: Behaviour = { warmMs: 300, endsAfterMs: 0, failRate: 0, stopMs: 300 };
+  const web = {
+    image: "web:1",
+    "x-ingress": [{ host: "web.test", port: 80, tls: "off" }],
+    environment: { BEHAVIOUR: JSON.stringify(behaviour) },
+  };
+  const text = JSON.stringify({ name: "sim", services: { web } });
+  const parsed = parseManifest({ files: [{ name: "sim", text }], environment: {} });
+  assert(parsed.kind !== "invalid", "the manifest is valid");
+  return parsed.manifest.services;
+}
+
+function assertRunning({ hosts }: SimCluster, replicas: number): void {
+  const tasks = hosts.flatMap(({ engine }) => engine.running());
+  assert(tasks.length === replicas, `${replicas} tasks run, not ${tasks.length}`);
+  for (const { id, proxy } of hosts) {
+    assert(
+      tasks.every(({ taskId }) => proxy.routesTo(taskId)),
+      `${id} routes to all tasks`,
+    );
+  }
+}
