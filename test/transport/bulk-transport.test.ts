@@ -35,7 +35,7 @@ const silent = { id: "/silent/1", isBulk: true };
 /** Starts two connected nodes, of which `b` serves a blob. */
 async function startPair(
   t: Test,
-  kinds: Parameters<typeof startNodes>[2] = ["current", "current"],
+  kinds: Parameters<typeof startNodes>[2] = ["outbound-only", "current"],
 ) {
   const { nodes, relay, ...rest } = await startNodes(t, 2, kinds);
   const [a, b] = nodes.map((network) => ({ network, id: network.self, clock, signal }));
@@ -48,7 +48,7 @@ async function startPair(
   const sockets = (kind: "libp2p" | "tls") =>
     [relay(a.id, b.id), relay(b.id, a.id)].flatMap((each) => each?.accepted[kind] ?? []);
   const download = async () => data.equals(await buffer(downloadBlob(b.id, blob, a)));
-  return { a, b, sockets, download, address: relay(a.id, b.id)?.address ?? "", ...rest };
+  return { a, b, sockets, download, relay, address: relay(a.id, b.id)?.address ?? "", ...rest };
 }
 
 function countBytes(sockets: readonly Socket[]): number {
@@ -66,6 +66,13 @@ for (const kinds of [
     t.equal(sockets("tls").length, 1);
   });
 }
+
+t.test("if dials hang in the direction of the shared connection, the other is used", async (t) => {
+  const { a, b, relay } = await startPair(t);
+  relay(a.id, b.id)?.filter();
+  relay(b.id, a.id)?.heal();
+  t.ok((await openDuplex(a, silent, b.id, a)).isDedicated);
+});
 
 t.test("a bulk request bypasses the shared connection", async (t) => {
   const { a, b, sockets } = await startPair(t);

@@ -156,6 +156,8 @@ type Relay = {
   /** The accepted connections, by the protocol that they began with. */
   readonly accepted: Readonly<Record<"libp2p" | "tls", readonly net.Socket[]>>;
   cut(): void;
+  /** Leaves new connections unanswered, like a firewall. Open ones work. */
+  filter(): void;
   blackhole(): void;
   heal(): void;
   close(): void;
@@ -166,9 +168,14 @@ async function startRelay(port: number): Promise<Relay> {
   const blackholed = new Set<net.Socket>();
   const accepted: Record<"libp2p" | "tls", net.Socket[]> = { libp2p: [], tls: [] };
   let isCut = false;
+  let isFiltered = false;
   const server = net.createServer((inbound) => {
     if (isCut) {
       inbound.destroy();
+      return;
+    }
+    if (isFiltered) {
+      sockets.add(inbound.on("error", () => undefined));
       return;
     }
     inbound.once("data", (first: Buffer) =>
@@ -201,6 +208,9 @@ async function startRelay(port: number): Promise<Relay> {
   return {
     address: `127.0.0.1:${address.port}`,
     accepted,
+    filter() {
+      isFiltered = true;
+    },
     cut() {
       isCut = true;
       drop();

@@ -9,6 +9,7 @@ import {
   type Logger,
   messageOf,
   type NodeId,
+  raceAbort,
 } from "../../../lib/index.ts";
 import { NetworkError } from "../../errors.ts";
 import type { PeerNetwork, PeerStream } from "../../peer-network.ts";
@@ -20,6 +21,7 @@ const dialBackProtocol = "/skein/bulk-dial/1";
 
 /** How long a stream waits for a connection. One that arrives later serves the next stream. */
 const openTimeoutMs = 2_000;
+const headStartMs = 750;
 const dialTimeoutMs = 5_000;
 /** Connections with all peers, in both directions. */
 const maxConnections = 1_024;
@@ -129,20 +131,31 @@ export class BulkTransport {
     });
   }
 
-  /** Adds a connection to the pool. Tries the direction that worked last, and then the other. */
+  /**
+   * Adds a connection to the pool. The direction that worked last gets a head start on the other, as
+   * in Happy Eyeballs (RFC 8305), since a firewall makes a dial hang instead of fail.
+   */
   async #connect(peer: Peer): Promise<void> {
+    const {
+      dialsBack,
+      disconnected: { signal },
+    } = peer;
+    using headStart = deadline(this.#options.clock, { timeoutMs: headStartMs, signal });
+    const preferred = this.#connectOneWay(peer, dialsBack).then(() => dialsBack);
+    const other = raceAbort(preferred, headStart.signal).catch(() =>
+      this.#connectOneWay(peer, !dialsBack).then(() => !dialsBack),
+    );
+    peer.dialsBack = await Promise.any([preferred, other]);
+  }
+
+  async #connectOneWay(peer: Peer, dialsBack: boolean): Promise<void> {
     const { network, logger } = this.#options;
-    const attempt = async (dialsBack: boolean) => {
-      using limit = this.#dialDeadline(peer);
+    using limit = this.#dialDeadline(peer);
+    try {
       if (dialsBack) await network.request(peer.id, dialBackProtocol, new Uint8Array(), limit);
       else peer.pool.add(await this.#dial(peer, "client"));
-      peer.dialsBack = dialsBack;
-    };
-    const { dialsBack } = peer;
-    try {
-      await attempt(dialsBack).catch(() => attempt(!dialsBack));
     } catch (error) {
-      logger.debug({ peer: peer.id, error: messageOf(error) }, "bulk dial failed");
+      logger.debug({ peer: peer.id, dialsBack, error: messageOf(error) }, "bulk dial failed");
       throw error;
     }
   }
