@@ -1,6 +1,6 @@
 /**
  * Credit-based flow control for one direction of a mesh stream. The sender may send a whole frame
- * while it has any credit, so it never splits a read. The receiver returns credit as the
+ * while it has any credit, so it need not split a read. The receiver returns credit as the
  * application consumes data, and buffers at most one window plus one frame.
  */
 
@@ -11,6 +11,8 @@ export const windowMaxBytes = 4 * 1_048_576;
  * carries in four such intervals, which bounds head-of-line blocking for other streams.
  */
 const growthThresholdMs = 50;
+/** The same on a bulk link, where the window must cover a long round trip and a retransmission. */
+export const bulkGrowthThresholdMs = 500;
 /** Approximate memory overhead of a buffered frame. */
 const frameOverheadBytes = 256;
 
@@ -38,13 +40,17 @@ export class ReceiveWindow {
     return true;
   }
 
+  get sizeBytes(): number {
+    return this.#size;
+  }
+
   get isGrantDue(): boolean {
     return this.#used * 2 >= this.#size;
   }
 
   /** Returns the credit to send once all received data has been consumed. */
-  grant(nowMs: number): number {
-    const isFast = nowMs - this.#grantedAtMs < growthThresholdMs;
+  grant(nowMs: number, thresholdMs = growthThresholdMs): number {
+    const isFast = nowMs - this.#grantedAtMs < thresholdMs;
     const maxGrowth = Math.min(this.#size, windowMaxBytes - this.#size, this.#budget.spareBytes);
     const growth = isFast ? maxGrowth : 0;
     const credit = this.#used + growth;

@@ -25,6 +25,16 @@ export const frameKinds = {
   /** Pings and pongs use stream 0. */
   ping: 9,
   pong: 10,
+  // The remaining kinds need `skein-calls/3`.
+  /** Follows data on stream 0. The peer replies with `ack`. See `send-window.ts`. */
+  checkpoint: 11,
+  ack: 12,
+  /** Asks the dialling side to move the stream to a bulk link. See `movable-stream.ts`. */
+  move: 13,
+  /** The sender's last frame of the stream on this link. */
+  moved: 14,
+  /** Like `open`, but continues a stream of another link: that link's id, then the stream's. */
+  join: 15,
 } as const;
 
 export type FrameKind = (typeof frameKinds)[keyof typeof frameKinds];
@@ -38,6 +48,7 @@ export type MeshFrame = {
 export const headerBytes = 8;
 export const payloadMaxBytes = 65_536;
 export const streamIdMax = 2 ** 30 - 1;
+export const linkIdBytes = 32;
 const openMaxBytes = 1_024;
 
 export function writeFrame(to: Uint8Array, at: number, { kind, stream, payload }: MeshFrame): void {
@@ -114,7 +125,8 @@ function isValidHeader(kind: number, length: number): kind is FrameKind {
   if (kind === frameKinds.data) return length <= payloadMaxBytes;
   if (kind === frameKinds.open) return length <= openMaxBytes;
   if (kind === frameKinds.credit) return length === 4;
-  return kind >= frameKinds.opened && kind <= frameKinds.pong && length === 0;
+  if (kind === frameKinds.join) return length === linkIdBytes + 4;
+  return kind >= frameKinds.opened && kind <= frameKinds.moved && length === 0;
 }
 
 export function encodeCredit(credit: number): Uint8Array {
@@ -125,6 +137,17 @@ export function encodeCredit(credit: number): Uint8Array {
 
 export function decodeCredit(payload: Uint8Array): number {
   return readUint32(payload, 0);
+}
+
+export function encodeJoin(linkId: Uint8Array, stream: number): Uint8Array {
+  const bytes = new Uint8Array(linkIdBytes + 4);
+  bytes.set(linkId);
+  writeUint32(bytes, linkIdBytes, stream);
+  return bytes;
+}
+
+export function decodeJoin(payload: Uint8Array) {
+  return { linkId: payload.subarray(0, linkIdBytes), stream: readUint32(payload, linkIdBytes) };
 }
 
 const task = z.string().transform(taskId);

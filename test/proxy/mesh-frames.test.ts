@@ -52,12 +52,17 @@ t.test("the reader validates a header before its payload arrives", async (t) => 
     new MeshFrameReader(() => true).read(
       Uint8Array.of(kind, length >> 16, length >> 8, length, 0, 0, 0, 1),
     );
-  const longest: Record<string, number> = { data: payloadMaxBytes, open: 1_024, credit: 4 };
+  const longest: Record<string, number> = {
+    data: payloadMaxBytes,
+    open: 1_024,
+    credit: 4,
+    join: 36,
+  };
   for (const [name, kind] of Object.entries(frameKinds)) {
     const length = longest[name] ?? 0;
     t.strictSame([passes(kind, length), passes(kind, length + 1)], [true, false], name);
   }
-  t.strictSame([passes(0, 0), passes(11, 0), passes(frameKinds.credit, 3)], [false, false, false]);
+  t.strictSame([passes(0, 0), passes(16, 0), passes(frameKinds.credit, 3)], [false, false, false]);
 });
 
 t.test("parseServiceConnection drops unknown fields and rejects invalid input", async (t) => {

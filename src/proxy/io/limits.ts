@@ -152,6 +152,19 @@ export const windowBudgetBytes = 64 * 1_048_576;
 export const linkBacklogBytes = 524_288;
 /** More queued frames than all streams could need, which means that the peer is not reading. */
 export const linkBacklogFramesMax = 25 * streamsPerLinkMax;
+/** A stream moves to a bulk link once it has sent this much without a pause. */
+export const moveAfterBytes = 256_000;
+/** It also moves once it has waited this long in total for its turns on the shared link. */
+export const moveAfterQueuedMs = 200;
+/** A UDP flow moves if it sends large datagrams at this rate. */
+export const bulkFlow = { datagramMinBytes: 512, bytes: 131_072, withinMs: 2_000 } as const;
+/** Backoff after a failed move, and after a failed dial of a bulk link. */
+export const moveBackoff = { initialMs: 500, maxMs: 30_000 } as const;
+/** Outbound bulk links to one node and to all nodes. Further streams share them. */
+export const bulkLinksPerPeerMax = 32;
+export const bulkLinksMax = 512;
+/** How long an empty bulk link is kept for the next stream. */
+export const bulkLinkIdleMs = 10_000;
 /** Datagrams per flow that wait for space in the kernel's buffer. */
 export const queuedDatagramsMax = 64;
 /** If a stream is not acknowledged by then, a ping distinguishes a slow task from a dead node. */

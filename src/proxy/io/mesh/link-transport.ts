@@ -10,11 +10,13 @@ import type {
 } from "../../discovery/io/mesh-transport.ts";
 import type { WindowBudget } from "../../flow-control.ts";
 import type { RouteTable } from "../../route-table.ts";
-import { windowBudgetBytes } from "../limits.ts";
+import { bulkLinksMax, windowBudgetBytes } from "../limits.ts";
 import { absorbErrors, keepAliveDelayMs } from "../sockets/connect-tcp.ts";
 import type { Dialer } from "../upstream/dialer.ts";
+import type { BulkLinkBudget } from "./bulk-links.ts";
 import { MeshLink, type MeshStream } from "./link.ts";
 import type { OpenStreamOptions } from "./open-stream.ts";
+import { trimSpareBuffers } from "./outbox.ts";
 import { MeshPeer } from "./peer.ts";
 import { SocketStream } from "./socket-stream.ts";
 import { resetAppSocket, splice } from "./splice.ts";
@@ -32,6 +34,7 @@ export class LinkTransport implements MeshTransport, Disposable {
   readonly #options: LinkTransportOptions;
   readonly #tasks = new TaskConnector();
   readonly #budget: WindowBudget = { spareBytes: windowBudgetBytes };
+  readonly #bulkBudget: BulkLinkBudget = { spareLinks: bulkLinksMax };
   /** Keyed by route, so that open connections stay on the old one when a node's route changes. */
   readonly #peers = new Map<string, MeshPeer>();
   readonly #inbound = new Map<MeshLink, readonly NodeId[]>();
@@ -86,6 +89,7 @@ export class LinkTransport implements MeshTransport, Disposable {
     });
     const acceptor = new StreamAcceptor(link, {
       admit: (connection) => this.#options.admit(connection, nodes),
+      findLink: (id) => this.#findInbound(id, nodes),
       tasks: this.#tasks,
       budget: this.#budget,
     });
@@ -115,6 +119,7 @@ export class LinkTransport implements MeshTransport, Disposable {
   sweep(nowMs: number): void {
     this.#dropPeers((peer) => !peer.sweep(nowMs));
     for (const link of this.#inbound.keys()) link.sweep(nowMs);
+    trimSpareBuffers();
   }
 
   [Symbol.dispose](): void {
@@ -124,6 +129,13 @@ export class LinkTransport implements MeshTransport, Disposable {
     for (const close of this.#local) close();
   }
 
+  #findInbound(id: Uint8Array, nodes: readonly NodeId[]): MeshLink | undefined {
+    for (const [link, owners] of this.#inbound) {
+      if (owners.every((node) => nodes.includes(node)) && link.id?.equals(id)) return link;
+    }
+    return undefined;
+  }
+
   #openStream<S extends MeshStream>(
     { node, connection }: Extract<ConnectionRoute, { kind: "node" }>,
     createStream: OpenStreamOptions<S>["createStream"],
@@ -131,7 +143,8 @@ export class LinkTransport implements MeshTransport, Disposable {
     if (this.#isDisposed || this.#removed.has(node.nodeId)) return Promise.resolve("unreachable");
     const key = `${node.nodeId} ${node.host} ${node.port} ${node.proxyPid} ${node.isDetour === true}`;
     const peer =
-      this.#peers.get(key) ?? new MeshPeer(node, () => this.#options.dialer.dialMesh(node));
+      this.#peers.get(key) ??
+      new MeshPeer(node, () => this.#options.dialer.dialMesh(node), this.#bulkBudget);
     this.#peers.set(key, peer);
     return peer.openStream(connection, createStream);
   }

@@ -2,9 +2,11 @@
 // another.
 
 import type { TLSSocket } from "node:tls";
+import { FairQueue } from "../../fair-queue.ts";
 import {
   type FrameKind,
   frameKinds,
+  linkIdBytes,
   type MeshFrame,
   MeshFrameReader,
   streamIdMax,
@@ -16,6 +18,7 @@ import {
   lostLinkTimeoutMs,
   streamsPerLinkMax,
 } from "../limits.ts";
+import { bulkMeshProtocol } from "./data-path.ts";
 import { LinkSocket } from "./link-socket.ts";
 import { LinkOutbox } from "./outbox.ts";
 
@@ -28,8 +31,10 @@ export interface MeshStream {
 }
 
 type LinkEvents = {
-  /** Absent on the dialling side. Returns false if the frame violates the protocol. */
+  /** Handles `open` and `join` on the accepting side. Returns false for a protocol violation. */
   readonly onOpen?: (frame: MeshFrame) => boolean;
+  /** Moves a stream to a bulk link. Only the dialling side can. */
+  readonly onMoveRequest?: (id: number) => void;
   readonly onPong?: () => void;
   readonly onClose: () => void;
 };
@@ -38,6 +43,9 @@ const emptyPayload = new Uint8Array();
 
 /** A link never stops reading. Backpressure applies to individual streams. */
 export class MeshLink {
+  /** The TLS channel binding (RFC 9266), which both ends know. Undefined if streams cannot move. */
+  readonly id: Buffer | undefined;
+  readonly queue = new FairQueue(() => this.send(frameKinds.checkpoint, 0));
   readonly #socket: LinkSocket;
   readonly #outbox: LinkOutbox;
   readonly #events: LinkEvents;
@@ -53,6 +61,10 @@ export class MeshLink {
 
   constructor(socket: TLSSocket, events: LinkEvents) {
     this.#events = events;
+    this.id =
+      socket.alpnProtocol === bulkMeshProtocol && !socket.destroyed
+        ? socket.exportKeyingMaterial(linkIdBytes, "EXPORTER-Channel-Binding", Buffer.alloc(0))
+        : undefined;
     this.#socket = new LinkSocket(socket, {
       reader: new MeshFrameReader((frame) => !this.#isClosed && this.#onFrame(frame)),
       onEnd: () => this.destroy(),
@@ -96,6 +108,10 @@ export class MeshLink {
     return this.#streams.size === 0 && this.#outbox.isEmpty;
   }
 
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
   get isFull(): boolean {
     return this.#streams.size >= streamsPerLinkMax;
   }
@@ -106,6 +122,10 @@ export class MeshLink {
 
   has(id: number): boolean {
     return this.#streams.has(id);
+  }
+
+  get(id: number): MeshStream | undefined {
+    return this.#streams.get(id);
   }
 
   /** Routes the frames with this id to `stream`. */
@@ -127,6 +147,13 @@ export class MeshLink {
     onSent?: () => void,
   ): boolean {
     return this.#outbox.add(kind, id, payload, onSent);
+  }
+
+  /** Asks for a stream to be moved to a bulk link, if the peer supports that. */
+  requestMove(id: number): void {
+    if (this.id === undefined) return;
+    if (this.#events.onMoveRequest === undefined) this.send(frameKinds.move, id);
+    else this.#events.onMoveRequest(id);
   }
 
   ping(): void {
@@ -173,10 +200,19 @@ export class MeshLink {
   #onFrame(frame: MeshFrame): boolean {
     switch (frame.kind) {
       case frameKinds.open:
+      case frameKinds.join:
         return frame.stream > this.#lastId && this.#events.onOpen?.(frame) === true;
       case frameKinds.reset:
         this.#reset(frame.stream);
         return true;
+      case frameKinds.move:
+        this.#events.onMoveRequest?.(frame.stream);
+        return true;
+      case frameKinds.checkpoint:
+        this.send(frameKinds.ack, 0);
+        return true;
+      case frameKinds.ack:
+        return this.queue.onAck(performance.now());
       case frameKinds.ping:
         this.send(frameKinds.pong, 0);
         return true;

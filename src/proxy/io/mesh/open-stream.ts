@@ -1,12 +1,13 @@
 // Opens a stream on a mesh link, and distinguishes a slow task from an unreachable node.
 
-import type { ConnectionFailure, ServiceConnection } from "../../discovery/index.ts";
-import { frameKinds } from "../../mesh-frames.ts";
+import type { ConnectionFailure } from "../../discovery/index.ts";
+import { frameKinds, type MeshFrame } from "../../mesh-frames.ts";
 import { connectTimeoutMs, lagTimeoutsMax, slowOpenMs } from "../limits.ts";
 import type { MeshLink, MeshStream } from "./link.ts";
 
 export type OpenStreamOptions<S extends MeshStream> = {
-  readonly connection: ServiceConnection;
+  /** An `open` or `join` frame. */
+  readonly request: Omit<MeshFrame, "stream">;
   /** On the `performance.now` clock. */
   readonly deadlineMs: number;
   /** Called synchronously on `opened`, since the task's first data may follow in the same read. */
@@ -19,7 +20,7 @@ export type OpenStreamOptions<S extends MeshStream> = {
  */
 export function openMeshStream<S extends MeshStream>(
   link: MeshLink,
-  { connection, deadlineMs, createStream }: OpenStreamOptions<S>,
+  { request, deadlineMs, createStream }: OpenStreamOptions<S>,
 ): Promise<S | ConnectionFailure> {
   const { promise, resolve } = Promise.withResolvers<S | ConnectionFailure>();
   const id = link.lastId + 1;
@@ -62,6 +63,6 @@ export function openMeshStream<S extends MeshStream>(
       resolve(link.isClosed ? "unreachable" : "absent");
     },
   });
-  link.send(frameKinds.open, id, Buffer.from(JSON.stringify(connection)));
+  link.send(request.kind, id, request.payload);
   return promise;
 }

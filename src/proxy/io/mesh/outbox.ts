@@ -23,9 +23,15 @@ type Batch = {
 };
 
 const batchMaxBytes = 2 * (headerBytes + payloadMaxBytes);
-const sparesMax = 16;
+/** Enough for the backlogs of many busy links. Most are freed at the next sweep. */
+const sparesMax = 256;
+const idleSparesMax = 16;
 /** A buffer pool for all links, so that an idle link holds no memory. */
 const spares: ScratchBuffer[] = [];
+
+export function trimSpareBuffers(): void {
+  spares.splice(idleSparesMax);
+}
 
 /** Sends frames immediately when the link is quiet, and several per write under load. */
 export class LinkOutbox {
@@ -60,9 +66,7 @@ export class LinkOutbox {
     if (!this.#socket.isWritable) return true;
     const { isCongested } = this;
     const size = headerBytes + payload.length;
-    const isOrdered =
-      kind === frameKinds.data || kind === frameKinds.end || kind === frameKinds.reset;
-    const batch = reserveBatch(isOrdered ? this.#queue : this.#urgent, size);
+    const batch = reserveBatch(isOrdered(kind) ? this.#queue : this.#urgent, size);
     writeFrame(batch.buffer.bytes, batch.length, { kind, stream, payload });
     batch.length += size;
     batch.frames += 1;
@@ -121,6 +125,12 @@ export class LinkOutbox {
     if (spares.length < sparesMax) spares.push(batch.buffer);
     for (const wake of batch.waiting) wake();
   }
+}
+
+/** Whether a frame must stay behind the data that was queued before it. */
+function isOrdered(kind: FrameKind): boolean {
+  const { data, end, reset, moved, checkpoint } = frameKinds;
+  return kind === data || kind === end || kind === reset || kind === moved || kind === checkpoint;
 }
 
 function reserveBatch(queue: Batch[], size: number): Batch {

@@ -1,6 +1,7 @@
 import type { TLSSocket } from "node:tls";
 import { backoffMs } from "../../../lib/index.ts";
-import type { ConnectionFailure, NodeRoute } from "../../discovery/index.ts";
+import type { ConnectionFailure, NodeRoute, ServiceConnection } from "../../discovery/index.ts";
+import { frameKinds } from "../../mesh-frames.ts";
 import {
   connectTimeoutMs,
   peerIdleMs,
@@ -9,6 +10,7 @@ import {
   probesMax,
   tunnelTimeoutMs,
 } from "../limits.ts";
+import { type BulkLinkBudget, BulkLinkPool } from "./bulk-links.ts";
 import { MeshLink, type MeshStream } from "./link.ts";
 import { type OpenStreamOptions, openMeshStream } from "./open-stream.ts";
 
@@ -20,7 +22,8 @@ import { type OpenStreamOptions, openMeshStream } from "./open-stream.ts";
 export class MeshPeer {
   readonly route: NodeRoute;
   readonly #dial: () => Promise<TLSSocket>;
-  /** All open links. Those other than `#current` close after their last stream. */
+  readonly #bulkLinks: BulkLinkPool;
+  /** All shared links. Those other than `#current` close after their last stream. */
   readonly #links = new Set<MeshLink>();
   #current: MeshLink | undefined;
   /** Streams that wait for a link's first pong. */
@@ -31,17 +34,19 @@ export class MeshPeer {
   #usedAtMs = 0;
   #isDisposed = false;
 
-  constructor(route: NodeRoute, dial: () => Promise<TLSSocket>) {
+  constructor(route: NodeRoute, dial: () => Promise<TLSSocket>, budget: BulkLinkBudget) {
     this.route = route;
     this.#dial = dial;
+    this.#bulkLinks = new BulkLinkPool(dial, budget);
   }
 
   async openStream<S extends MeshStream>(
-    connection: OpenStreamOptions<S>["connection"],
+    connection: ServiceConnection,
     createStream: OpenStreamOptions<S>["createStream"],
   ): Promise<S | ConnectionFailure> {
     this.#usedAtMs = performance.now();
-    const options = { connection, createStream, deadlineMs: this.#usedAtMs + connectTimeoutMs };
+    const request = { kind: frameKinds.open, payload: Buffer.from(JSON.stringify(connection)) };
+    const options = { request, createStream, deadlineMs: this.#usedAtMs + connectTimeoutMs };
     // A partition may have healed unnoticed. A new link detects that sooner than a stalled one.
     if (this.#current?.isStalled === true) this.#current = undefined;
     const known = this.#current;
@@ -64,11 +69,13 @@ export class MeshPeer {
       const isSpare = link !== this.#current && (isIdle || this.#current !== undefined);
       if (isSpare && link.isEmpty) link.end();
     }
-    return !isIdle || this.#links.size > 0;
+    this.#bulkLinks.sweep(nowMs);
+    return !isIdle || this.#links.size > 0 || !this.#bulkLinks.isEmpty;
   }
 
   suspect(): void {
     for (const link of this.#links) link.suspect();
+    this.#bulkLinks.suspect();
   }
 
   /** Resets all streams. */
@@ -76,6 +83,7 @@ export class MeshPeer {
     this.#isDisposed = true;
     this.#stopProbing();
     for (const link of this.#links) link.destroy();
+    this.#bulkLinks[Symbol.dispose]();
     this.#wake();
   }
 
@@ -120,6 +128,7 @@ export class MeshPeer {
   #verify(socket: TLSSocket): Promise<boolean> {
     const { promise, resolve } = Promise.withResolvers<boolean>();
     const link: MeshLink = new MeshLink(socket, {
+      onMoveRequest: (id) => void this.#bulkLinks.move(link, id),
       onPong: () => {
         this.#adopt(link);
         resolve(true);

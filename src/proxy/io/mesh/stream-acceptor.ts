@@ -1,15 +1,23 @@
 import type { ServiceConnection } from "../../discovery/index.ts";
 import type { AdmitConnection, AdmittedConnection } from "../../discovery/io/mesh-transport.ts";
 import type { WindowBudget } from "../../flow-control.ts";
-import { frameKinds, type MeshFrame, parseServiceConnection } from "../../mesh-frames.ts";
+import {
+  decodeJoin,
+  frameKinds,
+  type MeshFrame,
+  parseServiceConnection,
+} from "../../mesh-frames.ts";
 import { streamsPerLinkMax } from "../limits.ts";
 import type { MeshLink, MeshStream } from "./link.ts";
+import { MovableStream } from "./movable-stream.ts";
 import { SocketStream } from "./socket-stream.ts";
 import type { TaskConnector } from "./task-connector.ts";
 import { connectUdp, createSocketFlow, FlowStream } from "./udp-flows.ts";
 
 type StreamAcceptorOptions = {
   readonly admit: (connection: ServiceConnection) => ReturnType<AdmitConnection>;
+  /** Finds another inbound link of the same node. */
+  readonly findLink: (id: Uint8Array) => MeshLink | undefined;
   readonly tasks: TaskConnector;
   readonly budget: WindowBudget;
 };
@@ -27,12 +35,25 @@ export class StreamAcceptor {
   }
 
   /** Returns false if the frame is malformed. */
-  onOpen({ stream: id, payload }: MeshFrame): boolean {
+  onOpen({ kind, stream: id, payload }: MeshFrame): boolean {
+    if (kind === frameKinds.join) {
+      this.#link.send(this.#join(id, payload) ? frameKinds.opened : frameKinds.absent, id);
+      return true;
+    }
     const connection = parseServiceConnection(Buffer.from(payload).toString());
     if (connection === undefined) return false;
     if (this.#link.isFull || this.#pending >= streamsPerLinkMax)
       this.#link.send(frameKinds.absent, id);
     else void this.#accept(id, connection);
+    return true;
+  }
+
+  /** Fails if the stream has ended, or belongs to the process that this proxy has replaced. */
+  #join(id: number, payload: Uint8Array): boolean {
+    const source = decodeJoin(payload);
+    const stream = this.#options.findLink(source.linkId)?.get(source.stream);
+    if (!(stream instanceof MovableStream && stream.canMove) || this.#link.isFull) return false;
+    this.#link.attach(id, stream.join(this.#link, id));
     return true;
   }
 

@@ -6,9 +6,10 @@ import { isIPv6 } from "node:net";
 import type { TaskDestination } from "../../discovery/index.ts";
 import type { Flow, FlowListener } from "../../discovery/io/mesh-transport.ts";
 import { frameKinds, type MeshFrame } from "../../mesh-frames.ts";
-import { queuedDatagramsMax } from "../limits.ts";
+import { bulkFlow, queuedDatagramsMax } from "../limits.ts";
 import { absorbErrors } from "../sockets/connect-tcp.ts";
-import type { MeshLink, MeshStream } from "./link.ts";
+import type { MeshLink } from "./link.ts";
+import { MovableStream } from "./movable-stream.ts";
 
 /** Opens a UDP socket that is connected to one local task. */
 export async function connectUdp({
@@ -47,38 +48,47 @@ export function createSocketFlow(socket: Socket, listener: FlowListener): Flow {
 }
 
 /** A flow over a link, with one datagram per frame. It drops instead of using flow control. */
-export class FlowStream implements MeshStream, Flow {
-  readonly #link: MeshLink;
-  readonly #id: number;
+export class FlowStream extends MovableStream implements Flow {
+  protected readonly heldMaxBytes = undefined;
   readonly #listener: FlowListener;
   #isOpen = true;
+  #sample = { bytes: 0, sinceMs: performance.now() };
 
   constructor(link: MeshLink, id: number, listener: FlowListener) {
-    this.#link = link;
-    this.#id = id;
+    super(link, id);
     this.#listener = listener;
   }
 
   send(datagram: Uint8Array): void {
-    if (this.#isOpen && !this.#link.isCongested)
-      this.#link.send(frameKinds.data, this.#id, datagram);
+    if (!this.#isOpen) return;
+    if (!this.link.isCongested) this.sendFrame(frameKinds.data, datagram);
+    if (datagram.length >= bulkFlow.datagramMinBytes) this.#sampleRate(datagram.length);
   }
 
   close(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    this.#link.detach(this.#id, frameKinds.reset);
+    this.detach(frameKinds.reset);
     // Deferred, so that the opener has the flow before it is reported closed.
     setImmediate(this.#listener.onClose);
   }
 
-  onFrame({ kind, payload }: MeshFrame): boolean {
+  protected receive({ kind, payload }: MeshFrame): boolean {
     if (kind !== frameKinds.data) return false;
     this.#listener.onDatagram(Buffer.from(payload));
     return true;
   }
 
-  onReset(): void {
+  protected abort(): void {
     this.close();
+  }
+
+  /** Datagrams have no backpressure, so only their rate shows that a flow is bulk traffic. */
+  #sampleRate(bytes: number): void {
+    this.#sample.bytes += bytes;
+    if (this.#sample.bytes < bulkFlow.bytes) return;
+    const nowMs = performance.now();
+    if (nowMs - this.#sample.sinceMs < bulkFlow.withinMs) this.requestMove();
+    this.#sample = { bytes: 0, sinceMs: nowMs };
   }
 }

@@ -1,9 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import type { Socket } from "node:net";
 import { buffer, text } from "node:stream/consumers";
-import t, { type Test } from "tap";
+import t from "tap";
 import { assert, nodeId } from "../../../../src/lib/index.ts";
 import { freePort, startTcpServer, until } from "../../fixtures/harness.ts";
 import {
@@ -12,14 +11,9 @@ import {
   echo,
   startEcho,
   startMeshPair,
+  startTask,
   untilEnded,
 } from "../../fixtures/mesh-pair.ts";
-
-/** Starts a server for one connection. */
-async function startTask(t: Test) {
-  const { promise: accepted, resolve } = Promise.withResolvers<Socket>();
-  return { port: await startTcpServer(t, resolve), accepted };
-}
 
 for (const kind of ["local", "node"] as const) {
   t.test(
@@ -46,7 +40,7 @@ for (const kind of ["local", "node"] as const) {
       results.push(buffer(client.end(sent)).then((got) => got.equals(sent)));
     }
     t.strictSame(await Promise.all(results), [true, true, true, true, true]);
-    t.equal(network.connections, kind === "node" ? 1 : 0);
+    t.equal(network.connections > 0, kind === "node");
   });
 
   t.test(`${kind}: a reset propagates as a reset, even directly after data`, async (t) => {
