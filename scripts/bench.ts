@@ -14,6 +14,7 @@ import { raftBench } from "./bench/raft.ts";
 import { type Bench, type BenchOptions, formatResults } from "./bench/report.ts";
 import { scaleBench } from "./bench/scale.ts";
 import { uiBench } from "./bench/ui.ts";
+import { wanBench } from "./bench/wan.ts";
 import { watchBench } from "./bench/watch.ts";
 
 /**
@@ -35,6 +36,7 @@ const benches: readonly Bench[] = [
   raftBench,
   scaleBench,
   uiBench,
+  wanBench,
 ];
 
 const usage = `usage: npm run bench -- NAME [--json] [--rounds N] [--seconds N] [--only LOAD,LOAD]
@@ -78,7 +80,7 @@ function readArguments(signal: AbortSignal): {
   const bench = benches.find((candidate) => candidate.name === name);
   if (bench === undefined) throw new UnableToRun(`There is no benchmark "${name}".\n\n${usage}`);
   const { only } = values;
-  const loads = only?.split(",") ?? bench.loads;
+  const loads = only?.split(",") ?? bench.loads.filter((load) => !bench.optInLoads?.includes(load));
   const unknown = loads.find((load) => !bench.loads.includes(load));
   if (unknown !== undefined) {
     throw new UnableToRun(`The benchmark ${name} has no load "${unknown}".\n\n${usage}`);

@@ -16,11 +16,11 @@ export type ClusterTestbed = BenchOptions & {
   readonly load: string;
 };
 
-/** Builds the static load generator. Its directory serves as a complete image. */
-export function buildLoad(directory: string): string {
+/** Builds a static load generator or server. Its directory serves as a complete image. */
+export function buildLoad(directory: string, sourceName = "discovery-load.c"): string {
   mkdirSync(join(directory, "image"));
   const program = join(directory, "image", "load");
-  const source = join(import.meta.dirname, "discovery-load.c");
+  const source = join(import.meta.dirname, sourceName);
   const args = ["-O2", "-static", "-Wl,-z,stack-size=1048576", "-o", program, source];
   const { status, stderr } = spawnSync("musl-gcc", args, { encoding: "utf8" });
   if (status !== 0) throw new UnableToRun(`${source} does not compile: ${stderr}`);

@@ -16,6 +16,8 @@ export type Bench = {
   readonly name: string;
   readonly summary: string;
   readonly loads: readonly string[];
+  /** Those of `loads` that run only if `--only` names them. */
+  readonly optInLoads?: readonly string[];
   readonly defaults: Pick<BenchOptions, "rounds" | "seconds">;
   readonly run: (options: BenchOptions) => Promise<readonly Case[]>;
 };
