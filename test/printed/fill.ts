@@ -16,6 +16,7 @@ const holes: readonly Substitution[] = [
   [/^key$/, "tls", /^skein secret set /],
   [/^ownSocket$/, "/run/stage/n1/skein.sock"],
   [/^replicas$/, "1"],
+  [/^mtu$/, "1280"],
   [/^verb$/, "stop|start|restart", /did-you-mean/],
   [/^revision$/, "1", /@src\/ui\/model/],
   [/^id$/, "shop/web", /@src\/ui\/model/],
@@ -68,6 +69,7 @@ const holes: readonly Substitution[] = [
 
 /** Values for the uppercase placeholders that a reader fills in. */
 const blanks: readonly Substitution[] = [
+  [/\bINTERFACE\b/, "eth0"],
   [/^(?:NAME|SERVICE|JOB)$/, "backup", jobCommands],
   [/^NAME$/, "shop", /-n NAME|^skein ns /],
   [/^NAME$/, "index.html", /DIR\/NAME/],

@@ -147,7 +147,7 @@ const nodeSituations: readonly Situation[] = [
     before: ["nft 'add table inet filter; add chain inet filter input'"],
   },
   {
-    pattern: /^ip address add .* dev eth0$/,
+    pattern: /^ip (?:address add .* dev eth0|link set dev eth0 mtu \d+)$/,
     before: ["ip link add eth0 type veth"],
     after: ["ip link del eth0"],
   },
