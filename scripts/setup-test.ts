@@ -2,11 +2,16 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
+import { engineDirectory } from "./engines/engines.ts";
+import { unpackEngine } from "./engines/unpack.ts";
 import { run } from "./run.ts";
-import { chooseTier } from "./test-plan.ts";
+import { chooseTier, tierEngines } from "./test-plan.ts";
 import { findMissingPackages, isInstalled } from "./test-tools.ts";
 
-/** `npm run setup:test`: lists the Debian packages that a tier lacks; `--yes` installs them. */
+/**
+ * `npm run setup:test`: lists the Debian packages and engines that a tier lacks. `--yes` installs
+ * the packages and unpacks the engines.
+ */
 
 /** Debian starts and enables the services of a new package, unless these files forbid it. */
 const servicePolicy = [
@@ -50,9 +55,13 @@ try {
   const tier = chooseTier(values);
   const missing = findMissingPackages(tier);
   console.log(`Debian packages missing for the ${tier} tier: ${missing.join(" ") || "none"}`);
-  if (missing.length > 0) {
-    if (values.yes) await install(missing);
-    else console.log("To install them, run this again as root with `-- --yes`.");
+  const engines = tierEngines[tier].filter((engine) => !existsSync(engineDirectory(engine)));
+  if (engines.length > 0) console.log(`Engines to unpack: ${engines.join(" ")}`);
+  if (values.yes) {
+    if (missing.length > 0) await install(missing);
+    for (const engine of engines) await unpackEngine(engine);
+  } else if (missing.length + engines.length > 0) {
+    console.log("To install them, run this again as root with `-- --yes`.");
   }
 } catch (error) {
   console.error(`setup:test: ${messageOf(error)}`);

@@ -11,6 +11,8 @@ export interface TestJob {
   readonly timeoutSeconds: number;
   /** Runs at the lowest CPU priority. */
   readonly isLowPriority?: boolean;
+  /** A command that runs the job's command, as `nsenter` does. */
+  readonly wrapper?: readonly string[] | undefined;
 }
 
 /** How long a file took, ms. */
@@ -62,7 +64,7 @@ export async function runJobs(
 }
 
 async function runJob(
-  { argv, timeoutSeconds, isLowPriority = false }: TestJob,
+  { argv, timeoutSeconds, isLowPriority = false, wrapper = [] }: TestJob,
   { env, signal }: { readonly env: Readonly<Record<string, string>>; readonly signal: AbortSignal },
 ): Promise<{
   readonly lines: readonly string[];
@@ -70,7 +72,8 @@ async function runJob(
   readonly tookMs: number;
 }> {
   const startedAt = performance.now();
-  const child = spawn("nice", ["-n", isLowPriority ? "19" : "0", process.execPath, ...argv], {
+  const command = [...wrapper, process.execPath, ...argv];
+  const child = spawn("nice", ["-n", isLowPriority ? "19" : "0", ...command], {
     cwd: root,
     stdio: ["ignore", "pipe", "inherit"],
     env: { ...process.env, ...env, TAP_TIMEOUT: String(timeoutSeconds) },

@@ -1,4 +1,5 @@
 import { basename, dirname } from "node:path";
+import type { TestEngine } from "./engines/engines.ts";
 import type { TestJob } from "./test-jobs.ts";
 
 /**
@@ -46,7 +47,7 @@ export function runsIn(file: string, tier: Tier): boolean {
 }
 
 export type Phase = "unit" | "sim" | "e2e" | "alone";
-export type PlannedJob = TestJob & { readonly phase: Phase };
+export type PlannedJob = TestJob & { readonly phase: Phase; readonly engine?: TestEngine };
 
 function phaseOf(file: string): Phase {
   if (hasTag(file, "alone")) return "alone";
@@ -76,6 +77,30 @@ export function planJobs(files: readonly string[], tier: Tier): readonly Planned
         isLowPriority: phase === "sim",
       };
     });
+}
+
+/** The engines on which a tier repeats the tests of the Docker runtime. */
+export const tierEngines: Readonly<Record<Tier, readonly TestEngine[]>> = {
+  fast: [],
+  ci: ["docker-new"],
+  full: ["docker-new", "podman"],
+  long: ["docker-new", "podman"],
+};
+
+export function onEngine(job: PlannedJob, engine: TestEngine): PlannedJob {
+  return { ...job, name: `${job.name} on ${engine}`, engine };
+}
+
+/** Adds a job per engine for each file that tests the Docker runtime against a real engine. */
+export function repeatOnEngines(
+  jobs: readonly PlannedJob[],
+  engines: readonly TestEngine[],
+): readonly PlannedJob[] {
+  return jobs.flatMap((job) =>
+    job.name.startsWith("test/agent/runtime/docker/")
+      ? [job, ...engines.map((engine) => onEngine(job, engine))]
+      : job,
+  );
 }
 
 /** The jobs of shard `i/n`; undefined if the text names no shard. */

@@ -13,18 +13,22 @@ import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
 import { stopProcessesIn } from "./demo/teardown.ts";
+import { engineUnavailable, parseEngine, type TestEngine } from "./engines/engines.ts";
+import { ensureHostEngine, startUnpackedEngine } from "./engines/start.ts";
 import { buildPackage } from "./package.ts";
 import { compileCache, root } from "./run.ts";
 import { TapLines } from "./tap-lines.ts";
-import { ensureEngine } from "./test-engine.ts";
 import { type FileTime, runJobs } from "./test-jobs.ts";
 import {
   chooseTier,
+  onEngine,
   type Phase,
   planJobs,
+  repeatOnEngines,
   runsIn,
   selectShard,
   type Tier,
+  tierEngines,
   tiers,
 } from "./test-plan.ts";
 import { summarize } from "./test-summary.ts";
@@ -33,7 +37,7 @@ import { summarize } from "./test-summary.ts";
  * `npm test`, `npm run test:ci` and `npm run test:full`. Installs nothing. Every job gets a line
  * and every failure its diagnostics; the complete TAP output is in `.tap/`.
  */
-const usage = `usage: npm test -- [--tier ${tiers.join("|")}] [--long] [--shard I/N] [PATH…]`;
+const usage = `usage: npm test -- [--tier ${tiers.join("|")}] [--long] [--engine NAME] [--shard I/N] [PATH…]`;
 
 /** A folder's files of this tier. A file that is named runs whatever its tier. */
 function findFiles(argument: string, tier: Tier): readonly string[] {
@@ -47,6 +51,15 @@ function findFiles(argument: string, tier: Tier): readonly string[] {
   throw new Error(`${argument} has no tests in the ${tier} tier.`);
 }
 
+/** The tier's engines. As with any missing tool, only the ci tier fails without one. */
+function findEngines(tier: Tier): readonly TestEngine[] {
+  return tierEngines[tier].filter((engine) => {
+    const problem = tier === "ci" ? undefined : engineUnavailable(engine);
+    if (problem !== undefined) console.log(`skipping the tests on ${engine}: ${problem}`);
+    return problem === undefined;
+  });
+}
+
 function readArguments() {
   try {
     const { values, positionals } = parseArgs({
@@ -54,22 +67,32 @@ function readArguments() {
       options: {
         tier: { type: "string", default: "fast" },
         long: { type: "boolean", default: false },
+        engine: { type: "string" },
         shard: { type: "string", default: "1/1" },
       },
     });
     const tier = chooseTier(values);
     const paths = positionals.length === 0 ? ["test"] : positionals;
     const files = paths.flatMap((path) => findFiles(path, tier));
-    const jobs = selectShard(planJobs(files, tier), values.shard);
+    const engine = parseEngine(values.engine);
+    const planned = planJobs(files, tier);
+    const all = engine
+      ? planned.map((job) => onEngine(job, engine))
+      : repeatOnEngines(planned, findEngines(tier));
+    const jobs = selectShard(all, values.shard);
     if (jobs === undefined) throw new Error(`Invalid shard "${values.shard}".`);
-    return { tier, jobs };
+    const engines = new Set(jobs.flatMap((job) => job.engine ?? []));
+    const problem = [...engines].map(engineUnavailable).find(Boolean);
+    if (problem !== undefined) throw new Error(`This run ${problem}`);
+    return { tier, jobs, engines };
   } catch (error) {
     console.error(`${messageOf(error)}\n${usage}`);
     process.exit(2);
   }
 }
 
-const { tier, jobs } = readArguments();
+const { tier, jobs, engines } = readArguments();
+const wrappers = new Map<TestEngine, readonly string[]>();
 const reports = join(root, ".tap");
 const stopping = new AbortController();
 const lines = new TapLines((line) => console.log(line));
@@ -84,7 +107,9 @@ const env: Record<string, string> = {
 };
 
 async function runPhase(phase: Phase, concurrency: number): Promise<void> {
-  const own = jobs.filter((job) => job.phase === phase);
+  const own = jobs
+    .filter((job) => job.phase === phase)
+    .map((job) => ({ ...job, wrapper: job.engine && wrappers.get(job.engine) }));
   if (own.length === 0 || stopping.signal.aborted) return;
   const report = createWriteStream(join(reports, `${tier}-${phase}.tap`));
   const result = await runJobs(own, {
@@ -116,8 +141,15 @@ function useScratchDirectory(cleanup: AsyncDisposableStack): void {
 async function runAll(): Promise<void> {
   await using cleanup = new AsyncDisposableStack();
   mkdirSync(reports, { recursive: true });
+  const engineOptions = (name: string) => ({
+    logFile: join(reports, `${name}.log`),
+    cleanup,
+    signal: stopping.signal,
+  });
   if (tier === "fast") useScratchDirectory(cleanup);
-  else cleanup.use(await ensureEngine(join(reports, "dockerd.log"), stopping.signal));
+  else await ensureHostEngine(engineOptions("dockerd"));
+  for (const engine of engines)
+    wrappers.set(engine, await startUnpackedEngine(engine, engineOptions(engine)));
   // Simulations use virtual time, so they can run whenever other tests are idle.
   const simulating = runPhase("sim", 1);
   await runPhase("unit", Math.max(2, Math.floor(availableParallelism() / 2)));

@@ -1,17 +1,16 @@
 #!/bin/bash
-# PID 1 of a test host: test-host-init.sh NAME DIRECTORY
+# PID 1 of a test host: test-host-init.sh NAME DIRECTORY ENGINE_COMMAND...
 # Runs in fresh mount, uts and pid namespaces; its mounts are private to this host.
 set -eu
 name=$1 dir=$2
+shift 2
 hostname "$name"
 mount -t proc proc /proc
 mount -t tmpfs tmpfs /run
-mkdir -p /etc/docker /var/lib/skein
-mount --bind "$dir/etc" /etc/docker
+mkdir -p /var/lib/skein
 mount --bind "$dir/skein" /var/lib/skein
 # Must precede the engine's start, because the engine caches this file.
 if [ -e "$dir/etc/resolv.conf" ]; then mount --bind "$dir/etc/resolv.conf" /etc/resolv.conf; fi
-ulimit -n 65536 2>/dev/null || true
-dockerd >>"$dir/dockerd.log" 2>&1 &
+"$@" >>"$dir/dockerd.log" 2>&1 &
 # Reaps orphaned processes until the host is killed.
 while :; do wait -n || sleep 0.2; done

@@ -24,6 +24,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import {
+  dockerSettings,
+  engineCommand,
+  selectedEngine,
+  type TestEngine,
+} from "../../scripts/engines/engines.ts";
 import { skein as ownSkein } from "../../scripts/run.ts";
 
 /**
@@ -34,6 +40,9 @@ import { skein as ownSkein } from "../../scripts/run.ts";
 
 const here = dirname(fileURLToPath(import.meta.url));
 const subnet = "10.98.0";
+
+/** The `dockerSettings` of a host that does not use the containerd image store. */
+export const classicStore = { features: { "containerd-snapshotter": false } };
 
 /** The hosts' router, which is in no cluster. Commands run there as on a test host. */
 export const neighbour = { number: 254, address: `${subnet}.254` } as const;
@@ -74,8 +83,10 @@ type TestHostsOptions = {
   readonly skein?: string;
   /** Their /etc/resolv.conf. Defaults to the real host's. */
   readonly resolvConf?: string;
-  /** The hosts whose engines use the containerd image store, which needs Docker 25 or newer. */
-  readonly containerdStore?: readonly number[];
+  /** Engines by host number. Defaults to the one that the test runs on. */
+  readonly engines?: Readonly<Record<number, TestEngine>>;
+  /** Additions to `daemon.json`, by host number. */
+  readonly dockerSettings?: Readonly<Record<number, object>>;
 };
 
 type Target = { readonly host: string; readonly port: number; readonly hostHeader?: string };
@@ -101,7 +112,7 @@ export class TestHosts implements AsyncDisposable {
   readonly #directory: string;
   readonly #skein: string;
   readonly #resolvConf: string | undefined;
-  readonly #containerdStore: readonly number[];
+  readonly #options: TestHostsOptions;
   readonly #inits = new Map<number, ChildProcess>();
   readonly #daemons = new Map<number, ChildProcess>();
 
@@ -109,9 +120,11 @@ export class TestHosts implements AsyncDisposable {
     const { skein = ownSkein, resolvConf } = options;
     this.#resolvConf = resolvConf;
     this.#skein = skein;
-    this.#containerdStore = options.containerdStore ?? [];
+    this.#options = options;
     this.#prefix = `skein-e2e-${process.pid}`;
     this.#directory = mkdtempSync(join(tmpdir(), `${this.#prefix}-`));
+    // With `userns-remap`, containers reach their files as another user.
+    chmodSync(this.#directory, 0o711);
   }
 
   /** Boots hosts 1 to `count`, with the test images loaded. */
@@ -245,7 +258,9 @@ export class TestHosts implements AsyncDisposable {
     const stop =
       'pid=$(cat /run/docker.pid); kill "$pid"; while kill -0 "$pid"; do sleep 0.05; done';
     await this.execAsync(number, ["sh", "-c", stop]);
-    this.spawn(number, ["dockerd"], { logFile: join(this.#hostDirectory(number), "dockerd.log") });
+    const directory = this.#hostDirectory(number);
+    const command = engineCommand(this.#engine(number), directory);
+    this.spawn(number, command, { logFile: join(directory, "dockerd.log") });
     await this.#engineReady(number);
   }
 
@@ -328,6 +343,10 @@ export class TestHosts implements AsyncDisposable {
     return this.open(neighbour.number, command);
   }
 
+  #engine(number: number): TestEngine | undefined {
+    return this.#options.engines?.[number] ?? selectedEngine;
+  }
+
   #namespace(number: number): string {
     return `${this.#prefix}-${number}`;
   }
@@ -355,16 +374,10 @@ export class TestHosts implements AsyncDisposable {
       mkdirSync(join(directory, folder), { recursive: true });
     }
     const settings = {
-      "data-root": join(directory, "docker"),
-      "exec-root": "/run/docker",
-      pidfile: "/run/docker.pid",
-      hosts: ["unix:///run/docker.sock"],
+      ...dockerSettings(this.#engine(number), directory),
       bip: `172.29.${number}.1/24`,
       "cgroup-parent": `/${this.#prefix}/${number}`,
-      "log-level": "warn",
-      ...(this.#containerdStore.includes(number) && {
-        features: { "containerd-snapshotter": true },
-      }),
+      ...this.#options.dockerSettings?.[number],
     };
     writeFileSync(join(directory, "etc", "daemon.json"), JSON.stringify(settings));
     if (this.#resolvConf !== undefined) {
@@ -384,7 +397,8 @@ export class TestHosts implements AsyncDisposable {
     ip("-n", namespace, "route", "add", "default", "via", neighbour.address);
     const log = openSync(join(directory, "boot.log"), "a");
     const isolate = ["--mount", "--uts", "--pid", "--fork", "--kill-child"];
-    const init = [join(here, "test-host-init.sh"), link, directory];
+    const engine = engineCommand(this.#engine(number), directory);
+    const init = [join(here, "test-host-init.sh"), link, directory, ...engine];
     // The host dies with this process, even if that is killed and cannot clean up.
     const child = spawn(
       "setpriv",
@@ -432,6 +446,8 @@ export class TestHosts implements AsyncDisposable {
 
   async #loadImages(number: number, archive: string): Promise<void> {
     for (const { version, changes } of images) {
+      // Podman's import does not accept a health check.
+      if (version === "bad" && this.#engine(number) === "podman") continue;
       const settings = [
         ...[`ENV VERSION=${version}`, "ENV PATH=/bin", "EXPOSE 80"],
         ...[`CMD ${JSON.stringify(["sh", "-c", imageCommand])}`, ...changes],

@@ -3,7 +3,15 @@ import { chmodSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { root } from "../../scripts/run.ts";
-import { deferTo, planJobs, runsIn, selectShard, tiers } from "../../scripts/test-plan.ts";
+import {
+  deferTo,
+  planJobs,
+  repeatOnEngines,
+  runsIn,
+  selectShard,
+  tierEngines,
+  tiers,
+} from "../../scripts/test-plan.ts";
 import { summarize } from "../../scripts/test-summary.ts";
 
 t.test("a file's tag chooses its tier, and without a tag its folder does", async (t) => {
@@ -48,6 +56,15 @@ t.test(
     );
   },
 );
+
+t.test("only the tests that use a real Docker runtime are repeated on other engines", async (t) => {
+  const real = "test/agent/runtime/docker/a.ci.test.ts";
+  const jobs = planJobs([real, real.replace(".ci", ""), "test/raft/a.ci.test.ts"], "full");
+  t.strictSame(
+    repeatOnEngines(jobs, tierEngines.full).flatMap(({ name, engine }) => (engine ? name : [])),
+    [`${real} on docker-new`, `${real} on podman`],
+  );
+});
 
 t.test("shards divide the jobs without gap or overlap", async (t) => {
   const jobs = [1, 2, 3, 4, 5];

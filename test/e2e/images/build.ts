@@ -2,6 +2,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, globSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { onHostNetwork } from "../../../scripts/engines/engines.ts";
 
 /**
  * Builds `skein-test/FOLDER:1` from each folder here, as a substitute for that program's published
@@ -38,7 +39,15 @@ export function buildImage(image: string, scratch: string): void {
     mkdirSync(downloads);
     cpSync(folderOf(image), context, { recursive: true });
     const own = withDependencies(packages, scratch).difference(inherited);
-    run(downloads, "apt-get", ...aptOptions(scratch), "download", ...own);
+    run(
+      downloads,
+      "env",
+      ...onHostNetwork(),
+      "apt-get",
+      ...aptOptions(scratch),
+      "download",
+      ...own,
+    );
     for (const file of globSync(join(downloads, "*.deb"))) {
       run(context, "dpkg-deb", "--extract", file, "packages");
     }

@@ -1,14 +1,14 @@
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t from "tap";
+import { engineUnavailable } from "../../../scripts/engines/engines.ts";
 import { notLong } from "../../tier.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
-import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
+import { classicStore, TestHosts, testHostsUnavailable } from "../test-hosts.ts";
 
-const skip = notLong ?? testHostsUnavailable() ?? false;
+const skip = notLong ?? testHostsUnavailable() ?? engineUnavailable("docker-new") ?? false;
 const megabyte = 2 ** 20;
 const members = [1, 2, 3];
 /** A host with an engine and no daemon. */
@@ -17,8 +17,10 @@ const laptop = 4;
 const registry = "127.0.0.1:5000";
 
 t.test("image distribution on three nodes", { skip, timeout: 900_000 }, async (t) => {
-  const version = Number(/\d+/.exec(execFileSync("dockerd", ["--version"], { encoding: "utf8" })));
-  await using hosts = await TestHosts.start(4, { containerdStore: version >= 25 ? [1, 3] : [] });
+  await using hosts = await TestHosts.start(4, {
+    engines: { 1: "docker-new", 3: "docker-new" },
+    dockerSettings: { 2: classicStore, [laptop]: classicStore },
+  });
   const directory = shortDirectory(t);
   const watch = new ClusterObserver(t, hosts, members);
   hosts.startDaemon(1);
