@@ -88,6 +88,7 @@ export function serviceView(
     (task) =>
       hasCompleted(facts, task) && areRevisionsEquivalent(service, task.revision, service.revision),
   ).length;
+  const isUpdated = createUpdatedTest(facts, service, desired);
   const view: ServiceView = {
     namespace: spec.namespace,
     name: spec.name,
@@ -95,10 +96,7 @@ export function serviceView(
     desired: isJob ? desired.length : Math.max(0, desiredCount(facts, service) - completed),
     ...(isScaledToZero(service) && { isAsleep: true }),
     running: serving.length,
-    // Compare templates, not numbers: after a rollback, the old tasks are up to date again.
-    updated: serving.filter((task) =>
-      areRevisionsEquivalent(service, task.revision, service.revision),
-    ).length,
+    updated: serving.filter(isUpdated).length,
     standby: ready.length - serving.length,
     completed: isJob ? 0 : completed,
     stopping: tasks.filter((task) => task.desired === "stopped" && hasContainer(observations, task))
@@ -119,6 +117,28 @@ export function serviceView(
   const { nowMs = 0 } = facts;
   const viewTask = (task: Task) => taskView(facts, task);
   return { ...view, ...serviceStatus({ ...facts, nowMs }, { service, tasks, view, viewTask }) };
+}
+
+/**
+ * A task is up to date if no change to the spec is about to replace it. Besides a new template, that
+ * can be a placement constraint or a change to a service that it depends on.
+ */
+function createUpdatedTest(
+  { state, observations }: ClusterFacts,
+  service: Service,
+  desired: readonly Task[],
+): (task: Task) => boolean {
+  // Compare templates, not numbers: after a rollback, the old tasks are up to date again.
+  const isCurrent = (task: Task) =>
+    areRevisionsEquivalent(service, task.revision, service.revision);
+  if (isJobMode(service.spec.mode)) return isCurrent;
+  const replaced = new Set(desired.filter(isCurrent).map(({ replaces }) => replaces));
+  return (task) => {
+    const node = state.nodes.get(task.nodeId);
+    const report = observations.reports.get(task.nodeId);
+    if (node !== undefined && findUnmetConstraint(service.spec, { node, report })) return false;
+    return isCurrent(task) && (!replaced.has(task.id) || node?.eligibility === "drain");
+  };
 }
 
 export function pendingFields(

@@ -1,4 +1,5 @@
 import t from "tap";
+import { rolloutVerdict } from "../../../src/api/views/rollout/verdict.ts";
 import {
   type ClusterFacts,
   serviceViews,
@@ -304,4 +305,28 @@ t.test("a task is shown as standby while another revision gets the traffic", asy
   );
   const tasks = new Map([[taskId("t1"), task({ revision: 2 })]]);
   t.match(await printTasks({ ...snapshot, state: { ...state, tasks } }), /web\.1 +standby/);
+});
+
+t.test("a rollout is not complete while its only replica has yet to be replaced", async (t) => {
+  const before = facts({}, "alive");
+  const state = { ...before.state, services: servicesWith(1, before) };
+  const verdictOf = (state: ClusterFacts["state"]) =>
+    serviceViews({ ...before, state })
+      .map((view) => `${view.running} ${rolloutVerdict(view).reason}`)
+      .join();
+  t.equal(verdictOf(state), "1 Complete");
+  const constraints = [{ key: "node.hostname", operator: "==", value: "n2" } as const];
+  const moved = serviceSpec({
+    ...spec,
+    mode: { kind: "replicated", replicas: 1 },
+    placement: { ...spec.placement, constraints },
+  });
+  t.equal(
+    verdictOf(applyAll([{ kind: "put_services", specs: [moved], nowMs: 0 }], state)),
+    "1 InProgress",
+    "its node is excluded",
+  );
+  const successor = task({ id: taskId("t2"), replaces: taskId("t1") });
+  const tasks = new Map([...state.tasks, [successor.id, successor]]);
+  t.equal(verdictOf({ ...state, tasks }), "1 InProgress", "its successor has not started");
 });

@@ -65,7 +65,7 @@ export const serviceViewSchema = z.object({
   isAsleep: z.literal(true).optional(),
   /** Tasks that serve and get traffic, of any revision. */
   running: z.number(),
-  /** Tasks of the newest revision that serve. */
+  /** Tasks of the newest revision that serve, on nodes that its placement allows. */
   updated: z.number(),
   /** Tasks that are ready but get no traffic: the idle side of a blue-green rollout. */
   standby: z.number().default(0),
