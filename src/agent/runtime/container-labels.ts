@@ -20,6 +20,8 @@ export const containerLabels = {
   dataLocation: "skein.home",
   /** Set by the runtime: it has anonymous volumes that its successor inherits. */
   holdsVolumes: "skein.volumes",
+  /** Set by the runtime on Podman: it mounts another container's anonymous volume by name. */
+  borrowsVolume: "skein.borrows-volume",
   /** Set by the runtime: it uses the cluster's DNS resolver. */
   hasNames: "skein.names",
   /** Its task mounts volumes of another service, by `volumes_from`. */

@@ -8,6 +8,7 @@ import type { ContainerFiles } from "./container-files.ts";
 import type { ContainerSession, ExecRequest } from "./container-session.ts";
 import type { ForeignContainers } from "./foreign-containers.ts";
 import type { ImageStore } from "./image-store.ts";
+import type { FileOwner } from "./user-remap.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
 /** Describes a container to run. Its labels hold everything needed to adopt it later. */
@@ -120,7 +121,12 @@ export type Container = {
 
 export type RuntimeInfo = {
   readonly kind: "docker" | "process" | "memory";
+  /** Starts with the engine's name if that differs from `kind`, as in `Podman 5.8.6`. */
   readonly version: string;
+  /** The negotiated version of the engine's API. */
+  readonly apiVersion?: string;
+  /** With `userns-remap`: the host's ids for root in a container. */
+  readonly remappedRoot?: FileOwner;
   readonly os: string;
   /** The OCI architecture name, such as `amd64` or `arm64`. */
   readonly arch: string;
@@ -153,6 +159,12 @@ export type PullOptions = {
   /** Credentials for the image's registry. */
   readonly login?: RegistryLogin | undefined;
   readonly signal: AbortSignal;
+};
+
+export type PinImageOptions = PullOptions & {
+  readonly isFresh?: boolean;
+  /** Called if it remains unknown whether the registry has the image, as after a timeout. */
+  readonly onLookupFailure?: (reason: string) => void;
 };
 
 /** The result of a registry login. `unknown` means that the registry could not be queried. */
@@ -203,6 +215,8 @@ export type RemoveOptions = {
 export interface ContainerRuntime extends AsyncDisposable {
   /** Absent without an engine. Changes when the engine restarts. */
   readonly dns?: ReadableCell<EngineDns>;
+  /** Whether the engine drops traffic between containers. Absent without an engine. */
+  readonly isBridgeIsolated?: ReadableCell<boolean>;
   /** Absent in runtimes without volumes. */
   readonly volumes?: VolumeStore;
   /** Absent without an engine. */
@@ -224,10 +238,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * `isFresh` is not set, and otherwise asks the registry. Returns undefined if the image never
    * came from a registry. Absent in runtimes without digests.
    */
-  pinImage?(
-    image: string,
-    options: PullOptions & { readonly isFresh?: boolean },
-  ): Promise<string | undefined>;
+  pinImage?(image: string, options: PinImageOptions): Promise<string | undefined>;
   /** Absent in runtimes without images. */
   readonly images?: ImageStore;
   /**

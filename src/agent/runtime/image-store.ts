@@ -1,5 +1,6 @@
 // The interface to an engine's local images: lookup, tagging, removal, export and import.
 
+import type { BlobRef } from "../../lib/blob-ref.ts";
 import type { Abortable } from "../../lib/index.ts";
 
 /** Describes a local image. */
@@ -22,6 +23,11 @@ export type LocalImageInfo = {
   readonly digests: readonly string[];
 };
 
+export type SaveOptions = Abortable & {
+  /** For an image whose export lacks layers: the blobs that other images have for them, by index. */
+  readonly substitutes?: readonly (BlobRef | undefined)[];
+};
+
 /** All images on one host, including those that Skein did not pull. */
 export interface ImageStore {
   /** Finds an image by name or id. */
@@ -34,6 +40,6 @@ export interface ImageStore {
   /** Removes a tag, and the image with its last tag. Returns false if a container uses it. */
   remove(name: string, options: Abortable & { readonly withParents: boolean }): Promise<boolean>;
   /** Exports an image in the format of `docker save`. */
-  save(id: string, options: Abortable): Promise<AsyncIterable<Uint8Array>>;
+  save(id: string, options: SaveOptions): Promise<AsyncIterable<Uint8Array>>;
   load(archive: AsyncIterable<Uint8Array>, options: Abortable): Promise<void>;
 }

@@ -9,6 +9,7 @@ export type {
   ContainerRequest,
   ContainerRuntime,
   OomEvent,
+  PinImageOptions,
   PullOptions,
   RemoveOptions,
   RuntimeInfo,

@@ -56,7 +56,7 @@ export type ProbeOptions = Abortable & { readonly allowsCached?: boolean };
 /** Marks anonymous volumes. Set by Docker 23 and later, and by Skein. */
 export const anonymousLabel = "com.docker.volume.anonymous";
 
-export function isAnonymousVolume({ name, labels }: Volume): boolean {
+export function isAnonymousVolume({ name, labels }: Pick<Volume, "name" | "labels">): boolean {
   return anonymousLabel in labels || /^[0-9a-f]{64}$/.test(name);
 }
 

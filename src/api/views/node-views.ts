@@ -4,6 +4,7 @@ import { formatIsoTime } from "../../lib/format-time.ts";
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { reservationOf } from "../../model/spec/index.ts";
+import { formatRuntime } from "../../model/state/format-runtime.ts";
 import {
   type ClusterState,
   compareText,
@@ -65,7 +66,7 @@ function nodeView(
     address: node.address,
     labels: { ...node.labels },
     version: report?.skeinVersion ?? "",
-    runtime: report === undefined ? "" : `${report.runtime} ${report.runtimeVersion}`.trim(),
+    runtime: report === undefined ? "" : formatRuntime(report.runtime, report.runtimeVersion),
     platform: report === undefined ? "" : `${report.platform.os}/${report.platform.arch}`,
     admittedAt: formatIsoTime(node.admittedAtMs),
     ...(report?.isUpgrading && { isUpgrading: true }),

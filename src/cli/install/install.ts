@@ -4,7 +4,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { readlink, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Option } from "commander";
+import {
+  engineSocketPath,
+  podmanSocketPath,
+  startPodmanHint,
+} from "../../agent/runtime/io/docker/engine-socket.ts";
 import { messageOf, pluralize } from "../../lib/index.ts";
+import { requestOverSocket } from "../../lib/io/socket-request.ts";
 import { systemClock as clock, timeoutSignal } from "../../lib/io/system.ts";
 import { formatSeconds } from "../../lib/units.ts";
 import { assertSameCluster, requireJoinToken } from "../../node/identity/enter-cluster.ts";
@@ -147,12 +153,23 @@ async function checkPrerequisites(settings: Settings, variables: DaemonVariables
     );
   }
   if (runtime === "process") return;
-  const host = variables["DOCKER_HOST"] ?? "unix:///var/run/docker.sock";
-  if (await succeeds("docker", "--host", host, "version")) return;
-  const remedy = (await succeeds("docker", "--version"))
+  const socketPath = engineSocketPath(variables["DOCKER_HOST"]);
+  const signal = AbortSignal.timeout(enginePingTimeoutMs);
+  await requestOverSocket(socketPath, { method: "GET", path: "/_ping", signal }).catch(async () => {
+    const remedy = await suggestEngineRemedy(socketPath);
+    throw new CliError("usage", `${remedy}\nTo run plain processes instead, add --runtime process`);
+  });
+}
+
+const enginePingTimeoutMs = 60_000;
+
+async function suggestEngineRemedy(socketPath: string): Promise<string> {
+  const host = `unix://${socketPath}`;
+  if (socketPath === podmanSocketPath)
+    return `Podman is not responding at ${host}. ${startPodmanHint}`;
+  return (await succeeds("docker", "--version"))
     ? `Docker is not responding at ${host}. Start it: sudo systemctl enable --now docker`
     : "Docker is not installed. On Debian and Ubuntu: sudo apt-get install docker.io";
-  throw new CliError("usage", `${remedy}\nTo run plain processes instead, add --runtime process`);
 }
 
 /** With an empty directory, the daemon would start a second cluster next to its own containers. */

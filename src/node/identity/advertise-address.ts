@@ -19,7 +19,7 @@ export function configuredAddress({ advertise, listen }: Settings): string | und
  * nodes.
  */
 export function isEngineInterface(interfaceName: string): boolean {
-  return /^(docker|br-|veth|virbr)/.test(interfaceName);
+  return /^(docker|podman|cni|br-|veth|virbr)/.test(interfaceName);
 }
 
 /** Lists the host's candidate addresses, IPv4 first. */

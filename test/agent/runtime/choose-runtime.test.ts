@@ -43,6 +43,10 @@ t.test("auto does not fall back to processes for an engine that", async (t) => {
     await assertPicksDocker(t, { ...none, programPath });
   });
 
+  await t.test("is Podman without its API service", async (t) => {
+    await assertPicksDocker(t, { ...none, programPath: t.testdir({ podman: "" }) });
+  });
+
   await t.test("has left a stale socket", async (t) => {
     const socketPath = join(dataDir, "left.sock");
     const script = `require("net").createServer().listen(${JSON.stringify(socketPath)}, () => process.kill(process.pid, "SIGKILL"))`;
@@ -101,7 +105,7 @@ t.test(
     const chosen = await chooseRuntime("auto", options);
     await using _runtime = chosen.runtime;
     t.equal(chosen.kind, "docker");
-    t.match(chosen.reason, /Found a container engine \(\d/);
+    t.match(chosen.reason, /Found a container engine \((?:Podman )?\d.*, API 1\./);
   },
 );
 

@@ -96,7 +96,7 @@ export async function proxySocket(path: string) {
       });
     }
     client.on("data", (data) => {
-      if (data.includes("GET /containers/json")) lists += 1;
+      if (data.includes("/containers/json")) lists += 1;
     });
     if (!isFrozen) client.pipe(engine).pipe(client);
   });

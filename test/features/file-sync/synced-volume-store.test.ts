@@ -13,10 +13,8 @@ import { mkdir, open } from "node:fs/promises";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { VolumeStore } from "../../../src/agent/runtime/index.ts";
-import {
-  DockerEngine,
-  engineSocketPath,
-} from "../../../src/agent/runtime/io/docker/docker-engine.ts";
+import { DockerEngine } from "../../../src/agent/runtime/io/docker/docker-engine.ts";
+import { engineSocketPath } from "../../../src/agent/runtime/io/docker/engine-socket.ts";
 import { DockerVolumeStore } from "../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
 import {
   decodeListing,

@@ -21,6 +21,7 @@ function interfaceInfo(
 t.test("loopback, link-local and engine addresses are excluded", async (t) => {
   const found = listHostAddresses({
     lo: [interfaceInfo("127.0.0.1", { internal: true })],
+    podman0: [interfaceInfo("10.88.0.1")],
     docker0: [interfaceInfo("172.17.0.1")],
     eth0: [
       interfaceInfo("fe80::1", { scopeid: 2 }),

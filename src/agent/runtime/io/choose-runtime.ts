@@ -1,9 +1,9 @@
-// Selects and opens the container runtime: Docker, or plain processes.
+// Selects and opens the container runtime: Docker or Podman, or plain processes.
 
 import { type Clock, codeOf, type Logger, messageOf, type NodeId } from "../../../lib/index.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import type { ContainerRuntime } from "../container-runtime.ts";
-import { findOnPath } from "./process/process-command.ts";
+import { hasEngineProgram } from "./docker/engine-socket.ts";
 
 const responseTimeoutMs = 2_000;
 
@@ -17,9 +17,9 @@ export type ChooseRuntimeOptions = {
   readonly address?: string;
   /** The address on which host-mode ports are bound. Default: all addresses. */
   readonly hostAddress?: string;
-  /** The engine's socket. Default: `DOCKER_HOST`, then `/var/run/docker.sock`. */
+  /** The engine's socket. Default: `DOCKER_HOST`, then that of the installed engine. */
   readonly socketPath?: string;
-  /** The search path for `dockerd`. Default: `PATH` and the standard system directories. */
+  /** The search path for engines. Default: `PATH` and the standard system directories. */
   readonly programPath?: string;
   /** The engine's network that tasks attach to. */
   readonly network?: string;
@@ -56,12 +56,13 @@ export async function chooseRuntime(
   const timeout = timeoutSignal(responseTimeoutMs);
   try {
     const info = await runtime.info({ signal: AbortSignal.any([options.signal, timeout]) });
-    return { runtime, kind: "docker", reason: `Found a container engine (${info.version}).` };
+    const api = info.apiVersion === undefined ? "" : `, API ${info.apiVersion}`;
+    return { runtime, kind: "docker", reason: `Found a container engine (${info.version}${api}).` };
   } catch (error) {
     if (timeout.aborted && !options.signal.aborted) {
       return { runtime, kind: "docker", reason: "Found a container engine, but it is busy." };
     }
-    if (!options.signal.aborted && (await isInstalled(error, options))) {
+    if (!options.signal.aborted && isInstalled(error, options)) {
       const reason = `A container engine is installed but unavailable. ${messageOf(error)} To run plain processes instead, use --runtime process`;
       options.logger.warn({ reason }, "container engine unavailable");
       return { runtime, kind: "docker", reason };
@@ -73,15 +74,14 @@ export async function chooseRuntime(
 }
 
 /** Whether an engine is installed, given the error from trying to reach it. */
-async function isInstalled(
+function isInstalled(
   error: unknown,
   { programPath }: Pick<ChooseRuntimeOptions, "programPath">,
-): Promise<boolean> {
+): boolean {
   const cause = error instanceof Error ? error.cause : undefined;
   if (codeOf(cause) !== "ENOENT" || process.env["DOCKER_HOST"]) return true;
   // A stopped engine has no socket.
-  const path = programPath ?? `${process.env["PATH"] ?? ""}:/usr/bin:/usr/sbin:/usr/local/bin`;
-  return (await findOnPath("dockerd", path)) !== undefined;
+  return hasEngineProgram(programPath);
 }
 
 async function openProcess(options: ChooseRuntimeOptions, reason: string): Promise<ChosenRuntime> {

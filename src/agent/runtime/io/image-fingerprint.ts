@@ -1,6 +1,8 @@
 // Parses image metadata and computes a fingerprint that is the same in every engine.
 
 import { hash } from "node:crypto";
+import { json } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 import { z } from "zod";
 import type { LocalImageInfo } from "../image-store.ts";
 
@@ -73,6 +75,22 @@ type Identity = Pick<LocalImageInfo, "fingerprint" | "platform" | "layers">;
 export function parseImageIdentity(configuration: unknown): Identity {
   const { os, architecture, config, rootfs } = configSchema.parse(configuration);
   return computeIdentity(`${os || "linux"}/${architecture}`, rootfs.diff_ids, config);
+}
+
+/**
+ * Computes a fingerprint from the configuration in an archive that Podman has saved. Its inspection
+ * omits the health check and the shell.
+ */
+export async function readPodmanFingerprint(archive: AsyncIterable<Uint8Array>): Promise<string> {
+  const entries = (await import("tar-stream")).extract();
+  // An input error also surfaces through the iteration of `entries`.
+  pipeline(archive, entries).catch(() => undefined);
+  let configuration: unknown;
+  for await (const entry of entries) {
+    if (/^[0-9a-f]{64}\.json$/.test(entry.header.name)) configuration = await json(entry);
+    else entry.resume();
+  }
+  return parseImageIdentity(configuration).fingerprint;
 }
 
 function computeIdentity(

@@ -8,7 +8,7 @@ import { taskId } from "../../../lib/index.ts";
 import { requestOverSocket } from "../../../lib/io/socket-request.ts";
 import { containerLabels } from "../container-labels.ts";
 import type { KillSwitch } from "../kill-switch.ts";
-import { engineSocketPath } from "./docker/docker-engine.ts";
+import { engineSocketPath } from "./docker/engine-socket.ts";
 import { listContainerIds, readProcessRecord } from "./process/process-record.ts";
 import { isAlive, readIdentity, signalGroup } from "./process/process-supervisor.ts";
 
@@ -16,7 +16,10 @@ const listingSchema = z.array(
   z.object({ Id: z.string(), Labels: z.object({ [containerLabels.taskId]: z.string() }) }),
 );
 
-/** Calls the engine without its client library, which would take 35 MB. */
+/**
+ * Calls the engine without its client library, which would take 35 MB. It names no API version:
+ * both requests are the same in all, and negotiating would delay the kill.
+ */
 export function dockerKillSwitch(nodeId: string): KillSwitch {
   const socketPath = engineSocketPath(process.env["DOCKER_HOST"]);
   const label = [`${containerLabels.nodeId}=${nodeId}`, containerLabels.taskId];

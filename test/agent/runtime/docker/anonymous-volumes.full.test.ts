@@ -97,6 +97,7 @@ t.test("volumes that an image declares, in Docker", { skip, timeout: 90_000 }, a
     const first = await start(volumeOwner, 1_000);
     const listed = (await runtime.list({ signal })).find(({ id }) => id === first.id);
     t.equal(listed?.holdsVolumes, true);
+    t.match(await docker("volume", "ls", "-q", "--filter", filter), "shop-db-1-data");
     await end(first.id, { volumeOwner });
     await runtime[Symbol.asyncDispose]();
     runtime = await open();

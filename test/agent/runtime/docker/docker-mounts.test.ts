@@ -37,7 +37,7 @@ async function replay(t: Test, name: string, version = recorded.version) {
   const { mount, volume, failure } = recorded.cases[name] ?? {};
   const sent: unknown[] = [];
   const server = createServer(async (request, response) => {
-    const [path = ""] = (request.url ?? "").split("?");
+    const [path = ""] = (request.url ?? "").replace(/^\/v1\.\d+/, "").split("?");
     const body = await text(request);
     const respond = (status: number, value: unknown) =>
       response.writeHead(status).end(JSON.stringify(value));

@@ -1,4 +1,6 @@
+import { execFileSync } from "node:child_process";
 import t from "tap";
+import { selectedEngine } from "../../../../scripts/engines/engines.ts";
 import { buildCreateOptions } from "../../../../src/agent/runtime/io/docker/containers/docker-create.ts";
 import { openDockerRuntime } from "../../../../src/agent/runtime/io/docker/docker-runtime.ts";
 import { requiredLogLimits } from "../../../../src/agent/runtime/io/docker/streams/docker-log-limits.ts";
@@ -70,9 +72,10 @@ const cases: readonly Case[] = [
   },
   {
     key: "device_cgroup_rules",
-    lines: 'device_cgroup_rules: ["c 1:3 mr"]',
-    inspect: "{{.HostConfig.DeviceCgroupRules}}",
-    output: /^\[c 1:3 mr\]$/,
+    lines: 'device_cgroup_rules: ["c 60:3 mr"]\ncap_add: [MKNOD]',
+    // No driver has this number. Without the rule, the error is "Operation not permitted".
+    inside: "mknod /dev/unused c 60 3; cat /dev/unused 2>&1 || true",
+    output: /No such device/,
   },
   {
     key: "dns",
@@ -180,7 +183,7 @@ const cases: readonly Case[] = [
     key: "userns_mode",
     lines: "userns_mode: host",
     inspect: "{{.HostConfig.UsernsMode}}",
-    output: /^host$/,
+    output: selectedEngine === "podman" ? /^$/ : /^host$/,
   },
   { key: "uts", lines: "uts: host", inspect: "{{.HostConfig.UTSMode}}", output: /^host$/ },
   {
@@ -192,8 +195,8 @@ const cases: readonly Case[] = [
   {
     key: "volumes.tmpfs",
     lines: "volumes: [{type: tmpfs, target: /t, tmpfs: {size: 5m}}]",
-    inside: "df -k /t | tail -1",
-    output: /\b5120\b/,
+    inside: "df -k /t | tail -1; stat -c %a /t",
+    output: /\b5120\b.*\n1777$/,
   },
   {
     key: "volumes.bind",
@@ -284,6 +287,8 @@ t.test("kernel-dependent keys are passed to the engine", async (t) => {
   }
 });
 
+const isPodman = selectedEngine === "podman";
+const refusedKeys = isPodman ? ["domainname", "logging", "runtime", "volumes.nocopy"] : [];
 const skip = (await whyNoDocker()) ?? false;
 
 t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
@@ -302,7 +307,15 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
     const limitOf = async () => {
       const id = await fresh.run(containerRequest(template), { signal });
       t.teardown(async () => await runtime.remove(id, { signal }));
-      return await docker("inspect", "-f", '{{index .HostConfig.LogConfig.Config "max-size"}}', id);
+      if (!isPodman)
+        return await docker(
+          "inspect",
+          "-f",
+          '{{index .HostConfig.LogConfig.Config "max-size"}}',
+          id,
+        );
+      const size = execFileSync("podman", ["inspect", "-f", "{{.HostConfig.LogConfig.Size}}", id]);
+      return /^[1-9].*/.exec(String(size))?.[0] ?? "";
     };
     for (const limit of await Promise.all([1, 2, 3, 4].map(limitOf))) t.not(limit, "");
   });
@@ -310,6 +323,13 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
   for (const { key, lines, inside, inspect, output } of cases) {
     t.test(`${key} takes effect`, async (t) => {
       const template = { ...parseTemplate(lines), entrypoint: ["sleep"], command: ["100"] };
+      if (refusedKeys.includes(key)) {
+        await t.rejects(
+          runtime.run(containerRequest(template), { signal }),
+          /Podman, which does not support/,
+        );
+        return;
+      }
       const id = await runtime.run(containerRequest(template), { signal });
       t.teardown(async () => await runtime.remove(id, { signal }));
       const found =

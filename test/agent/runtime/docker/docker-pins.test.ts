@@ -8,6 +8,7 @@ import {
   pinToRepoDigest,
 } from "../../../../src/agent/runtime/io/docker/images/docker-pins.ts";
 import { shortDirectory } from "../../../e2e/directory.ts";
+import { openFakeEngine } from "./fake-engine.ts";
 
 const one = `sha256:${"1".repeat(64)}`;
 const two = `sha256:${"2".repeat(64)}`;
@@ -56,4 +57,40 @@ t.test("[J7] only images from a registry are pinned, in the containerd store too
   t.equal(await pin("pulled"), `pulled@${one}`);
   t.equal(await pin("built"), undefined);
   t.equal(await pin("built", true), `built@${two}`);
+});
+
+t.test("a lookup that fails is told apart from an image that the registry lacks", async (t) => {
+  for (const [status, message, isFailure] of [
+    [429, "toomanyrequests: unauthenticated pull rate limit", true],
+    [500, "dial tcp 127.0.0.1:1: connect: connection refused", true],
+    [404, "manifest unknown", false],
+    [403, "denied: requested access to the resource is denied", false],
+  ] as const) {
+    const { engine, options } = await openFakeEngine(t, {
+      "/distribution/web/json": [status, { message }],
+    });
+    const reasons: string[] = [];
+    await pinDockerImage(engine, "web", {
+      ...options,
+      onLookupFailure: (each) => reasons.push(each),
+    });
+    t.strictSame(reasons, isFailure ? [message] : []);
+  }
+});
+
+t.test("of the digests that Podman lists, the one for all platforms is pinned", async (t) => {
+  const repository = "docker.io/library/web";
+  const { engine, options } = await openFakeEngine(t, {
+    "/version": [
+      200,
+      { Version: "5", ApiVersion: "1.44", Components: [{ Name: "Podman Engine" }] },
+    ],
+    "/v1.44/images/web:1/json": [
+      200,
+      { Id: "a", RepoDigests: [`${repository}@${one}`, `${repository}@${two}`] },
+    ],
+    [`/v5.0.0/libpod/manifests/docker.io/web@${one}/json`]: [200, { manifests: null }],
+    [`/v5.0.0/libpod/manifests/docker.io/web@${two}/json`]: [200, { manifests: [{}] }],
+  });
+  t.equal(await pinDockerImage(engine, "web:1", options), `web:1@${two}`);
 });

@@ -1,9 +1,11 @@
+import { on } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t, { type Test } from "tap";
+import { selectedEngine } from "../../../../scripts/engines/engines.ts";
 import {
   type Container,
   type ContainerRuntime,
@@ -14,6 +16,7 @@ import { silentLogger } from "../../../../src/lib/index.ts";
 import { systemClock } from "../../../../src/lib/io/system.ts";
 import type { TaskTemplate } from "../../../../src/model/spec/index.ts";
 import { matchWhole } from "../../../match-whole.ts";
+import { notFull } from "../../../tier.ts";
 import {
   collect,
   containerRequest,
@@ -33,6 +36,7 @@ import {
 import { collectOutput, execRequest, execSessionContract } from "../exec-session.contract.ts";
 
 const skip = (await whyNoDocker()) ?? false;
+const isPodman = selectedEngine === "podman";
 const open = (socketPath?: string) =>
   openDockerRuntime({
     ...contractOwner,
@@ -225,16 +229,16 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       Entrypoint: ["sleep"],
       Cmd: ["100"],
       WorkingDir: "/tmp",
-      StopSignal: "SIGINT",
+      StopSignal: isPodman ? "2" : "SIGINT",
       StopTimeout: 2,
     });
-    t.strictSame(inspected.Config.Env, ["A=1", "b.c=x=y", "PATH=/bin"]);
+    const added = isPodman ? ["container=podman", "HOSTNAME=goose", "HOME=/tmp"] : [];
+    t.strictSame(inspected.Config.Env.sort(), ["A=1", "b.c=x=y", "PATH=/bin", ...added].sort());
     t.match(inspected.Config.Labels, { "com.example": "yes", "skein.task": request.taskId });
     matchWhole(t, inspected.HostConfig, {
       Init: true,
       ReadonlyRootfs: true,
       CapAdd: ["NET_ADMIN"],
-      CapDrop: ["ALL"],
       NanoCpus: 500_000_000,
       Memory: 64 * 2 ** 20,
       MemoryReservation: 32 * 2 ** 20,
@@ -246,10 +250,9 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       mounts.find((mount) => mount.Destination === "/host"),
       { Type: "bind", RW: false },
     );
-    t.match(
-      mounts.find((mount) => mount.Destination === "/scratch"),
-      { Type: "tmpfs" },
-    );
+    const inside = await docker("exec", id, "cat", "/proc/mounts", "/proc/self/status");
+    t.match(inside, "/scratch tmpfs");
+    t.match(inside, /CapBnd:\s0+1000\n/, "only NET_ADMIN is left");
     const volume = mounts.find((mount) => mount.Destination === "/anonymous")?.Name ?? "none";
     const container = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
     matchWhole(t, container?.hostPorts, [{ target: 53, protocol: "udp" }]);
@@ -266,47 +269,59 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     );
   });
 
-  await t.test("reports the image's health check, unless the service overrides it", async (t) => {
-    const image = "skein-contract-test:sick";
-    const from = await docker("create", testImage, "sleep");
-    const check = "HEALTHCHECK --interval=1s --timeout=5s --retries=1 CMD echo no answer; exit 1";
-    await docker("commit", "--change", check, from, image);
-    await docker("rm", from);
-    t.teardown(async () => void (await docker("rmi", "-f", image)));
-    const run = async (overrides: Partial<TaskTemplate>) =>
-      await runtime.run(containerRequest(taskTemplate({ ...idle, image, ...overrides })), {
-        signal,
+  await t.test(
+    "reports the image's health check, unless the service overrides it",
+
+    async (t) => {
+      const image = "skein-contract-test:sick";
+      const from = await docker("create", testImage, "sleep");
+      const check = "HEALTHCHECK --interval=1s --timeout=5s --retries=1 CMD echo no answer; exit 1";
+      await docker("commit", "--change", check, from, image);
+      await docker("rm", from);
+      t.teardown(async () => void (await docker("rmi", "-f", image)));
+      const run = async (overrides: Partial<TaskTemplate>) =>
+        await runtime.run(containerRequest(taskTemplate({ ...idle, image, ...overrides })), {
+          signal,
+        });
+
+      if (isPodman) {
+        await t.rejects(run({}), /Podman without systemd.*HEALTHCHECK/);
+        await t.rejects(
+          run({ imageHealthTiming: { retries: 1 } }),
+          /Podman.*`healthcheck` without/,
+        );
+        return await runtime.remove(await run({ isHealthCheckDisabled: true }), { signal });
+      }
+      const plain = await run({});
+      const isUnhealthy = (each?: Container) => each?.imageHealth?.status === "unhealthy";
+      const found = await waitForContainer(runtime, plain, isUnhealthy, signal);
+      t.strictSame(found?.imageHealth, {
+        status: "unhealthy",
+        message: "The health check of the image ended with exit code 1. no answer",
+        details: { exitCode: 1 },
+        output: "no answer",
       });
 
-    const plain = await run({});
-    const isUnhealthy = (each?: Container) => each?.imageHealth?.status === "unhealthy";
-    const found = await waitForContainer(runtime, plain, isUnhealthy, signal);
-    t.strictSame(found?.imageHealth, {
-      status: "unhealthy",
-      message: "The health check of the image ended with exit code 1. no answer",
-      details: { exitCode: 1 },
-      output: "no answer",
-    });
-
-    const test = { kind: "tcp", port: 80 } as const;
-    const times = { intervalMs: 1, timeoutMs: 1, startPeriodMs: 0, startIntervalMs: 1 };
-    const others = [
-      await run({ isHealthCheckDisabled: true }),
-      await run({ healthCheck: { test, retries: 1, ...times } }),
-    ];
-    for (const id of others) {
-      t.equal(await docker("inspect", "-f", "{{.Config.Healthcheck.Test}}", id), "[NONE]");
-      const container = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
-      t.equal(container?.imageHealth, undefined);
-    }
-    const retimed = await run({ imageHealthTiming: { intervalMs: 60_000 } });
-    t.equal(
-      await docker("inspect", "-f", "{{json .Config.Healthcheck}}", retimed),
-      '{"Test":["CMD-SHELL","echo no answer; exit 1"],"Interval":60000000000,"Timeout":5000000000,"Retries":1}',
-      "the service's timing is merged with the image's",
-    );
-    for (const id of [plain, retimed, ...others]) await runtime.remove(id, { signal });
-  });
+      const test = { kind: "tcp", port: 80 } as const;
+      const times = { intervalMs: 1, timeoutMs: 1, startPeriodMs: 0, startIntervalMs: 1 };
+      const others = [
+        await run({ isHealthCheckDisabled: true }),
+        await run({ healthCheck: { test, retries: 1, ...times } }),
+      ];
+      for (const id of others) {
+        t.equal(await docker("inspect", "-f", "{{.Config.Healthcheck.Test}}", id), "[NONE]");
+        const container = await waitForContainer(runtime, id, (each) => each !== undefined, signal);
+        t.equal(container?.imageHealth, undefined);
+      }
+      const retimed = await run({ imageHealthTiming: { intervalMs: 60_000 } });
+      t.equal(
+        await docker("inspect", "-f", "{{json .Config.Healthcheck}}", retimed),
+        '{"Test":["CMD-SHELL","echo no answer; exit 1"],"Interval":60000000000,"Timeout":5000000000,"Retries":1}',
+        "the service's timing is merged with the image's",
+      );
+      for (const id of [plain, retimed, ...others]) await runtime.remove(id, { signal });
+    },
+  );
 
   await t.test("neither lists nor touches another node's containers", async (t) => {
     const foreign = await docker(
@@ -432,7 +447,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
     });
     const abandon = new AbortController();
     const pulling = client.ensureImage("slow", { signal: abandon.signal });
-    await new Promise((resolve) => engine.once("request", () => engine.once("request", resolve)));
+    for await (const [{ method }] of on(engine, "request")) if (method === "POST") break;
     await systemClock.sleep(50, { signal }); // Let the first line arrive.
     abandon.abort(new Error("cancelled by the test"));
     await t.rejects(pulling, /cancelled by the test/);
@@ -452,6 +467,7 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
 
   await t.test(
     "an exec that times out on a frozen engine fails with engine_unreachable",
+    { skip: (selectedEngine && notFull) ?? false },
     async (t) => {
       const folder = await mkdtemp(join(tmpdir(), "skein-engine-"));
       const proxy = await proxySocket(join(folder, "engine.sock"));
@@ -474,7 +490,9 @@ t.test("the Docker runtime", { skip, timeout: 150_000 }, async (t) => {
       await run(waitFor("/begun"));
       proxy.freeze();
       await run("touch /end");
-      while ((await docker("inspect", "--format={{len .ExecIDs}}", id)) !== "0");
+      // Podman keeps the ids of finished commands for a while.
+      if (isPodman) while ((await docker("top", id)).includes("/begun"));
+      else while ((await docker("inspect", "--format={{len .ExecIDs}}", id)) !== "0");
       cancel.abort(new Error("It took too long."));
       for (const each of [id, "not-looked-up"]) {
         const late = client.exec(each, ["true"], { signal: AbortSignal.timeout(100) });

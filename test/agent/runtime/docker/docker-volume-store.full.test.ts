@@ -2,10 +2,8 @@ import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import t from "tap";
-import {
-  DockerEngine,
-  engineSocketPath,
-} from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
+import { DockerEngine } from "../../../../src/agent/runtime/io/docker/docker-engine.ts";
+import { engineSocketPath } from "../../../../src/agent/runtime/io/docker/engine-socket.ts";
 import { DockerVolumeStore } from "../../../../src/agent/runtime/io/docker/volumes/docker-volume-store.ts";
 import { contractOwner } from "../container-runtime.contract.ts";
 import { docker, testImage, whyNoDocker } from "../docker-fixture.ts";
@@ -32,7 +30,12 @@ t.test("a volume's files survive a round trip through an archive", { skip }, asy
     { code: "not_found" },
     "reading does not create a volume",
   );
+  t.notOk(
+    await store.hasPath(`${t.testdir()}/missing`, options),
+    "checking does not create a path",
+  );
   const original = await inside(a, `${fill}; ${describe}`);
+  t.ok(await store.size(a, options));
   await store.create({ name: b }, options);
   const archive = await buffer(store.read(a, options));
   await store.write(b, Readable.from([archive]), options);

@@ -1,4 +1,4 @@
-// Wraps the Docker API client with timeouts, cancellation and error translation.
+// Wraps the Docker API client with version negotiation, timeouts, cancellation and error translation.
 
 import type { Agent } from "node:http";
 import { Duplex, Readable } from "node:stream";
@@ -9,10 +9,12 @@ import { http } from "../../../../lib/io/http.ts";
 import { longestTimerMs, timeoutSignal } from "../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../lib/units.ts";
 import { RuntimeError } from "../../errors.ts";
+import { type EngineIdentity, parseEngineIdentity } from "./engine-identity.ts";
+import { podmanSocketPath, startPodmanHint } from "./engine-socket.ts";
 
 /** The default request timeout. Removals can be slow on a busy disk. */
 const callTimeoutMs = 30_000;
-const defaultSocketPath = "/var/run/docker.sock";
+const libpodApiVersion = "5.0.0";
 
 export type EngineCallOptions = { readonly signal: AbortSignal; readonly timeoutMs?: number };
 
@@ -27,41 +29,68 @@ class TerseAgent extends http.Agent {
   }
 }
 
-/** Returns the local engine's socket path, honouring `DOCKER_HOST`. */
-export function engineSocketPath(dockerHost: string | undefined): string {
-  if (dockerHost === undefined || dockerHost === "") return defaultSocketPath;
-  if (dockerHost.startsWith("unix://")) return dockerHost.slice("unix://".length);
-  if (dockerHost.startsWith("/")) return dockerHost;
-  // Endpoints are addresses on the local bridge, so a remote engine's containers would be
-  // unreachable.
-  throw new RuntimeError(
-    "invalid_request",
-    `DOCKER_HOST is ${dockerHost}, but Skein requires a local engine: set it to unix:///path/to/socket.`,
-  );
-}
-
 /**
  * A connection to one engine. Every request has a timeout, is cancelled by its signal or by
  * disposal, and fails with a {@link RuntimeError}.
  */
 export class DockerEngine implements Disposable {
-  readonly docker: Docker;
   readonly socketPath: string;
-  readonly #agent: Agent;
+  readonly #agent: Agent = new TerseAgent({ keepAlive: true });
   readonly #closed = new AbortController();
+  readonly #Client: typeof Docker;
+  #docker: Docker;
+  #identity: EngineIdentity | undefined;
 
-  private constructor(docker: Docker, socketPath: string, agent: Agent) {
-    this.docker = docker;
+  private constructor(Client: typeof Docker, socketPath: string) {
+    this.#Client = Client;
     this.socketPath = socketPath;
-    this.#agent = agent;
+    this.#docker = this.#createClient(undefined);
   }
 
   static async open(socketPath: string): Promise<DockerEngine> {
     // Loaded lazily, which saves about 35 MB on a node without an engine.
-    const { default: Dockerode } = await import("dockerode");
-    const agent = new TerseAgent({ keepAlive: true });
-    const options = { socketPath, agent };
-    return new DockerEngine(new Dockerode(options), socketPath, agent);
+    const { default: Client } = await import("dockerode");
+    return new DockerEngine(Client, socketPath);
+  }
+
+  /** The client for the negotiated API version. Use it within {@link call} or {@link stream}. */
+  get docker(): Docker {
+    return this.#docker;
+  }
+
+  /** Undefined until the engine has responded. */
+  get apiVersion(): string | undefined {
+    return this.#identity?.apiVersion;
+  }
+
+  async identify(options: EngineCallOptions): Promise<EngineIdentity> {
+    return (
+      this.#identity ??
+      (await this.call(
+        "Cannot get the engine's version",
+        (signal) => this.#negotiate(signal),
+        options,
+      ))
+    );
+  }
+
+  async isPodman(options: EngineCallOptions): Promise<boolean> {
+    return (await this.identify(options)).name === "podman";
+  }
+
+  /** Makes the next request negotiate again, since another version of the engine may return. */
+  markDisconnected(): void {
+    this.#identity = undefined;
+  }
+
+  /** Sends a request that the client's methods cannot express. Use it like {@link docker}. */
+  dial(path: string, options: DialOptions): Promise<unknown> {
+    return dial(this.#docker, path, options);
+  }
+
+  /** Like {@link dial}, for Podman's native API. */
+  dialLibpod(path: string, options: DialOptions): Promise<unknown> {
+    return dial(this.#createClient(libpodApiVersion), `/libpod${path}`, options);
   }
 
   get closedSignal(): AbortSignal {
@@ -80,6 +109,7 @@ export class DockerEngine implements Disposable {
     const combined = AbortSignal.any([signal, timeout, this.#closed.signal]);
     try {
       combined.throwIfAborted();
+      await this.#negotiate(combined);
       // The race covers truncated responses, which the client never reports.
       return await raceAbort(work(combined), combined);
     } catch (error) {
@@ -105,6 +135,7 @@ export class DockerEngine implements Disposable {
     const combined = AbortSignal.any([signal, expiry.signal, this.#closed.signal]);
     try {
       combined.throwIfAborted();
+      await this.#negotiate(combined);
       const stream = await raceAbort(open(combined), combined);
       if (!(stream instanceof Readable))
         throw new TypeError(
@@ -149,6 +180,23 @@ export class DockerEngine implements Disposable {
     this.#agent.destroy();
   }
 
+  #createClient(apiVersion: string | undefined): Docker {
+    const options = { socketPath: this.socketPath, agent: this.#agent };
+    return new this.#Client({ ...options, version: apiVersion && `v${apiVersion}` });
+  }
+
+  async #negotiate(abortSignal: AbortSignal): Promise<EngineIdentity> {
+    if (this.#identity !== undefined) return this.#identity;
+    const request = dial(this.#createClient(undefined), "/version", { abortSignal });
+    const response = await raceAbort(request, abortSignal).catch((error: unknown) => {
+      // A proxy in front of the socket may hide this endpoint.
+      if (engineStatusOf(error) !== 403 && engineStatusOf(error) !== 404) throw error;
+    });
+    this.#identity = parseEngineIdentity(response);
+    this.#docker = this.#createClient(this.#identity.apiVersion);
+    return this.#identity;
+  }
+
   #timeoutError(errorPrefix: string, timeoutMs: number, cause: unknown): RuntimeError {
     return new RuntimeError(
       "engine_unreachable",
@@ -162,10 +210,11 @@ export class DockerEngine implements Disposable {
     const status = engineStatusOf(error);
     if (status === undefined) {
       const code = codeOf(error);
+      const hint = this.socketPath === podmanSocketPath ? startPodmanHint : "Is it running?";
       const cause =
         code === "EACCES" || code === "EPERM"
           ? `refuses access to this user (${code}): run the daemon as root, or as a member of the group that owns the socket.`
-          : `is not reachable (${code ?? messageOf(error)}). Is it running?`;
+          : `is not reachable (${code ?? messageOf(error)}). ${hint}`;
       const message = `${errorPrefix}: the container engine at ${this.socketPath} ${cause}`;
       return new RuntimeError("engine_unreachable", message, { cause: error });
     }
@@ -179,10 +228,29 @@ export class DockerEngine implements Disposable {
   }
 }
 
-/** Returns the HTTP status of the engine's response, or undefined if there was none. */
+/** `options` is the query, for a path that ends with `?`. The default method is GET. */
+type DialOptions = Partial<Parameters<Docker["modem"]["dial"]>[0]>;
+
+function dial({ modem }: Docker, path: string, options: DialOptions): Promise<unknown> {
+  const request = { method: "GET", statusCodes: { 200: true }, ...options, path };
+  return new Promise((resolve, reject) => {
+    modem.dial(request, (error, result) => (error ? reject(error) : resolve(result)));
+  });
+}
+
+/** Podman sends these errors with status 500. */
+const podmanCauses: readonly (readonly [RegExp, status: number])[] = [
+  [/container state improper|that name is already in use|image is in use by a container/, 409],
+  [/no such container\s*$|container has already been removed/, 404],
+  [/OCI runtime attempted to invoke a command that was not found|OCI permission denied/, 400],
+];
+
+/** Returns the HTTP status that Docker uses for this error, or undefined without a response. */
 export function engineStatusOf(error: unknown): number | undefined {
   const thrown = error instanceof RuntimeError ? error.cause : error;
   if (typeof thrown !== "object" || thrown === null || !("statusCode" in thrown)) return undefined;
+  if (thrown.statusCode === 500)
+    return podmanCauses.find(([cause]) => cause.test(messageOf(thrown)))?.[1] ?? 500;
   return typeof thrown.statusCode === "number" ? thrown.statusCode : undefined;
 }
 

@@ -17,6 +17,7 @@ const overlapMs = 2_000;
  */
 const events = [
   ...["start", "die", "oom", "pause", "unpause", "rename", "destroy"],
+  "remove", // Podman's name for `destroy`.
   "health_status", // Sent when the result changes, not for every check.
 ];
 

@@ -76,5 +76,8 @@ function isContainerdUnavailable(reason: string): boolean {
 
 /** Whether creating a container failed because its image is missing. */
 export function isImageMissing(error: unknown): boolean {
-  return engineStatusOf(error) !== undefined && /no such image/i.test(extractEngineMessage(error));
+  return (
+    engineStatusOf(error) !== undefined &&
+    /no such image|image not known/i.test(extractEngineMessage(error))
+  );
 }

@@ -7,6 +7,7 @@ import {
   type Clock,
   type Logger,
   type NodeId,
+  startController,
   type TaskId,
 } from "../../../../lib/index.ts";
 import type { RegistryLogin } from "../../../../model/spec/images/registry-login.ts";
@@ -22,12 +23,14 @@ import type {
   EngineDns,
   LoginCheck,
   OomEvent,
+  PinImageOptions,
   PullOptions,
   RemoveOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
+import type { FileOwner } from "../../user-remap.ts";
 import { claimDataDirectory, openLivenessSocket } from "../data-location.ts";
 import { parseEngineDevices } from "./containers/docker-devices.ts";
 import { DockerForeignContainers } from "./containers/docker-foreign.ts";
@@ -36,10 +39,12 @@ import { DockerLister } from "./containers/docker-lister.ts";
 import { containerDisplayName, DockerOrphans } from "./containers/docker-orphans.ts";
 import { DockerStarter } from "./containers/docker-start.ts";
 import { InspectionCache } from "./containers/inspection-cache.ts";
-import { DockerEngine, engineSocketPath } from "./docker-engine.ts";
+import { DockerEngine } from "./docker-engine.ts";
 import { followEvents } from "./docker-events.ts";
 import { readEngineDns } from "./engine-dns.ts";
+import { isNetworkIsolated } from "./engine-network.ts";
 import { EngineRestartDetector } from "./engine-restart-detector.ts";
+import { engineSocketPath } from "./engine-socket.ts";
 import { DockerImageStore } from "./images/docker-image-store.ts";
 import { DockerImages } from "./images/docker-images.ts";
 import { checkDockerLogin } from "./images/docker-login.ts";
@@ -52,10 +57,13 @@ import { RetainedVolumes } from "./volumes/anonymous-volumes.ts";
 import { DockerFiles } from "./volumes/docker-files.ts";
 import { DockerVolumeStore } from "./volumes/docker-volume-store.ts";
 
+/** A user-defined network can be recreated with other options while the engine runs. */
+const networkResyncMs = 300_000;
+
 export type DockerRuntimeOptions = {
   readonly nodeId: NodeId;
   readonly clusterId: string;
-  /** Default: `DOCKER_HOST`, then `/var/run/docker.sock`. */
+  /** Default: `DOCKER_HOST`, then that of the installed engine. */
   readonly socketPath?: string;
   /** The engine network that tasks attach to. Default: `bridge`. */
   readonly network?: string;
@@ -97,6 +105,7 @@ class DockerRuntime implements ContainerRuntime {
   readonly files: DockerFiles;
   readonly images: DockerImageStore;
   readonly dns: Cell<EngineDns>;
+  readonly isBridgeIsolated = new Cell(false);
   readonly #engine: DockerEngine;
   readonly #containers: OwnedDockerContainers;
   readonly #attachRegistry = new AttachRegistry();
@@ -118,6 +127,7 @@ class DockerRuntime implements ContainerRuntime {
     this.dns = new Cell(readEngineDns(engine.socketPath));
     this.#restartDetector = new EngineRestartDetector({
       socketPath: engine.socketPath,
+      apiVersion: () => engine.apiVersion,
       file: dataDir === undefined ? undefined : join(dataDir, "engine.json"),
       logger,
     });
@@ -134,6 +144,7 @@ class DockerRuntime implements ContainerRuntime {
       engine,
       containers: this.#containers,
       images: this.#images,
+      volumes: this.volumes,
       orphans: this.#orphans,
       retainedVolumes: new RetainedVolumes(dataDir && join(dataDir, "volumes.json"), logger),
       attachRegistry: this.#attachRegistry,
@@ -152,12 +163,14 @@ class DockerRuntime implements ContainerRuntime {
       restartDetector: this.#restartDetector,
       clock,
     });
+    const networkWatch = this.#watchNetwork(network, options);
     this.#following = followEvents(engine, {
       labels,
       listener: {
         onConnect: () => {
           this.dns.set(readEngineDns(engine.socketPath));
           this.#inspections.setConnected(true);
+          networkWatch.wake();
           void this.#orphans.report({ signal: this.#closing.signal });
           this.#notify();
         },
@@ -166,6 +179,7 @@ class DockerRuntime implements ContainerRuntime {
           this.#notify(oomEvent);
         },
         onDisconnect: () => {
+          engine.markDisconnected();
           this.#inspections.setConnected(false);
           this.#restartDetector.markDisconnected();
           // Trigger a listing. Otherwise the outage would go unnoticed until the next resync.
@@ -184,10 +198,14 @@ class DockerRuntime implements ContainerRuntime {
       () => this.#engine.docker.info(),
       { signal },
     );
+    const { name, version, apiVersion } = await this.#engine.identify({ signal });
+    const remappedRoot = parseRemappedRoot(info);
     const devices = parseEngineDevices(info);
     return {
       kind: "docker",
-      version: String(info.ServerVersion),
+      version: name === "unknown" ? String(info.ServerVersion) : version,
+      ...(apiVersion && { apiVersion }),
+      ...(remappedRoot && { remappedRoot }),
       os: String(info.OSType),
       arch: toOciArchitecture(String(info.Architecture)),
       cpuMillis: Number(info.NCPU) * 1000,
@@ -200,10 +218,7 @@ class DockerRuntime implements ContainerRuntime {
     return await this.#lister.list(options);
   }
 
-  async pinImage(
-    image: string,
-    options: PullOptions & { readonly isFresh?: boolean },
-  ): Promise<string | undefined> {
+  async pinImage(image: string, options: PinImageOptions): Promise<string | undefined> {
     return await pinDockerImage(this.#engine, image, options);
   }
 
@@ -278,15 +293,16 @@ class DockerRuntime implements ContainerRuntime {
     if (container === undefined || container.state.kind === "created") {
       return await this.#attachRegistry.waitForContainer(taskId, { signal });
     }
-    if (container.state.kind === "exited") {
+    // The listing may be stale: an exit is reported to its waiters before its event is sent.
+    const inspected = await this.#containers.inspect(container.id, { signal });
+    if (inspected?.container.state.kind !== "running") {
       throw new RuntimeError(
         "invalid_request",
         `Cannot attach to task ${taskId}: its container has exited. Read its logs instead.`,
       );
     }
-    const inspected = await this.#containers.inspect(container.id, { signal });
     return await attachToDocker(this.#engine, container.id, {
-      tty: inspected?.tty ?? false,
+      tty: inspected.tty,
       signal,
     });
   }
@@ -295,9 +311,10 @@ class DockerRuntime implements ContainerRuntime {
     const { signal } = options;
     try {
       await this.#containers.assertOwned(containerId, { signal });
+      const hasFixedFragments = !(await this.#engine.isPodman({ signal }));
       const stream = await openLogStream(this.#engine, containerId, options);
       try {
-        yield* readLogLines(readFrames(stream));
+        yield* readLogLines(readFrames(stream), { hasFixedFragments });
       } finally {
         stream.destroy();
       }
@@ -324,6 +341,22 @@ class DockerRuntime implements ContainerRuntime {
     await this.#following;
   }
 
+  #watchNetwork(network: string, { clock, logger }: DockerRuntimeOptions) {
+    const { signal } = this.#closing;
+    return startController({
+      reconcile: async () => {
+        if (!this.#inspections.isConnected) return;
+        this.isBridgeIsolated.set(await isNetworkIsolated(this.#engine, network, { signal }));
+      },
+      resyncMs: networkResyncMs,
+      retryMaxMs: networkResyncMs,
+      failureMessage: "cannot inspect the engine's network",
+      clock,
+      logger,
+      signal,
+    });
+  }
+
   /** Converts errors from an engine that is shutting down to `engine_unreachable`. */
   async #detectShutdown<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
@@ -336,6 +369,13 @@ class DockerRuntime implements ContainerRuntime {
   #notify(oomEvent?: OomEvent): void {
     for (const listener of [...this.#listeners]) listener(oomEvent);
   }
+}
+
+/** The API shows the mapping only in the data directory's name, such as `100000.100000`. */
+function parseRemappedRoot(info: Readonly<Record<string, unknown>>): FileOwner | undefined {
+  if (!String(info["SecurityOptions"]).includes("name=userns")) return undefined;
+  const ids = /\/(\d+)\.(\d+)$/.exec(String(info["DockerRootDir"]));
+  return ids === null ? undefined : { uid: Number(ids[1]), gid: Number(ids[2]) };
 }
 
 function toOciArchitecture(name: string): string {

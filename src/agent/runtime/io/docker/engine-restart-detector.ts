@@ -32,6 +32,7 @@ type ExitedState = Extract<Container["state"], { readonly kind: "exited" }>;
 
 export type EngineRestartDetectorOptions = {
   readonly socketPath: string;
+  readonly apiVersion?: () => string | undefined;
   /** The file that persists the classified exits. If absent, they are kept only in memory. */
   readonly file?: string | undefined;
   readonly logger: Logger;
@@ -152,8 +153,10 @@ export class EngineRestartDetector {
   }
 
   /** Uses a new connection, because a stopping engine still responds on existing ones. */
-  async #get(path: string, { signal }: Abortable): Promise<unknown> {
+  async #get(endpoint: string, { signal }: Abortable): Promise<unknown> {
     const { socketPath } = this.#options;
+    const version = this.#options.apiVersion?.();
+    const path = version === undefined ? endpoint : `/v${version}${endpoint}`;
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const requestSignal = timeoutSignal(responseTimeoutMs, signal);
     const request = http.request(

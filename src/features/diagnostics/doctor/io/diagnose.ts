@@ -310,6 +310,7 @@ function linkRemedy({ from, to, port, address }: DoctorLink): string {
 function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
   const { engineError, diskSyncMs, diskFreeBytes, diskCapacityBytes } = result;
   const findings: Finding[] = [];
+  const engineName = /^(?:docker|podman)/.exec(result.engine)?.[0];
   if (engineError !== null) {
     findings.push(
       problem(
@@ -322,8 +323,8 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
     const names = result.leftovers.join(" ");
     findings.push({
       severity: "warning",
-      message: `${name} was reinitialized, and still runs ${pluralize(result.leftovers.length, result.engine.startsWith("docker") ? "container" : "program")} from before: ${names}.`,
-      remedy: `Each is stopped when a task needs its volume, port or slot. To stop them now, on ${name}: ${result.engine.startsWith("docker") ? "docker stop" : "kill"} ${names}`,
+      message: `${name} was reinitialized, and still runs ${pluralize(result.leftovers.length, engineName ? "container" : "program")} from before: ${names}.`,
+      remedy: `Each is stopped when a task needs its volume, port or slot. To stop them now, on ${name}: ${engineName ? `${engineName} stop` : "kill"} ${names}`,
     });
   }
   for (const message of result.portProblems) {
@@ -335,7 +336,7 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
   for (const message of result.warnings) findings.push(problem(`${name}: ${message}`, ""));
   if (result.portProbe !== undefined) findings.push(...findClosedPorts(name, result.portProbe));
   if (result.names !== undefined) findings.push(...findDiscoveryProblems(name, result.names));
-  if (result.forwardsPackets === false && result.engine.startsWith("docker")) {
+  if (result.forwardsPackets === false && engineName) {
     findings.push({
       severity: "warning",
       message: `IP forwarding is disabled on ${name}: its containers cannot reach other hosts.`,

@@ -10,6 +10,7 @@ import {
 } from "../../../../model/reasons/legacy/warnings.ts";
 import { type Audience, redactWarning } from "../../../../model/reasons/redact.ts";
 import { type NodeWarning, nodeWarningSchema } from "../../../../model/reasons/schemas.ts";
+import { formatRuntime } from "../../../../model/state/format-runtime.ts";
 import { type ClusterNode, compareText } from "../../../../model/state/index.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import {
@@ -202,8 +203,9 @@ export class Doctor {
   ): Promise<Pick<NodeCheckResult, "engine" | "engineError">> {
     try {
       using limit = deadline(this.#options.clock, { timeoutMs: engineTimeoutMs, signal });
-      const { kind, version } = await this.#options.runtime.info(limit);
-      return { engine: `${kind} ${version}`.trim(), engineError: null };
+      const { kind, version, apiVersion } = await this.#options.runtime.info(limit);
+      const api = apiVersion === undefined ? "" : ` (API ${apiVersion})`;
+      return { engine: formatRuntime(kind, version) + api, engineError: null };
     } catch (error) {
       return { engine: "", engineError: messageOf(error).slice(0, 2_000) };
     }

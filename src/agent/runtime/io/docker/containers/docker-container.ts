@@ -229,13 +229,20 @@ function parseNetwork(inspection: Inspection, labels: Container["labels"]): Cont
 
 function findAddress({ HostConfig, NetworkSettings }: Inspection): string | undefined {
   if (HostConfig.NetworkMode === "host") return "127.0.0.1";
+  if (sharesNetwork(HostConfig)) return undefined;
   const networks = NetworkSettings.Networks ?? {};
   const primary = networks[HostConfig.NetworkMode] ?? networks["bridge"];
   if (primary?.IPAddress) return primary.IPAddress;
   return Object.values(networks).find((network) => network.IPAddress)?.IPAddress;
 }
 
-function parseHostPorts({ NetworkSettings }: Inspection): Container["hostPorts"] {
+/** For such a container, Podman reports the address and ports of the network's owner. */
+function sharesNetwork({ NetworkMode }: Inspection["HostConfig"]): boolean {
+  return NetworkMode.startsWith("container:");
+}
+
+function parseHostPorts({ HostConfig, NetworkSettings }: Inspection): Container["hostPorts"] {
+  if (sharesNetwork(HostConfig)) return [];
   const published: Container["hostPorts"][number][] = [];
   for (const [key, bindings] of Object.entries(NetworkSettings.Ports ?? {})) {
     const [target = "", protocol] = key.split("/");

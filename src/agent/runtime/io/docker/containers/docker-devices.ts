@@ -1,13 +1,13 @@
 // Discovers an engine's GPUs, CDI devices and generic resources, and builds device requests.
 
-import { existsSync } from "node:fs";
-import { delimiter, join } from "node:path";
 import { z } from "zod";
 import {
   type NodeDevices,
   sumResources,
   type TaskTemplate,
 } from "../../../../../model/spec/index.ts";
+import { isAtLeast } from "../engine-identity.ts";
+import { isOnPath } from "../engine-socket.ts";
 
 const infoSchema = z.object({
   ServerVersion: z.string().default(""),
@@ -50,9 +50,7 @@ export function parseEngineDevices(
   if (info.CDISpecDirs?.length) drivers.push("cdi");
   const resources = parseGenericResources(info);
   if (drivers.length === 0 && resources.length === 0) return undefined;
-  const isListed =
-    devices.length > 0 ||
-    info.ServerVersion.localeCompare(deviceListMinVersion, "en", { numeric: true }) >= 0;
+  const isListed = devices.length > 0 || isAtLeast(info.ServerVersion, deviceListMinVersion);
   return { drivers, ...(isListed && { devices }), resources };
 }
 
@@ -68,12 +66,6 @@ function parseGenericResources({
       .entries()
       .map(([kind, each]) => ({ kind, count: each.length, names: each.map(({ Value }) => Value) })),
   ];
-}
-
-function isOnPath(program: string): boolean {
-  return (process.env["PATH"] ?? "")
-    .split(delimiter)
-    .some((directory) => existsSync(join(directory, program)));
 }
 
 /** Converts a template's device requests to the engine's format. */

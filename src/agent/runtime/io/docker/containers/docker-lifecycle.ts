@@ -135,15 +135,37 @@ export class OwnedDockerContainers {
   }
 
   /** Implements `ContainerRuntime.remove`, without checking ownership. */
-  async remove(
+  async remove(containerId: string, options: RemoveOptions): Promise<void> {
+    try {
+      await this.#removeOne(containerId, options);
+    } catch (error) {
+      // Podman keeps a container while sidecars share its network. They cannot work without it.
+      const dependents = /has dependent containers(.*)/.exec(extractEngineMessage(error))?.[1];
+      if (dependents === undefined) throw error;
+      for (const id of dependents.match(/[0-9a-f]{64}/g) ?? []) {
+        if (await this.inspect(id, options)) await this.#removeOne(id, options);
+      }
+      await this.#removeOne(containerId, options);
+    }
+  }
+
+  async #removeOne(
     containerId: string,
     { onlyIfStopped = false, volumeOwner, signal }: RemoveOptions,
   ): Promise<void> {
+    let removesVolumes = volumeOwner === undefined;
+    if (await this.#engine.isPodman({ signal })) {
+      const { labels, state } = (await this.inspect(containerId, { signal }))?.container ?? {};
+      removesVolumes &&= labels?.[containerLabels.borrowsVolume] === undefined;
+      // A forced removal would first wait for the grace period. If the kill fails, it still does.
+      if (!onlyIfStopped && state?.kind === "running")
+        await this.#kill(containerId, "SIGKILL", { signal }).catch(() => undefined);
+    }
     try {
       await this.#engine.call(
         `Cannot remove container ${containerId}`,
         (abortSignal) => {
-          const options = { force: !onlyIfStopped, v: volumeOwner === undefined, abortSignal };
+          const options = { force: !onlyIfStopped, v: removesVolumes, abortSignal };
           return this.#engine.docker.getContainer(containerId).remove(options);
         },
         { signal },

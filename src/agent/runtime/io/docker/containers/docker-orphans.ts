@@ -151,7 +151,8 @@ function taskKey({ Labels }: ContainerInfo): string {
 }
 
 function sharesNetwork({ HostConfig }: ContainerInfo): boolean {
-  return HostConfig.NetworkMode.startsWith("container:");
+  // Podman's listing has no `HostConfig`, so it stops a pod's containers together.
+  return HostConfig?.NetworkMode?.startsWith("container:") ?? false;
 }
 
 /**

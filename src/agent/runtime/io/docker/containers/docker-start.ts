@@ -6,6 +6,7 @@ import type { AttachRegistry } from "../../../attach-registry.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, ContainerRunOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
+import type { VolumeStore } from "../../../volume-store.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { isImageMissing, translateRunError } from "../docker-failures.ts";
 import type { DockerImages } from "../images/docker-images.ts";
@@ -22,6 +23,7 @@ import { assertMountsSupported } from "../volumes/docker-mounts.ts";
 import { buildCreateOptions, type DockerNodeSettings } from "./docker-create.ts";
 import type { OwnedDockerContainers } from "./docker-lifecycle.ts";
 import type { DockerOrphans } from "./docker-orphans.ts";
+import { assertPodmanSupports, preparePodmanMounts } from "./podman-create.ts";
 
 /** Error codes for which recreating the container would not help. */
 const nonRetryableCodes = new Set(["port_in_use", "engine_unreachable", "image_not_found"]);
@@ -32,6 +34,7 @@ export class DockerStarter {
   readonly #engine: DockerEngine;
   readonly #containers: OwnedDockerContainers;
   readonly #images: DockerImages;
+  readonly #volumes: VolumeStore;
   readonly #orphans: DockerOrphans;
   readonly #attachRegistry: AttachRegistry;
   readonly #settings: DockerNodeSettings;
@@ -46,6 +49,7 @@ export class DockerStarter {
     readonly engine: DockerEngine;
     readonly containers: OwnedDockerContainers;
     readonly images: DockerImages;
+    readonly volumes: VolumeStore;
     readonly orphans: DockerOrphans;
     readonly retainedVolumes: RetainedVolumes;
     readonly attachRegistry: AttachRegistry;
@@ -55,6 +59,7 @@ export class DockerStarter {
     this.#engine = parts.engine;
     this.#containers = parts.containers;
     this.#images = parts.images;
+    this.#volumes = parts.volumes;
     this.#orphans = parts.orphans;
     this.retainedVolumes = parts.retainedVolumes;
     this.#attachRegistry = parts.attachRegistry;
@@ -164,12 +169,12 @@ export class DockerStarter {
     // Read once: a concurrent start may set the limits while this container is created without
     // them.
     let logLimits = this.#logLimits.get(driver);
-    const create = (abortSignal: AbortSignal) => {
+    const create = async (abortSignal: AbortSignal) => {
       const extras = { anonymousVolumes, logLimits: logLimits ?? {} };
+      const _body = await this.#buildBody(request, extras, { signal: abortSignal });
       // Pass the body separately, or the client would also encode it in the query string.
-      const _body = buildCreateOptions(request, this.#settings, extras);
       const options = { _query: { name: request.name }, _body, abortSignal };
-      return this.#engine.docker.createContainer(options);
+      return await this.#engine.docker.createContainer(options);
     };
     const uncancellable = { signal: this.#engine.closedSignal };
     const createOnce = () => this.#engine.call(errorPrefix, create, uncancellable);
@@ -193,6 +198,17 @@ export class DockerStarter {
     if (!isNeeded) return created;
     await this.#containers.remove(created.id, uncancellable);
     return await createOnce();
+  }
+
+  async #buildBody(
+    request: ContainerRequest,
+    extras: Parameters<typeof buildCreateOptions>[2],
+    options: Abortable,
+  ) {
+    const body = buildCreateOptions(request, this.#settings, extras);
+    if (!(await this.#engine.isPodman(options))) return body;
+    await assertPodmanSupports(this.#engine, request.template, options);
+    return await preparePodmanMounts(body, this.#volumes, options);
   }
 
   /** Resolves the anonymous volumes that the container inherits or passes on to a successor. */
@@ -242,7 +258,12 @@ export class DockerStarter {
     if (volumes.length === 0) return new Set();
     const filters = {
       volume: volumes.map(({ name }) => name),
-      status: ["running", "paused", "restarting"],
+      // Podman has no state `restarting`, and rejects it.
+      status: [
+        "running",
+        "paused",
+        ...((await this.#engine.isPodman({ signal })) ? [] : ["restarting"]),
+      ],
     };
     const users = await this.#engine.call(
       "Cannot list the containers that use the volumes",

@@ -2,24 +2,28 @@
 
 import { Readable } from "node:stream";
 import { z } from "zod";
-import type { Abortable } from "../../../../../lib/index.ts";
-import { isImageName, repositoryOf } from "../../../../../model/spec/index.ts";
+import { type Abortable, raceAbort } from "../../../../../lib/index.ts";
+import { isImageName, isPinned, repositoryOf } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
-import type { ImageStore, LocalImageInfo } from "../../../image-store.ts";
-import { parseImageInspection } from "../../image-fingerprint.ts";
+import type { ImageStore, LocalImageInfo, SaveOptions } from "../../../image-store.ts";
+import { parseImageInspection, readPodmanFingerprint } from "../../image-fingerprint.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
+import { createAlias, inspectImage } from "./incomplete-images.ts";
+import { inspectOmittedSettings } from "./podman-images.ts";
+import { findProgressError, progressLineSchema } from "./progress-line.ts";
 
 /** For both save and load, the engine writes the whole archive to disk before it responds. */
 const archiveTimeoutMs = 30 * 60_000;
 /** Each image costs one inspection, which is cached. */
 const maxRecent = 200;
 
-const loadLineSchema = z.object({ error: z.string().optional(), stream: z.string().optional() });
+const loadLineSchema = progressLineSchema.extend({ stream: z.string().optional() });
 
 export class DockerImageStore implements ImageStore {
   readonly #engine: DockerEngine;
   readonly #onMissing: (name: string) => void;
+  readonly #fingerprints = new Map<string, Promise<string>>();
   #layers = new Map<string, readonly string[]>();
 
   /** `onMissing` is called with each name that the engine turns out not to have. */
@@ -29,13 +33,34 @@ export class DockerImageStore implements ImageStore {
   }
 
   async find(name: string, options: Abortable): Promise<LocalImageInfo | undefined> {
+    const info = await this.#inspect(name, options);
+    // An image that is named by its digest is never compared by fingerprint.
+    if (info === undefined || isPinned(name) || !(await this.#engine.isPodman(options)))
+      return info;
+    if (this.#fingerprints.size >= maxRecent) this.#fingerprints.clear();
+    const fingerprint = this.#fingerprints.getOrInsertComputed(info.id, () =>
+      this.#fingerprintOnPodman(info),
+    );
+    return { ...info, fingerprint: await raceAbort(fingerprint, options.signal) };
+  }
+
+  /** May export the image, so it continues for the next caller if this one times out. */
+  async #fingerprintOnPodman({ id, fingerprint }: LocalImageInfo): Promise<string> {
+    const options = { signal: this.#engine.closedSignal };
+    try {
+      const { mayHaveAny } = await inspectOmittedSettings(this.#engine, id, options);
+      return mayHaveAny ? await readPodmanFingerprint(await this.save(id, options)) : fingerprint;
+    } catch (error) {
+      this.#fingerprints.delete(id);
+      throw error;
+    }
+  }
+
+  async #inspect(name: string, options: Abortable): Promise<LocalImageInfo | undefined> {
     // Validated because it becomes part of a request path.
     if (!isImageName(name)) return undefined;
-    const inspect = () => this.#engine.docker.getImage(name).inspect();
     try {
-      return parseImageInspection(
-        await this.#engine.call(`The image ${name} cannot be inspected`, inspect, options),
-      );
+      return parseImageInspection(await inspectImage(this.#engine, name, options));
     } catch (error) {
       if (engineStatusOf(error) !== 404) throw error;
       this.#onMissing(name);
@@ -50,18 +75,16 @@ export class DockerImageStore implements ImageStore {
     for (const { Id } of all.sort((a, b) => b.Created - a.Created).slice(0, maxRecent)) {
       // A corrupt image must not block the transfer of others.
       const layers =
-        this.#layers.get(Id) ?? (await this.find(Id, options).catch(() => undefined))?.layers;
+        this.#layers.get(Id) ?? (await this.#inspect(Id, options).catch(() => undefined))?.layers;
       if (layers !== undefined) known.set(Id, layers);
     }
     this.#layers = known;
     return [...known].map(([id, layers]) => ({ id, layers }));
   }
 
-  /**
-   * The classic store reads only the layers that it lacks. The containerd store requires all of
-   * them.
-   */
+  /** Only Docker's classic store reads just the layers that it lacks. */
   async reusesLayers(options: Abortable): Promise<boolean> {
+    if ((await this.#engine.identify(options)).name !== "docker") return false;
     const errorPrefix = "Cannot get the engine's info";
     const { DriverStatus } = await this.#engine.call(
       errorPrefix,
@@ -93,12 +116,27 @@ export class DockerImageStore implements ImageStore {
     return true;
   }
 
-  async save(id: string, { signal }: Abortable): Promise<AsyncIterable<Uint8Array>> {
+  async save(id: string, { substitutes, signal }: SaveOptions): Promise<AsyncIterable<Uint8Array>> {
+    if (substitutes !== undefined) return this.#saveAlias(id, { substitutes, signal });
     const save = () => this.#engine.docker.getImage(id).get();
     return await this.#engine.stream("Cannot export the image from the engine", save, {
       signal,
       timeoutMs: archiveTimeoutMs,
     });
+  }
+
+  async *#saveAlias(
+    id: string,
+    { substitutes, signal }: Required<SaveOptions>,
+  ): AsyncGenerator<Uint8Array> {
+    // A media type may no longer fit its blob. That is harmless, since the layer is already unpacked.
+    await using alias = await createAlias(
+      this.#engine,
+      id,
+      (layers) => layers.map((layer, index) => ({ ...layer, ...substitutes[index] })),
+      { signal },
+    );
+    yield* await this.save(alias.tag, { signal });
   }
 
   async load(archive: AsyncIterable<Uint8Array>, { signal }: Abortable): Promise<void> {
@@ -114,9 +152,9 @@ export class DockerImageStore implements ImageStore {
         { signal: AbortSignal.any([signal, inputFailure.signal]), timeoutMs: archiveTimeoutMs },
       );
       for await (const line of readLines(response)) {
-        const { error, stream } = loadLineSchema.parse(JSON.parse(line));
+        const { stream, ...rest } = loadLineSchema.parse(JSON.parse(line));
         // The containerd store reports a failure to unpack a layer as progress output.
-        const failure = stream?.startsWith("Error") ? stream.trim() : error;
+        const failure = stream?.startsWith("Error") ? stream.trim() : findProgressError(rest);
         if (failure !== undefined)
           throw new RuntimeError("engine_failed", `${errorPrefix}: ${failure}`);
       }

@@ -11,6 +11,8 @@ import { RuntimeError } from "../../../errors.ts";
 import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
 import { buildAuthConfig, isAuthError } from "./docker-login.ts";
+import { inspectImage } from "./incomplete-images.ts";
+import { findProgressError } from "./progress-line.ts";
 import { PullMeter, pullLineSchema } from "./pull-meter.ts";
 
 const pullTimeoutMs = 15 * 60_000;
@@ -103,10 +105,7 @@ async function inspectVolumes(
   { signal }: Abortable,
 ): Promise<readonly string[] | undefined> {
   try {
-    const errorPrefix = `The image ${image} cannot be inspected`;
-    const found = await engine.call(errorPrefix, () => engine.docker.getImage(image).inspect(), {
-      signal,
-    });
+    const found = await inspectImage(engine, image, { signal });
     return Object.keys(imageSchema.safeParse(found).data?.Config?.Volumes ?? {});
   } catch (error) {
     if (engineStatusOf(error) === 404) return undefined;
@@ -127,8 +126,8 @@ async function pull(
   const meter = new PullMeter();
   for await (const text of readLines(stream)) {
     const line = parsePullLine(text);
-    // A pull that fails midway still has status 200. The error is in the last line.
-    if (line.error !== undefined) throw new Error(line.error);
+    const failure = findProgressError(line);
+    if (failure !== undefined) throw new Error(failure);
     onProgress?.(meter.read(line));
   }
   signal.throwIfAborted();

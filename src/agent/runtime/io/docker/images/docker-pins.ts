@@ -1,70 +1,124 @@
 // Resolves image tags to registry digests.
 
 import { z } from "zod";
-import type { Abortable } from "../../../../../lib/index.ts";
+import { type Abortable, codeOf } from "../../../../../lib/index.ts";
+import { formatSeconds } from "../../../../../lib/units.ts";
+import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
 import {
   isImageName,
   isPinned,
   repositoryOf,
   withoutPin,
 } from "../../../../../model/spec/index.ts";
-import type { PullOptions } from "../../../container-runtime.ts";
+import type { PinImageOptions } from "../../../container-runtime.ts";
+import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
-import { engineStatusOf } from "../docker-engine.ts";
-import { buildAuthConfig } from "./docker-login.ts";
+import { engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
+import { buildAuthConfig, isAuthError } from "./docker-login.ts";
 
 /** Short, so that an unresponsive registry does not block a deployment. */
 const registryTimeoutMs = 5_000;
 
 const localSchema = z.object({ Id: z.string(), RepoDigests: z.array(z.string()).nullish() });
+const indexSchema = z.object({ manifests: z.array(z.unknown()).min(1) });
 const remoteSchema = z.object({
   Descriptor: z.object({ digest: z.string().regex(/^sha256:[a-f0-9]{64}$/) }),
 });
-
-type PinOptions = PullOptions & { readonly isFresh?: boolean };
 
 /** Pins an image to a digest that a registry has served. A local copy takes precedence. */
 export async function pinDockerImage(
   engine: DockerEngine,
   image: string,
-  options: PinOptions,
+  options: PinImageOptions,
 ): Promise<string | undefined> {
   if (!isImageName(image)) return undefined;
-  if (options.isFresh) return await queryRegistry(engine, image, options);
+  if (options.isFresh) return await queryRegistry(engine, [image], options);
   if (isPinned(image)) return undefined;
   try {
     const inspect = () => engine.docker.getImage(image).inspect();
     const { Id, RepoDigests } = localSchema.parse(
       await engine.call(`The image ${image} cannot be inspected`, inspect, options),
     );
-    const pinned = pinToRepoDigest(image, RepoDigests ?? []);
-    // The containerd store lists every image's id as a digest, even for local builds, so verify it.
-    return pinned?.endsWith(`@${Id}`) ? await queryRegistry(engine, pinned, options) : pinned;
+    const pins = (RepoDigests ?? []).flatMap((each) => pinToRepoDigest(image, [each]) ?? []);
+    // Podman and the containerd store list digests even for local builds. The latter uses the id.
+    const isUncertain = pins[0]?.endsWith(`@${Id}`) || (await engine.isPodman(options));
+    return isUncertain ? await queryRegistry(engine, pins, options) : pins[0];
   } catch (error) {
     options.signal.throwIfAborted();
-    return engineStatusOf(error) === 404 ? await queryRegistry(engine, image, options) : undefined;
+    return engineStatusOf(error) === 404
+      ? await queryRegistry(engine, [image], options)
+      : undefined;
   }
 }
 
+/** Returns the pin of a reference that the registry serves, preferably for several platforms. */
 async function queryRegistry(
   engine: DockerEngine,
-  image: string,
-  { login, signal }: PinOptions,
+  references: readonly string[],
+  options: PinImageOptions,
 ): Promise<string | undefined> {
-  try {
-    const response = await engine.call(
-      `The image ${image} cannot be looked up`,
-      () => engine.docker.getImage(image).distribution(buildAuthConfig(image, login)),
-      {
-        signal,
-        timeoutMs: registryTimeoutMs,
-      },
-    );
-    return `${withoutPin(image)}@${remoteSchema.parse(response).Descriptor.digest}`;
-  } catch {
-    signal.throwIfAborted();
-    return undefined;
+  const { signal, onLookupFailure } = options;
+  const query = async (image: string) => {
+    try {
+      return await engine.call(
+        `The image ${image} cannot be looked up`,
+        async (signal) => {
+          const lookUp = (await engine.isPodman({ signal })) ? lookUpWithPodman : lookUpWithDocker;
+          return await lookUp(engine, image, { ...options, signal });
+        },
+        { signal, timeoutMs: registryTimeoutMs },
+      );
+    } catch (error) {
+      signal.throwIfAborted();
+      if (codeOf(error) === "engine_unreachable")
+        onLookupFailure?.(`no response within ${formatSeconds(registryTimeoutMs)}`);
+      else if (!isNotServed(error)) onLookupFailure?.(extractEngineMessage(error));
+      return undefined;
+    }
+  };
+  const served = (await Promise.all(references.map(query))).filter((each) => each !== undefined);
+  return (served.find(({ isIndex }) => isIndex) ?? served[0])?.pinned;
+}
+
+/** Registries deny access to a repository that does not exist. */
+function isNotServed(error: unknown): boolean {
+  const reason = extractEngineMessage(error);
+  if (/too ?many ?requests/i.test(reason)) return false;
+  return isAuthError(reason) || /(?:manifest|name) unknown|not found/i.test(reason);
+}
+
+type ServedImage = { readonly pinned: string; readonly isIndex?: boolean };
+
+async function lookUpWithDocker(
+  engine: DockerEngine,
+  image: string,
+  { login }: PinImageOptions,
+): Promise<ServedImage> {
+  const response = await engine.docker.getImage(image).distribution(buildAuthConfig(image, login));
+  return { pinned: `${withoutPin(image)}@${remoteSchema.parse(response).Descriptor.digest}` };
+}
+
+/** Podman fetches a manifest but does not return its digest, so it can only confirm one. */
+async function lookUpWithPodman(
+  engine: DockerEngine,
+  image: string,
+  { login, signal }: PinImageOptions,
+): Promise<ServedImage> {
+  if (!isPinned(image)) {
+    throw new RuntimeError("invalid_request", "Podman cannot resolve a tag to a digest");
   }
+  // The native API does not default to Docker Hub, and rejects a tag beside a digest.
+  const registry = registryOf(image);
+  const repository = normalizeRepository(image).replace(`${registry}/`, "");
+  const reference = encodeURIComponent(`${registry}/${repository}@${image.split("@")[1]}`);
+  const request = { ...buildAuthConfig(image, login), abortSignal: signal };
+  const manifest = await engine
+    .dialLibpod(`/manifests/${reference}/json`, request)
+    .catch((error: unknown) => {
+      if (!/Treating single images as manifest lists/.test(extractEngineMessage(error)))
+        throw error;
+    });
+  return { pinned: image, isIndex: indexSchema.safeParse(manifest).success };
 }
 
 const imageSchema = z.object({ Id: z.string() });

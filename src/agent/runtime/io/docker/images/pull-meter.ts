@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { PullProgress } from "../../../container-runtime.ts";
+import { progressLineSchema } from "./progress-line.ts";
 
-export const pullLineSchema = z.object({
-  error: z.string().optional(),
+export const pullLineSchema = progressLineSchema.extend({
   id: z.string().optional(),
   status: z.string().optional(),
   progressDetail: z

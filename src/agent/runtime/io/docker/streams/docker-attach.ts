@@ -25,11 +25,12 @@ export async function attachToDocker(
   const stream = await engine.duplex(
     errorPrefix,
     (abortSignal) =>
-      engine.docker.getContainer(containerId).attach({
-        stream: true,
-        stdin: true,
-        stdout: true,
-        stderr: true,
+      engine.dial(`/containers/${containerId}/attach?`, {
+        method: "POST",
+        options: { stream: true, stdin: true, stdout: true, stderr: true },
+        // Otherwise the client repeats the query as the body, which Podman passes on to stdin.
+        file: Buffer.alloc(0),
+        isStream: true,
         hijack: true,
         abortSignal,
       }),

@@ -6,7 +6,7 @@ import { type FrameFormat, FrameReader } from "../../../../../lib/frames.ts";
 import type { ContainerLogLine, ContainerLogOptions } from "../../../container-runtime.ts";
 import type { DockerEngine } from "../docker-engine.ts";
 
-/** The engine splits long lines into fragments of this size. */
+/** Docker splits long lines into fragments of this size. Podman's fragments vary. */
 const fragmentBytes = 16 * 1024;
 /** Longer lines are emitted in several parts. */
 const maxLineBytes = 256 * 1024;
@@ -35,22 +35,11 @@ export async function openLogStream(
     signal,
   }: Omit<ContainerLogOptions, "tail"> & { readonly tail?: number | "all" },
 ): Promise<Readable> {
-  const request = {
-    path: `/containers/${containerId}/logs?`,
-    method: "GET",
-    isStream: true,
-    statusCodes: { 200: true, 404: "no such container", 500: "server error" },
-    options: { follow, stdout: true, stderr: true, timestamps: true, tail },
-  };
+  const options = { follow, stdout: true, stderr: true, timestamps: true, tail };
   return await engine.stream(
     `Cannot read the logs of container ${containerId}`,
     (abortSignal) =>
-      new Promise((resolve, reject) => {
-        engine.docker.modem.dial({ ...request, abortSignal }, (error, result) => {
-          if (error === null) resolve(result);
-          else reject(error);
-        });
-      }),
+      engine.dial(`/containers/${containerId}/logs?`, { options, isStream: true, abortSignal }),
     { signal },
   );
 }
@@ -107,6 +96,7 @@ type Line = { readonly timeMs: number; readonly text: string };
  */
 export async function* readLogLines(
   frames: AsyncIterable<LogFrame>,
+  { hasFixedFragments = true } = {},
 ): AsyncGenerator<ContainerLogLine> {
   const partial = new Map<ContainerLogLine["stream"], Line>();
   const decoders = { stdout: new StringDecoder(), stderr: new StringDecoder() };
@@ -114,7 +104,8 @@ export async function* readLogLines(
     const { timeMs, bytes } = splitTimestamp(payload);
     const before = partial.get(stream);
     // In older engines, the `local` driver omits the newline from a line's last fragment.
-    const isLast = bytes.at(-1) === 10 || (before !== undefined && bytes.length < fragmentBytes);
+    const isShort = before !== undefined && bytes.length < fragmentBytes;
+    const isLast = bytes.at(-1) === 10 || (isShort && hasFixedFragments);
     const text = joinFragments(
       before?.text ?? "",
       decoders[stream][isLast ? "end" : "write"](bytes),

@@ -5,6 +5,7 @@ import type { Abortable } from "../../../../../lib/index.ts";
 import { formatTmpfsOptions, type MountSpec } from "../../../../../model/spec/index.ts";
 import { RuntimeError } from "../../../errors.ts";
 import type { DockerEngine } from "../docker-engine.ts";
+import { isAtLeast } from "../engine-identity.ts";
 import type { AnonymousVolume } from "./anonymous-volumes.ts";
 
 /** Mount features that need a recent engine, newest first. `api` is the minor API version. */
@@ -41,16 +42,11 @@ export async function assertMountsSupported(
 ): Promise<void> {
   const needed = versionedFeatures.find(({ isUsedBy }) => mounts.some(isUsedBy));
   if (needed === undefined) return;
-  const errorPrefix = "Cannot get the engine's version";
-  const { ApiVersion, Version } = await engine.call(
-    errorPrefix,
-    () => engine.docker.version(),
-    options,
-  );
-  if (ApiVersion.localeCompare(`1.${needed.api}`, "en", { numeric: true }) >= 0) return;
+  const { version, apiVersion = "unknown" } = await engine.identify(options);
+  if (isAtLeast(apiVersion, `1.${needed.api}`)) return;
   throw new RuntimeError(
     "invalid_request",
-    `The mount at ${mounts.find(needed.isUsedBy)?.target} uses \`${needed.feature}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this node has ${Version} (API ${ApiVersion}). Upgrade its engine.`,
+    `The mount at ${mounts.find(needed.isUsedBy)?.target} uses \`${needed.feature}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this node has ${version} (API ${apiVersion}). Upgrade its engine.`,
     { details: { isNodeSpecific: true } },
   );
 }

@@ -2,10 +2,11 @@
 
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
+import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { z } from "zod";
-import type { Abortable, NodeId } from "../../../../../lib/index.ts";
+import { type Abortable, codeOf, type NodeId } from "../../../../../lib/index.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { redactMountPasswords, storageKind } from "../../../../../model/spec/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
@@ -23,13 +24,14 @@ import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../dock
 import { buildMountSettings } from "./docker-mounts.ts";
 import { HelperContainers, helperContainerLabel } from "./helper-containers.ts";
 import { HostPaths } from "./host-paths.ts";
-import { isPodman, openPodmanExport, restoreRootOwner, toDockerLayout } from "./podman-archives.ts";
+import { openPodmanExport, restoreRootOwner, toDockerLayout } from "./podman-archives.ts";
 import { prefixTarEntries, type TarEntry } from "./tar-entries.ts";
 
 /** The directory at which a helper container mounts the volume. */
 const mountDir = "volume";
 /** Deleting millions of files is slow. */
 const removalTimeoutMs = 30 * 60_000;
+const usageQuery = { type: "volume", verbose: true };
 const measureTimeoutMs = 10_000;
 
 const stringMapSchema = z.record(z.string(), z.string()).nullish();
@@ -40,16 +42,22 @@ const volumeSchema = z.object({
   Labels: stringMapSchema,
   Mountpoint: z.string().default(""),
 });
-const usageSchema = z.object({
-  Volumes: z.array(z.object({ Name: z.string(), UsageData: z.object({ Size: z.number() }) })),
-});
+const sizesSchema = z.array(
+  z.object({ Name: z.string(), UsageData: z.object({ Size: z.number() }) }),
+);
+/** The first form replaces the second in API 1.52. */
+const usageSchema = z.union([
+  z
+    .object({ VolumeUsage: z.object({ Items: sizesSchema }) })
+    .transform((all) => all.VolumeUsage.Items),
+  z.object({ Volumes: sizesSchema }).transform((all) => all.Volumes),
+]);
 
 export class DockerVolumeStore implements VolumeStore {
   readonly #engine: DockerEngine;
   readonly #helpers: HelperContainers;
   readonly #paths = new HostPaths((path, options) => this.hasPath(path, options));
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
-  #knownAsPodman: boolean | undefined;
 
   constructor(
     engine: DockerEngine,
@@ -103,12 +111,15 @@ export class DockerVolumeStore implements VolumeStore {
 
   async size(name: string, { signal }: Abortable): Promise<number | undefined> {
     const options = { signal, timeoutMs: measureTimeoutMs };
-    // The engine measures everything that it stores, and older versions allow only one such request
-    // at a time.
+    // Older engines measure everything that they store, and allow only one such request at a time.
     const usage = await this.#engine
-      .call("Cannot measure volumes", () => this.#engine.docker.df(), options)
+      .call(
+        "Cannot measure volumes",
+        (abortSignal) => this.#engine.dial("/system/df?", { options: usageQuery, abortSignal }),
+        options,
+      )
       .catch(() => signal.throwIfAborted());
-    const found = usageSchema.safeParse(usage).data?.Volumes.find(({ Name }) => Name === name);
+    const found = usageSchema.safeParse(usage).data?.find(({ Name }) => Name === name);
     return found === undefined || found.UsageData.Size < 0 ? undefined : found.UsageData.Size;
   }
 
@@ -153,6 +164,12 @@ export class DockerVolumeStore implements VolumeStore {
 
   async hasPath(source: string, { signal }: Abortable): Promise<boolean> {
     signal.throwIfAborted();
+    // Podman creates the missing source of a mount, so it cannot be asked.
+    if (await this.#engine.isPodman({ signal }))
+      return await stat(source).then(
+        () => true,
+        (error: unknown) => codeOf(error) === "EACCES",
+      );
     const Mounts = buildMountSettings(
       [{ kind: "bind", source, target: `/${mountDir}`, readOnly: true }],
       [],
@@ -194,7 +211,7 @@ export class DockerVolumeStore implements VolumeStore {
   ): AsyncGenerator<Uint8Array> {
     const errorPrefix = `Cannot read volume ${name}`;
     await using helper = await this.#open(errorPrefix, name, { signal });
-    const isNative = path === undefined && (await this.#isPodman({ signal }));
+    const isNative = path === undefined && (await this.#engine.isPodman({ signal }));
     const native = isNative
       ? await openPodmanExport(this.#engine, name, { signal }).catch((error: unknown) =>
           throwRedacted(error, helper.options),
@@ -233,7 +250,7 @@ export class DockerVolumeStore implements VolumeStore {
     await using helper = await this.#open(errorPrefix, name, callOptions);
     // Docker ignores the entry for the target directory and rejects symlinks that point outside it,
     // so extract from its parent. Podman cannot reach the volume from there.
-    const onPodman = await this.#isPodman(callOptions);
+    const onPodman = await this.#engine.isPodman(callOptions);
     const [path, prefix] = onPodman ? [`/${mountDir}`, "."] : ["/", mountDir];
     let root: TarEntry | undefined;
     const entries = prefixTarEntries(prefix, archive, (entry) => {
@@ -255,11 +272,6 @@ export class DockerVolumeStore implements VolumeStore {
     }
     if (onPodman && root !== undefined) await restoreRootOwner(helper.mountpoint, root);
     await flush(helper.mountpoint, callOptions);
-  }
-
-  async #isPodman(options: Abortable): Promise<boolean> {
-    this.#knownAsPodman ??= await isPodman(this.#engine, options);
-    return this.#knownAsPodman;
   }
 
   async #open(errorPrefix: string, source: string, callOptions: Abortable) {

@@ -8,15 +8,6 @@ import type { Abortable } from "../../../../../lib/index.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { encodeRootEntry, prefixTarEntries, readTarOwner, type TarEntry } from "./tar-entries.ts";
 
-export async function isPodman(engine: DockerEngine, options: Abortable): Promise<boolean> {
-  const { Components } = await engine.call(
-    "Cannot get the engine's version",
-    () => engine.docker.version(),
-    options,
-  );
-  return Components?.some(({ Name }) => Name.startsWith("Podman")) ?? false;
-}
-
 /**
  * Opens Podman's native export, which preserves owners. Returns undefined in versions without it.
  */
@@ -25,18 +16,9 @@ export async function openPodmanExport(
   volume: string,
   options: Abortable,
 ): Promise<Readable | undefined> {
-  const request = {
-    path: `/v5.0.0/libpod/volumes/${encodeURIComponent(volume)}/export`,
-    method: "GET",
-    isStream: true,
-    statusCodes: { 200: true },
-  };
+  const path = `/volumes/${encodeURIComponent(volume)}/export`;
   const open = (abortSignal: AbortSignal) =>
-    new Promise((resolve, reject) => {
-      engine.docker.modem.dial({ ...request, abortSignal }, (error, result) =>
-        error ? reject(error) : resolve(result),
-      );
-    });
+    engine.dialLibpod(path, { isStream: true, abortSignal });
   try {
     return await engine.stream(`Cannot read volume ${volume}`, open, options);
   } catch (error) {
