@@ -1,8 +1,9 @@
+import type { ServiceKey } from "../../lib/index.ts";
 import { containersOf, neverPulls } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
 import { imagesOf } from "../../model/state/index.ts";
 
-type Use = { readonly services: string[]; readonly rollbacks: string[] };
+type Use = { readonly services: ServiceKey[]; readonly rollbacks: ServiceKey[] };
 
 /** Maps each image to the services that run it or can roll back to it. */
 export function imageUses({ services }: ClusterState): ReadonlyMap<string, Use> {

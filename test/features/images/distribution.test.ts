@@ -15,7 +15,11 @@ import type { PinOptions } from "../../../src/features/images/pin-images.ts";
 import { Cell, silentLogger as logger, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
 import { toEngineTag } from "../../../src/model/spec/index.ts";
-import { noObservations } from "../../../src/model/state/index.ts";
+import {
+  noObservations,
+  type StoredValue,
+  storedValueKey,
+} from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, template } from "../../builders.ts";
 import { virtualCluster } from "../../daemon/virtual-cluster.ts";
 import { matchWhole } from "../../match-whole.ts";
@@ -244,3 +248,43 @@ t.test("the periodic cleanup removes only the images of a removed service", asyn
   await clock.advance(1.2 * dayMs);
   t.strictSame([...a.names.values()], ["1", "2", "4"]);
 });
+
+t.test("pinImage warns if a failed lookup changes what is deployed", async (t) => {
+  const { names, pin, deps } = await createNode(t);
+  const warnings: string[] = [];
+  const warn = (text: string) => warnings.push(text);
+  const { find } = deps.localImages.store;
+  deps.localImages.store.find = async (name, options) => {
+    const found = await find(name, options);
+    return found && { ...found, digests: [served(found.id)] };
+  };
+  await pin({ warn });
+  deps.registries.pin = async (_, { onLookupFailure }) => void onLookupFailure?.("rate limit");
+  t.equal(await pin({ warn }), undefined);
+  names.set("web:1", "1");
+  t.equal(await pin({ warn }), built("1"));
+  await pin({ warn, running: built("1") });
+  matchWhole(t, warnings, [/rate limit.*Each node pulls/, /rate limit.*one architecture/]);
+});
+
+t.test(
+  "an image that needs a credential is copied to a second node, a public one is not",
+  async (t) => {
+    const { a, run, clock, state, signal } = await twoEngines(t);
+    const images = { public: served("1"), private: `a.test/${served("2")}` };
+    for (const [name, image] of Object.entries(images)) {
+      await a.ensure(image, { signal });
+      await run(name, image);
+    }
+    const login: StoredValue = {
+      kind: "login",
+      name: "shop@a.test",
+      labels: {},
+      current: 1,
+      versions: [],
+    };
+    state.set({ ...state.get(), values: new Map([[storedValueKey(login), login]]) });
+    await clock.advance(60_000);
+    t.strictSame(new Set(a.exports), new Set("2"));
+  },
+);

@@ -1,6 +1,6 @@
 // The dependencies shared by the modules of the images feature.
 
-import type { PullOptions } from "../../../agent/runtime/index.ts";
+import type { PinImageOptions, PullOptions } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { ImageLedger } from "./image-ledger.ts";
@@ -13,7 +13,7 @@ export type Registries = {
   /** Like the runtime's `pinImage`, with the credentials of that namespace. */
   pin(
     image: string,
-    options: Abortable & { readonly namespace?: string | undefined; readonly isFresh?: boolean },
+    options: Omit<PinImageOptions, "login"> & { readonly namespace?: string | undefined },
   ): Promise<string | undefined>;
 };
 

@@ -1,10 +1,22 @@
-// Replicates images that no registry has to a second node.
+// Replicates images that a registry may not serve to a second node.
 
-import { type Abortable, selectChanges, startController } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  type ServiceKey,
+  selectChanges,
+  splitServiceKey,
+  startController,
+} from "../../../lib/index.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
-import { parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
-import { templatesByService } from "../../../model/state/index.ts";
+import { isPinned, parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
+import {
+  type ClusterState,
+  credentialNamesForImage,
+  findStoredValue,
+  tasksOf,
+  templatesByService,
+} from "../../../model/state/index.ts";
 import type { Warnings } from "../../../node/feature.ts";
 import { imageUses } from "../image-uses.ts";
 import type { ImageDeps } from "./image-deps.ts";
@@ -18,7 +30,8 @@ const maxResyncMs = 600_000;
 
 /**
  * Keeps two copies of each image that no registry has, and warns of those that have none. A single
- * copy would be lost with its node, just when the tasks have to start elsewhere.
+ * copy would be lost with its node, just when the tasks have to start elsewhere. Images pulled
+ * with a credential get a second copy too, because it may have expired by then.
  */
 export function startImageReplication(
   deps: ImageDeps,
@@ -26,8 +39,16 @@ export function startImageReplication(
 ): Warnings {
   const { self, state, peers, clock, logger, signal } = deps;
   let lost: readonly string[] = [];
+  const resyncMs = () =>
+    Math.min(Math.max(2, state.get().nodes.size) * resyncPerNodeMs, maxResyncMs);
+  // Replicated images are checked once per resync, not whenever any service changes.
+  let verified = { atMs: clock.monotonic(), nodes: state.get().nodes, images: new Set<string>() };
   const reconcile = async () => {
-    const found = await findUnderReplicatedImages(deps, { signal });
+    const { nodes } = state.get();
+    if (nodes !== verified.nodes || clock.monotonic() - verified.atMs > resyncMs() / 2)
+      verified = { atMs: clock.monotonic(), nodes, images: new Set() };
+    const found = await findUnderReplicatedImages(deps, verified.images, { signal });
+    for (const image of found.replicated) verified.images.add(image);
     // One node reports for the cluster.
     lost = peers.nodes()[0]?.id === self ? found.lost : [];
     const failures: unknown[] = [];
@@ -40,7 +61,7 @@ export function startImageReplication(
     watch: [selectChanges(state, (now) => [templatesByService(now), now.nodes])],
     reconcile,
     delayMs,
-    resyncMs: () => Math.min(Math.max(2, state.get().nodes.size) * resyncPerNodeMs, maxResyncMs),
+    resyncMs,
     retryMaxMs: maxResyncMs,
     failureMessage: "failed to replicate image to a second node",
     clock,
@@ -56,28 +77,54 @@ export function startImageReplication(
 }
 
 /** The first two nodes of each platform take the copies. `lost` names each image with its services. */
-async function findUnderReplicatedImages(deps: ImageDeps, options: Abortable) {
+async function findUnderReplicatedImages(
+  deps: ImageDeps,
+  verified: ReadonlySet<string>,
+  options: Abortable,
+) {
   const { self, state, peers, localImages } = deps;
-  const found: { toCopy: string[]; lost: string[] } = { toCopy: [], lost: [] };
-  const withoutRegistry = [...imageUses(state.get())].filter(
-    ([image, { services }]) => services.length > 0 && parseImageFingerprint(image) !== undefined,
+  const found: Record<"toCopy" | "lost" | "replicated", string[]> = {
+    toCopy: [],
+    lost: [],
+    replicated: [],
+  };
+  const atRisk = [...imageUses(state.get())].filter(
+    ([image, { services }]) =>
+      !verified.has(image) && needsSecondCopy(state.get(), image, services),
   );
-  if (withoutRegistry.length === 0) return found;
+  if (atRisk.length === 0) return found;
   const platform = await deps.platform(options);
   const replicaNodes = peers
     .nodes()
     .filter((each) => each.platform === platform)
     .slice(0, 2);
   if (!replicaNodes.some(({ id }) => id === self)) return found;
-  for (const [image, { services }] of withoutRegistry) {
+  for (const [image, { services }] of atRisk) {
     if (await localImages.keep(image, options)) continue;
     const { holders, errorText } = await peers.holders(image, options);
     const [only, other] = holders;
-    if (only === undefined && errorText === "")
+    if (other !== undefined) found.replicated.push(image);
+    if (only === undefined && errorText === "" && parseImageFingerprint(image) !== undefined)
       found.lost.push(`${withoutPin(image)} of ${services.join(", ")}`);
     if (only === undefined || other !== undefined || !isPlatformCompatible(only.platform, platform))
       continue;
     if (replicaNodes.find(({ id }) => id !== only.node.id)?.id === self) found.toCopy.push(image);
   }
   return found;
+}
+
+function needsSecondCopy(
+  state: ClusterState,
+  image: string,
+  services: readonly ServiceKey[],
+): boolean {
+  if (services.length === 0 || !isPinned(image)) return false;
+  if (parseImageFingerprint(image) !== undefined) return true;
+  const namespaces = services.map((key) => splitServiceKey(key).namespace);
+  const logins = credentialNamesForImage(namespaces, image);
+  if (!logins.some((name) => findStoredValue(state, { kind: "login", name }))) return false;
+  const tasks = services
+    .flatMap((key) => tasksOf(state, key))
+    .filter(({ desired }) => desired === "running");
+  return tasks.every(({ nodeId }) => nodeId === tasks[0]?.nodeId);
 }

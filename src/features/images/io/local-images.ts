@@ -1,9 +1,13 @@
 // Finds, tags, exports and loads the images of this node's container engine.
 
-import type { ImageStore, LocalImageInfo } from "../../../agent/runtime/image-store.ts";
+import type {
+  ImageStore,
+  LocalImageInfo,
+  SaveOptions,
+} from "../../../agent/runtime/image-store.ts";
 import { parseImageIdentity } from "../../../agent/runtime/io/image-fingerprint.ts";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
-import { type Abortable, CodedError } from "../../../lib/index.ts";
+import { type Abortable, CodedError, codeOf } from "../../../lib/index.ts";
 import {
   type ImageLayer,
   type ImageManifest,
@@ -106,16 +110,45 @@ export class LocalImages {
   /** Exports an image to the blob store, from which other nodes can fetch it. */
   async pack(image: string, options: Abortable): Promise<ImageManifest> {
     const { content } = this.#options;
-    const { id } = await this.#require(image, options);
+    const { id, layers } = await this.#require(image, options);
     const known = this.#manifests.get(id);
     if (known && listImageBlobs(known).every(({ digest }) => content.has(digest))) return known;
     const save = async (shared: Abortable) => {
-      const manifest = await readImageArchive(await this.store.save(id, shared), content, shared);
+      const manifest = await this.#export(id, shared).catch(async (error: unknown) => {
+        if (codeOf(error) !== "invalid") throw error;
+        // The containerd store may have some of the layers only as part of other images.
+        const substitutes = await this.#findSharedLayers({ id, layers }, shared);
+        if (!substitutes.some(Boolean)) throw error;
+        return await this.#export(id, { ...shared, substitutes });
+      });
       if (this.#manifests.size >= maxCachedManifests) this.#manifests.clear();
       this.#manifests.set(id, manifest);
       return manifest;
     };
     return await this.#packing.join(id, save, options);
+  }
+
+  async #export(id: string, options: SaveOptions): Promise<ImageManifest> {
+    return await readImageArchive(
+      await this.store.save(id, options),
+      this.#options.content,
+      options,
+    );
+  }
+
+  /** Returns the blob that another image has for each layer, if any does. */
+  async #findSharedLayers(
+    { id, layers }: Pick<LocalImageInfo, "id" | "layers">,
+    options: Abortable,
+  ) {
+    const found = new Map<string, BlobRef>();
+    const isNeeded = (diffId: string) => layers.includes(diffId) && !found.has(diffId);
+    for (const donor of await this.store.listRecent(options)) {
+      if (donor.id === id || !donor.layers.some(isNeeded)) continue;
+      const exported = await this.#export(donor.id, options).catch(() => undefined);
+      for (const { diffId, ...blob } of exported?.layers ?? []) found.set(diffId, blob);
+    }
+    return layers.map((diffId) => found.get(diffId));
   }
 
   /** Substitutes local layers for those in another node's image manifest. */

@@ -1,3 +1,4 @@
+import type { PinImageOptions } from "../../../agent/runtime/index.ts";
 import { CodedError, messageOf } from "../../../lib/index.ts";
 import {
   neverPulls,
@@ -20,9 +21,31 @@ export async function pinImage(
   image: string,
   options: PinOptions,
 ): Promise<string | undefined> {
-  const { policy, running, signal } = options;
   const fresh = await refreshPin(deps, image, options);
   if (fresh !== undefined) return fresh;
+  const failures: string[] = [];
+  const pinned = await choosePin(deps, image, {
+    ...options,
+    onLookupFailure: (reason) => failures.push(reason),
+  });
+  const isByContent = pinned !== undefined && parseImageFingerprint(pinned) !== undefined;
+  if (failures.length > 0 && (pinned === undefined || isByContent)) {
+    const effect = isByContent
+      ? "It is pinned to a node's copy, which runs on one architecture only"
+      : "Each node pulls the tag itself, and may get a different image";
+    options.warn?.(
+      `Cannot look up ${image} in its registry (${failures[0]}). ${effect}. To pin the registry's image, add its digest to \`image\`, or deploy with \`--pull always\` once the lookup works.`,
+    );
+  }
+  return pinned;
+}
+
+async function choosePin(
+  deps: ImageDeps,
+  image: string,
+  options: PinOptions & Pick<PinImageOptions, "onLookupFailure">,
+): Promise<string | undefined> {
+  const { policy, running, signal } = options;
   const mayPull = !neverPulls(policy);
   const built =
     running !== undefined && parseImageFingerprint(running) !== undefined ? running : undefined;
@@ -60,10 +83,14 @@ async function refreshPin(
   if (afterMs === undefined) return undefined;
   const atMs = ledger.refreshedAtMs(options.running ?? "");
   if (atMs !== undefined && Math.abs(clock.now() - atMs) < afterMs) return undefined;
-  const fresh = await registries.pin(image, { ...options, isFresh: true });
+  let cause = "The registry is unreachable, does not have the image, or rejects the credentials";
+  const onLookupFailure = (reason: string) => {
+    cause = `The lookup failed: ${reason}`;
+  };
+  const fresh = await registries.pin(image, { ...options, isFresh: true, onLookupFailure });
   if (fresh === undefined) {
     options.warn?.(
-      `Cannot resolve ${image} in its registry, so the cluster's copy is used. The registry is unreachable, does not have the image, or rejects the credentials. To get a newer image, fix that and deploy again.`,
+      `Cannot resolve ${image} in its registry, so the cluster's copy is used. ${cause}. To get a newer image, fix that and deploy again.`,
     );
   } else if (!options.isDryRun) ledger.recordRefresh(fresh, clock.now());
   return fresh;

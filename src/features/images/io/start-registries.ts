@@ -4,7 +4,7 @@ import { z } from "zod";
 import type { Handlers } from "../../../api/server/handler.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { deadline } from "../../../lib/async.ts";
-import { whenCell } from "../../../lib/index.ts";
+import { messageOf, whenCell } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { registryHandlers } from "../registry-handlers.ts";
@@ -62,10 +62,13 @@ export function startRegistries(
         return await access.pin(image, options);
       // One deadline for all credentials bounds how long an unresponsive registry delays a deploy.
       using limit = deadline(clock, { timeoutMs: pinTimeoutMs, signal: options.signal });
-      return await pinWithLogins(image, { ...options, signal: limit.signal }).catch(() => {
-        options.signal.throwIfAborted();
-        return undefined;
-      });
+      return await pinWithLogins(image, { ...options, signal: limit.signal }).catch(
+        (error: unknown) => {
+          options.signal.throwIfAborted();
+          options.onLookupFailure?.(messageOf(error));
+          return undefined;
+        },
+      );
     },
     handlers: bindHandlers(registryHandlers, { runtime }),
   };

@@ -4,7 +4,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { text } from "node:stream/consumers";
 import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
-import { parseImageInspection } from "../../../../agent/runtime/io/image-fingerprint.ts";
+import {
+  parseImageInspection,
+  readPodmanFingerprint,
+} from "../../../../agent/runtime/io/image-fingerprint.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 
@@ -80,9 +83,16 @@ export async function findLocalImage(
   image: string,
 ): Promise<LocalImageInfo | undefined> {
   try {
-    return parseImageInspection(
-      JSON.parse(await readDocker(context, ["image", "inspect", image], text))[0],
+    const [inspection] = JSON.parse(await readDocker(context, ["image", "inspect", image], text));
+    const info = parseImageInspection(inspection);
+    // Podman's default storage driver. Docker's are `overlay2` and `overlayfs`.
+    if (inspection.GraphDriver?.Name !== "overlay") return info;
+    const fingerprint = await readDocker(
+      context,
+      ["image", "save", info.id],
+      readPodmanFingerprint,
     );
+    return { ...info, fingerprint };
   } catch (error) {
     if (error instanceof DeployError && /no such image|image not known/i.test(error.message))
       return undefined;

@@ -32,7 +32,7 @@ export async function uploadRegistryLogins(
       });
       if (isNew)
         context.note(
-          `Your credentials for ${registry} are stored encrypted while services of ${namespace} use them.\n`,
+          `Your credentials for ${registry} are stored encrypted while services of ${namespace} use them.\nTo renew them without a deploy: skein registry login ${registry} -n ${namespace}\n`,
         );
     } catch (error) {
       context.signal.throwIfAborted();
