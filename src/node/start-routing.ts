@@ -16,7 +16,14 @@ export function startRouting(context: NodeContext): {
     signal: abortOnDispose(resources),
   });
   const routes = resources.use(
-    startRouteLoop({ ...context, httpPort, httpsPort, gate, engineDns: context.runtime.dns }),
+    startRouteLoop({
+      ...context,
+      httpPort,
+      httpsPort,
+      gate,
+      engineDns: context.runtime.dns,
+      isBridgeIsolated: context.runtime.isBridgeIsolated,
+    }),
   );
   return { routes, gate };
 }

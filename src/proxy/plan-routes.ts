@@ -56,6 +56,7 @@ export type RoutingInputs = {
   readonly previous?: IndexedTable | undefined;
   /** The `dns` setting of the node's container engine. */
   readonly dnsServers?: readonly string[] | undefined;
+  readonly isBridgeIsolated?: boolean | undefined;
   /** Local tasks that are starting a container whose address is not known yet. */
   readonly starting?: ReadonlySet<TaskId> | undefined;
   /** Decides which certificates are valid. Without it, no route redirects to HTTPS. */

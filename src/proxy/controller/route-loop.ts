@@ -44,6 +44,7 @@ type RouteLoopOptions = {
   readonly observations: ReadableCell<Observations>;
   readonly proxy: RouteSink;
   readonly engineDns?: ContainerRuntime["dns"];
+  readonly isBridgeIsolated?: ContainerRuntime["isBridgeIsolated"];
   /** The proxy keeps its existing table until this is true. */
   readonly isReady: ReadableCell<boolean>;
   /** Notified when the proxy is ready for the containers that are about to start. */
@@ -115,6 +116,7 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
       httpsPort: options.httpsPort,
       previous,
       dnsServers: options.engineDns?.get().dnsServers,
+      isBridgeIsolated: options.isBridgeIsolated?.get(),
       starting: starting.get(),
       nowMs: clock.now(),
     };
@@ -139,7 +141,14 @@ export function startRouteLoop(options: RouteLoopOptions): RouteLoop {
   }
 
   const controller = startController({
-    watch: [state, observations, isReady, starting, options.engineDns ?? []].flat(),
+    watch: [
+      state,
+      observations,
+      isReady,
+      starting,
+      options.engineDns ?? [],
+      options.isBridgeIsolated ?? [],
+    ].flat(),
     reconcile,
     resyncMs,
     retryMaxMs: 2_000,

@@ -102,6 +102,8 @@ export const discoveryTableSchema = z.object({
   services: z.array(discoveryServiceSchema).readonly(),
   /** The engine's upstream DNS servers, for services that name none. Defaults to the host's. */
   dnsServers: texts.optional(),
+  /** The engine drops traffic between containers, so local connections need the proxy too. */
+  isBridgeIsolated: z.boolean().optional(),
   /** The other nodes that run tasks. */
   nodes: z.array(nodeRouteSchema).readonly(),
   /**

@@ -43,6 +43,7 @@ type DiscoveryInputs = {
   readonly previous?: Pick<IndexedDiscovery, "services"> | undefined;
   /** The `dns` setting of this node's engine. */
   readonly dnsServers?: readonly string[] | undefined;
+  readonly isBridgeIsolated?: boolean | undefined;
 };
 
 /** Returns undefined until all nodes are upgraded. */
@@ -50,11 +51,17 @@ export function planDiscoverySettings({
   state,
   self,
   dnsServers: all = [],
+  isBridgeIsolated,
 }: DiscoveryInputs): DiscoverySettings | undefined {
   if (state.addresses === undefined) return undefined;
   // A loopback address means the container itself, not the host.
   const dnsServers = all.filter((server) => !server.startsWith("127."));
-  return { range: state.addresses.range, self, ...(dnsServers.length > 0 && { dnsServers }) };
+  return {
+    range: state.addresses.range,
+    self,
+    ...(dnsServers.length > 0 && { dnsServers }),
+    ...(isBridgeIsolated && { isBridgeIsolated }),
+  };
 }
 
 /**

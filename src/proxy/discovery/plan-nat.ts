@@ -78,13 +78,16 @@ export function planNat(
       const targets = tasks.length === 1 && !entry.service.isMetered ? bridgeAddresses(tasks) : [];
       return targets.map((target) => ({ address: entry.address, target }));
     }),
+    ...(directory.table.isBridgeIsolated && { fastPaths: [], soleTargets: [] }),
     expects: directory.table.expects,
   };
 }
 
 /** Plans only the services that changed, and those that an added or removed policy reaches. */
 export function planNatUpdate(before: NatInputs, after: NatInputs): NatUpdate {
-  const { services } = after.directory.table;
+  const { services, isBridgeIsolated } = after.directory.table;
+  if (isBridgeIsolated !== before.directory.table.isBridgeIsolated)
+    return { before: planNat(before), after: planNat(after) };
   const changes = [
     ...diffMaps(before.directory.table.services, services),
     ...diffMaps(before.ports, after.ports),

@@ -18,6 +18,7 @@ import {
   canUseFastPath,
   enforcesIsolation,
   planNat,
+  planNatUpdate,
 } from "../../../src/proxy/discovery/plan-nat.ts";
 import { TaskRoundRobin } from "../../../src/proxy/discovery/round-robin.ts";
 import { DiscoveryFixture, defined, directoryOf, natInputsOf, on } from "./discovery-fixture.ts";
@@ -145,6 +146,14 @@ t.test("the NAT plan covers only ports with a listener", async (t) => {
     ["web", "web.1", "web.2"].map((name) => canUseFastPath(caller, cluster.entry(name).address)),
     [false, false, true],
   );
+});
+
+t.test("fast paths are removed when the engine starts to isolate its containers", async (t) => {
+  const inputs = natInputsOf(new DiscoveryFixture().add("web", ["n1"]).directory());
+  const directory = new ServiceDirectory({ ...inputs.directory.table, isBridgeIsolated: true });
+  const { before, after } = planNatUpdate(inputs, { ...inputs, directory });
+  t.ok(before.fastPaths.length > 0);
+  t.strictSame([after.fastPaths, after.soleTargets], [[], []]);
 });
 
 t.test("a one-off task is allowed wherever its origin service is", async (t) => {

@@ -119,7 +119,10 @@ export class HostNetwork {
   }
 
   get hasFastPath(): boolean {
-    return this.#choice.firewall?.hasFastPath === true;
+    return (
+      this.#choice.firewall?.hasFastPath === true &&
+      !this.#written?.directory.table.isBridgeIsolated
+    );
   }
 
   get hasFirewall(): boolean {

@@ -10,7 +10,7 @@ import {
 import { diffNftTables, formatTableRemoval, type NftTable } from "../../nft-script.ts";
 import type { DiscoveryFirewall, RefusedPackets } from "./firewall.ts";
 
-type Capabilities = Readonly<Record<"hasTimeouts" | "hasBridges" | "hasFastPath", boolean>>;
+type Capabilities = Readonly<Record<"hasTimeouts" | "hasBridges", boolean>>;
 
 /**
  * Opens the nftables backend of service discovery. Rejects if `nft` or the kernel lacks a feature.
@@ -24,13 +24,12 @@ export async function openNftables(resolver: string): Promise<DiscoveryFirewall>
       () => true,
       () => false,
     );
-  const [hasTimeouts, hasBridges, hasFastPath] = await Promise.all([
+  const [hasTimeouts, hasBridges] = await Promise.all([
     passes(buildIpTable(sample)),
     passes(buildBridgeTable(sample)),
-    allowsInterContainerTraffic(),
   ]);
   if (!hasTimeouts) await check(buildIpTable(sample, { hasTimeouts }));
-  return new Nftables(resolver, { hasTimeouts, hasBridges, hasFastPath });
+  return new Nftables(resolver, { hasTimeouts, hasBridges });
 }
 
 /** Returns a plan with one rule of each kind, for feature detection. */
@@ -50,18 +49,12 @@ function createSamplePlan(resolver: string): NatPlan {
   };
 }
 
-/** An engine with `icc: false` drops all traffic between its containers. */
-async function allowsInterContainerTraffic(): Promise<boolean> {
-  const rules = await runTool("iptables-save", ["-t", "filter"]).catch(() => "");
-  return !/^-A \S+ -i (docker0|br-\S+) -o \1 -j DROP$/m.test(rules);
-}
-
 export function nft(lines: readonly string[], flags: readonly string[] = []): Promise<string> {
   return runTool("nft", [...flags, "--file", "-"], `${lines.join("\n")}\n`);
 }
 
 class Nftables implements DiscoveryFirewall {
-  readonly hasFastPath: boolean;
+  readonly hasFastPath = true;
   readonly problems: readonly string[];
   readonly #table: string;
   readonly #capabilities: Capabilities;
@@ -69,7 +62,6 @@ class Nftables implements DiscoveryFirewall {
   constructor(resolver: string, capabilities: Capabilities) {
     this.#table = formatTableName(resolver);
     this.#capabilities = capabilities;
-    this.hasFastPath = capabilities.hasFastPath;
     this.problems = capabilities.hasBridges
       ? []
       : [
@@ -87,8 +79,7 @@ class Nftables implements DiscoveryFirewall {
     if (lines.length > 0) await nft(lines);
   }
 
-  #buildTables(fullPlan: NatPlan): readonly NftTable[] {
-    const natPlan = this.hasFastPath ? fullPlan : { ...fullPlan, fastPaths: [], soleTargets: [] };
+  #buildTables(natPlan: NatPlan): readonly NftTable[] {
     return [
       buildIpTable(natPlan, this.#capabilities),
       ...(this.#capabilities.hasBridges ? [buildBridgeTable(natPlan)] : []),
