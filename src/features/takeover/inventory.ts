@@ -38,6 +38,8 @@ export const inventorySchema = z.object({
   composeVolumes: z.array(text),
   /** Anonymous volumes without a container, of any project. */
   unattached: z.array(text),
+  /** The engine has `userns-remap`, so containers cannot write to the files of the host's users. */
+  remapsUsers: z.boolean().optional(),
 });
 
 export type InventoryQuery = z.infer<typeof inventoryQuerySchema>;
@@ -45,10 +47,11 @@ export type Inventory = z.infer<typeof inventorySchema>;
 
 /** Null for a runtime without a container engine. */
 export async function takeInventory(
-  { foreign, volumes: store }: Pick<ContainerRuntime, "foreign" | "volumes">,
+  runtime: Pick<ContainerRuntime, "foreign" | "volumes" | "info">,
   { project, directory, sources }: InventoryQuery,
   options: Abortable,
 ): Promise<Inventory | null> {
+  const { foreign, volumes: store } = runtime;
   if (foreign === undefined || store === undefined) return null;
   const [all, volumes] = await Promise.all([foreign.list(options), store.list(options)]);
   const own = all.filter((each) => composeServiceOf(each)?.project === project);
@@ -73,7 +76,10 @@ export async function takeInventory(
   // The engine does not label the volumes that it creates for the image of a task.
   const users = await store.users(options);
   const attached = new Set([...all.flatMap(sourcesOf), ...users.map(({ volume }) => volume)]);
+  const hasPaths = sources.some((source) => source.startsWith("/"));
+  const remapsUsers = hasPaths && (await runtime.info(options)).remappedRoot !== undefined;
   return {
+    ...(remapsUsers && { remapsUsers }),
     containers,
     storage,
     composeVolumes: volumes

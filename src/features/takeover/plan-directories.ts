@@ -170,7 +170,7 @@ function planGroup(project: TakeoverProject, group: Group): Partial<Directories>
   const isNeeded = mustStay || sharers.length > 0 || (isData && project.isFromCompose);
   if (obstacle !== undefined)
     return isNeeded ? { warnings: [`${root.path} is copied, not used in place: ${obstacle}`] } : {};
-  return isNeeded || (isData && group.users.every(hasOneTask))
+  return isNeeded || (isData && group.users.every(hasOneTask) && !clientHost.remapsUsers)
     ? useInPlace(project, group, clientHost, root.source)
     : {};
 }

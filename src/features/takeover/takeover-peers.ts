@@ -34,7 +34,7 @@ export type TakeoverPeers = ReturnType<typeof serveTakeover>;
 
 export function serveTakeover(
   host: RpcHost,
-  runtime: Pick<ContainerRuntime, "foreign" | "volumes">,
+  runtime: Pick<ContainerRuntime, "foreign" | "volumes" | "info">,
 ) {
   const { foreign, volumes } = runtime;
   return {

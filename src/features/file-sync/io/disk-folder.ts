@@ -1,6 +1,11 @@
 import { watch } from "node:fs";
 import { access, constants, lstat, open, readdir, readlink, stat } from "node:fs/promises";
-import { codeOf } from "../../../lib/index.ts";
+import {
+  type FileOwner,
+  toContainerOwner,
+  toHostOwner,
+} from "../../../agent/runtime/user-remap.ts";
+import { type Abortable, codeOf } from "../../../lib/index.ts";
 import { maxSyncBytes } from "../listing.ts";
 import type { FoundEntry } from "../merge.ts";
 import { parentOf } from "../paths.ts";
@@ -11,8 +16,12 @@ import { descriptorPath, noFollowFlags, SafePathResolver } from "./safe-path-res
 
 /**
  * Opens a volume through its directory. Returns undefined if this process cannot see or write it.
+ * Owners are read and written as containers see them, like those in the engine's archives.
  */
-export async function openDiskFolder(mountpoint: string): Promise<VolumeFolder | undefined> {
+export async function openDiskFolder(
+  mountpoint: string,
+  remappedRoot?: FileOwner,
+): Promise<VolumeFolder | undefined> {
   const stats = await access(mountpoint, constants.W_OK)
     .then(() => stat(mountpoint, { bigint: true }))
     .catch(() => undefined);
@@ -20,21 +29,31 @@ export async function openDiskFolder(mountpoint: string): Promise<VolumeFolder |
   return {
     identity: `${stats.ino}-${stats.birthtimeNs}`,
     mountpoint,
-    inspect: (paths, { signal }) => inspect(mountpoint, paths, signal),
+    inspect: (paths, { signal }) => inspect(mountpoint, paths, { remappedRoot, signal }),
     unsupported: () => [],
-    apply: (steps, options) => applyDiskSteps(mountpoint, steps, options),
+    apply: (steps, options) =>
+      applyDiskSteps(
+        mountpoint,
+        steps.map((step) => ({ ...step, entry: toHostOwner(step.entry, remappedRoot) })),
+        options,
+      ),
     watch: (paths, listener) => watchAll(mountpoint, paths, listener),
   };
 }
 
-async function inspect(root: string, paths: readonly string[], signal: AbortSignal) {
+async function inspect(
+  root: string,
+  paths: readonly string[],
+  { remappedRoot, signal }: Abortable & { readonly remappedRoot: FileOwner | undefined },
+) {
   await using resolver = new SafePathResolver(root);
   const found = new Map<string, FoundEntry>();
   for (const path of paths.toSorted()) {
     signal.throwIfAborted();
     if (path !== "" && !found.get(parentOf(path))?.children) continue;
     try {
-      found.set(path, await inspectPath(await resolver.resolve(path)));
+      const entry = await inspectPath(await resolver.resolve(path));
+      found.set(path, toContainerOwner(entry, remappedRoot));
     } catch (error) {
       if (codeOf(error) !== "ENOENT" && codeOf(error) !== "ENOTDIR") throw error;
     }

@@ -1,6 +1,7 @@
 // Starts file sync on a node: its prestart hook, reconciler and API handlers.
 
-import type { Volume, VolumeStore } from "../../../agent/runtime/index.ts";
+import { join } from "node:path";
+import type { RuntimeInfo, Volume, VolumeStore } from "../../../agent/runtime/index.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import type { BlobRef } from "../../../lib/blob-ref.ts";
 import { abortOnDispose, type Controller, startController } from "../../../lib/index.ts";
@@ -41,7 +42,7 @@ export function startFileSync(context: NodeContext, events: EventRecorder) {
     volumes &&
     new SyncedVolumeStore({
       volumes,
-      openFolder: (volume) => openFolder(volumes, volume),
+      openFolder: createFolderOpener(context, volumes),
       content,
       syncStates,
       fetchBase: serveSyncState(syncStates, context, liveNodes),
@@ -68,11 +69,17 @@ function referencedBlobs({ services }: ClusterState): Iterable<BlobRef> {
     .flatMap(({ delivery }) => delivery?.pieces ?? []);
 }
 
-async function openFolder(volumes: VolumeStore, volume: Volume): Promise<VolumeFolder> {
-  const onDisk = await openDiskFolder(volume.mountpoint);
-  if (onDisk !== undefined) return onDisk;
-  const { EngineFolder } = await import("./engine-folder.ts");
-  return new EngineFolder(volumes, volume);
+function createFolderOpener({ runtime, signal }: NodeContext, volumes: VolumeStore) {
+  // The engine has a separate directory of volumes for each user mapping.
+  let known: { readonly directory: string; readonly info: RuntimeInfo } | undefined;
+  return async (volume: Volume): Promise<VolumeFolder> => {
+    const directory = join(volume.mountpoint, "../..");
+    if (known?.directory !== directory) known = { directory, info: await runtime.info({ signal }) };
+    const onDisk = await openDiskFolder(volume.mountpoint, known.info.remappedRoot);
+    if (onDisk !== undefined) return onDisk;
+    const { EngineFolder } = await import("./engine-folder.ts");
+    return new EngineFolder(volumes, volume);
+  };
 }
 
 function startReconciler(

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { containerLabels } from "../../../agent/runtime/index.ts";
+import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { coalesceChanges } from "../../../lib/coalesce.ts";
 import { type Abortable, assert, messageOf } from "../../../lib/index.ts";
@@ -79,7 +80,9 @@ export function startSecrets(context: NodeContext) {
       );
     }
     const container = labels[containerLabels.container] ?? "";
-    const paths = memory.write(taskId, container, renderSecretFiles(uses, template, facts));
+    const root = template.engine?.userNamespace === "host" ? undefined : engine.remappedRoot;
+    const files = renderSecretFiles(uses, template, facts).map((file) => toHostOwner(file, root));
+    const paths = memory.write(taskId, container, files);
     const withFiles = engine.kind === "process" ? withRewrittenPaths : withMountedFiles;
     return { ...request, template: withFiles(template, paths) };
   };
