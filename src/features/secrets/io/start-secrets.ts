@@ -8,6 +8,7 @@ import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import { coalesceChanges } from "../../../lib/coalesce.ts";
 import { type Abortable, assert, messageOf } from "../../../lib/index.ts";
+import { labelForContainers } from "../../../lib/io/selinux.ts";
 import {
   describeMissingValue,
   findValueVersion,
@@ -83,6 +84,15 @@ export function startSecrets(context: NodeContext) {
     const root = template.engine?.userNamespace === "host" ? undefined : engine.remappedRoot;
     const files = renderSecretFiles(uses, template, facts).map((file) => toHostOwner(file, root));
     const paths = memory.write(taskId, container, files);
+    if (engine.kind !== "process") {
+      // Not fatal: an engine that does not confine containers needs no label.
+      await labelForContainers([...paths.values()]).catch((error: unknown) =>
+        context.logger.warn(
+          { taskId, error: messageOf(error) },
+          "failed to set SELinux labels on secret files",
+        ),
+      );
+    }
     const withFiles = engine.kind === "process" ? withRewrittenPaths : withMountedFiles;
     return { ...request, template: withFiles(template, paths) };
   };
