@@ -217,7 +217,14 @@ export async function startSimDaemon(
   });
   const info = await runtime.info({ signal }).catch(() => host.engine.memory.info);
   const digest = () => store.digest;
-  startAckLoop({ ...node, ...routes, deliverAcks, digest, volumes: new Cell([]) });
+  startAckLoop({
+    ...node,
+    ...routes,
+    deliverAcks,
+    digest,
+    volumes: new Cell([]),
+    usage: new Cell(undefined),
+  });
   const isAnyNodeLagging = createLagCheck({ state, observations, isLeader });
   startReportLoop({
     self,

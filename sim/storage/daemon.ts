@@ -178,6 +178,7 @@ export class StorageDaemon {
       routesIndex: { get: () => parts.state.get().index, subscribe: () => () => undefined },
       awaited: new Cell([]),
       log: this.log,
+      usage: new Cell(undefined),
       volumes: this.volumes.probes,
       digest: () => undefined,
     };
@@ -199,7 +200,6 @@ export class StorageDaemon {
       images: startImagePrefetch({ ...parts, statuses }).images,
       publish: this.#options.publish,
       eventsHead: new Cell(0),
-      usage: new Cell(undefined),
       pending: new Cell(new Map()),
       portProblems: new Cell([]),
       portAddresses: new Cell(undefined),

@@ -38,7 +38,7 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const stopped = abortOnDispose(resources);
   const isLeader = watchLeadership(raft, { ...local, signal: stopped });
   // Starts before the runtime, which may take long: this node's log followers need its relay.
-  const { observations, deliverAcks, confirmedRoutesIndex } = resources.use(
+  const { observations, observeWithLoad, deliverAcks, confirmedRoutesIndex } = resources.use(
     startAcks({ ...connected, isLeader, log: raft.status, gossiped }),
   );
   const submit = createSubmit({
@@ -76,6 +76,7 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
     settlingSinceMs,
     isReady,
     content,
+    observeWithLoad,
     deliverAcks,
     confirmedRoutesIndex,
   };

@@ -95,6 +95,8 @@ export type NodeContext = LocalContext & {
   readonly gossip: Gossip;
   /** Observed state, as gossiped by the nodes. On the leader it includes their acks. */
   readonly observations: ReadableCell<Observations>;
+  /** `observations` with the current CPU and memory usage of all nodes, if the leader responds. */
+  readonly observeWithLoad: (options: Abortable) => Promise<Observations>;
   readonly deliverAcks: DeliverAcks;
   /** An index whose routes all live nodes have confirmed. Advances only while a local task stops. */
   readonly confirmedRoutesIndex: ReadableCell<number>;

@@ -29,12 +29,18 @@ export type FetchLogPosition = (
 ) => Promise<LogPosition | undefined>;
 
 type Deps = FactsSource &
-  Pick<NodeContext, "submit" | "clock"> & { readonly fetchLogPosition: FetchLogPosition };
+  Pick<NodeContext, "submit" | "clock" | "observeWithLoad"> & {
+    readonly fetchLogPosition: FetchLogPosition;
+  };
 
 export const nodeHandlers: Handlers<"nodes", Deps> = {
   listNodes: {
     permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },
-    handle: async (_, { facts }) => nodeViews(facts()),
+    handle: async (request, { facts, observeWithLoad }) => {
+      const observations = await observeWithLoad(request);
+      // A spread would compute the lazy `warnings`.
+      return nodeViews(Object.assign(facts(), { observations }));
+    },
   },
   getNode: {
     permission: { role: "viewer", authorize: anyRequest, filter: filterNode, redact: redactNode },
@@ -140,11 +146,19 @@ function redactNode(view: RouteResponse<"getNode">, audience: Audience): RouteRe
 }
 
 async function describeNode(
-  { facts, fetchLogPosition, clock }: Deps,
+  { facts, fetchLogPosition, observeWithLoad, clock }: Deps,
   id: NodeId,
   options: Abortable,
 ) {
-  const position = await fetchLogPosition(id, options);
+  const [position, observations] = await Promise.all([
+    fetchLogPosition(id, options),
+    observeWithLoad(options),
+  ]);
   // Looked up again, because the node may have been removed meanwhile.
-  return nodeDetail(facts(), findNode(facts(), id).id, clock.now(), position);
+  return nodeDetail(
+    Object.assign(facts(), { observations }),
+    findNode(facts(), id).id,
+    clock.now(),
+    position,
+  );
 }

@@ -13,8 +13,8 @@ import type { StorageProbe } from "./volumes/storage-record.ts";
  * A node's report about itself. Only that node writes it, and `(epoch, version)` orders its
  * versions.
  *
- * A change of the indexes, `awaited`, `digest` or `feeder` alone is not gossiped, so they may be
- * old. The leader updates its copy from the node's acks (`node/acks/`).
+ * A change of only the indexes, `awaited`, `digest`, `feeder`, or CPU and memory usage is not
+ * gossiped, so these may be old. The leader updates its copy from the node's acks (`node/acks/`).
  */
 export type NodeReport = {
   readonly nodeId: NodeId;

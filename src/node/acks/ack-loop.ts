@@ -10,7 +10,7 @@ import { type NodeReport, type StorageProbe, sameValue } from "../../model/state
 import { isConfirmationAwaited } from "../../proxy/controller/awaited-tasks.ts";
 import type { RouteLoop } from "../../proxy/controller/route-loop.ts";
 import type { NodeContext } from "../context.ts";
-import { type Ack, usesAcks } from "./ack.ts";
+import { type Ack, loadOf, usesAcks } from "./ack.ts";
 import type { ReplicationStatus } from "./upstream.ts";
 
 /** The delay for changes that no node waits for, so that one ack covers many log entries. */
@@ -25,6 +25,7 @@ type AckLoopOptions = Pick<
   Pick<RouteLoop, "routesIndex" | "awaited"> & {
     readonly log: ReadableCell<ReplicationStatus>;
     readonly volumes: ReadableCell<readonly StorageProbe[]>;
+    readonly usage: ReadableCell<NodeReport["usage"]>;
     readonly digest: () => NodeReport["digest"];
   };
 
@@ -44,12 +45,14 @@ export function startAckLoop(options: AckLoopOptions): AsyncDisposable {
 
   function readContent(): Content {
     const digest = options.digest();
+    const usage = options.usage.get();
     return {
       fields: {
         routesIndex: routesIndex.get(),
         awaited: awaited.get(),
         logIndex: log.get().appliedIndex,
         ...(digest && { digest }),
+        ...(usage && { load: loadOf(usage) }),
       },
       missingStorage: volumes
         .get()
@@ -92,7 +95,7 @@ export function startAckLoop(options: AckLoopOptions): AsyncDisposable {
   }
 
   const controller = startController({
-    watch: [state, routesIndex, awaited, log, volumes],
+    watch: [state, routesIndex, awaited, log, volumes, options.usage],
     reconcile,
     retryMaxMs: 1_000,
     failureMessage: "cannot send an ack to the leader; will retry",

@@ -15,10 +15,7 @@ import { memberStatus, type Observations, tasksOnNode } from "../../model/state/
 import { serveUnary, unaryProtocol } from "../../transport/index.ts";
 import type { NodeContext } from "../context.ts";
 import { usesAcks } from "./ack.ts";
-import type { Upstream } from "./upstream.ts";
-
-/** Ends a request that circles between log followers which briefly replicate from each other. */
-const maxHops = 16;
+import { hopsSchema, type Upstream } from "./upstream.ts";
 
 const requestSchema = z.object({
   index: z.int().nonnegative(),
@@ -27,7 +24,7 @@ const requestSchema = z.object({
    * confirm, but its tunnels to the task fall back to another replica.
    */
   except: z.array(z.string().max(128).transform(nodeId)),
-  hops: z.int().nonnegative().max(maxHops),
+  hops: hopsSchema,
 });
 
 type BarrierRequest = z.infer<typeof requestSchema>;

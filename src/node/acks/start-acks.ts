@@ -5,6 +5,7 @@ import type { Observations } from "../../model/state/index.ts";
 import type { NodeContext } from "../context.ts";
 import { startAckRelay } from "./ack-relay.ts";
 import { AckTable } from "./ack-table.ts";
+import { serveLoadQuery } from "./load-query.ts";
 import { startRouteBarrier } from "./route-barrier.ts";
 import { type UpstreamOptions, watchUpstream } from "./upstream.ts";
 
@@ -15,7 +16,8 @@ type AcksOptions = UpstreamOptions &
 
 export function startAcks(
   options: AcksOptions,
-): AsyncDisposable & Pick<NodeContext, "observations" | "deliverAcks" | "confirmedRoutesIndex"> {
+): AsyncDisposable &
+  Pick<NodeContext, "observations" | "observeWithLoad" | "deliverAcks" | "confirmedRoutesIndex"> {
   const running = new AsyncDisposableStack();
   const table = running.use(new AckTable(options));
   const { observations } = table;
@@ -33,6 +35,7 @@ export function startAcks(
   const barrier = running.use(startRouteBarrier({ ...options, observations, upstream }));
   return {
     observations,
+    observeWithLoad: serveLoadQuery({ ...options, observations, upstream }),
     deliverAcks: relay.deliver,
     confirmedRoutesIndex: barrier.confirmedIndex,
     [Symbol.asyncDispose]: () => running.disposeAsync(),

@@ -1,6 +1,7 @@
 // The path to the leader along the replication tree. It consists of connections that are already
 // open, so it also serves outbound-only nodes, and the leader needs no connection to each node.
 
+import { z } from "zod";
 import { deadline } from "../../lib/async.ts";
 import { abortOnChange } from "../../lib/cell.ts";
 import { type Abortable, Cell, type NodeId, type ReadableCell, whenCell } from "../../lib/index.ts";
@@ -18,6 +19,9 @@ export type UpstreamOptions = Pick<NodeContext, "self" | "isLeader" | "clock"> &
 
 /** Leaves time for retries within the 10 s for which drains and rollouts wait. */
 export const upstreamTimeoutMs = 3_000;
+
+/** The limit ends a request that circles between followers which briefly replicate from each other. */
+export const hopsSchema = z.int().nonnegative().max(16);
 
 export type Upstream = Disposable & {
   /**

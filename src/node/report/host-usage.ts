@@ -4,15 +4,16 @@ import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { cpus, freemem, totalmem } from "node:os";
 import { Cell, type Clock, type Logger, messageOf, type ReadableCell } from "../../lib/index.ts";
-import { fullDiskPercent, type HostUsage } from "../../model/state/index.ts";
+import type { HostUsage } from "../../model/state/index.ts";
+import { hasDiskChanged } from "./urgency.ts";
 
 /** Measure early, so that a newly started node already shows its usage. */
 const initialDelayMs = 1_000;
 const intervalMs = 5_000;
-/** The smallest changes worth gossiping, as fractions of capacity. */
-const changeThresholds = { cpu: 0.05, memory: 0.02, disk: 0.01 };
+/** The smallest changes worth sending, as fractions of capacity. */
+const changeThresholds = { cpu: 0.05, memory: 0.02 };
 /**
- * Every node spends some CPU on each change in the cluster, and must not gossip that. So a change of
+ * Every node spends some CPU on each change in the cluster, and need not send that. So a change of
  * CPU usage counts only if it lasts for this many samples, or exceeds this fraction of capacity.
  */
 const cpuSpike = { samples: 3, maxShare: 0.5 };
@@ -108,17 +109,6 @@ function hasMemoryOrDiskChanged(
   { memoryBytes }: { readonly memoryBytes: number },
 ): boolean {
   if (before === undefined) return true;
-  const isOver = (a: number, b: number, whole: number, share: number) =>
-    Math.abs(a - b) > whole * share;
-  return (
-    fullDiskPercent({ usage: before }) !== fullDiskPercent({ usage: next }) ||
-    isOver(before.memoryBytes, next.memoryBytes, memoryBytes, changeThresholds.memory) ||
-    isOver(before.diskBytes, next.diskBytes, next.diskCapacityBytes, changeThresholds.disk) ||
-    isOver(
-      before.diskCapacityBytes,
-      next.diskCapacityBytes,
-      next.diskCapacityBytes,
-      changeThresholds.disk,
-    )
-  );
+  const share = Math.abs(before.memoryBytes - next.memoryBytes) / memoryBytes;
+  return share > changeThresholds.memory || hasDiskChanged(before, next);
 }

@@ -217,10 +217,9 @@ export function startReportLoop(options: ReportOptions): Disposable {
       const report = buildReport();
       const conditions = {
         ageMs: clock.monotonic() - sentAtMs,
-        nodes: state.get().nodes.size,
-        followsLog: !usesAcks(state.get()) || options.isLogPositionNeeded(),
+        isLogPositionNeeded: options.isLogPositionNeeded(),
       };
-      if (last === undefined || isDue(report, last, conditions)) send(report);
+      if (last === undefined || isDue(state.get(), report, last, conditions)) send(report);
     }
     // Rejects only on disposal.
     clock

@@ -80,6 +80,7 @@ export async function startReporting(
     routesIndex: routes.routesIndex,
     awaited: routes.awaited,
     log: raft.status,
+    usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
     volumes: sources.volumes,
     digest: () => store.digest,
   };
@@ -101,7 +102,6 @@ export async function startReporting(
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
       warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs, mtuWarnings],
-      usage: watchUsage({ meter, capacity: info, clock, logger, signal }),
       upgrade: sources.upgrade,
       images,
       pending: sources.pending,

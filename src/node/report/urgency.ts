@@ -3,6 +3,7 @@
 import {
   type ClusterState,
   fullDiskPercent,
+  type HostUsage,
   isFinal,
   isServing,
   type NodeReport,
@@ -18,6 +19,9 @@ import { usesAcks } from "../acks/ack.ts";
  * number of tasks or nodes.
  */
 const usageDelay = { perItemMs: 250, maxMs: 60_000 };
+
+/** The smallest change of disk usage worth gossiping, as a fraction of capacity. */
+const diskThreshold = 0.01;
 
 /** One log entry, or one failed voter, changes these on many nodes. */
 const withoutLogFields = {
@@ -106,18 +110,29 @@ export function hasScaledFromZero(
 
 /** Whether a non-urgent report is worth sending, `ageMs` after the last. */
 export function isDue(
+  state: ClusterState,
   report: NodeReport,
   last: NodeReport,
-  {
-    ageMs,
-    nodes,
-    followsLog,
-  }: { readonly ageMs: number; readonly nodes: number; readonly followsLog: boolean },
+  { ageMs, isLogPositionNeeded }: { readonly ageMs: number; readonly isLogPositionNeeded: boolean },
 ): boolean {
-  const waitMs = Math.max(report.tasks.length, nodes) * usageDelay.perItemMs;
+  const waitMs = Math.max(report.tasks.length, state.nodes.size) * usageDelay.perItemMs;
   const mayWait = last.usage !== undefined && ageMs < Math.min(usageDelay.maxMs, waitMs);
-  const ignored = { ...(mayWait && { usage: undefined }), ...(!followsLog && withoutLogFields) };
+  const isUsageAcked =
+    usesAcks(state) && last.usage && report.usage && !hasDiskChanged(last.usage, report.usage);
+  const ignored = {
+    ...((mayWait || isUsageAcked) && { usage: undefined }),
+    ...(usesAcks(state) && !isLogPositionNeeded && withoutLogFields),
+  };
   return !sameValue({ ...report, ...ignored }, { ...last, ...ignored });
+}
+
+export function hasDiskChanged(before: HostUsage, next: HostUsage): boolean {
+  const thresholdBytes = next.diskCapacityBytes * diskThreshold;
+  return (
+    fullDiskPercent({ usage: before }) !== fullDiskPercent({ usage: next }) ||
+    Math.abs(before.diskBytes - next.diskBytes) > thresholdBytes ||
+    Math.abs(before.diskCapacityBytes - next.diskCapacityBytes) > thresholdBytes
+  );
 }
 
 export function hasProgressed(report: NodeReport, last: NodeReport): boolean {

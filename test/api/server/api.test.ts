@@ -134,6 +134,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     clock: { ...systemClock, now: () => 1_000 },
     subscribe: (listener: () => void) => state.subscribe(listener),
     listAlerts: async () => [],
+    observeWithLoad: async () => facts().observations,
     fetchLogPosition: async () => undefined,
     hasQueuedChanges: () => false,
     recentEvents: async () => ({ events: [], unreachable: [] }),

@@ -21,6 +21,7 @@ import { reportEntry } from "../../model/state/reports.ts";
 const idOf = (number: number) => nodeId(`n${number}`);
 const voters = [0, 1, 2].map(idOf);
 const stopIndex = 5;
+const usage = { cpuMillis: 1, memoryBytes: 1, diskBytes: 1, diskCapacityBytes: 100 };
 
 /** Node 0 leads, and the log followers replicate from the voters 1 and 2 in turn. */
 async function startCluster(t: Test, { size = 6, rules = 7 } = {}) {
@@ -30,7 +31,7 @@ async function startCluster(t: Test, { size = 6, rules = 7 } = {}) {
   const state = new Cell<ClusterState>({ ...clusterOf(...ids), rules });
   const observed: Observations = {
     members: new Map(ids.map((id) => [id, { status: "alive", sinceMs: 0 }])),
-    reports: new Map(ids.map((id) => reportEntry(id, { routesIndex: 0 }))),
+    reports: new Map(ids.map((id) => reportEntry(id, { routesIndex: 0, usage }))),
   };
   const sent: { from: NodeId; to: NodeId; bytes: number }[] = [];
   const running = new AsyncDisposableStack();
@@ -63,6 +64,7 @@ async function startCluster(t: Test, { size = 6, rules = 7 } = {}) {
       routesIndex: new Cell(1),
       awaited: new Cell<readonly TaskId[]>([]),
       volumes: new Cell<readonly StorageProbe[]>([]),
+      usage: new Cell(usage),
       digest: () => undefined,
     };
     const node = { ...parts, ...running.use(startAcks(parts)) };
@@ -136,7 +138,7 @@ t.test("a stop costs bytes linear in the nodes, on replication links only", asyn
     t.equal(sent.filter(({ to }) => to === idOf(0)).length <= 5, true, "the leader gets batches");
     return sent.reduce((sum, { bytes }) => sum + bytes, 0) / size;
   };
-  for (const size of [20, 100]) t.ok((await bytesPerNode(size)) < 250, `${size} nodes`);
+  for (const size of [20, 100]) t.ok((await bytesPerNode(size)) < 350, `${size} nodes`);
 });
 
 t.test("a new leader gets all acks again, and takes over the wait", async (t) => {
@@ -208,7 +210,7 @@ t.test("missing storage is sent once, and yields to gossiped storage", async (t)
   await clock.advance(0);
   sent.length = 0;
   await stopTask();
-  t.ok(sent.every(({ bytes }) => bytes < 500));
+  t.ok(sent.every(({ bytes }) => bytes < 700));
   t.strictSame(reportOf(4)?.volumes, probes);
   const { members, reports } = node(0).gossiped.get();
   const found = { name: "/srv/data/100", isThere: true };
@@ -245,4 +247,15 @@ t.test("the leader notices a node whose log stays behind", async (t) => {
     await clock.advance(5_000);
     t.equal(isLagging(), applied !== nodes);
   }
+});
+
+t.test("any node gets the current load from the leader, or else the gossiped one", async (t) => {
+  const { clock, hub, node } = await startCluster(t);
+  const read = async () =>
+    (await node(3).observeWithLoad(new AbortController())).reports.get(idOf(4))?.usage;
+  node(4).usage.set({ ...usage, cpuMillis: 900, memoryBytes: 70 });
+  await clock.advance(3_000);
+  t.strictSame(await read(), node(4).usage.get());
+  hub.cut(idOf(2), idOf(0));
+  t.strictSame(await read(), usage);
 });

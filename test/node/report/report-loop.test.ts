@@ -325,3 +325,24 @@ t.test("the stop of a local task that does not run is confirmed immediately", as
     t.equal(daemon.last()?.appliedIndex, 9);
   }
 });
+
+t.test(
+  "from cluster version 7, disk usage causes a report, but CPU and memory do not",
+  async (t) => {
+    const idle = { cpuMillis: 1, memoryBytes: 1, diskBytes: 100, diskCapacityBytes: 1_000 };
+    const usage = new Cell<HostUsage | undefined>(idle);
+    const { clock, commit, hasListed, published, loop } = startDaemon(usage);
+    using _ = loop;
+    commit({ rules: 7 });
+    hasListed.set(true);
+    await clock.advance(100);
+    for (const [diskBytes, reports] of [
+      [101, 1],
+      [200, 2],
+    ] as const) {
+      usage.set({ ...idle, cpuMillis: 900, memoryBytes: 900, diskBytes });
+      await clock.advance(120_000);
+      t.equal(published.length, reports);
+    }
+  },
+);
