@@ -21,7 +21,7 @@ export {
   roles,
   type TokenRefusal,
 } from "./authority.ts";
-export { changedServices, changedStatuses } from "./changed-services.ts";
+export { changedServices } from "./changed-services.ts";
 export {
   activeRolloutSpec,
   type ClusterNode,

@@ -149,6 +149,8 @@ async function callAs(
     facts,
     listAlerts: live.listAlerts,
     recentEvents,
+    fetchLogPosition: async () => undefined,
+    observeWithLoad: async () => cluster.observations,
     explainScaling: async () => ({}),
   };
   const handler = { ...bindHandlers(declared, deps as never), ...live.handlers }[

@@ -143,7 +143,7 @@ export async function faults(t: Test, cluster: ProbeCluster): Promise<void> {
       hosts.skein(3, "doctor"),
     ]);
     t.has(denied, { error: "timed out" });
-    const remedy = /nft insert rule .* accept/.exec(stdout)?.[0];
+    const remedy = /nft insert rule .* iifname .* accept/.exec(stdout)?.[0];
     if (remedy === undefined) throw new Error(`doctor printed no rule:\n${stdout}`);
     await cluster.run(3, "sh", "-c", remedy);
     t.has(await web.connect("db:5432"), { by: "db" }, `it works after ${remedy}`);

@@ -66,7 +66,7 @@ async function applyAndView(
   requirements.invalidateSshPorts();
   await change?.();
   deps.wake();
-  await deps.blocked.refresh(options);
+  const blocked = await deps.blocked.checkAll(options);
   const { pending, confirmed } = firewall;
   const { allowed = [], trusted = [] } = pending?.exceptions ?? confirmed ?? {};
   return {
@@ -75,6 +75,6 @@ async function applyAndView(
     secondsLeft: pending ? Math.floor((pending.untilMs - clock.monotonic()) / 1_000) : null,
     ports: [...(await requirements.ports()), ...allowed],
     trusted,
-    warnings: [...deps.warnings(), ...deps.blocked.warnings()].map(({ message }) => message),
+    warnings: [...deps.warnings().map(({ message }) => message), ...blocked],
   };
 }

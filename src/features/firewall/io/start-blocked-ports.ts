@@ -36,7 +36,7 @@ export function startBlockedPorts(context: NodeContext) {
   const monitor = resources.use(
     startBlockedPortMonitor({
       watch: [selectChanges(state, (now) => [portsByService(now), now.nodes.get(self)])],
-      ports: () => listInboundPorts(context),
+      ports: () => listPublicPorts(context),
       detectManager,
       readFilters,
       clock,
@@ -45,11 +45,15 @@ export function startBlockedPorts(context: NodeContext) {
   );
   const query = serveUnary(context, blockedPortsProtocol, async ({ namespace, index }, options) => {
     await whenCell(state, (applied) => applied.index >= index, options);
+    return await check(listPublicPorts(context, namespace), options);
+  });
+
+  async function check(ports: readonly InboundPort[], options: Abortable): Promise<string[]> {
     const filters = await monitor.refresh(options);
     return filters
-      .flatMap((filter) => warnOfBlockedPorts(filter, listInboundPorts(context, namespace)))
+      .flatMap((filter) => warnOfBlockedPorts(filter, ports))
       .map(({ message }) => message);
-  });
+  }
 
   /** Queries the nodes, because a deployment can finish before their reports have spread. */
   async function checkNamespace(namespace: string, { signal }: Abortable): Promise<string[]> {
@@ -71,7 +75,13 @@ export function startBlockedPorts(context: NodeContext) {
     );
   }
 
-  return { warnings: monitor.warnings, refresh: monitor.refresh, checkNamespace };
+  const checkAll = (options: Abortable) => check(listInboundPorts(context), options);
+  return { warnings: monitor.warnings, refresh: monitor.refresh, checkNamespace, checkAll };
+}
+
+/** Omits the cluster port, which a single or outbound-only node may keep closed on purpose. */
+function listPublicPorts(context: NodeContext, namespace?: string): readonly InboundPort[] {
+  return listInboundPorts(context, namespace).filter(({ isFromPeer }) => !isFromPeer);
 }
 
 /**

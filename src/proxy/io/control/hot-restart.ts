@@ -46,7 +46,7 @@ export async function startSuccessor(options: {
   );
   const timer = setTimeout(
     () => failed.abort(new Error("it did not start serving in time")),
-    hotRestartTimeoutMs + orders.length / replayBytesPerMs,
+    Math.min(hotRestartTimeoutMs + orders.length / replayBytesPerMs, 10 * hotRestartTimeoutMs),
   );
   const nextMessage = () => once(child, "message", { signal: failed.signal });
   try {

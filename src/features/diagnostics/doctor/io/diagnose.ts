@@ -333,7 +333,11 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
       problem(what, "The node retries every second, and serves the port once it is available."),
     );
   }
-  for (const message of result.warnings) findings.push(problem(`${name}: ${message}`, ""));
+  for (const [i, message] of result.warnings.entries()) {
+    // A port may be closed on purpose, such as on nodes that take no outside traffic.
+    const severity = result.warningReasons?.[i] === "port_blocked" ? "warning" : "problem";
+    findings.push({ severity, message: `${name}: ${message}`, remedy: "" });
+  }
   if (result.portProbe !== undefined) findings.push(...findClosedPorts(name, result.portProbe));
   if (result.names !== undefined) findings.push(...findDiscoveryProblems(name, result.names));
   if (result.forwardsPackets === false && engineName) {
