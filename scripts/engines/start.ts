@@ -9,7 +9,6 @@ import {
   readFileSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { hasEngine } from "../demo/image.ts";
@@ -33,7 +32,10 @@ export async function ensureHostEngine(options: StartOptions): Promise<void> {
   await startEngine("dockerd", [], { ...options, isReady: hasEngine });
 }
 
-/** `eth0` leads nowhere. It gives daemons an address to advertise. */
+/**
+ * `eth0` leads nowhere, but gives daemons an address to advertise. The shell stays as the process to
+ * enter, because the main thread of an engine may move into a container's network namespace.
+ */
 const setUpNamespaces = `
 mount -t tmpfs tmpfs /run
 touch /run/skein-test-engine
@@ -41,7 +43,9 @@ ip link set lo up
 ip link add eth0 up type veth peer name uplink
 ip link set uplink up
 ip address add 10.97.0.1/24 dev eth0
-exec "$@"`;
+env --default-signal "$@" &
+trap 'kill $!' TERM
+wait || wait`;
 
 /**
  * Starts an unpacked engine in its own mount and network namespaces, where it cannot disturb the
@@ -51,7 +55,8 @@ export async function startUnpackedEngine(
   engine: TestEngine,
   options: StartOptions,
 ): Promise<readonly string[]> {
-  const { path } = options.cleanup.use(mkdtempDisposableSync(join(tmpdir(), "skein-engine-")));
+  // Tests mount /tmp, and Docker restricts mounts that contain its data.
+  const { path } = options.cleanup.use(mkdtempDisposableSync("/var/tmp/skein-engine-"));
   mkdirSync(join(path, "etc"));
   writeFileSync(join(path, "etc", "daemon.json"), JSON.stringify(dockerSettings(engine, path)));
   const variables = [

@@ -314,7 +314,9 @@ t.test("on a real engine", { skip, timeout: 180_000 }, async (t) => {
           '{{index .HostConfig.LogConfig.Config "max-size"}}',
           id,
         );
-      const size = execFileSync("podman", ["inspect", "-f", "{{.HostConfig.LogConfig.Size}}", id]);
+      const size = execFileSync("podman", ["inspect", "-f", "{{.HostConfig.LogConfig.Size}}", id], {
+        stdio: "pipe",
+      });
       return /^[1-9].*/.exec(String(size))?.[0] ?? "";
     };
     for (const limit of await Promise.all([1, 2, 3, 4].map(limitOf))) t.not(limit, "");
