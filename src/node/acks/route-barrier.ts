@@ -5,6 +5,7 @@ import { abortOnChange } from "../../lib/cell.ts";
 import {
   type Abortable,
   Cell,
+  type NodeId,
   nodeId,
   type ReadableCell,
   selectChanges,
@@ -53,6 +54,10 @@ export function startRouteBarrier(options: RouteBarrierOptions): RouteBarrier {
     selectChanges(state, (current) => [usesAcks(current), current.nodes]),
   ];
 
+  const isAlive = (node: NodeId) => memberStatus(observations.get(), node) === "alive";
+  /** The nodes that `confirmedIndex` does not cover. If one returns, it may have older routes. */
+  let excepted: readonly NodeId[] = [];
+
   /** Waits for one node after the other, so that a confirmation costs one lookup. */
   async function waitLocally({ index, except }: BarrierRequest, call: Abortable): Promise<null> {
     const skipped = new Set(except);
@@ -73,22 +78,29 @@ export function startRouteBarrier(options: RouteBarrierOptions): RouteBarrier {
   }
 
   async function reconcile(pass: Abortable): Promise<void> {
+    if (excepted.some(isAlive)) {
+      excepted = [];
+      confirmedIndex.set(0);
+    }
     const unconfirmed = tasksOnNode(state.get(), self)
       .map(({ stoppedAtIndex = 0 }) => stoppedAtIndex)
       .filter((index) => index > confirmedIndex.get());
     if (unconfirmed.length === 0) return;
     const index = Math.min(...unconfirmed);
-    const except = [...state.get().nodes.keys()].filter(
-      (node) => memberStatus(observations.get(), node) !== "alive",
-    );
+    const except = [...state.get().nodes.keys()].filter((node) => !isAlive(node));
     using current = abortOnChange(requestInputs, pass);
     const wait = usesAcks(state.get()) ? waitOnLeader : waitLocally;
     await wait({ index, except, hops: 0 }, current);
+    excepted = except;
     confirmedIndex.set(index);
   }
 
   const controller = startController({
-    watch: [selectChanges(state, (current) => [tasksOnNode(current, self)]), confirmedIndex],
+    watch: [
+      selectChanges(state, (current) => [tasksOnNode(current, self)]),
+      confirmedIndex,
+      ...requestInputs,
+    ],
     reconcile,
     retryMaxMs: 500,
     failureMessage: "routes are not confirmed yet; will ask again",

@@ -128,6 +128,20 @@ t.test("the waiting node's view decides which nodes need not confirm", async (t)
   }
 });
 
+t.test("a node that was skipped must confirm once it is seen alive", async (t) => {
+  const { clock, node, stopTask, isConfirmed } = await startCluster(t);
+  const observed = node(3).gossiped.get();
+  // A daemon that has just started knows no members.
+  node(3).gossiped.set({ ...observed, members: new Map() });
+  await stopTask(4);
+  node(3).gossiped.set(observed);
+  await clock.advance(200);
+  t.equal(isConfirmed(), false);
+  node(4).routesIndex.set(stopIndex);
+  await clock.advance(0);
+  t.equal(isConfirmed(), true);
+});
+
 t.test("a stop costs bytes linear in the nodes, on replication links only", async (t) => {
   const bytesPerNode = async (size: number) => {
     const { clock, sent, stopTask, isConfirmed } = await startCluster(t, { size });
