@@ -20,7 +20,7 @@ import type { Issuer } from "../../../src/features/certificates/types.ts";
 import { shortDirectory } from "../../e2e/directory.ts";
 
 const program = process.env["SKEIN_TEST_PEBBLE"] ?? "/usr/bin/pebble";
-const address = "127.0.170.9";
+const address = "127.0.171.9";
 const source = `https://${address}:14000/dir`;
 const signal = AbortSignal.timeout(120_000);
 const key = randomBytes(32).toString("base64url");

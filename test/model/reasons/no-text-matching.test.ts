@@ -12,6 +12,7 @@ const foreignText: Readonly<Record<string, readonly [patterns: number, source: s
   "src/agent/runtime/io/docker/docker-engine.ts": [2, "runc"],
   "src/agent/runtime/io/docker/docker-failures.ts": [3, "Docker and the kernel"],
   "src/agent/runtime/io/docker/images/docker-images.ts": [1, "Docker"],
+  "src/agent/runtime/io/docker/images/docker-pins.ts": [1, "registries"],
   "src/agent/runtime/io/docker/volumes/docker-volume-store.ts": [1, "Docker"],
   "src/cli/parse.ts": [2, "commander, and a command line"],
   "src/compose/load/syntax-problems.ts": [3, "the YAML parser"],
