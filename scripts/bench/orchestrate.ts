@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { TestHosts, testHostsUnavailable } from "../../test/e2e/test-hosts.ts";
 import { buildPackage } from "../package.ts";
 import { UnableToRun } from "./errors.ts";
+import { compareWithNomad, nomadUnavailable } from "./nomad/compare.ts";
 import { measureBadUpdate } from "./orchestrate-bad-update.ts";
 import { EngineWatch } from "./orchestrate-engines.ts";
 import { measureLeaderLoss, measurePowerLoss } from "./orchestrate-faults.ts";
@@ -30,23 +31,40 @@ const parts: Readonly<Record<string, (testbed: OrchestrateTestbed) => Promise<re
   "leader-loss": measureLeaderLoss,
 };
 
-/**
- * The `orchestrate` benchmark. Three test hosts, each with its own engine, form both a Swarm and a
- * Skein cluster. The two run the same services in turns, timed by the engines' events.
- */
+const nomadTaskCounts = { "nomad-10": 10, "nomad-100": 100 };
+
 export const orchestrateBench: Bench = {
   name: "orchestrate",
-  summary: "services on three nodes, compared with Docker Swarm on the same hosts",
-  loads: Object.keys(parts),
+  summary: "containers on three nodes compared with Docker Swarm, processes on one with Nomad",
+  loads: [...Object.keys(parts), ...Object.keys(nomadTaskCounts)],
+  optInLoads: ["nomad-10"],
   defaults: { rounds: 3, seconds: 1 },
   run,
 };
 
 async function run(options: BenchOptions): Promise<readonly Case[]> {
+  const { loads, log } = options;
+  log(describeLoad());
+  const hasSwarmLoads = loads.some((load) => load in parts);
+  const cases = hasSwarmLoads ? [...(await compareWithSwarm(options))] : [];
+  const unavailable = nomadUnavailable();
+  for (const [name, tasks] of Object.entries(nomadTaskCounts)) {
+    if (!loads.includes(name)) continue;
+    if (unavailable === undefined) cases.push(...(await compareWithNomad(tasks, options)));
+    else if (hasSwarmLoads) log(`Skipped the load ${name}, which ${unavailable}`);
+    else throw new UnableToRun(`The load ${name} ${unavailable}`);
+  }
+  return cases;
+}
+
+/**
+ * Three test hosts, each with its own engine, form both a Swarm and a Skein cluster. The two run
+ * the same services in turns, timed by the engines' events.
+ */
+async function compareWithSwarm(options: BenchOptions): Promise<readonly Case[]> {
   const { signal, log, rounds, seconds, loads } = options;
   const unavailable = testHostsUnavailable();
   if (unavailable !== undefined) throw new UnableToRun(`This benchmark ${unavailable}.`);
-  log(describeLoad());
   await using started = new AsyncDisposableStack();
   const directory = await mkdtemp(join(tmpdir(), "skein-bench-"));
   started.defer(() => rm(directory, { recursive: true, force: true }));

@@ -30,7 +30,7 @@ export function findPrograms(needed: readonly RequiredProgram[]): ReadonlyMap<st
   return new Map([...found].map(([program, path]) => [program, path ?? program]));
 }
 
-function findProgram(program: string): string | undefined {
+export function findProgram(program: string): string | undefined {
   const directories = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin", "/sbin"];
   return directories
     .filter((directory) => directory !== "")

@@ -2,11 +2,18 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { startNomadAgent, startSkeinAgent } from "../nomad/agents.ts";
+import { measureAgent } from "../nomad/measure-agent.ts";
 import { measureLargeState } from "./large-state.ts";
 import type { MeasurementOptions } from "./measurement.ts";
 import { measureRealDaemons } from "./real-daemons.ts";
 
-const measurements = { nodes: measureRealDaemons, tasks: measureLargeState };
+const measurements = {
+  nodes: measureRealDaemons,
+  tasks: measureLargeState,
+  skein: async (given: MeasurementOptions) => measureAgent(await startSkeinAgent(given), given),
+  nomad: async (given: MeasurementOptions) => measureAgent(await startNomadAgent(given), given),
+};
 export type Measurements = typeof measurements;
 
 const [name, json = ""] = process.argv.slice(2);

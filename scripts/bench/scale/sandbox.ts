@@ -11,11 +11,13 @@ import type { Measurements } from "./sandbox-process.ts";
 /**
  * Runs a measurement in its own network, mount and PID namespaces. They have no route out, keep
  * service discovery off the host's firewall, and end all their processes with the measurement.
+ * `wrapper` is a command prefix that runs inside them.
  */
 export async function runInSandbox<Name extends keyof Measurements>(
   name: Name,
   size: number,
   { rounds, seconds, signal }: BenchOptions,
+  wrapper: readonly string[] = [],
 ): Promise<Awaited<ReturnType<Measurements[Name]>>> {
   if (process.getuid?.() !== 0) throw new UnableToRun(`The load ${name}-${size} needs root.`);
   findPrograms([
@@ -32,7 +34,8 @@ export async function runInSandbox<Name extends keyof Measurements>(
   const init = ["sh", "-ec", 'mount -t tmpfs tmpfs /run; ip link set lo up; "$@"; exit', "sh"];
   const script = join(import.meta.dirname, "sandbox-process.ts");
   const options = JSON.stringify({ size, rounds, seconds, directory });
-  const child = spawn("setpriv", [...isolate, ...init, process.execPath, script, name, options], {
+  const command = [...wrapper, process.execPath, script, name, options];
+  const child = spawn("setpriv", [...isolate, ...init, ...command], {
     stdio: ["ignore", "ignore", "inherit"],
     killSignal: "SIGKILL",
     signal,
