@@ -1,4 +1,5 @@
 import { spawnSync } from "node:child_process";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { type AddressInfo, connect, createServer } from "node:net";
@@ -6,6 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import t from "tap";
 import { readInboundConnections } from "../../../../src/agent/io/socket-tables.ts";
+import { prepareResolverNamespace } from "../../../../src/agent/runtime/io/process/process-dns.ts";
 import { openProcessRuntime } from "../../../../src/agent/runtime/io/process/process-runtime.ts";
 import { silentLogger as logger } from "../../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../../src/lib/io/system.ts";
@@ -75,6 +77,23 @@ t.test("a program", { skip }, async (t) => {
     await t.rejects(start({ image: "sh", networkMode: "none" }), /network_mode: none/);
   });
 });
+
+t.test(
+  "root tests the resolver's mounts once, other users each time",
+  { skip: !mayMount && "no mount namespaces here" },
+  async (t) => {
+    let spawned = 0;
+    const count = () => {
+      spawned += 1;
+    };
+    subscribe("child_process", count);
+    t.teardown(() => unsubscribe("child_process", count));
+    const [directory, verified] = [t.testdir(), new Set<string>()];
+    for (const task of ["a", "b"])
+      await prepareResolverNamespace(discovery, join(directory, task), verified);
+    t.equal(spawned, process.geteuid?.() === 0 ? 1 : 2);
+  },
+);
 
 t.test("a connection counts as inbound only at the listener's end", { skip }, async (t) => {
   await using listener = createServer((socket) => socket.resume()).listen(0);

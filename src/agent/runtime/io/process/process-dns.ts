@@ -25,12 +25,14 @@ shift; exec "$@"
 
 /**
  * Writes the resolver files into `folder`, and returns the commands that create and enter the mount
- * namespace. A test run verifies that the host allows this.
+ * namespace. A test run verifies that the host allows this. Root needs one per set of mount
+ * targets, which `verifiedMounts` records. Other users can lose user namespaces at any time.
  * @throws with the failing tool's output if it does not.
  */
 export async function prepareResolverNamespace(
   discovery: DiscoverySettings,
   folder: string,
+  verifiedMounts: Set<string>,
 ): Promise<ProcessRecord["names"]> {
   const isRoot = process.geteuid?.() === 0;
   const mounts = await writeSettings(discovery, join(folder, "names"));
@@ -45,12 +47,15 @@ export async function prepareResolverNamespace(
   const asUser = isRoot ? [] : ["--user", "--preserve-credentials"];
   const enter = [await findTool("nsenter"), "--mount", ...asUser];
   const env = await findTool("env");
+  const targets = mounts.map(([, target]) => target).join(":");
+  if (verifiedMounts.has(targets)) return { create, enter, env };
   const { exitCode, output } = await execOnHost(
     [...create, env, "--chdir=/", env],
     { workingDirectory: folder, environment: {} },
     { signal: timeoutSignal(verifyTimeoutMs) },
   );
   if (exitCode !== 0) throw new Error(output.trim());
+  if (isRoot) verifiedMounts.add(targets);
   return { create, enter, env };
 }
 

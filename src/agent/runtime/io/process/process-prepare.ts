@@ -30,6 +30,7 @@ export async function prepareContainer(
     readonly clusterId: string;
     readonly ports: ProcessPortAllocator;
     readonly logger: Logger;
+    readonly verifiedMounts: Set<string>;
     /** The ports of the container whose network it shares. */
     readonly sharedPorts: AssignedPorts | undefined;
   },
@@ -77,10 +78,10 @@ export async function prepareContainer(
 
 async function tryPrepareResolver(
   { discovery, name }: ContainerRequest,
-  { folder, logger }: { readonly folder: string; readonly logger: Logger },
+  { folder, logger, verifiedMounts }: Parameters<typeof prepareContainer>[1],
 ): Promise<ProcessRecord["names"]> {
   try {
-    return discovery && (await prepareResolverNamespace(discovery, folder));
+    return discovery && (await prepareResolverNamespace(discovery, folder, verifiedMounts));
   } catch (error) {
     logger.warn(
       { container: name, reason: messageOf(error) },

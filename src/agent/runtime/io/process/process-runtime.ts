@@ -121,6 +121,7 @@ class ProcessRuntime implements ContainerRuntime {
   readonly #options: ProcessRuntimeOptions;
   readonly #setsidPath: string;
   readonly #ports: ProcessPortAllocator;
+  readonly #verifiedMounts = new Set<string>();
   readonly #containers: ProcessContainers;
   readonly #orphans: ProcessOrphans;
   readonly #livenessSocket: Disposable;
@@ -244,7 +245,12 @@ class ProcessRuntime implements ContainerRuntime {
     const { bootId, folder } = this.#containers;
     const sharedPorts = await this.#sharedPorts(request);
     const setup = { id, folder: join(folder, id), bootId, nodeId, clusterId, logger };
-    return await prepareContainer(request, { ...setup, ports: this.#ports, sharedPorts });
+    return await prepareContainer(request, {
+      ...setup,
+      ports: this.#ports,
+      verifiedMounts: this.#verifiedMounts,
+      sharedPorts,
+    });
   }
 
   async #start(monitor: ProcessMonitor, signal: AbortSignal): Promise<void> {
