@@ -14,7 +14,7 @@ export async function printWarnings(
   const warnings = await query.catch((error: unknown) =>
     signal.aborted || hasReason(error, "unknown_route")
       ? []
-      : [`could not check ${subject}: ${messageOf(error)}\nTo check the cluster: skein doctor`],
+      : [`could not check ${subject}: ${messageOf(error)}`],
   );
   for (const warning of warnings) note(`warning: ${warning}\n`);
 }

@@ -53,6 +53,7 @@ const readResponses = {
   listNamespaces: [{ namespace: "shop" }],
   planTakeover: nothingToTakeOver,
   serviceHistory: [],
+  nameless: [],
   listValues: [{ name: "shop_password" }],
   listVolumes: {
     volumes: [{ name: "shop_data", node: "n1", status: "unused", isOwn: true }],

@@ -26,6 +26,8 @@ async function runUp(
   const responses: Readonly<Record<string, readonly unknown[]>> = {
     "/v1/watch/services": [[done], [done], [done]],
     "/v1/namespaces/shop/takeover/plan": [nothingToTakeOver],
+    "/v1/namespaces/shop/storage-warnings": [[]],
+    "/v1/namespaces/shop/nameless": [[]],
     "/v1/tasks": [[]],
     "/v1/events": [{ events, unreachable: [], isCut: false }],
     "/v1/status": [{ ...status, closedPorts }],

@@ -20,15 +20,13 @@ async function collectWarnings(t: Test, others: readonly string[], text = file) 
     send: async ({ path }) => ({
       status: 200,
       lines: (async function* () {
-        const response =
-          path === "/v1/status"
-            ? statusWith({ hasQuorum: true })
-            : { ...nothingToTakeOver, index: 1, changes: [], others };
-        yield JSON.stringify(
-          path === "/v1/plan"
-            ? { ...response, services: [], pending: [], isComplete: true }
-            : response,
-        );
+        const response = { ...nothingToTakeOver, index: 1, changes: [], others };
+        const responses: Record<string, unknown> = {
+          status: statusWith({ hasQuorum: true }),
+          plan: { ...response, services: [], pending: [], isComplete: true },
+          nameless: [],
+        };
+        yield JSON.stringify(responses[path.split("/").at(-1) ?? ""] ?? response);
       })(),
     }),
   });

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
+import { ApiError } from "../../../src/api/contract/problem.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import { controlServices, scale } from "../../../src/cli/commands/deploy/lifecycle.ts";
 import { warnOfSharedFolders } from "../../../src/cli/project/shared-folders.ts";
@@ -258,7 +259,11 @@ t.test("scale and start warn of split storage, if the daemon supports the check"
   routes["steerService"] = () => world.submit({ ...command, action: "start" });
   await controlServices(session, "start", ["shop/web"], { detach: true });
   matchWhole(t, notes.splice(0), [/^warning: volume shop_other is split/]);
-  routes["storageWarnings"] = () => Promise.reject(new Error("no such route"));
+  routes["storageWarnings"] = () => Promise.reject(new Error("timed out"));
+  await scale(session, ["shop/db=5"], { detach: true });
+  matchWhole(t, notes.splice(0), [/^warning: could not check the storage of shop: timed out/]);
+  routes["storageWarnings"] = () =>
+    Promise.reject(new ApiError("not_found", "no such route", { reason: "unknown_route" }));
   await scale(session, ["shop/db=4"], { detach: true });
   t.strictSame(notes, []);
 });

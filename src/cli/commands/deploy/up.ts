@@ -20,6 +20,7 @@ import { warnOfSharedFolders } from "../../project/shared-folders.ts";
 import { awaitCertificates } from "../../rollout/await-certificates.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
+import { printWarnings } from "../../rollout/print-warnings.ts";
 import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -141,27 +142,22 @@ export async function up(
 }
 
 async function warnOfBlockedPorts(
-  { client, signal, note }: Session,
+  session: Session,
   namespace: string,
   specs: readonly ServiceSpec[],
 ): Promise<void> {
   const hasPorts = ({ ports, ingress, template }: ServiceSpec) =>
     ports.length + ingress.length + template.hostPorts.length > 0;
   if (!specs.some(hasPorts)) return;
-  // Best effort: an older daemon lacks the route.
-  const notices = await client
-    .call("blockedPorts", { params: { namespace }, signal })
-    .catch(() => []);
-  for (const notice of notices) note(`warning: ${notice}\n`);
+  const { client, signal } = session;
+  const warnings = client.call("blockedPorts", { params: { namespace }, signal });
+  await printWarnings(session, `the firewalls for the ports of ${namespace}`, warnings);
 }
 
-async function warnOfMissingDiscovery(
-  { client, signal, note }: Session,
-  namespace: string,
-): Promise<void> {
-  // Best effort: an older daemon lacks the route, and the deployment does not depend on it.
-  const notices = await client.call("nameless", { params: { namespace }, signal }).catch(() => []);
-  for (const notice of notices) note(`warning: ${notice}\n`);
+async function warnOfMissingDiscovery(session: Session, namespace: string): Promise<void> {
+  const { client, signal } = session;
+  const warnings = client.call("nameless", { params: { namespace }, signal });
+  await printWarnings(session, `service discovery for ${namespace}`, warnings);
 }
 
 /** Overrides the manifest's replica counts with `--scale web=3`. */
