@@ -57,8 +57,10 @@ export class ProxyHealth {
   /** Runs until the proxy responds, exits or proves to be hung. Never rejects. */
   async #handleOutage(signal: AbortSignal): Promise<void> {
     const { socketPath, clock, logger } = this.#options;
-    const pid = await findSocketOwner(socketPath);
+    const owner = await findSocketOwner(socketPath);
     if (signal.aborted) return;
+    // After a hot restart, the socket belongs to the successor of this session's proxy.
+    const pid = owner === (this.#sessionPid ?? owner) ? owner : undefined;
     this.#warnHung(pid ?? this.#sessionPid);
     // The pid that a proxy reports may be of another namespace, so it is never killed unverified.
     if (pid === undefined) return;
