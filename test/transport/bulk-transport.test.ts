@@ -1,8 +1,10 @@
+import { once } from "node:events";
 import type { Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import t, { type Test } from "tap";
 import { z } from "zod";
-import { whenCell } from "../../src/lib/index.ts";
+import { Cell, nodeId, silentLogger, whenCell } from "../../src/lib/index.ts";
 import { systemClock as clock } from "../../src/lib/io/system.ts";
 import { dialBulk } from "../../src/node/dial-bulk.ts";
 import {
@@ -11,7 +13,9 @@ import {
   serveBlobs,
 } from "../../src/transport/blobs/transfer.ts";
 import {
+  NetworkError,
   openDuplex,
+  type PeerStream,
   serveDuplex,
   serveUnary,
   unaryClient,
@@ -19,6 +23,7 @@ import {
 } from "../../src/transport/index.ts";
 import { BulkConnection } from "../../src/transport/io/bulk/bulk-connection.ts";
 import { BulkPool } from "../../src/transport/io/bulk/bulk-pool.ts";
+import { BulkTransport } from "../../src/transport/io/bulk/bulk-transport.ts";
 import {
   type Credentials,
   createClusterCredentials,
@@ -168,4 +173,53 @@ t.test("the pool bounds its dials, backs off after a failure, and cancels a wait
   nowMs = 1_000;
   await pool.take({ signal });
   t.equal(dials, 17);
+});
+
+t.test("a peer that dials in again has lost its bulk connections too", async (t) => {
+  const { a, b, blackhole, download } = await startPair(t);
+  const opened = Promise.withResolvers<PeerStream>();
+  const protocol = { id: "/follow/1", isBulk: true };
+  serveDuplex(b, protocol, async (stream) => opened.resolve(stream));
+  await openDuplex(a, protocol, b.id, a);
+  const stream = await opened.promise;
+  // Otherwise the redial would count as a simultaneous dial.
+  for (const { timeline } of b.network.host.getConnections()) timeline.open -= 60_000;
+  blackhole(a.id, b.id);
+  const redialled = once(b.network.host, "connection:open");
+  a.network.drop(b.id);
+  await redialled;
+  await t.rejects(stream.send(Uint8Array.of(1), b), { code: "unreachable" });
+  t.ok(await download());
+});
+
+t.test("a call to an outbound-only node of 0.2 waits for no dial", async (t) => {
+  const peer = nodeId("old");
+  const notServed = new NetworkError("refused", "unknown protocol", { remoteCode: "not_served" });
+  const transport = new BulkTransport({
+    network: {
+      connected: new Cell<ReadonlySet<typeof peer>>(new Set([peer])),
+      request: () => Promise.reject(notServed),
+      handle: () => undefined,
+    },
+    handlers: new Map(),
+    dial: () => new Promise(() => undefined),
+    hasDialled: () => false,
+    clock,
+    logger: silentLogger,
+  });
+  const opening = transport.open(peer, silent.id, { signal });
+  t.equal(await Promise.race([opening, nextTurn("waiting")]), undefined);
+});
+
+t.test("while dials keep failing, the pool retries without making calls wait", async (t) => {
+  let nowMs = 0;
+  let dials = 0;
+  const pool = new BulkPool({
+    connect: () =>
+      ++dials <= 2 ? Promise.reject(new Error("lost")) : new Promise(() => undefined),
+    clock: { ...clock, monotonic: () => nowMs },
+  });
+  for (; nowMs < 400_000; nowMs += 100_000)
+    t.equal(await Promise.race([pool.take({ signal }), nextTurn("waiting")]), undefined);
+  t.equal(dials, 3);
 });

@@ -81,7 +81,7 @@ export async function startNodes(
   /** Puts each node behind a cluster port. A node of 0.2 has no bulk connections. */
   kinds?: readonly ("current" | "outbound-only" | "0.2")[],
 ): Promise<
-  ContractNetwork & {
+  Omit<ContractNetwork, "nodes"> & {
     readonly nodes: readonly Libp2pNetwork[];
     readonly removed: Cell<ReadonlySet<NodeId>>;
     readonly cluster: Credentials & ClusterKey;

@@ -438,7 +438,9 @@ export class Libp2pNetwork implements PeerNetwork {
     const reason = new NetworkError("unreachable", "The peer has reconnected. Try again.");
     for (const other of this.#host.getConnections(remotePeer)) {
       const isOld = timeline.open - other.timeline.open > simultaneousDialMs;
-      if (other.id !== id && isOld) other.abort(reason);
+      if (other.id === id || !isOld) continue;
+      other.abort(reason);
+      this.#bulk?.drop(nodeId(remotePeer.toString()));
     }
   }
 

@@ -9,6 +9,8 @@ const maxIdle = 16;
 /** Spans the pause between two parts of a transfer, which then need no handshake. */
 const idleTimeoutMs = 10_000;
 const redial = { initialMs: 1_000, maxMs: 60_000 };
+/** After this many failures in a row, callers no longer wait for a dial, since it may hang. */
+const maxAwaitedFailures = 2;
 
 type BulkPoolOptions = {
   /** Establishes a connection, and resolves once it was passed to `add`. */
@@ -43,6 +45,7 @@ export class BulkPool {
     this.#waiters.add(settle);
     using _cancel = onAbort(signal, () => settle());
     this.#dialForWaiters();
+    if (this.#failures >= maxAwaitedFailures) settle();
     return await promise;
   }
 

@@ -64,13 +64,16 @@ export class BulkTransport {
       return new Uint8Array();
     });
     network.connected.subscribe(() => {
-      for (const { id, pool, disconnected } of this.#peers.values()) {
-        if (network.connected.get().has(id)) continue;
-        this.#peers.delete(id);
-        disconnected.abort(new Error("the connection was lost"));
-        pool.closeIdle();
-      }
+      for (const id of this.#peers.keys()) if (!network.connected.get().has(id)) this.drop(id);
     });
+  }
+
+  /** Closes all connections with a peer, which breaks their streams. */
+  drop(id: NodeId): void {
+    const peer = this.#peers.get(id);
+    this.#peers.delete(id);
+    peer?.disconnected.abort(new Error("the connection was lost"));
+    peer?.pool.closeIdle();
   }
 
   /** Opens a stream. Resolves to undefined if the caller has to use the shared connection. */
@@ -142,9 +145,11 @@ export class BulkTransport {
     } = peer;
     using headStart = deadline(this.#options.clock, { timeoutMs: headStartMs, signal });
     const preferred = this.#connectOneWay(peer, dialsBack).then(() => dialsBack);
-    const other = raceAbort(preferred, headStart.signal).catch(() =>
-      this.#connectOneWay(peer, !dialsBack).then(() => !dialsBack),
-    );
+    const other = raceAbort(preferred, headStart.signal).catch((error: unknown) => {
+      // A daemon of 0.2 has no bulk connections in either direction.
+      if (error instanceof NetworkError && error.remoteCode === "not_served") throw error;
+      return this.#connectOneWay(peer, !dialsBack).then(() => !dialsBack);
+    });
     peer.dialsBack = await Promise.any([preferred, other]);
   }
 
