@@ -78,6 +78,7 @@ export class HostNetwork {
   #opened: OpenedServices = { services: new Map(), ownPorts: new Set(), failures: [] };
   /** What the kernel's rules were planned from. Undefined while they are unknown. */
   #written: NatInputs | undefined;
+  #isBridgeIsolated = false;
 
   /** Rejects if no backend works. The error message is a sentence fragment. */
   static async open(options: HostNetworkOptions): Promise<HostNetwork> {
@@ -119,10 +120,7 @@ export class HostNetwork {
   }
 
   get hasFastPath(): boolean {
-    return (
-      this.#choice.firewall?.hasFastPath === true &&
-      !this.#written?.directory.table.isBridgeIsolated
-    );
+    return this.#choice.firewall?.hasFastPath === true && !this.#isBridgeIsolated;
   }
 
   get hasFirewall(): boolean {
@@ -243,6 +241,7 @@ export class HostNetwork {
     // An update fails if another program has changed the rules.
     await (written ? firewall.update(planNatUpdate(written, inputs)).catch(writeAll) : writeAll());
     this.#written = inputs;
+    this.#isBridgeIsolated = inputs.directory.table.isBridgeIsolated === true;
   }
 
   /** Whether the host still matches the last table. If not, the next `apply` rebuilds the rules. */

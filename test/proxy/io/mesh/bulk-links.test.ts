@@ -108,7 +108,7 @@ t.test("a bulk link is reused, outlives the shared link, and closes when idle", 
   t.ok(await transfer(client, task));
   for (const socket of [client, task]) socket.end();
   await until(() => pair.open.a + pair.open.b === 0, "the connection ends");
-  pair.a.sweep(laterMs + bulkLinkIdleMs);
+  pair.a.sweep(Math.ceil(laterMs) + bulkLinkIdleMs);
   await until(() => pair.links[1]?.destroyed === true, "the bulk link closes");
 });
 
