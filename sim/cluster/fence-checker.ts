@@ -62,7 +62,9 @@ export class FenceChecker {
   onRun(host: SimHost, { taskId, name, labels }: ContainerRequest): void {
     const slotRef = slotOf(labels);
     const lease = this.#leaseMs(slotRef);
-    if (lease === undefined) {
+    // An unreachable node may still know an earlier, unfenced service of the same name.
+    const known = host.daemon?.store.state.get().services.get(slotRef.service);
+    if (lease === undefined || (known !== undefined && leaseMs(known.spec) === undefined)) {
       this.#unfenced.add(taskId);
       return;
     }

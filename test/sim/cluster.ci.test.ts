@@ -8,13 +8,14 @@ import { notFull, perTier } from "../tier.ts";
 
 /**
  * Seeds that found bugs:
+ * - 232: a node without a quorum restarted an unfenced task whose service was recreated as fenced.
  * - 72012: an update overtook another during a drain.
  * - 74184: an update was paused while its tasks were briefly up.
  * - 74347: a service was scaled down during an update.
  * - 200430: a start continued while the engine was unresponsive.
  * - 200495: a node restarted inside a partition and started a fenced task.
  */
-const regressionSeeds = [72_012, 74_184, 74_347, 200_430, 200_495];
+const regressionSeeds = [232, 72_012, 74_184, 74_347, 200_430, 200_495];
 /**
  * Fixed, because a random seed mostly finds bugs that predate the change under test. Search further
  * with `npm run sim -- cluster --seeds N --from random`.
