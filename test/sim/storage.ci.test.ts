@@ -56,5 +56,5 @@ t.test("each planted bug violates its invariant", { skip: notFull ?? false }, as
   );
   for (const { bug, failure } of searches)
     t.equal(failure?.why.split(":")[0], bug.section, bug.name);
-  t.equal(new Set(searches.map(({ bug }) => bug.section)).size, 5);
+  t.equal(new Set(searches.map(({ bug }) => bug.section)).size, 6, "five invariants and liveness");
 });

@@ -1,5 +1,5 @@
 import { groupIndex } from "../../lib/map-index.ts";
-import type { ServiceSpec } from "../../model/spec/index.ts";
+import { runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
 import {
   type ClusterState,
   compareText,
@@ -11,10 +11,16 @@ import {
 } from "../../model/state/index.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 
-const usersByVolume = groupIndex(
-  ({ spec }: Service) => pinningVolumes(spec, 1).map(({ name }) => name),
-  (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
-);
+function indexByMounts(mountsOf: (spec: ServiceSpec) => readonly { readonly name: string }[]) {
+  return groupIndex(
+    ({ spec }: Service) => mountsOf(spec).map(({ name }) => name),
+    (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
+  );
+}
+
+const usersByVolume = indexByMounts((spec) => pinningVolumes(spec, 1));
+const usersByPath = indexByMounts(localPaths);
+const writersByPath = indexByMounts((spec) => localPaths(spec).filter((each) => each.isWritten));
 
 /**
  * Finds the services that share local volumes with this one, directly or transitively. Their
@@ -22,13 +28,43 @@ const usersByVolume = groupIndex(
  */
 export function findVolumeSharers(
   state: ClusterState,
+  request: PlacementRequest,
+): readonly ServiceSpec[] {
+  return findConnected(request, (spec) => volumeUsers(state, spec));
+}
+
+/** Like `findVolumeSharers`, but a host path also links two services if either writes to it. */
+export function findStorageSharers(
+  state: ClusterState,
+  request: PlacementRequest,
+): readonly ServiceSpec[] {
+  return findConnected(request, (spec) => [
+    ...volumeUsers(state, spec),
+    ...localPaths(spec).flatMap(
+      ({ name, isWritten }) =>
+        (isWritten ? usersByPath : writersByPath)(state.services).get(name) ?? [],
+    ),
+  ]);
+}
+
+function volumeUsers({ services }: ClusterState, spec: ServiceSpec): readonly Service[] {
+  return pinningVolumes(spec, 1).flatMap(({ name }) => usersByVolume(services).get(name) ?? []);
+}
+
+function localPaths(spec: ServiceSpec) {
+  if (runsPerNode(spec.mode)) return [];
+  return declaredStorage(spec, spec.template, 1).filter(
+    ({ kind, isShared }) => kind === "path" && !isShared,
+  );
+}
+
+function findConnected(
   { service, slot }: PlacementRequest,
+  neighborsOf: (spec: ServiceSpec) => readonly Service[],
 ): readonly ServiceSpec[] {
   const group = new Set([service.spec]);
   for (const spec of group) {
-    for (const { name } of pinningVolumes(spec, 1)) {
-      for (const other of usersByVolume(state.services).get(name) ?? []) group.add(other.spec);
-    }
+    for (const other of neighborsOf(spec)) group.add(other.spec);
   }
   group.delete(service.spec);
   return [...group].filter((each) => slot <= ("replicas" in each.mode ? maxReplicasOf(each) : 1));

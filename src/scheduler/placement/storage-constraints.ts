@@ -4,6 +4,7 @@ import {
   describeLoss,
   expandVolumeName,
   findLocation,
+  findUnmetConstraint,
   hostPathsOf,
   isSharedWith,
   mayMatchVolume,
@@ -13,11 +14,11 @@ import {
   serviceKeyOf,
   storageMounts,
 } from "../../model/state/index.ts";
-import type { SchedulerView } from "../scheduler-view.ts";
+import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { awaitPreviousWriters } from "./previous-writers.ts";
-import { findVolumeSharers } from "./shared-volumes.ts";
+import { findStorageSharers, findVolumeSharers } from "./shared-volumes.ts";
 import {
   findPath,
   findVolume,
@@ -47,12 +48,38 @@ export function storageConstraints(
     return [...exclusions, ...losses];
   }
   const own = locateMounts(view, usages, { spec: service.spec, template, slot, siblings });
+  if (own.some(({ volume }) => volume !== undefined)) return [...exclusions, ...own];
   // The first user of a volume chooses for all that share it, so it waits for their probes too.
-  const isBound = own.some(({ volume }) => volume !== undefined);
-  const searches = isBound
-    ? []
-    : sharerConstraints(view, usages, request).filter(({ wait }) => wait);
-  return [...exclusions, ...own, ...searches];
+  const searches = sharerConstraints(view, usages, request).filter(({ wait }) => wait);
+  return [...exclusions, ...own, ...searches, ...followSharers(view, usages, request, own)];
+}
+
+/**
+ * Keeps new storage with the data that its other users already have, even if that node is
+ * unavailable: a service with data on two nodes can never start. Does not apply if no node could
+ * suit them all, since waiting would not help.
+ */
+function followSharers(
+  view: SchedulerView,
+  usages: NodeUsages,
+  request: PlacementRequest,
+  own: readonly StorageConstraint[],
+): StorageConstraint[] {
+  const { service, slot, siblings } = request;
+  const pins = findStorageSharers(view.state, request).flatMap((spec) =>
+    locateMounts(view, usages, { spec, template: spec.template, slot, siblings })
+      .filter(({ volume }) => volume !== undefined)
+      .map(({ nodes, why }) => ({
+        nodes,
+        why: `it shares storage with ${serviceKeyOf(spec)}, and ${why}`,
+      })),
+  );
+  if (pins.length === 0) return [];
+  const all = [...own, ...pins];
+  const suitsAll = (candidate: NodeInfo) =>
+    all.every(({ nodes }) => nodes.includes(candidate.node.id)) &&
+    findUnmetConstraint(service.spec, candidate) === undefined;
+  return view.nodesInOrder.some(suitsAll) ? pins : [];
 }
 
 /** The constraints of the services that must follow this task because they share a volume. */

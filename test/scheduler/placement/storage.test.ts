@@ -314,3 +314,32 @@ t.test("a failed slot that was scaled away does not replace one whose data is lo
   cluster.submit({ kind: "remove_node", nodeId: nodeId("n1") });
   t.equal(settle(cluster, "db"), "-");
 });
+
+for (const [old, added] of [
+  ["a:/a", "b:/b"],
+  ["a:/a", "/srv/b:/b"],
+  ["/srv/a:/a", "b:/b"],
+  ["/srv/a:/a", "/srv/b:/b"],
+]) {
+  const services = { db: `volumes: ['${old}', '${added}']`, backup: `volumes: ['${added}']` };
+
+  t.test(`${added} is not created apart from ${old} if a service needs both`, async (t) => {
+    const cluster = three();
+    t.equal(up(cluster, { db: `volumes: ['${old}']` }), "n1");
+    cluster.setMember("n1", "failed");
+    t.equal(up(cluster, services), "- -");
+    t.match(
+      cluster.lastPlan.explanations.get(key("backup"))?.[0]?.message,
+      /it shares storage with shop\/db, and .* is on n1/,
+    );
+    cluster.setMember("n1", "alive");
+    t.equal(settle(cluster, "db", "backup"), "n1 n1");
+  });
+
+  t.test(`a user of ${added} does not wait for ${old} on a node that it excludes`, async (t) => {
+    const cluster = three();
+    up(cluster, { db: `volumes: ['${old}']` });
+    cluster.setMember("n1", "failed");
+    t.equal(up(cluster, { ...services, backup: `${services.backup}, x-machines: [n2]` }), "- n2");
+  });
+}
