@@ -95,10 +95,14 @@ function applyRemedies(scenario: Scenario, project: Project): void {
     const locate = (name?: string) =>
       locations.find((each) => each.name === name && each.slot === slot)?.node;
     const blockerOn = ({ id }: StorageHost) => nodes.find(({ nodeId }) => nodeId === id)?.volume;
-    // Unrecorded files in a host path stay where they are.
-    const host =
-      hosts.find((each) => !blockerOn(each)?.startsWith("/") || locate(blockerOn(each))) ??
-      hosts[0];
+    // Unrecorded files in a host path stay where they are. Each node names only its first blocker.
+    const paths = hosts
+      .flatMap((each) => blockerOn(each) ?? [])
+      .filter((name) => name.startsWith("/") && !locate(name));
+    const candidates = hosts.filter((each) => !paths.some((path) => path === blockerOn(each)));
+    const hasFiles = ({ engine }: StorageHost) =>
+      paths.every((path) => engine.disk.find(path)?.writes.size);
+    const host = candidates.find(hasFiles) ?? candidates[0] ?? hosts[0];
     const name = host && blockerOn(host);
     if (name === undefined || host === undefined) continue;
     const from = locate(name);
