@@ -42,11 +42,14 @@ export async function assertMountsSupported(
 ): Promise<void> {
   const needed = versionedFeatures.find(({ isUsedBy }) => mounts.some(isUsedBy));
   if (needed === undefined) return;
-  const { version, apiVersion = "unknown" } = await engine.identify(options);
-  if (isAtLeast(apiVersion, `1.${needed.api}`)) return;
+  const { name, version, apiVersion = "unknown" } = await engine.identify(options);
+  // Podman's API version says nothing about the fields that it ignores.
+  if (name !== "podman" && isAtLeast(apiVersion, `1.${needed.api}`)) return;
+  const remedy =
+    name === "podman" ? "Remove the option, or use a Docker node." : "Upgrade its engine.";
   throw new RuntimeError(
     "invalid_request",
-    `The mount at ${mounts.find(needed.isUsedBy)?.target} uses \`${needed.feature}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this node has ${version} (API ${apiVersion}). Upgrade its engine.`,
+    `The mount at ${mounts.find(needed.isUsedBy)?.target} uses \`${needed.feature}\`, which needs Docker ${needed.docker} (API 1.${needed.api}); this node has ${version} (API ${apiVersion}). ${remedy}`,
     { details: { isNodeSpecific: true } },
   );
 }
