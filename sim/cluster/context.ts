@@ -1,5 +1,6 @@
 import type { GossipTiming } from "../../src/gossip/index.ts";
 import type { Random } from "../../src/lib/index.ts";
+import { type FeedLimits } from "../../src/raft/followers/feed-server.ts";
 import type { RaftTiming, SnapshotPolicy } from "../../src/raft/index.ts";
 import type { SimClusterNetwork } from "../cluster-network.ts";
 import type { EventQueue } from "../event-queue.ts";
@@ -7,6 +8,7 @@ import type { EventQueue } from "../event-queue.ts";
 export type ClusterTiming = {
   readonly gossip: GossipTiming;
   readonly raft: RaftTiming;
+  readonly feedLimits?: FeedLimits | undefined;
   readonly snapshots: SnapshotPolicy;
 };
 

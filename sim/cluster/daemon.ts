@@ -123,6 +123,7 @@ export async function startSimDaemon(
     extraSources: () => [...members()],
     knownHead,
     snapshots: timing.snapshots,
+    ...(timing.feedLimits && { feedLimits: timing.feedLimits }),
     onFatal: (error) => context.reportViolation(`${self} has lost its log: ${String(error)}`),
     nextTurn: (run) => context.queue.after(0, () => process.dispatch(run)),
   });

@@ -5,6 +5,7 @@ import { type GossipTiming, gossipTimings } from "../../src/gossip/index.ts";
 import { assert, seededRandom, serviceKey } from "../../src/lib/index.ts";
 import { encodeState } from "../../src/model/state/fsm/snapshot.ts";
 import { apply, emptyClusterState, maxClusterVersion } from "../../src/model/state/index.ts";
+import { type FeedLimits } from "../../src/raft/followers/feed-server.ts";
 import { raftTimings } from "../../src/raft/index.ts";
 import { SimCluster } from "../cluster/cluster.ts";
 import { clusterId } from "../cluster/daemon.ts";
@@ -22,8 +23,11 @@ const startMs = 18_000;
 const peerIdLength = 52;
 
 /** Returns the traffic above that of an idle period. @throws if a change does not reach all nodes */
-export async function measureTraffic(nodes: number): Promise<Record<"start" | "stop", Traffic>> {
-  const cluster = await startCluster(nodes);
+export async function measureTraffic(
+  nodes: number,
+  feedLimits?: FeedLimits,
+): Promise<Record<"start" | "stop", Traffic>> {
+  const cluster = await startCluster(nodes, feedLimits);
   const [host] = cluster.hosts;
   assert(host !== undefined, "a cluster has a host");
   const now = () => host.process.clock.now();
@@ -51,9 +55,9 @@ export async function measureTraffic(nodes: number): Promise<Record<"start" | "s
 }
 
 /** Starts all nodes from one snapshot, since a thousand joins take too long to simulate. */
-async function startCluster(nodes: number): Promise<SimCluster> {
+async function startCluster(nodes: number, feedLimits?: FeedLimits): Promise<SimCluster> {
   const gossip = { ...gossipTimings.lan, syncIntervalMs: 3_000 };
-  const cluster = createCluster(nodes, gossip);
+  const cluster = createCluster(nodes, gossip, feedLimits);
   const members = cluster.hosts.map(toClusterNode);
   const [node] = members;
   assert(node !== undefined, "a cluster has a node");
@@ -85,7 +89,7 @@ async function startCluster(nodes: number): Promise<SimCluster> {
   return cluster;
 }
 
-function createCluster(nodes: number, gossip: GossipTiming): SimCluster {
+function createCluster(nodes: number, gossip: GossipTiming, feedLimits?: FeedLimits): SimCluster {
   const random = seededRandom(1);
   const drawn = drawClusterSwarm(random);
   const ignore = () => undefined;
@@ -93,7 +97,7 @@ function createCluster(nodes: number, gossip: GossipTiming): SimCluster {
     swarm: {
       ...drawn,
       nodes,
-      timing: { ...drawn.timing, gossip, raft: raftTimings.lan },
+      timing: { ...drawn.timing, gossip, raft: raftTimings.lan, feedLimits },
       conditions: { lossRate: 0, duplicateRate: 0, maxDelayMs: 2, hasGate: true },
       clockSkew: 0,
       wallErrorMs: 0,

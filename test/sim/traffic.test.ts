@@ -24,3 +24,13 @@ for (const [nodes, skip = false] of [
     }
   });
 }
+
+t.test(
+  "the bytes stay linear when the voters are full, as they are above 800 nodes",
+  { skip: notFull ?? false },
+  async (t) => {
+    const { start } = await measureTraffic(80, { member: 12, relay: 16 });
+    const growth = start.total / 80 / (baseline.start.total / 12);
+    t.ok(growth <= 1.25, `${growth} times the bytes per node`);
+  },
+);

@@ -170,6 +170,8 @@ export class FollowLoop {
 
   async #run(): Promise<void> {
     const { clock, random, signal, shouldFollow, candidates, logger } = this.#options;
+    /** The working relay that this node has just left to try a voter. */
+    let relay: NodeId | undefined;
     while (!signal.aborted) {
       this.#wakeup.reset();
       if (!shouldFollow()) {
@@ -188,8 +190,10 @@ export class FollowLoop {
       if (endReason.kind === "redirect") {
         // A full source may have capacity later, so it only goes into backoff.
         this.#selector.recordFailure(source, clock.monotonic());
-        this.#selector.suggest(endReason.nodes);
+        // Another relay would be no better, and each new connection costs an anti-entropy exchange.
+        this.#selector.suggest(relay === undefined ? endReason.nodes : [relay]);
       }
+      relay = endReason.kind === "rebalance" && source !== candidates().leader ? source : undefined;
       if (endReason.kind !== "failed" || signal.aborted) continue;
       logger.info({ feeder: source, why: endReason.why }, "dropped replication source");
       this.#selector.recordFailure(

@@ -57,9 +57,10 @@ export class SourceSelector {
     this.#suggested = nodes;
   }
 
-  /** Resets the source's backoff. */
+  /** Resets the source's backoff. Unused suggestions are dropped, or they would precede the voters. */
   recordSuccess(source: NodeId): void {
     this.#backoffs.delete(source);
+    this.#suggested = [];
   }
 
   /** Starts a backoff that grows with each failure, up to `limitMs`. */
