@@ -350,6 +350,24 @@ const mayImport = {
     "node",
     "features/events",
   ],
+  "features/kubernetes": [
+    "lib",
+    "transport",
+    "transport/blobs",
+    "model/reasons",
+    "model/spec",
+    "model/state",
+    "api/contract",
+    "api/client",
+    "api/views",
+    "api/server",
+    "node",
+    "features/events",
+    "features/secrets",
+    "features/images",
+    "features/logs",
+    "features/services",
+  ],
   "ui/model": ["lib", "model/reasons", "api/contract", "api/client"],
   "ui/tui": ["lib", "api/contract", "api/client", "ui/model"],
   "ui/dashboard": ["lib", "model/reasons", "api/contract", "api/client", "ui/model"],
@@ -390,6 +408,7 @@ const mayImport = {
     "features/offline-queue",
     "features/watch",
     "features/upgrade",
+    "features/kubernetes",
     "ui/server",
   ],
   "cli/session": [
@@ -530,7 +549,8 @@ function modulePattern(name) {
 const impure = ["/io/", "^src/(cli|daemon|node)/", "^src/main\\.mjs$"];
 
 /** Packages that only compute, and so may be used anywhere. */
-const purePackages = "node_modules/(zod|msgpackr|yaml|preact|ipaddr\\.js|get-east-asian-width)/";
+const purePackages =
+  "node_modules/(zod|msgpackr|yaml|preact|ipaddr\\.js|get-east-asian-width|rfc6902|@?kubernetes-models)/";
 
 const rules = [
   ...layers.map((layer, index) => ({

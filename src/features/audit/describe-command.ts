@@ -9,6 +9,7 @@ import {
   type Service,
   type Token,
 } from "../../model/state/index.ts";
+import type { ObjectName } from "../../model/state/objects/stored-object.ts";
 import { clusterObject, nodeObject, type StateTransition, serviceObject } from "../events/index.ts";
 
 /** Describes a committed command for the audit log: one record per object that it changed. */
@@ -46,13 +47,29 @@ export function describeCommandForAudit(step: StateTransition): readonly AuditRe
     }
     case "remove_value":
       return [createRecord("rm", command.value)];
+    case "put_object": {
+      const action = command.basedOn === 0 ? "create" : "update";
+      return [
+        createRecord(action, apiObject(command.object)),
+        ...changedServiceRecords(step, "up"),
+      ];
+    }
+    case "delete_object":
+      return [createRecord("rm", apiObject(command.object)), ...changedServiceRecords(step, "rm")];
     default:
       return describeClusterCommand(step, command);
   }
 }
 
+function apiObject({ kind, namespace, name }: ObjectName): AuditRecord["object"] {
+  return kind === "Namespace"
+    ? namespaceObject(name)
+    : { kind, name, ...(namespace && { namespace }) };
+}
+
 type ClusterCommand = Exclude<
   Command,
+  | { readonly kind: "put_object" | "delete_object" }
   | { readonly kind: "put_services" | "remove_services" | "put_value" | "remove_value" }
   | { readonly kind: "remove_namespace" | "set_quota" | "trigger_job" | "suspend_schedule" }
   | { readonly kind: "scale_service" | "roll_back_service" | "steer_service" | "steer_rollout" }

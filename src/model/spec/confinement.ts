@@ -164,10 +164,16 @@ const rolloutRules = {
 export const specRules: FieldRules<ServiceSpec> = {
   namespace: "owned",
   name: "owned",
+  owner: allow("kind", "name", "uid"),
   template: {
     ...containerRules,
     networkMode: (mode) => mode !== "none" && `\`network_mode: ${mode}\``,
     startsAttached: "allowed",
+    sandbox: {
+      ...allow("source", "labels", "annotations", "hostname", "subdomain"),
+      naming: allow("kind", "name", "prefix", "first"),
+      ports: allow("name", "port", "protocol"),
+    },
     pod: {
       main: "owned",
       others: { ...containerRules, name: "owned", ...allow("role", "startsAfterHealthy") },

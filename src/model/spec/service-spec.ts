@@ -5,6 +5,7 @@ import { maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
+import { ownerSpec, sandboxSpec } from "./pods/sandbox-spec.ts";
 import { maxOwnerId, type ValueMount } from "./storage/stored-value-spec.ts";
 
 /**
@@ -335,9 +336,10 @@ export const taskTemplateSchema = z.strictObject({
       /** The name of the main container. */
       main: text,
       /** In start order. The main container starts after the init containers. */
-      others: z.array(podContainerSchema).min(1).max(maxPodContainers),
+      others: z.array(podContainerSchema).max(maxPodContainers),
     })
     .optional(),
+  sandbox: sandboxSpec.optional(),
   /** The container starts only once a client has attached to it. */
   startsAttached: optionalTrue,
   /** Host networking or no network. By default the task has its own network namespace. */
@@ -412,6 +414,8 @@ const scheduleSpec = z.strictObject({
 export const serviceSpecSchema = z.strictObject({
   namespace: text,
   name: text,
+  /** If set, the spec can be replaced only through that object. */
+  owner: ownerSpec.optional(),
   /** Labels of the service itself (Compose `deploy.labels`); changing them restarts nothing. */
   labels: stringMap,
   mode: z.discriminatedUnion("kind", [

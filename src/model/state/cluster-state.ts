@@ -12,6 +12,7 @@ import type { Owners } from "./admission/resource.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { AddressTable } from "./network/address-table.ts";
+import type { StoredObjects } from "./objects/stored-object.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
 import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
@@ -190,6 +191,8 @@ export type ClusterState = {
   readonly https?: HttpsState;
   /** Read through `ownersOf`. Absent below cluster version 7. */
   readonly owners?: Owners;
+  /** Objects of the Kubernetes API. Absent until the first is stored. */
+  readonly objects?: StoredObjects;
 };
 
 export const defaultMaxVoters = 5;

@@ -50,6 +50,14 @@ export type Task = {
   readonly result?: TaskResult;
   /** Set when its service and template are removed: the resources that it holds until it exits. */
   readonly held?: HeldResources;
+  /** Set with `held` if it has a sandbox. */
+  readonly pod?: PodIdentity;
+};
+
+export type PodIdentity = {
+  readonly name: string;
+  readonly uid: string;
+  readonly labels: Readonly<Record<string, string>>;
 };
 
 /** `preparing` covers pulling the image; `failed` is final: the leader replaces the task. */

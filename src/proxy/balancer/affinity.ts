@@ -3,14 +3,7 @@
  * derive the same values from the same ids, so the results of these functions must never change.
  */
 
-/** Computes FNV-1a, then applies the MurmurHash3 finalizer to mix the weak low bits. */
-export function affinityHash(text: string, seed = 0x811c9dc5): number {
-  let hash = seed;
-  for (let i = 0; i < text.length; i += 1) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
-}
+import { hash32 } from "../../lib/text-hash.ts";
 
 /** Picks a replica by rendezvous hashing: adding or removing one does not reshuffle the others. */
 export function pickByRendezvous<E extends { readonly taskId: string }>(
@@ -21,7 +14,7 @@ export function pickByRendezvous<E extends { readonly taskId: string }>(
   let best: E | undefined;
   let bestScore = -1;
   for (const replica of replicas) {
-    const score = affinityHash(replica.taskId, client);
+    const score = hash32(replica.taskId, client);
     if (score <= bestScore || !isUsable(replica)) continue;
     best = replica;
     bestScore = score;
@@ -31,7 +24,7 @@ export function pickByRendezvous<E extends { readonly taskId: string }>(
 
 /** Returns the cookie value for a task. It is not secret, since choosing a replica is harmless. */
 export function affinityToken(taskId: string): string {
-  return hex(affinityHash(taskId)) + hex(affinityHash(taskId, 1));
+  return hex(hash32(taskId)) + hex(hash32(taskId, 1));
 }
 
 /** A service's affinity cookie. Its name is per service, since services can share a host. */
@@ -40,7 +33,7 @@ export class StickyCookie {
   readonly #pattern: RegExp;
 
   constructor(service: string) {
-    this.#name = `skein_${hex(affinityHash(service))}`;
+    this.#name = `skein_${hex(hash32(service))}`;
     this.#pattern = new RegExp(`^cookie:(?:.*[; \\t])?${this.#name}=([0-9a-f]{16})\\b`, "im");
   }
 

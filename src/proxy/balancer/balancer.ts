@@ -1,8 +1,9 @@
 // The load balancer of one backend: affinity, canary split, outlier ejection and retry budget.
 
+import { hash32 } from "../../lib/text-hash.ts";
 import { defaultBalance } from "../../model/spec/network/balance-spec.ts";
 import type { Backend, Balancing } from "../route-table.ts";
-import { affinityHash, affinityToken, pickByRendezvous, StickyCookie } from "./affinity.ts";
+import { affinityToken, pickByRendezvous, StickyCookie } from "./affinity.ts";
 import type { ConnectionPins } from "./connection-pins.ts";
 import { GoldenRatioSequence } from "./golden-ratio-sequence.ts";
 import { type Replica, ReplicaPool } from "./pool.ts";
@@ -103,7 +104,7 @@ export class Balancer<E extends Replica> {
   next(nowMs: number, tried?: ReadonlySet<E>, client?: BalancerClient): E | undefined {
     const preferred =
       client !== undefined && this.hasAddressAffinity
-        ? this.#pickByAddress(affinityHash(client.address), nowMs, tried)
+        ? this.#pickByAddress(hash32(client.address), nowMs, tried)
         : this.#drawPool().pick(nowMs, tried);
     return preferred ?? this.#pickAny(nowMs, tried);
   }

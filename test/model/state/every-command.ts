@@ -7,7 +7,9 @@ import {
   maxClusterVersion,
   scalingVersion,
 } from "../../../src/model/state/index.ts";
+import { findObject } from "../../../src/model/state/objects/stored-object.ts";
 import { clusterNode, serviceSpec, task, template } from "../../builders.ts";
+import { objectFields } from "./objects/builders.ts";
 
 const namespace = "all";
 const [web, db, job, scaled] = [
@@ -20,6 +22,7 @@ const [first, second] = [nodeId("spare1"), nodeId("spare2")];
 const nowMs = 1_000_000;
 const volume = "all_data";
 const value = { kind: "secret", name: "all_key" } as const;
+const staging = { kind: "Namespace", namespace: "", name: "all-staging" };
 const writer = task({ id: taskId("writer"), service: db, nodeId: first });
 const outdated = task({ id: taskId("outdated"), service: web, revision: 2, nodeId: second });
 
@@ -79,6 +82,12 @@ const script: Script = {
   set_quota: () => [{ namespace, quota: { tasks: 20 } }],
   put_value: () => [
     { value, version: 1, body: { kind: "sealed", key: "a2V5", box: "Ym94" }, nowMs },
+  ],
+  put_object: () => [
+    { object: objectFields(staging), record: { type: "namespace" }, basedOn: 0, nowMs },
+  ],
+  delete_object: (state) => [
+    { object: staging, basedOn: findObject(state, staging)?.version ?? 0, nowMs },
   ],
   set_owners: () => [{ owners: [{ kind: "network", name: "edge", namespace }] }],
   release_owner: () => [{ resource: { kind: "network", name: "edge" } }],

@@ -7,6 +7,7 @@ import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
 import { mapStrings } from "../../spec/templates/swarm-templates.ts";
 import { grantOf } from "../authority.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { toServiceCommand } from "../fsm/apply-objects.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
 import { withoutServices } from "../fsm/apply-services.ts";
 import type { Command } from "../fsm/command.ts";
@@ -15,6 +16,7 @@ import type { Observations } from "../observations.ts";
 import { sameValue } from "../same-value.ts";
 import { storedValueUsers } from "../secrets/stored-value-references.ts";
 import { type StoredValueName, storedValueKey } from "../secrets/stored-values.ts";
+import { admitObject } from "./admit-object.ts";
 import { newClaims } from "./owners.ts";
 import { checkNamespace, checkPrivileges, type Denial, forbidden, policies } from "./policies.ts";
 import { type Ownable, Tenant } from "./tenant.ts";
@@ -64,6 +66,13 @@ export function admit(
         ? review(spec, `roll ${command.service} back`)
         : checkService(tenant, command.service);
     }
+    case "put_object":
+      return (
+        admitObject(tenant, command) ??
+        (command.spec && admit(tenant, toServiceCommand(command), observations))
+      );
+    case "delete_object":
+      return admitObject(tenant, command);
     case "put_value":
     case "remove_value":
       return checkValueChange(tenant, command.value);

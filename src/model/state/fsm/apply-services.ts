@@ -15,6 +15,7 @@ import { taskResources } from "../held-resources.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
 import { findRouteConflict } from "../network/route-conflict.ts";
 import { holdTraffic } from "../network/traffic.ts";
+import { podIdentity } from "../objects/pod-identity.ts";
 import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
@@ -29,7 +30,10 @@ import { checkExpectedVersion } from "./expected-versions.ts";
 export function putServices(
   state: ClusterState,
   { specs, nowMs, expected, onlyNew = false, remove }: CommandOf<"put_services">,
+  owner?: { readonly uid: string },
 ): ApplyResult {
+  const foreign = specs.map((spec) => checkOwner(state, spec, owner?.uid)).find(Boolean);
+  if (foreign !== undefined) return rejected(state, "conflict", foreign);
   const existing = specs.map(serviceKeyOf).find((key) => state.services.has(key));
   if (onlyNew && existing !== undefined) {
     const message = `Service ${existing} already exists. Choose another name, or remove it: skein rm ${existing}`;
@@ -61,6 +65,18 @@ export function putServices(
   const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...removal.state, services });
+}
+
+/** A service that an API object owns is replaced only through that object, and no other is. */
+function checkOwner(state: ClusterState, spec: ServiceSpec, uid: string | undefined) {
+  const key = serviceKeyOf(spec);
+  const other = [state.services.get(key)?.spec ?? spec, spec].find(
+    (each) => each.owner?.uid !== uid,
+  );
+  if (other === undefined) return undefined;
+  return other.owner === undefined
+    ? `Service ${key} was not created from a Kubernetes manifest. Choose another name, or remove it: skein rm ${key}`
+    : `Service ${key} belongs to the ${other.owner.kind} ${other.owner.name}. Change that object's manifest, or choose another name.`;
 }
 
 /** Returns the service after `spec` is submitted, with a new revision if it needs one. */
@@ -164,7 +180,9 @@ export function withoutServices(state: ClusterState, keys: readonly ServiceKey[]
     const stoppedTask = markStopped(task, state.index, "the service was removed");
     const storage = state.storage === undefined ? [] : writtenStorage(state, task);
     const held = { ...taskResources(state, task), ...(storage.length > 0 && { storage }) };
-    tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : { ...stoppedTask, held });
+    const pod = podIdentity(state, task);
+    const orphan = { ...stoppedTask, held, ...(pod && { pod }) };
+    tasks.set(task.id, clusterVersionOf(state) < 2 ? stoppedTask : orphan);
   }
   return { ...state, services: services.finish(), tasks: tasks.finish() };
 }

@@ -21,6 +21,7 @@ import {
   revokeToken,
   setEligibility,
 } from "./apply-nodes.ts";
+import { deleteObject, putObject, reconcileObjects, toServiceCommand } from "./apply-objects.ts";
 import { reconcileOwners, releaseOwner, setOwners } from "./apply-owners.ts";
 import { rollBackService } from "./apply-rollback.ts";
 import { controlRollout } from "./apply-rollout.ts";
@@ -42,13 +43,11 @@ import { pruneTemplates } from "./prune-templates.ts";
  * between releases.
  */
 export function apply(before: ClusterState, index: number, command: Command): ApplyResult {
-  const applied = reconcileStoredValues(
-    before,
-    command,
-    reconcileTemplates(applyCommand({ ...before, index }, command)),
-  );
-  const reconciled = reconcileStorage(command, reconcileAddresses(before, command, applied));
-  return reconcileOwners(before, command, reconciled);
+  const applied = reconcileObjects(before, applyCommand({ ...before, index }, command));
+  const cause = toServiceCommand(command);
+  const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
+  const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
+  return reconcileOwners(before, cause, reconciled);
 }
 
 /** Below cluster version 7 only `update_tasks` prunes, so a service without tasks keeps every revision. */
@@ -113,6 +112,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return setOwners(state, command);
     case "release_owner":
       return releaseOwner(state, command);
+    case "put_object":
+      return putObject(state, command);
+    case "delete_object":
+      return deleteObject(state, command);
     case "put_value":
       return putValue(state, command);
     case "remove_value":

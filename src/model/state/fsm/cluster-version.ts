@@ -41,6 +41,8 @@ export const storageMinVersion = 7;
 export const acmeExtensionsMinVersion = 7;
 /** Nodes acknowledge log entries to the leader, instead of gossiping a report for each. */
 export const acksMinVersion = 7;
+/** The state holds API objects, and tasks can run in sandboxes. */
+export const objectsMinVersion = 7;
 const initialClusterVersion = 1;
 
 /** The cluster version under which every node applies the next command. */
@@ -174,6 +176,19 @@ const versionGates: readonly {
     rules: storageMinVersion,
     name: "Recorded ownership",
     appliesTo: ({ kind }) => kind === "set_owners" || kind === "release_owner",
+  },
+  {
+    rules: objectsMinVersion,
+    name: "A Kubernetes object",
+    appliesTo: ({ kind }) => kind === "put_object" || kind === "delete_object",
+  },
+  {
+    rules: objectsMinVersion,
+    name: "A pod with a sandbox",
+    appliesTo: inSomeService(
+      ({ owner, template }) =>
+        owner !== undefined || template.sandbox !== undefined || template.pod?.others.length === 0,
+    ),
   },
 ];
 

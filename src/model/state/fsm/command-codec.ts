@@ -8,6 +8,7 @@ import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts"
 import type { TokenAuthority } from "../authority.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { validateAddressRange } from "../network/address-range.ts";
+import { objectCommandSchemas } from "../objects/object-commands.ts";
 import { maxListeningPorts } from "../task.ts";
 import { validateNamespaceName, validateServiceName } from "../validate-names.ts";
 import { storageCommandSchemas } from "../volumes/storage-codec.ts";
@@ -256,6 +257,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...valueCommandSchemas,
   ...httpsCommandSchemas,
   ...ownerCommandSchemas,
+  ...objectCommandSchemas,
   ...storageCommandSchemas,
   auditCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),
@@ -278,6 +280,10 @@ export function validateProposal(command: Command): string | undefined {
       return command.specs
         .map(({ namespace, name }) => validateNamespaceName(namespace) ?? validateServiceName(name))
         .find((problem) => problem !== undefined);
+    case "put_object":
+      return (
+        command.spec && validateProposal({ kind: "put_services", specs: [command.spec], nowMs: 0 })
+      );
     case "set_quota":
       return validateNamespaceName(command.namespace);
     default:

@@ -13,6 +13,7 @@ import type {
 } from "../cluster-state.ts";
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
+import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { StoredValueName, ValueBody } from "../secrets/stored-values.ts";
 import type { Task } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
@@ -151,6 +152,7 @@ export type Command =
   | HttpsCommand
   | AuditCommand
   | OwnerCommand
+  | ObjectCommand
   | StorageCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }

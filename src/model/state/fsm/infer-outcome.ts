@@ -1,5 +1,6 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
+import { findObject } from "../objects/stored-object.ts";
 import { sameValue } from "../same-value.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { servicesIn } from "./apply-namespaces.ts";
@@ -14,6 +15,11 @@ export function inferOutcome(
   state: ClusterState,
   { command, index }: { readonly command: Command; readonly index: number },
 ): Outcome | undefined {
+  if (command.kind === "put_object" || command.kind === "delete_object") {
+    const object = findObject(state, command.object);
+    const isDone = object ? object.version === index : command.kind === "delete_object";
+    return isDone ? { kind: "accepted", index } : undefined;
+  }
   const keys = affectedServices(state, command);
   if (keys === undefined) return undefined;
   const services = keys.map((key) => state.services.get(key));

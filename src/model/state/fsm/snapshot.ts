@@ -7,6 +7,7 @@ import { type Ownership, resourceKey } from "../admission/resource.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import type { HttpsState } from "../https.ts";
 import type { AddressTable } from "../network/address-table.ts";
+import { objectKey, type StoredObject } from "../objects/stored-object.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
@@ -50,6 +51,7 @@ type StoredState = {
   readonly values?: Entries<StoredValues>;
   readonly https?: Omit<HttpsState, "hosts"> & { readonly hosts: Entries<HttpsState["hosts"]> };
   readonly owners?: readonly Ownership[];
+  readonly objects?: readonly StoredObject[];
   /** Absent in the encoding that is hashed, and in snapshots that predate digests. */
   readonly digest?: StoredDigest;
 };
@@ -80,6 +82,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.values && { values: [...state.values] }),
     ...(state.https && { https: { ...state.https, hosts: [...state.https.hosts] } }),
     ...(state.owners && { owners: [...state.owners.values()] }),
+    ...(state.objects && { objects: [...state.objects.values()] }),
     ...(digest === undefined ? {} : { digest }),
   };
   return packr.pack(stored);
@@ -123,6 +126,9 @@ export function decodeState(bytes: Uint8Array): {
     ...(rules === clusterVersionOf({}) ? {} : { rules }),
     ...(stored.owners && {
       owners: persistentMap(stored.owners.map((each) => [resourceKey(each), each])),
+    }),
+    ...(stored.objects && {
+      objects: persistentMap(stored.objects.map((each) => [objectKey(each), each])),
     }),
     ...(stored.values && { values: persistentMap(stored.values) }),
     ...(stored.https && { https: { ...stored.https, hosts: new Map(stored.https.hosts) } }),

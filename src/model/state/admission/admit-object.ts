@@ -1,0 +1,28 @@
+import type { CommandOf } from "../apply-result.ts";
+import { rulesOf } from "../objects/rules-by-type.ts";
+import { describeObject, findObject } from "../objects/stored-object.ts";
+import { checkNamespace, type Denial, forbidden } from "./policies.ts";
+import type { Tenant } from "./tenant.ts";
+
+/** Admission for an API object and its record. Its service is reviewed like any other. */
+export function admitObject(
+  tenant: Tenant,
+  command: CommandOf<"put_object" | "delete_object">,
+): Denial | undefined {
+  const { object } = command;
+  const isNamespace = object.kind === "Namespace";
+  const adminOnly = (why: string) =>
+    forbidden(`Only an admin may change ${describeObject(object)}: ${why}.`, "Use an admin token.");
+  if (object.namespace === "" && !isNamespace) return adminOnly("it is cluster-scoped");
+  const denial = checkNamespace(tenant, isNamespace ? object.name : object.namespace);
+  if (denial !== undefined) return denial;
+  if (command.kind === "put_object") {
+    // Deleting the owner would delete the namespace, and its quota.
+    if (isNamespace && command.object.owners.length > 0) return adminOnly("it has an owner");
+    return command.record && rulesOf(command.record).admit(tenant, object, command.record);
+  }
+  const removesQuota = isNamespace
+    ? tenant.state.quotas.has(object.name)
+    : findObject(tenant.state, object)?.record?.type === "quota";
+  return removesQuota ? adminOnly("that would remove a quota") : undefined;
+}

@@ -1,0 +1,114 @@
+// Applies the commands that store and delete API objects, and keeps objects in step with their
+// services.
+
+import { deriveFromMap } from "../../../lib/map-index.ts";
+import { diffMaps } from "../../../lib/persistent-map.ts";
+import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { withObject } from "../objects/edit-objects.ts";
+import { rulesOf } from "../objects/rules-by-type.ts";
+import {
+  describeObject,
+  findNamespaceObject,
+  findObject,
+  hasRecord,
+  noObjects,
+  type StoredObject,
+} from "../objects/stored-object.ts";
+import { sameValue } from "../same-value.ts";
+import { desiredReplicas } from "../scaling.ts";
+import { putServices } from "./apply-services.ts";
+import type { Command } from "./command.ts";
+import { collectGarbage, markDeleted } from "./delete-objects.ts";
+
+/** Every node holds all objects in memory and writes them to each snapshot. */
+const maxObjects = 50_000;
+const maxObjectBytes = 64 * 2 ** 20;
+
+const totalBytes = deriveFromMap<string, StoredObject, number>(0, (previous, changes) =>
+  changes.reduce((sum, { before, after }) => sum - sizeOf(before) + sizeOf(after), previous),
+);
+
+function sizeOf(object: StoredObject | undefined): number {
+  return object ? object.body.length + JSON.stringify([object.labels, object.record]).length : 0;
+}
+
+/** The command as far as it concerns services: storing a workload submits its service. */
+export function toServiceCommand(command: Command): Command {
+  if (command.kind !== "put_object" || command.spec === undefined) return command;
+  return { kind: "put_services", specs: [command.spec], nowMs: command.nowMs };
+}
+
+export function putObject(state: ClusterState, command: CommandOf<"put_object">): ApplyResult {
+  const { record, spec, nowMs } = command;
+  const previous = findObject(state, command.object);
+  const refusal = checkVersion(state, command) ?? checkNamespaceOpen(state, command);
+  if (refusal !== undefined) return refusal;
+  const object: StoredObject = {
+    ...command.object,
+    version: state.index,
+    createdAtMs: previous?.createdAtMs ?? nowMs,
+    ...(previous?.deletedAtMs !== undefined && { deletedAtMs: previous.deletedAtMs }),
+    ...(record && { record }),
+    ...(spec && { service: serviceKeyOf(spec) }),
+  };
+  let result = checkLimits(withObject(state, object), object, previous);
+  if (spec && result.outcome.kind === "accepted")
+    result = putServices(result.state, { kind: "put_services", specs: [spec], nowMs }, object);
+  if (record && hasRecord(object, record.type) && result.outcome.kind === "accepted") {
+    const replaced = hasRecord(previous, record.type) ? previous : undefined;
+    result = rulesOf(record).onPut?.(result.state, object, replaced) ?? result;
+  }
+  return result.outcome.kind === "accepted" ? result : { ...result, state };
+}
+
+export function deleteObject(
+  state: ClusterState,
+  command: CommandOf<"delete_object">,
+): ApplyResult {
+  return (
+    checkVersion(state, command) ?? accepted(markDeleted(state, command.object, command.nowMs))
+  );
+}
+
+function checkVersion(
+  state: ClusterState,
+  { object, basedOn }: CommandOf<"put_object" | "delete_object">,
+) {
+  if ((findObject(state, object)?.version ?? 0) === basedOn) return undefined;
+  return rejected(state, "stale", `${describeObject(object)} was changed concurrently. Try again.`);
+}
+
+function checkNamespaceOpen(state: ClusterState, { object, basedOn }: CommandOf<"put_object">) {
+  if (basedOn > 0 || findNamespaceObject(state, object.namespace)?.deletedAtMs === undefined)
+    return undefined;
+  const message = `Cannot create ${describeObject(object)}: its namespace is being deleted. Wait until it is gone, and create it again.`;
+  return rejected(state, "forbidden", message);
+}
+
+function checkLimits(state: ClusterState, object: StoredObject, previous?: StoredObject) {
+  const { objects = noObjects } = state;
+  const isOverLimit = objects.size > maxObjects || totalBytes(objects) > maxObjectBytes;
+  if (!isOverLimit || sizeOf(object) <= sizeOf(previous)) return accepted(state);
+  const message = `Cannot store ${describeObject(object)}: a cluster holds at most ${maxObjects} objects and ${maxObjectBytes / 2 ** 20} MiB of them. Delete unused ones.`;
+  return rejected(state, "quota_exceeded", message);
+}
+
+/**
+ * Runs after every command. Scaling or rolling back a service counts as a change to its object,
+ * and removing the service deletes the object.
+ */
+export function reconcileObjects(before: ClusterState, applied: ApplyResult): ApplyResult {
+  let { state } = applied;
+  if (applied.outcome.kind === "rejected" || state.objects === undefined) return applied;
+  for (const { before: old, after } of diffMaps(before.services, state.services)) {
+    if (old?.spec.owner === undefined) continue;
+    const object = findObject(state, { ...old.spec.owner, namespace: old.spec.namespace });
+    if (object === undefined || object.version === state.index) continue;
+    if (after === undefined)
+      state = withObject(state, { ...object, hasFinalizers: false, deletedAtMs: old.updatedAtMs });
+    else if (!sameValue(old.spec, after.spec) || desiredReplicas(old) !== desiredReplicas(after))
+      state = withObject(state, { ...object, generation: object.generation + 1 });
+  }
+  return { ...applied, state: collectGarbage(state) };
+}

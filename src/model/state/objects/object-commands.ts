@@ -1,0 +1,38 @@
+// Schemas of the commands that store and delete API objects.
+
+import { z } from "zod";
+import { serviceSpecSchema } from "../../spec/service-spec.ts";
+import { objectRecordSchema } from "./records.ts";
+
+const text = z.string();
+const objectName = z.object({ kind: text.min(1), namespace: text, name: text.min(1) });
+
+export const objectCommandSchemas = [
+  z.object({
+    kind: z.literal("put_object"),
+    object: objectName.extend({
+      uid: text,
+      generation: z.int().nonnegative(),
+      labels: z.record(text, text),
+      owners: z.array(text),
+      hasFinalizers: z.boolean(),
+      body: text,
+    }),
+    record: objectRecordSchema.optional(),
+    /** A workload's service, whose `owner` must be the object. */
+    spec: serviceSpecSchema.optional(),
+    /** The version that the change is based on, or 0 to create the object. */
+    basedOn: z.number(),
+    /** Settings that have no effect. They become events. */
+    warnings: z.array(text).optional(),
+    nowMs: z.number(),
+  }),
+  z.object({
+    kind: z.literal("delete_object"),
+    object: objectName,
+    basedOn: z.number(),
+    nowMs: z.number(),
+  }),
+] as const;
+
+export type ObjectCommand = Readonly<z.infer<(typeof objectCommandSchemas)[number]>>;

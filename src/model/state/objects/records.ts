@@ -1,0 +1,20 @@
+// The native records that API objects compile to. Planners read these, and never an object's body.
+
+import { z } from "zod";
+
+const limit = z.int().nonnegative().optional();
+
+const quotaRecordSchema = z.object({
+  type: z.literal("quota"),
+  limits: z.object({ cpuMillis: limit, memoryBytes: limit, tasks: limit }),
+});
+
+export const objectRecordSchema = z.discriminatedUnion("type", [
+  /** A namespace that exists even while it is empty. Its labels are the object's. */
+  z.object({ type: z.literal("namespace") }),
+  quotaRecordSchema,
+]);
+
+export type ObjectRecord = z.infer<typeof objectRecordSchema>;
+export type RecordType = ObjectRecord["type"];
+export type RecordOf<Type extends RecordType> = Extract<ObjectRecord, { type: Type }>;

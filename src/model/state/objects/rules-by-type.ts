@@ -1,0 +1,13 @@
+import { namespaceRules, quotaRules } from "./namespace-rules.ts";
+import type { RecordRules } from "./record-rules.ts";
+import type { ObjectRecord, RecordType } from "./records.ts";
+
+const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
+  namespace: namespaceRules,
+  quota: quotaRules,
+};
+
+/** The result must be called only with records of the same type. */
+export function rulesOf({ type }: ObjectRecord): RecordRules<RecordType> {
+  return rulesByType[type] as RecordRules<RecordType>;
+}
