@@ -1,0 +1,44 @@
+import type { IContainer } from "kubernetes-models/v1/Container";
+import type { PodContainer } from "../../../model/spec/index.ts";
+import { parseQuantity } from "../quantity.ts";
+import { mergeParts, type Part, type PodContext } from "./pod-context.ts";
+
+const gpuDrivers = new Map([
+  ["nvidia.com/gpu", "nvidia"],
+  ["amd.com/gpu", "amd"],
+]);
+
+/** Compiles a container's requests and limits. A request defaults to its limit. */
+export function compileResources(
+  { resources = {} }: IContainer,
+  path: string,
+  { findings }: PodContext,
+): Part<PodContainer> {
+  const { limits = {} } = resources;
+  const requests = { ...limits, ...resources.requests };
+  const extended = Object.entries(requests).map(([name, quantity]): Part<PodContainer> => {
+    const count = toCount(quantity);
+    if (name === "cpu" || name === "memory" || count === undefined) return {};
+    const at = `${path}.resources.${name in limits ? "limits" : "requests"}[${name}]`;
+    const driver = gpuDrivers.get(name);
+    if (driver !== undefined) {
+      findings.warn(at, "GPUs are not reserved, so the pods of one node share them");
+      return { deviceRequests: [{ driver, count, capabilities: ["gpu"] }] };
+    }
+    if (name.includes("/")) return { genericResources: [{ kind: name, count }] };
+    findings.warn(at, "this resource is neither reserved nor limited");
+    return {};
+  });
+  const amounts = { limits: toAmounts(limits), reservations: toAmounts(requests) };
+  return mergeParts<Part<PodContainer>>(amounts, extended);
+}
+
+function toAmounts({ cpu, memory }: Record<string, string | number>) {
+  return { cpuMillis: toCount(cpu, 1_000), memoryBytes: toCount(memory) };
+}
+
+/** Rounds up, ignoring floating-point error. Zero is the same as unset. */
+function toCount(quantity: string | number | undefined, scale = 1): number | undefined {
+  const count = Math.ceil((parseQuantity(quantity) ?? 0) * scale - 1e-6);
+  return count > 0 ? Math.min(count, Number.MAX_SAFE_INTEGER) : undefined;
+}
