@@ -7,7 +7,7 @@ export const addressBugs = [
     name: "allocates addresses in use after the range wraps",
     seeds: 60,
     file: allocator,
-    find: "taken.has(address) ||",
+    find: "this.isTaken(address) ||",
     replace: "",
   },
   {

@@ -5,8 +5,16 @@ import { isJobMode, runsPerNode, type ServiceSpec } from "../../spec/index.ts";
 import { type ApplyResult, rejected } from "../apply-result.ts";
 import { servicesChangedInState } from "../changed-services.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { defaultAddressRange, parseCidr, reservedAddresses } from "../network/address-range.ts";
+import type { Frontend } from "../frontends/frontend.ts";
+import {
+  defaultAddressRange,
+  ipv4ToNumber,
+  numberToIpv4,
+  parseCidr,
+  reservedAddresses,
+} from "../network/address-range.ts";
 import type { AddressTable, ServiceAddresses } from "../network/address-table.ts";
+import { recordsOf } from "../objects/stored-object.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
 import { inCreationOrder, tasksOf } from "../task-indexes.ts";
@@ -22,6 +30,9 @@ const completeFor = new WeakMap<AddressTable, ClusterState>();
 const takenAddresses = countIndex(({ own, places }: ServiceAddresses) => [
   own,
   ...Object.values(places),
+]);
+const frontendAddresses = countIndex(({ record }: Frontend) => [
+  ipv4ToNumber(record.address ?? ""),
 ]);
 
 /**
@@ -42,7 +53,7 @@ export function reconcileAddresses(
   if (isSame && state.addresses !== undefined) return applied;
 
   const table = state.addresses ?? createTable(command);
-  const allocator = new AddressAllocator(table);
+  const allocator = new AddressAllocator(table, state);
   const changed = servicesToAllocate(table, state);
   const draft = editMap(table.services);
   for (const key of changed) {
@@ -79,6 +90,34 @@ export function reconcileAddresses(
   if (allocator.missing === 0) completeFor.set(addresses, after);
   else completeFor.delete(addresses);
   return { ...applied, state: after };
+}
+
+/** Allocates an address for a frontend, whose record then holds it. Undefined if none is free. */
+export function allocateAddress(state: ClusterState) {
+  const table = state.addresses;
+  if (table === undefined) return undefined;
+  const allocator = new AddressAllocator(table, state);
+  const offset = allocator.allocate();
+  if (offset === undefined) return undefined;
+  const addresses = { ...table, next: allocator.next };
+  const complete = completeFor.get(table);
+  if (complete !== undefined) completeFor.set(addresses, complete);
+  return {
+    state: { ...state, addresses },
+    address: numberToIpv4(parseCidr(table.range).first + offset),
+  };
+}
+
+export function isAddressFree(state: ClusterState, address: string): boolean {
+  const table = state.addresses;
+  if (table === undefined) return false;
+  const { first, size } = parseCidr(table.range);
+  const offset = ipv4ToNumber(address) - first;
+  return (
+    offset >= reservedAddresses &&
+    offset < size &&
+    !new AddressAllocator(table, state).isTaken(offset)
+  );
 }
 
 /**
@@ -174,25 +213,37 @@ class AddressAllocator {
   /** The number of failed allocations. */
   missing = 0;
   readonly #table: AddressTable;
+  readonly #state: ClusterState;
+  readonly #first: number;
   readonly #size: number;
   readonly #allocated = new Set<number>();
 
-  constructor(table: AddressTable) {
+  constructor(table: AddressTable, state: ClusterState) {
+    this.#state = state;
+    this.#first = parseCidr(table.range).first;
     this.#table = table;
     this.#size = parseCidr(table.range).size;
     this.next = table.next;
   }
 
+  isTaken(offset: number): boolean {
+    return (
+      takenAddresses(this.#table.services).has(offset) ||
+      frontendAddresses(recordsOf(this.#state, "frontend")).has(this.#first + offset)
+    );
+  }
+
   allocate(): number | undefined {
-    const taken = takenAddresses(this.#table.services);
-    if (taken.size + this.#allocated.size >= this.#size - reservedAddresses) {
+    const taken =
+      takenAddresses(this.#table.services).size + recordsOf(this.#state, "frontend").size;
+    if (taken + this.#allocated.size >= this.#size - reservedAddresses) {
       this.missing += 1;
       return undefined;
     }
     for (;;) {
       const address = this.next;
       this.next = address + 1 < this.#size ? address + 1 : reservedAddresses;
-      if (taken.has(address) || this.#allocated.has(address)) continue;
+      if (this.isTaken(address) || this.#allocated.has(address)) continue;
       this.#allocated.add(address);
       return address;
     }

@@ -13,7 +13,7 @@ import {
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
-import { findRouteConflict } from "../network/route-conflict.ts";
+import { checkFrontendPorts, findRouteConflict } from "../network/route-conflict.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkQuotas } from "../quota.ts";
@@ -58,8 +58,8 @@ export function putServices(
     draft.set(key, next);
   }
   const services = draft.finish();
-  const exhausted = checkPortsAllocated(allocated);
-  if (exhausted !== undefined) return rejected(state, "port_taken", exhausted);
+  const unavailable = checkPortsAllocated(allocated) ?? checkFrontendPorts(state, allocated);
+  if (unavailable !== undefined) return rejected(state, "port_taken", unavailable);
   const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
   if (conflict !== undefined) return rejected(state, "port_taken", conflict.message, conflict);
   const refusal = checkQuotas(state, services);

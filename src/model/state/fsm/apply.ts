@@ -4,6 +4,7 @@ import { admitToken } from "../admission/admit.ts";
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import { checkTokenValidity, type TokenAuthority } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { reconcilePublications } from "../frontends/frontend-rules.ts";
 import { setQuota } from "../quota.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
@@ -47,7 +48,7 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   const cause = toServiceCommand(command);
   const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
   const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
-  return reconcileOwners(before, cause, reconciled);
+  return reconcilePublications(before, reconcileOwners(before, cause, reconciled));
 }
 
 /** Below cluster version 7 only `update_tasks` prunes, so a service without tasks keeps every revision. */

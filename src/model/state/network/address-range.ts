@@ -3,8 +3,15 @@
 /** RFC 2544 reserves this range for benchmarking, so it is unused on the internet. */
 export const defaultAddressRange = "198.18.0.0/15";
 
-/** The first addresses of a range are reserved for DNS resolvers. */
+/** The first addresses of a range are reserved for DNS resolvers and the Kubernetes API. */
 export const reservedAddresses = 256;
+
+const apiOffset = 254;
+
+/** The address of `kubernetes.default`, at which pods reach the API of their own node. */
+export function apiAddress(range: string): string {
+  return numberToIpv4(parseCidr(range).first + apiOffset);
+}
 
 const prefixLengths = { min: 8, max: 22 };
 

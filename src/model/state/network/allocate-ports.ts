@@ -1,6 +1,7 @@
 import { formatPortSpec, PortClaims, type PortSpec, type ServiceSpec } from "../../spec/index.ts";
 import { parsePort } from "../admission/overlap.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { publishedByFrontends } from "../frontends/frontend.ts";
 
 /**
  * Allocates a published port for each port spec that gives a range. It prefers the current port,
@@ -9,14 +10,16 @@ import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
  */
 export function allocatePorts(
   specs: readonly ServiceSpec[],
-  { services, owners }: Pick<ClusterState, "services" | "owners">,
+  state: Pick<ClusterState, "services" | "owners" | "objects">,
   avoided: ReadonlySet<number> = new Set(),
 ): readonly ServiceSpec[] {
   const dynamic = specs.flatMap((spec) =>
     spec.ports.flatMap((port) => (port.among ? { spec, port } : [])),
   );
   if (dynamic.length === 0) return specs;
+  const { services, owners } = state;
   const claims = fixedPorts(specs, services);
+  for (const { port } of publishedByFrontends(state)) claims.add(port, true);
   const chosen = new Map<PortSpec, number>();
   const choose = (port: PortSpec, candidates: Iterable<number | undefined>) => {
     for (const published of candidates) {

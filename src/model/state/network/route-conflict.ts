@@ -1,8 +1,16 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import type { ErrorFields } from "../../reasons/codes.ts";
-import { formatPortClaim, mayShareRoute, PortClaims, type RouteClaim } from "../../spec/index.ts";
-import type { Service } from "../cluster-state.ts";
-import { compareText } from "../cluster-state.ts";
+import {
+  formatPortClaim,
+  mayShareRoute,
+  PortClaims,
+  type RouteClaim,
+  type ServiceSpec,
+} from "../../spec/index.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { compareText, serviceKeyOf } from "../cluster-state.ts";
+import { publishedByFrontends } from "../frontends/frontend.ts";
+import { describeObject } from "../objects/stored-object.ts";
 
 /**
  * Finds the first published port, or ingress host and path, that a submitted service would take
@@ -46,6 +54,24 @@ export function findRouteConflict(
         );
       hosts.set(route, { key, spec, rule });
     }
+  }
+  return undefined;
+}
+
+/** Returns an error message for the first port of these services that a frontend publishes. */
+export function checkFrontendPorts(
+  state: ClusterState,
+  specs: readonly ServiceSpec[],
+): string | undefined {
+  const claims = new PortClaims<ServiceKey>();
+  for (const spec of specs) {
+    for (const port of [...spec.ports, ...spec.template.hostPorts])
+      claims.add(port, serviceKeyOf(spec));
+  }
+  for (const { frontend, port } of publishedByFrontends(state)) {
+    const [key] = claims.findConflicts(port);
+    if (key !== undefined)
+      return `Service ${key} cannot have the published port ${formatPortClaim(port)}: the Kubernetes ${describeObject(frontend)} has it. Publish another port, or change that Service.`;
   }
   return undefined;
 }

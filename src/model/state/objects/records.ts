@@ -1,6 +1,7 @@
 // The native records that API objects compile to. Planners read these, and never an object's body.
 
 import { z } from "zod";
+import { frontendRecordSchema } from "../frontends/frontend-record.ts";
 
 const limit = z.int().nonnegative().optional();
 
@@ -13,6 +14,7 @@ export const objectRecordSchema = z.discriminatedUnion("type", [
   /** A namespace that exists even while it is empty. Its labels are the object's. */
   z.object({ type: z.literal("namespace") }),
   quotaRecordSchema,
+  frontendRecordSchema,
 ]);
 
 export type ObjectRecord = z.infer<typeof objectRecordSchema>;

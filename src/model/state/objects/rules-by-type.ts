@@ -1,3 +1,4 @@
+import { frontendRules } from "../frontends/frontend-rules.ts";
 import { namespaceRules, quotaRules } from "./namespace-rules.ts";
 import type { RecordRules } from "./record-rules.ts";
 import type { ObjectRecord, RecordType } from "./records.ts";
@@ -5,6 +6,7 @@ import type { ObjectRecord, RecordType } from "./records.ts";
 const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
   namespace: namespaceRules,
   quota: quotaRules,
+  frontend: frontendRules,
 };
 
 /** The result must be called only with records of the same type. */

@@ -10,6 +10,7 @@ import {
   parseCidr,
   reservedAddresses,
 } from "../../../model/state/index.ts";
+import { apiAddress } from "../../../model/state/network/address-range.ts";
 import { listenTcp } from "./listen.ts";
 
 /** Listening on this port locks a resolver address. The kernel releases it if the process dies. */
@@ -33,6 +34,8 @@ export async function acquireResolverLock(
   const candidates = reservedAddresses - 1;
   for (let i = 0; i < candidates; i += 1) {
     const resolver = numberToIpv4(base + 1 + ((start - 1 + i) % candidates));
+    // Release 0.2 did not reserve that address, and its containers may still use it.
+    if (resolver === apiAddress(range) && resolver !== stored) continue;
     const server = await tryLock(resolver);
     if (server === undefined) continue;
     // If the write fails, as on a full disk, the next search most likely finds the same address.
