@@ -17,6 +17,8 @@ export const failureCodes = {
   awaiting_ports: "The container does not listen on the ports of the task it replaces yet.",
   image_unavailable: "The image cannot be pulled or copied from another node.",
   command_not_found: "The command or entrypoint is not an executable file.",
+  runs_as_root: "The container must not run as root, but its user is root or not numeric.",
+  deadline_exceeded: "The pod was stopped because it ran longer than its deadline.",
   port_in_use: "A host port is taken.",
   no_space: "The container cannot start because a disk is full.",
   start_failed: "The container cannot start for another reason.",

@@ -1,5 +1,6 @@
 import { allow, type FieldRules, findRefused } from "./field-rules.ts";
 import { mountsOf } from "./pod.ts";
+import type { ActionSpec, ProbeSpec } from "./pods/lifecycle-spec.ts";
 import type {
   EngineOptions,
   IngressRule,
@@ -109,6 +110,19 @@ const processRules = allow("command", "environment", "user", "workingDirectory")
 const probeTiming = allow("intervalMs", "timeoutMs", "retries", "startPeriodMs");
 const amounts = allow("cpuMillis", "memoryBytes");
 
+const actionRules: FieldRules<ActionSpec> = {
+  // The daemon would connect there from the host's network.
+  address: () => "`host` in a probe or hook",
+  headers: allow("name", "value"),
+  ...allow("kind", "argv", "port", "path", "isTls", "service", "durationMs"),
+};
+
+const probeRules: FieldRules<ProbeSpec> = {
+  action: actionRules,
+  ...allow("initialDelayMs", "intervalMs", "timeoutMs", "graceMs"),
+  ...allow("successThreshold", "failureThreshold"),
+};
+
 const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof PodContainer>> = {
   image: "owned",
   hostname: "owned",
@@ -130,6 +144,14 @@ const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof P
     test: allow("kind", "argv", "port", "path", "host"),
   },
   imageHealthTiming: probeTiming,
+  lifecycle: {
+    startup: probeRules,
+    readiness: probeRules,
+    liveness: probeRules,
+    postStart: actionRules,
+    preStop: actionRules,
+    ...allow("isSidecar", "requiresNonRoot", "group", "closesStdin"),
+  },
   limits: amounts,
   reservations: amounts,
   genericResources: allow("kind", "count"),
@@ -171,6 +193,11 @@ export const specRules: FieldRules<ServiceSpec> = {
     startsAttached: "allowed",
     sandbox: {
       ...allow("source", "labels", "annotations", "hostname", "subdomain"),
+      ...allow("isHostnameQualified", "sysctls", "deadlineMs"),
+      dns: allow("base", "servers", "searches", "options"),
+      hostAliases: allow("address", "names"),
+      ipc: () => "`hostIPC`",
+      pid: (mode) => mode === "host" && "`hostPID`",
       naming: allow("kind", "name", "prefix", "first"),
       ports: allow("name", "port", "protocol"),
     },

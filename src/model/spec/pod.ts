@@ -30,10 +30,15 @@ export function containersOf(template: TaskTemplate): readonly TaskContainer[] {
     return { name, role, template: { ...own, ...network }, startsAfterHealthy };
   });
   return [
-    ...others.filter(({ role }) => role === "init"),
+    ...others.filter(startsBeforeMain),
     main,
-    ...others.filter(({ role }) => role === "companion"),
+    ...others.filter((each) => !startsBeforeMain(each)),
   ];
+}
+
+/** Whether it is an init container, or a sidecar that starts among them. */
+export function startsBeforeMain({ role, template }: TaskContainer): boolean {
+  return role === "init" || template.lifecycle?.isSidecar === true;
 }
 
 /**

@@ -5,6 +5,7 @@ import { maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
+import { lifecycleSpec } from "./pods/lifecycle-spec.ts";
 import { ownerSpec, sandboxSpec } from "./pods/sandbox-spec.ts";
 import { maxOwnerId, type ValueMount } from "./storage/stored-value-spec.ts";
 
@@ -292,6 +293,7 @@ const containerFields = {
   genericResources: z.array(genericResource).optional(),
   postStart: optionalHooks,
   preStop: optionalHooks,
+  lifecycle: lifecycleSpec.optional(),
   restart: z.strictObject({
     condition: z.enum(["none", "on-failure", "any"]),
     delayMs: natural,

@@ -42,6 +42,25 @@ const maxContainers = 64;
 
 const health = z.enum(["none", "starting", "healthy", "unhealthy"]);
 
+const exitSchema = z.object({
+  containerId: z.string().max(128),
+  exitCode: z.int(),
+  reason: failureSchema.shape.reason,
+  startedAtMs: z.number(),
+  finishedAtMs: z.number(),
+});
+
+const lifecycleSchema = z.object({
+  restarts: z.int().nonnegative(),
+  isStarted: z.boolean(),
+  isReady: z.boolean(),
+  startedAtMs: z.number().exactOptional(),
+  waitReason: z.enum(["initializing", "creating", "backing_off", "start_failed"]).exactOptional(),
+  failure: failureSchema.exactOptional(),
+  exit: exitSchema.exactOptional(),
+  lastExit: exitSchema.exactOptional(),
+});
+
 const containerSchema = z.object({
   name: z.string().max(64),
   role: z.enum(["init", "main", "companion"]),
@@ -49,6 +68,7 @@ const containerSchema = z.object({
   health,
   containerId: z.string().max(128).optional(),
   exitCode: z.number().int().optional(),
+  lifecycle: lifecycleSchema.exactOptional(),
 });
 
 const protocol = z.enum(["tcp", "udp"]);

@@ -2,6 +2,7 @@
 
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import type { FailureFields } from "../reasons/failure.ts";
+import type { FailureCode, TaskFailure } from "../reasons/schemas.ts";
 import type { GenericResource } from "../spec/index.ts";
 import type { TaskResult } from "./job-run.ts";
 
@@ -111,6 +112,36 @@ export type ContainerStatus = {
   readonly health: TaskHealth;
   readonly containerId?: string;
   readonly exitCode?: number;
+  /** Present if the pod has a sandbox, in which each container has its own life cycle. */
+  readonly lifecycle?: ContainerLifecycle;
+};
+
+/** Times are by the node's wall clock. */
+export type ContainerLifecycle = {
+  /** How often the container has been started again. */
+  readonly restarts: number;
+  /** It runs, and its start hook and startup probe have passed. */
+  readonly isStarted: boolean;
+  /** An init container is ready once it has succeeded. */
+  readonly isReady: boolean;
+  /** Set while it runs. */
+  readonly startedAtMs?: number;
+  /** Set while it waits. `initializing`: for the containers before it. */
+  readonly waitReason?: "initializing" | "creating" | "backing_off" | "start_failed";
+  /** Why it cannot start, is backing off, or is not ready. */
+  readonly failure?: TaskFailure;
+  /** Set once it has succeeded or failed for good. */
+  readonly exit?: ContainerExit;
+  /** The end of the run before the current or awaited one. */
+  readonly lastExit?: ContainerExit;
+};
+
+export type ContainerExit = {
+  readonly containerId: string;
+  readonly exitCode: number;
+  readonly reason: FailureCode;
+  readonly startedAtMs: number;
+  readonly finishedAtMs: number;
 };
 
 /** The observed state of a task, reported only by its node. `(restarts, phase)` never decreases. */

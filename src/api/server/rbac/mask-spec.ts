@@ -5,6 +5,7 @@ import type {
   ServiceSpec,
   TaskTemplate,
 } from "../../../model/spec/index.ts";
+import type { ActionSpec, LifecycleSpec } from "../../../model/spec/pods/lifecycle-spec.ts";
 
 /** Masks the free-form fields of a service spec for viewers, who see keys but no values. */
 
@@ -45,6 +46,7 @@ function maskContainer<Some extends Container>(container: Some): Some {
     ...(entrypoint && { entrypoint: [mask] }),
     ...(healthCheck && { healthCheck: { ...healthCheck, test: maskProbe(healthCheck.test) } }),
     ...(postStart && { postStart: postStart.map(maskHook) }),
+    ...(container.lifecycle && { lifecycle: maskLifecycle(container.lifecycle) }),
     ...(preStop && { preStop: preStop.map(maskHook) }),
     mounts: container.mounts.map(({ driver, volumeLabels, ...mount }) => ({
       ...mount,
@@ -65,7 +67,29 @@ type Probe = NonNullable<Container["healthCheck"]>["test"];
 
 function maskProbe(test: Probe): Probe {
   if (test.kind === "command") return { ...test, argv: [mask] };
-  return test.kind === "http" ? { ...test, path: test.path.replace(/\?.*/s, `?${mask}`) } : test;
+  return test.kind === "http" ? { ...test, path: maskQuery(test.path) } : test;
+}
+
+function maskQuery(path: string): string {
+  return path.replace(/\?.*/s, `?${mask}`);
+}
+
+function maskLifecycle(lifecycle: LifecycleSpec): LifecycleSpec {
+  const masked = { ...lifecycle };
+  for (const kind of ["startup", "readiness", "liveness"] as const) {
+    const probe = lifecycle[kind];
+    if (probe) masked[kind] = { ...probe, action: maskAction(probe.action) };
+  }
+  masked.postStart &&= maskAction(masked.postStart);
+  masked.preStop &&= maskAction(masked.preStop);
+  return masked;
+}
+
+function maskAction(action: ActionSpec): ActionSpec {
+  if (action.kind === "command") return { ...action, argv: [mask] };
+  if (action.kind !== "http") return action;
+  const headers = action.headers.map(({ name }) => ({ name, value: mask }));
+  return { ...action, path: maskQuery(action.path), headers };
 }
 
 function maskHook(hook: HookSpec): HookSpec {

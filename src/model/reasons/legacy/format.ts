@@ -46,6 +46,8 @@ export function formatFailure({ reason, details, output }: Omit<TaskFailure, "me
       return `The image ${details.image ?? "of the task"} cannot be pulled: ${summary}`;
     case "command_not_found":
       return `The command ${mask} is not an executable file.`;
+    case "runs_as_root":
+    case "deadline_exceeded":
     case "port_in_use":
       return `The port ${ports.join(", ") || mask} of this machine is taken.`;
     case "no_space":

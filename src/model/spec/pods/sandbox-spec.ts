@@ -1,6 +1,7 @@
 // The pod-level settings of a task that runs in a sandbox.
 
 import { z } from "zod";
+import { sandboxRuntimeFields } from "./lifecycle-spec.ts";
 
 const text = z.string();
 const stringMap = z.record(text, text);
@@ -27,6 +28,7 @@ export const sandboxSpec = z.strictObject({
   hostname: text.optional(),
   /** The headless frontend under which the host name resolves. */
   subdomain: text.optional(),
+  ...sandboxRuntimeFields,
   /** The ports that the containers declare. */
   ports: z.array(
     z.strictObject({
