@@ -96,6 +96,8 @@ const mountRules: FieldRules<MountSpec> = {
     pieces: allow("digest", "size"),
   },
   ...allow("target", "recursive", "createsSource", "isShared", "noCopy", "sizeBytes", "mode"),
+  // The node keeps an expanded subpath inside the volume.
+  ...allow("isInMemory", "isPerSlot", "pathType", "expandsSubpath"),
 };
 
 const portRules: FieldRules<PortSpec> = {
@@ -198,6 +200,7 @@ export const specRules: FieldRules<ServiceSpec> = {
       hostAliases: allow("address", "names"),
       ipc: () => "`hostIPC`",
       pid: (mode) => mode === "host" && "`hostPID`",
+      ...allow("fsGroup", "checksRootGroupOnly"),
       naming: allow("kind", "name", "prefix", "first"),
       ports: allow("name", "port", "protocol"),
     },

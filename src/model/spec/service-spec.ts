@@ -6,6 +6,7 @@ import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
 import { lifecycleSpec } from "./pods/lifecycle-spec.ts";
+import { podMountFields, podMountKinds } from "./pods/mount-spec.ts";
 import { ownerSpec, sandboxSpec } from "./pods/sandbox-spec.ts";
 import { maxOwnerId, type ValueMount } from "./storage/stored-value-spec.ts";
 
@@ -129,7 +130,7 @@ const volumeSettings = z.strictObject({
 });
 
 const mountSpec = z.strictObject({
-  kind: z.enum(["bind", "volume", "tmpfs", "image"]),
+  kind: z.enum(["bind", "volume", "tmpfs", "image", ...podMountKinds]),
   source: optionalText,
   target: text,
   readOnly: flag,
@@ -158,6 +159,7 @@ const mountSpec = z.strictObject({
   tmpfsOptions: optionalTexts,
   /** Permissions of a tmpfs mount, e.g. `0o1777`. */
   mode: integer.min(0).max(0o7777).optional(),
+  ...podMountFields,
 });
 
 const volumeSourceSpec = z.strictObject({

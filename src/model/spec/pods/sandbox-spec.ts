@@ -29,6 +29,10 @@ export const sandboxSpec = z.strictObject({
   /** The headless frontend under which the host name resolves. */
   subdomain: text.optional(),
   ...sandboxRuntimeFields,
+  /** The group that gets access to the files of the pod's volumes. */
+  fsGroup: z.int().nonnegative().optional(),
+  /** Applies `fsGroup` to a volume only if its root directory lacks it. */
+  checksRootGroupOnly: z.literal(true).optional(),
   /** The ports that the containers declare. */
   ports: z.array(
     z.strictObject({

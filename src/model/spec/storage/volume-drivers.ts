@@ -46,10 +46,11 @@ export function pinsToNode(mount: MountSpec): boolean {
 }
 
 /**
- * Anonymous volumes count as data only in a service that never has two tasks. Elsewhere they are
- * scratch space, and do not prevent failover.
+ * Anonymous volumes count as data only in a service that never has two tasks and no sandbox.
+ * Elsewhere they are scratch space, and do not prevent failover.
  */
-export function keepsAnonymousVolumes({ mode, autoscale, update }: ServiceSpec): boolean {
+export function keepsAnonymousVolumes({ mode, autoscale, update, template }: ServiceSpec): boolean {
+  if (template.sandbox !== undefined) return false;
   if (mode.kind !== "replicated" || update.strategy?.kind === "blue-green") return false;
   return (autoscale?.max ?? mode.replicas) <= 1;
 }

@@ -89,6 +89,11 @@ export function buildTmpfsSettings(mounts: readonly MountSpec[]): Pick<HostConfi
 
 function toMountSettings(mount: MountSpec, anonymous: AnonymousVolume | undefined): MountSettings {
   const { kind, source, target, readOnly, driver, recursive, subpath } = mount;
+  if (kind === "scratch" || kind === "claim")
+    throw new RuntimeError(
+      "invalid_request",
+      `The ${kind} mount at ${target} works only in a Kubernetes pod. Use a volume.`,
+    );
   return {
     Type: kind,
     Source: anonymous?.name ?? source ?? "",
