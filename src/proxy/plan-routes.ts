@@ -3,6 +3,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { isHttpPort, type PortSpec, type ServiceSpec } from "../model/spec/index.ts";
 import { redirectsToHttps } from "../model/state/certificates/views.ts";
+import { listCandidateFrontends, resolveTargetPort } from "../model/state/frontends/select-pods.ts";
 import {
   activeRolloutSpec,
   areRevisionsEquivalent,
@@ -19,12 +20,15 @@ import {
   splitAddress,
   statusOf,
   type Task,
+  type TaskEndpoint,
+  type TaskStatus,
   tasksOf,
   tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
 import {
   type DiscoveryService,
+  findDestination,
   planDiscoveryService,
   planLocalityTiers,
 } from "./discovery/index.ts";
@@ -122,7 +126,7 @@ function usesH2c({ ports, ingress }: ServiceSpec, target: number): boolean {
   );
 }
 
-function planPortRoute(port: PortSpec, backend: Backend): PortRoute {
+export function planPortRoute(port: PortSpec, backend: Backend): PortRoute {
   const { published = 0, address, proxyProtocol, appProtocol, isH2c } = port;
   return {
     port: published,
@@ -244,12 +248,33 @@ export function planLocalEndpoints({
   const local: RoutePlan["local"][number][] = [];
   for (const task of tasksOnNode(state, self)) {
     const status = statusOf(observations, task);
-    if (status?.phase !== "running" && status?.phase !== "stopping") continue;
-    for (const { target, address, port } of status.endpoints) {
+    if (status === undefined) continue;
+    for (const { target, address, port } of listOfferedEndpoints(state, task, status)) {
       local.push({ taskId: task.id, target, address, port });
     }
   }
   return Map.groupBy(local, ({ taskId }) => taskId);
+}
+
+/** A frontend may target a port that its pod does not declare, and a pod that is not ready. */
+function listOfferedEndpoints(
+  state: ClusterState,
+  task: Task,
+  { phase, endpoints, network }: TaskStatus,
+): readonly TaskEndpoint[] {
+  const sandbox = templateOf(state, task)?.sandbox;
+  if (sandbox === undefined) return phase === "running" || phase === "stopping" ? endpoints : [];
+  const targets = listCandidateFrontends(state, task.service)
+    .flatMap(({ record }) => record.ports.filter(({ protocol }) => protocol === "tcp"))
+    .flatMap((port) => resolveTargetPort(port, sandbox) ?? []);
+  const undeclared = new Set(targets).difference(new Set(endpoints.map(({ target }) => target)));
+  return [
+    ...endpoints,
+    ...[...undeclared].flatMap((target) => {
+      const destination = findDestination({ here: network }, "tcp", target);
+      return destination ? { target, ...destination } : [];
+    }),
+  ];
 }
 
 /** Lists the nodes that are unresponsive, removed or without a daemon. */
@@ -305,7 +330,7 @@ function withBalancing(
     id: taskId,
     nodeId: via.kind === "node" ? via.nodeId : self,
   }));
-  const tiers = planLocalityTiers(service, tasks, { state, self });
+  const tiers = planLocalityTiers(service?.spec.balance?.locality, tasks, { state, self });
   const balancing = {
     ...service?.spec.balance,
     ...(tiers && { tiers }),

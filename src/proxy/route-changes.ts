@@ -4,6 +4,8 @@
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { groupIndex } from "../lib/map-index.ts";
 import { diffMaps } from "../lib/persistent-map.ts";
+import { type Frontend, frontendKey } from "../model/state/frontends/frontend.ts";
+import { listCandidateFrontends } from "../model/state/frontends/select-pods.ts";
 import {
   availabilityOf,
   changedServices,
@@ -14,6 +16,7 @@ import {
   serviceKeyOf,
   tasksOnNode,
 } from "../model/state/index.ts";
+import { recordsOf } from "../model/state/objects/stored-object.ts";
 import { listDependentServices } from "./discovery/index.ts";
 import { isHttpsPortPublished } from "./plan-https.ts";
 import type { RoutingInputs } from "./plan-routes.ts";
@@ -41,16 +44,35 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
       .flatMap((node) => tasksOnNode(after.state, node).map(({ service }) => service)),
     ...listServicesWithChangedCertificates(before, after),
   ]);
-  return { services, nodes };
+  return { services: services.union(findChangedFrontends(before, after, services)), nodes };
+}
+
+const frontendsOf = ({ state }: RoutingInputs) => recordsOf(state, "frontend");
+const keyOf = ({ namespace, name }: Frontend) => frontendKey(namespace, name);
+
+/** A frontend changes with its record, and with the services whose pods it selected or selects. */
+function findChangedFrontends(
+  before: RoutingInputs,
+  after: RoutingInputs,
+  services: ReadonlySet<ServiceKey>,
+): ReadonlySet<ServiceKey> {
+  const edited = diffMaps(frontendsOf(before), frontendsOf(after)).flatMap(
+    (change) => change.after ?? change.before ?? [],
+  );
+  const selecting = [before, after].flatMap(({ state }) =>
+    [...services].flatMap((key) => listCandidateFrontends(state, key)),
+  );
+  return new Set([...edited, ...selecting].map(keyOf));
 }
 
 function listEverything(versions: readonly RoutingInputs[]): RouteChanges {
   const states = versions.map(({ state }) => state);
   return {
     services: new Set(
-      states.flatMap(({ services, addresses }) => [
-        ...services.keys(),
-        ...(addresses?.services.keys() ?? []),
+      versions.flatMap((inputs) => [
+        ...inputs.state.services.keys(),
+        ...(inputs.state.addresses?.services.keys() ?? []),
+        ...frontendsOf(inputs).values().map(keyOf),
       ]),
     ),
     nodes: new Set(states.flatMap(({ nodes, removedNodes }) => [...nodes.keys(), ...removedNodes])),

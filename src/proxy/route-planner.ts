@@ -3,12 +3,14 @@
 import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { countIndex, groupIndex } from "../lib/map-index.ts";
 import { diffMaps, editMap } from "../lib/persistent-map.ts";
+import { parseFrontendKey } from "../model/state/frontends/frontend.ts";
 import { compareText, routeToNode, sameValue, tasksOf, tasksOnNode } from "../model/state/index.ts";
 import {
   type DiscoveryService,
   planDiscoverySettings,
   planStartupIsolation,
 } from "./discovery/index.ts";
+import { planFrontend } from "./plan-frontend.ts";
 import { findHttpsPortHolder } from "./plan-https.ts";
 import {
   mergeHostRoutes,
@@ -97,7 +99,7 @@ export function* replanRoutes(
   const slices = [...sliceServices(inputs, changed.services.union(new Set(resync)))];
   for (const slice of slices) {
     for (const key of slice) {
-      const plan = planService(inputs, key);
+      const plan = parseFrontendKey(key) ? planFrontend(inputs, key) : planService(inputs, key);
       if (plan === undefined) draft.delete(key);
       else if (!sameValue(plan, draft.get(key))) draft.set(key, plan);
     }

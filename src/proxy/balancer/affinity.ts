@@ -1,26 +1,9 @@
 /**
- * Session affinity by cookie or client address. Proxies share no state for it: every version must
+ * Session affinity by cookie. Proxies share no state for it: every version must
  * derive the same values from the same ids, so the results of these functions must never change.
  */
 
 import { hash32 } from "../../lib/text-hash.ts";
-
-/** Picks a replica by rendezvous hashing: adding or removing one does not reshuffle the others. */
-export function pickByRendezvous<E extends { readonly taskId: string }>(
-  client: number,
-  replicas: readonly E[],
-  isUsable: (replica: E) => boolean,
-): E | undefined {
-  let best: E | undefined;
-  let bestScore = -1;
-  for (const replica of replicas) {
-    const score = hash32(replica.taskId, client);
-    if (score <= bestScore || !isUsable(replica)) continue;
-    best = replica;
-    bestScore = score;
-  }
-  return best;
-}
 
 /** Returns the cookie value for a task. It is not secret, since choosing a replica is harmless. */
 export function affinityToken(taskId: string): string {

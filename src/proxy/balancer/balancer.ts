@@ -1,9 +1,10 @@
 // The load balancer of one backend: affinity, canary split, outlier ejection and retry budget.
 
+import { pickByRendezvous } from "../../lib/rendezvous.ts";
 import { hash32 } from "../../lib/text-hash.ts";
 import { defaultBalance } from "../../model/spec/network/balance-spec.ts";
 import type { Backend, Balancing } from "../route-table.ts";
-import { affinityToken, pickByRendezvous, StickyCookie } from "./affinity.ts";
+import { affinityToken, StickyCookie } from "./affinity.ts";
 import type { ConnectionPins } from "./connection-pins.ts";
 import { GoldenRatioSequence } from "./golden-ratio-sequence.ts";
 import { type Replica, ReplicaPool } from "./pool.ts";

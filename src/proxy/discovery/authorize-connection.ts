@@ -6,7 +6,7 @@ import type { DiscoveryService, DiscoveryTask, IpProtocol } from "./discovery-ta
 import { findPolicyDenial } from "./network-policy.ts";
 import { isPublished } from "./published-ranges.ts";
 import type { ServiceConnection, TaskDestination } from "./service-connection.ts";
-import { type ServiceDirectory, selectTargetTasks } from "./service-directory.ts";
+import { type ServiceDirectory, selectTargetTasks, targetPortOf } from "./service-directory.ts";
 
 export type ConnectionAuthorization =
   | {
@@ -78,12 +78,14 @@ function checkPolicy(
 
 /** Finds the real address of a local task's port. Undefined if it has no such port. */
 export function findDestination(
-  task: DiscoveryTask,
+  task: Pick<DiscoveryTask, "here" | "targets">,
   protocol: IpProtocol,
   port: number,
 ): TaskDestination | undefined {
   const { address, sockets = [] } = task.here ?? {};
-  if (address !== undefined) return { address, port };
-  const socket = sockets.find((each) => each.protocol === protocol && each.target === port);
+  const target = targetPortOf(task, protocol, port);
+  if (target === undefined) return undefined;
+  if (address !== undefined) return { address, port: target };
+  const socket = sockets.find((each) => each.protocol === protocol && each.target === target);
   return socket && { address: socket.address, port: socket.port };
 }

@@ -10,6 +10,7 @@ import {
   oneOffOrigin,
   type ServiceSpec,
 } from "../../model/spec/index.ts";
+import { podAttachments } from "../../model/spec/network/network-names.ts";
 import {
   type ClusterState,
   compareText,
@@ -17,6 +18,7 @@ import {
   type ServiceAddresses,
   serviceKeyOf,
   substituteClusterAddresses,
+  tasksOf,
 } from "../../model/state/index.ts";
 import type { DiscoveryService } from "./discovery-table.ts";
 import { planPublishedRanges } from "./published-ranges.ts";
@@ -42,6 +44,7 @@ export function describeService(state: ClusterState, key: ServiceKey): ServiceDe
       name,
       aliases: [...new Set([...networkAliases, ...commonAliases].map(normalizeDnsName))],
     })),
+    ...(network === podNetwork && { isSandboxed: true }),
     ...(attachments.every(isInternalNetwork) && { isInternal: true }),
     ...(allow && { allow: expandAllowList(state, key, allow) }),
     ...(links && { links: normalizeDnsNames(links) }),
@@ -135,12 +138,16 @@ function isProvided(state: ClusterState, fact: string): boolean {
 /** A service's network settings, which the address table keeps after its removal. */
 type Declaration = ReturnType<typeof toDeclaration>;
 
-function findDeclaration({ services, addresses }: ClusterState, key: ServiceKey): Declaration {
-  return toDeclaration(key, services.get(key)?.spec, addresses?.services.get(key)?.left);
+const podNetwork: NetworkSpec = { attachments: [...podAttachments] };
+
+function findDeclaration(state: ClusterState, key: ServiceKey): Declaration {
+  const left = state.addresses?.services.get(key)?.left;
+  const hadPods = left !== undefined && tasksOf(state, key).some(({ pod }) => pod);
+  return toDeclaration(key, state.services.get(key)?.spec, hadPods ? podNetwork : left);
 }
 
 function toDeclaration(key: ServiceKey, spec: ServiceSpec | undefined, left?: NetworkSpec) {
-  const network = spec?.network ?? left ?? {};
+  const network = spec?.template.sandbox ? podNetwork : (spec?.network ?? left ?? {});
   return { key, spec, network, attachments: listAttachments(key, network, spec) };
 }
 
@@ -164,7 +171,7 @@ function listAttachments(key: ServiceKey, network: NetworkSpec, spec: ServiceSpe
 
 /** Lists the host name, and the names of the Compose services that were merged into the pod. */
 function listContainerNames(spec: ServiceSpec | undefined): readonly string[] {
-  if (spec === undefined) return [];
+  if (spec === undefined || spec.template.sandbox) return [];
   const { hostname, engine, pod } = spec.template;
   const sidecars = pod?.others.filter(({ role }) => role === "companion") ?? [];
   const full = hostname && engine?.domainName && `${hostname}.${engine.domainName}`;

@@ -27,7 +27,12 @@ const taskSchema = z.object({
   rank: z.int().optional(),
   tcp: ports,
   udp: ports,
-  /** The host name that the engine assigned. */
+  /** Behind a frontend, the task's own port for each port of the frontend that it has. */
+  targets: z
+    .array(z.object({ protocol, port, target: port }))
+    .readonly()
+    .optional(),
+  /** The host name that the engine assigned, or a pod's name in its frontend's zone. */
   hostname: text.optional(),
   /** It uses the host network, so its connections appear to come from the host. */
   isOnMachine: optionalTrue,
@@ -53,11 +58,22 @@ const publishedRangeSchema = z.object({
   count: port,
 });
 
+const frontendSchema = z.object({
+  ports: z.array(z.object({ name: text.optional(), protocol, port })).readonly(),
+  isHeadless: optionalTrue,
+  externalName: text.optional(),
+  isSticky: optionalTrue,
+});
+
 export const discoveryServiceSchema = z.object({
   key: id<ServiceKey>(),
   address,
   /** Its networks by cluster-wide name, with its lower-case aliases on each. */
   networks: z.array(z.object({ name: text, aliases: texts })).readonly(),
+  /** It is a frontend. Its tasks belong to other services, and list the frontend's ports. */
+  frontend: frontendSchema.optional(),
+  /** Its tasks are pods, which have DNS names only through frontends. */
+  isSandboxed: optionalTrue,
   /** All of its networks are internal, so it has no egress. */
   isInternal: optionalTrue,
   /** The name no longer resolves, but its remaining tasks may still connect to others. */
@@ -115,6 +131,7 @@ export const discoveryTableSchema = z.object({
 
 export type IpProtocol = z.infer<typeof protocol>;
 export type PublishedRange = Readonly<z.infer<typeof publishedRangeSchema>>;
+export type FrontendSettings = Readonly<z.infer<typeof frontendSchema>>;
 export type DiscoveryTask = Readonly<z.infer<typeof taskSchema>>;
 export type DiscoveryService = Readonly<z.infer<typeof discoveryServiceSchema>>;
 export type NodeRoute = Readonly<z.infer<typeof nodeRouteSchema>>;
@@ -138,4 +155,6 @@ export const ranks = {
   starting: 8,
   /** It is reachable only through its slot's address. */
   unhealthy: 16,
+  /** A pod keeps its address while it shuts down, unless its successor listens there. */
+  stopping: 32,
 } as const;

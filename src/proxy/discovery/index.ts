@@ -1,5 +1,6 @@
 /** Service discovery: DNS names, virtual IPs and the network policy between services. */
 
+export { findDestination } from "./authorize-connection.ts";
 export { describeServices, listDependentServices } from "./describe-services.ts";
 export {
   type DiscoveryBackend,
@@ -22,6 +23,7 @@ export {
   nodeRouteSchema,
   ranks,
 } from "./discovery-table.ts";
+export { planFrontendEntry } from "./frontend-entry.ts";
 export { findBridges, isEngineBridge } from "./host-routes.ts";
 export {
   groupByLocality,
@@ -53,6 +55,8 @@ export {
   type DirectoryEntry,
   listEligibleTasks,
   ServiceDirectory,
+  selectBestRanked,
   selectTargetTasks,
+  targetPortOf,
 } from "./service-directory.ts";
 export { planStartupIsolation } from "./startup-isolation.ts";

@@ -2,7 +2,8 @@
 
 import { z } from "zod";
 import type { NodeId, TaskId } from "../../lib/index.ts";
-import type { ClusterState, Service } from "../../model/state/index.ts";
+import type { BalanceSpec } from "../../model/spec/network/balance-spec.ts";
+import type { ClusterState } from "../../model/state/index.ts";
 
 export const localityTiersSchema = z.array(z.array(z.string()).readonly()).readonly();
 
@@ -11,11 +12,10 @@ export type LocalityTiers = z.infer<typeof localityTiersSchema>;
 
 /** Plans the tiers as seen from `self`. Returns undefined if no task is preferred. */
 export function planLocalityTiers(
-  service: Service | undefined,
+  locality: BalanceSpec["locality"],
   tasks: readonly { readonly id: TaskId; readonly nodeId: NodeId }[],
   { state, self }: { readonly state: Pick<ClusterState, "nodes">; readonly self: NodeId },
 ): LocalityTiers | undefined {
-  const locality = service?.spec.balance?.locality;
   if (locality === undefined) return undefined;
   const zoneOf = (node: NodeId) => state.nodes.get(node)?.labels["zone"];
   const ownZone = zoneOf(self);

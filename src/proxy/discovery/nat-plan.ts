@@ -29,6 +29,8 @@ export type FastPath = {
   readonly port: number;
   readonly targets: readonly string[];
   readonly total: number;
+  /** Set if the containers listen on another port. */
+  readonly targetPort?: number;
 };
 
 export type NatPlan = {
@@ -53,6 +55,8 @@ export type NatPlan = {
   /** Each container is in exactly one group. */
   readonly groups: readonly PolicyGroup[];
   readonly fastPaths: readonly FastPath[];
+  /** Local containers, each with a frontend that may lead back to it. */
+  readonly hairpins?: readonly { readonly address: string; readonly frontend: string }[];
   /** Virtual IPs whose only container is local. It receives TCP on every port. */
   readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];
   readonly expects: DiscoveryTable["expects"];

@@ -140,25 +140,31 @@ function buildGroupRules(group: PolicyGroup): Part {
   return { sets: { [name]: addressSet(group.addresses) }, chains: { [name]: { rules } } };
 }
 
-function buildFastPathRules({ containers, fastPaths: all, soleTargets = [] }: NatPlan): Part {
-  const { single = [], shared = [] } = Object.groupBy(all, ({ total }) =>
-    total === 1 ? "single" : "shared",
+function buildFastPathRules({
+  containers,
+  fastPaths: all,
+  soleTargets = [],
+  hairpins = [],
+}: NatPlan): Part {
+  const { single = [], shared = [] } = Object.groupBy(all, ({ total, targetPort }) =>
+    total === 1 && targetPort === undefined ? "single" : "shared",
   );
   const chainName = ({ address, port }: FastPath) => `share_${toIdentifier(address)}_${port}`;
   // A counter value that maps to no container falls through to the proxy.
-  const buildRoundRobin = ({ targets, total }: FastPath): NftChain => ({
-    rules: [
-      `dnat to numgen inc mod ${total} map { ${targets.map((to, i) => `${i} : ${to}`).join(", ")} }`,
-    ],
-  });
+  const buildRoundRobin = ({ targets, total, targetPort }: FastPath): NftChain => {
+    const dnat = `dnat to numgen inc mod ${total} map { ${targets.map((to, i) => `${i} : ${to}`).join(", ")} }`;
+    return { rules: [targetPort ? `meta l4proto tcp ${dnat} : ${targetPort}` : dnat] };
+  };
   return {
     sets: {
       itself: {
         type: "ipv4_addr . ipv4_addr",
-        elements: containers.flatMap(({ address, virtualIp, service }) => [
-          `${address} . ${virtualIp}`,
-          `${address} . ${service}`,
-        ]),
+        elements: containers
+          .flatMap(({ address, virtualIp, service }) => [
+            `${address} . ${virtualIp}`,
+            `${address} . ${service}`,
+          ])
+          .concat(hairpins.map(({ address, frontend }) => `${address} . ${frontend}`)),
       },
       // Covers ports that were only just opened. The container itself refuses closed ones.
       sole: {

@@ -23,6 +23,7 @@ import {
   type TaskStatus,
   tasksOf,
   taskTemplateContext,
+  templateOf,
 } from "../../model/state/index.ts";
 import { describeService, normalizeDnsName } from "./describe-services.ts";
 import {
@@ -35,7 +36,7 @@ import {
 import { planLocalityTiers } from "./locality.ts";
 import { planScaleFromZero } from "./scale-from-zero.ts";
 
-type DiscoveryInputs = {
+export type DiscoveryInputs = {
   readonly state: ClusterState;
   readonly observations: Observations;
   readonly self: NodeId;
@@ -107,14 +108,16 @@ function planLocality(service: Service, tasks: readonly Task[], inputs: Discover
     service.promotedRevision !== service.revision &&
     activeRolloutSpec(service).strategy?.kind === "canary" &&
     tasks.some(isOutdated);
-  const tiers = hasCanary ? undefined : planLocalityTiers(service, tasks, inputs);
+  const tiers = hasCanary
+    ? undefined
+    : planLocalityTiers(service.spec.balance?.locality, tasks, inputs);
   return tiers && { tiers };
 }
 
 /** Expands a host name template for one task. */
 function expandHostname(task: Task, { state, observations }: DiscoveryInputs) {
   const template = state.services.get(task.service)?.templates.get(task.revision)?.hostname;
-  if (template === undefined || !hasSwarmTemplate(template)) return undefined;
+  if (template === undefined || !hasSwarmTemplate(template) || isPod(state, task)) return undefined;
   const inputs = taskTemplateContext(
     state,
     task.id,
@@ -138,7 +141,7 @@ function listSlotsInUse(
   );
 }
 
-function createTaskDescriber(
+export function createTaskDescriber(
   inputs: DiscoveryInputs,
   key: ServiceKey,
 ): (task: Task, address: string) => DiscoveryTask {
@@ -163,7 +166,7 @@ function createTaskDescriber(
       tcp,
       udp,
       ...(rank !== undefined && { rank }),
-      ...(hostname !== undefined && { hostname }),
+      ...(hostname !== undefined && !isPod(inputs.state, task) && { hostname }),
       ...(real === undefined && { isOnMachine: true }),
       ...(task.nodeId === self && { here }),
     };
@@ -187,13 +190,20 @@ function computeRank(
   // A partitioned node still serves its own replicas.
   const reachability =
     task.nodeId === self ? "alive" : availabilityOf(observations.members.get(task.nodeId));
-  if (service === undefined || reachability === undefined || task.desired !== "running")
-    return undefined;
+  if (reachability === undefined) return undefined;
+  // A sandbox is reachable as long as it has an address.
+  const hasSandbox = isPod(state, task);
+  if (service === undefined || task.desired !== "running")
+    return hasSandbox ? ranks.stopping : undefined;
   // A pod's main container already runs while the task is starting.
-  if (phase !== "running" && phase !== "starting") return undefined;
+  if (phase !== "running" && phase !== "starting" && !hasSandbox) return undefined;
   return (
     reachabilityRanks[reachability] +
     healthRanks[phase === "running" && !isInStartGrace ? health : "starting"] +
     (getsTraffic(service, task.revision) ? 0 : ranks.standby)
   );
+}
+
+function isPod(state: ClusterState, task: Task): boolean {
+  return (task.pod ?? templateOf(state, task)?.sandbox) !== undefined;
 }

@@ -12,6 +12,7 @@ import {
   type ServiceDirectory,
   type ServiceTask,
   selectTargetTasks,
+  targetPortOf,
 } from "./service-directory.ts";
 
 export const dnsPort = 53;
@@ -44,6 +45,8 @@ function listEntryPorts(entry: DirectoryEntry): readonly ServiceAddressPort[] {
   const tasks = listEligibleTasks(entry);
   return protocols.flatMap((protocol) => {
     const ports = new Set(tasks.flatMap((task) => task[protocol]));
+    for (const each of tasks.flatMap(({ targets = [] }) => targets))
+      if (each.protocol === protocol) ports.add(each.port);
     for (const port of entry.service.wakesAt?.[protocol] ?? []) ports.add(port);
     return [...ports].map((port) => ({ protocol, address: entry.address, port }));
   });
@@ -73,7 +76,11 @@ export function planNat(
     })),
     groups: [...policies.values()].map((policy) => planPolicyGroup(policy, directory, services)),
     fastPaths: servicePorts.flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
+    hairpins: services.flatMap(({ frontend, address, tasks }) =>
+      frontend ? bridgeAddresses(tasks).map((each) => ({ address: each, frontend: address })) : [],
+    ),
     soleTargets: services.flatMap(listEntries).flatMap((entry) => {
+      if (entry.service.frontend) return [];
       const tasks = listEligibleTasks(entry);
       const targets = tasks.length === 1 && !entry.service.isMetered ? bridgeAddresses(tasks) : [];
       return targets.map((target) => ({ address: entry.address, target }));
@@ -166,10 +173,28 @@ function planFastPath(
   { protocol, address, port }: ServiceAddressPort,
 ): FastPath | undefined {
   const entry = directory.entries.get(address);
-  if (entry === undefined || protocol !== "tcp" || entry.service.isMetered) return undefined;
+  if (entry === undefined || protocol !== "tcp" || !hasFastPath(entry, port)) return undefined;
   const tasks = selectTargetTasks(entry, protocol, port);
   const targets = bridgeAddresses(tasks);
-  return targets.length === 0 ? undefined : { address, port, targets, total: tasks.length };
+  if (targets.length === 0) return undefined;
+  const [targetPort = port] = listTargetPorts(tasks, port);
+  return {
+    address,
+    port,
+    targets,
+    total: tasks.length,
+    ...(targetPort !== port && { targetPort }),
+  };
+}
+
+/** The kernel neither counts connections, nor keeps affinity, nor picks a port for each task. */
+function hasFastPath({ service: { isMetered, frontend }, tasks }: DirectoryEntry, port: number) {
+  if (frontend === undefined) return !isMetered;
+  return !frontend.isSticky && listTargetPorts(tasks, port).size === 1;
+}
+
+function listTargetPorts(tasks: readonly DiscoveryTask[], port: number): ReadonlySet<number> {
+  return new Set(tasks.flatMap((task) => targetPortOf(task, "tcp", port) ?? []));
 }
 
 function bridgeAddresses(tasks: readonly DiscoveryTask[]): readonly string[] {
@@ -177,8 +202,15 @@ function bridgeAddresses(tasks: readonly DiscoveryTask[]): readonly string[] {
 }
 
 /** Bridges do not hairpin, so connections that may lead back to their source use the proxy. */
-export function canUseFastPath({ task, service }: ServiceTask, address: string): boolean {
-  return address !== task.address && address !== service.address;
+export function canUseFastPath(
+  { task, service }: ServiceTask,
+  entry: DirectoryEntry,
+  port: number,
+): boolean {
+  const mayLeadBack = entry.service.frontend
+    ? entry.tasks.some(({ id }) => id === task.id)
+    : entry.address === task.address || entry.address === service.address;
+  return !mayLeadBack && hasFastPath(entry, port);
 }
 
 /** Whether removing the rules would let local containers reach more than they are allowed to. */

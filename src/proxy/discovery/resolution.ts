@@ -4,12 +4,18 @@ export type Resolution =
   | {
       readonly kind: "addresses";
       readonly addresses: readonly string[];
+      readonly srv?: readonly SrvRecord[];
       readonly ttlSeconds: number;
     }
   /** The reverse name of a cluster address. */
   | { readonly kind: "pointer"; readonly name: string; readonly ttlSeconds: number }
-  /** An alias of an external name. */
-  | ({ readonly kind: "alias"; readonly name: string; readonly ttlSeconds: number } & Forwarded)
+  /** An alias. The query is forwarded for the other name, unless `target` resolves that. */
+  | ({
+      readonly kind: "alias";
+      readonly name: string;
+      readonly ttlSeconds: number;
+      readonly target?: Resolution;
+    } & Forwarded)
   /** Not a cluster name, so the query is forwarded. */
   | ({ readonly kind: "outside" } & Forwarded)
   /** The name does not exist. */
@@ -19,10 +25,20 @@ export type Resolution =
   /** The query is dropped without a response. */
   | { readonly kind: "ignored" };
 
+export type SrvRecord = { readonly target: string; readonly port: number };
+
 type Forwarded = {
   /** Upstream servers in order. Defaults to the host's resolvers. */
   readonly servers?: readonly string[] | undefined;
 };
+
+/** Virtual IPs are stable, but the set of healthy tasks changes quickly. */
+export const ttlSeconds = 5;
+export const tasksTtlSeconds = 1;
+
+export const clusterZone = "cluster.local";
+
+export const podZone = "pod.cluster.local";
 
 /** The zone of fully qualified service names. */
 export const serviceZone = "svc.cluster.local";

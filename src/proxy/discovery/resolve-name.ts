@@ -1,16 +1,31 @@
-// Resolves cluster DNS names, including their Compose and Swarm forms, for a given client.
+// Resolves cluster DNS names, including their Compose, Swarm and Kubernetes forms, for a given client.
 
 import { splitServiceKey, taskId } from "../../lib/index.ts";
+import { frontendKey } from "../../model/state/frontends/frontend.ts";
 import { ipv4ToNumber, isInRange } from "../../model/state/index.ts";
+import { apiAddress } from "../../model/state/network/address-range.ts";
 import { normalizeDnsName } from "./describe-services.ts";
 import { type DiscoveryService, type DiscoveryTask, ranks } from "./discovery-table.ts";
+import {
+  findReverseName,
+  resolveDashedName,
+  resolveInFrontend,
+  resolveIpv4,
+} from "./frontend-records.ts";
 import { commonNetworks } from "./network-policy.ts";
-import { type Resolution, serviceZone, taskZone } from "./resolution.ts";
+import {
+  clusterZone,
+  podZone,
+  type Resolution,
+  serviceZone,
+  tasksTtlSeconds,
+  taskZone,
+  ttlSeconds,
+} from "./resolution.ts";
 import { type ServiceDirectory, type ServiceTask, selectBestRanked } from "./service-directory.ts";
 
-/** Virtual IPs are stable, but the set of healthy tasks changes quickly. */
-const ttlSeconds = 5;
-const tasksTtlSeconds = 1;
+/** Frontends may be aliases of each other, even in a loop. */
+const maxAliases = 8;
 
 /** The querying service. Undefined for a host process, which sees all and has no namespace. */
 export type QueryingService = DiscoveryService | undefined;
@@ -20,16 +35,17 @@ export type LookupResult = Resolution & { readonly hidden?: DiscoveryService };
 
 const none = { kind: "none" } as const;
 
-/** Resolves a name as seen by `client`. */
+/** Resolves a name as seen by `client`. `resolver` is the address that was queried. */
 export function resolveDnsName(
   directory: ServiceDirectory,
   client: QueryingService,
   question: string,
+  resolver?: string,
 ): LookupResult {
   const name = normalizeDnsName(question);
   const qualified = stripZone(name, taskZone);
   if (qualified !== undefined) return resolveTaskQualified(directory, client, qualified);
-  const found = new NameLookup(directory, client).find(name);
+  const found = new NameLookup(directory, client, resolver).find(name);
   if (found !== undefined) return found;
   // A forwarded query would let an internal service reach outside the cluster.
   return client?.isInternal ? none : { kind: "outside", servers: upstreamsOf(directory, client) };
@@ -43,8 +59,9 @@ export function resolveDnsNameForTask(
   directory: ServiceDirectory,
   { task, service }: ServiceTask,
   question: string,
+  resolver?: string,
 ): LookupResult {
-  const found = resolveDnsName(directory, service, question);
+  const found = resolveDnsName(directory, service, question, resolver);
   const own = task.here?.address;
   if (found.kind !== "addresses" || own === undefined || service.places.length !== 1) return found;
   const isOwnName =
@@ -70,11 +87,17 @@ class NameLookup {
   readonly #directory: ServiceDirectory;
   readonly #client: QueryingService;
   readonly #namespace: string | undefined;
+  readonly #resolver: string | undefined;
+  /** A pod on the host network looks like a host process. */
+  readonly #mayBePod: boolean;
+  #aliases = 0;
   #hidden: DiscoveryService | undefined;
   /** The namespaces that the current pass searches for an unqualified name. */
   #unqualified: "own" | "all" = "own";
 
-  constructor(directory: ServiceDirectory, client: QueryingService) {
+  constructor(directory: ServiceDirectory, client: QueryingService, resolver?: string) {
+    this.#resolver = resolver;
+    this.#mayBePod = client === undefined || client.isSandboxed === true;
     this.#directory = directory;
     this.#client = client;
     this.#namespace = client && splitServiceKey(client.key).namespace;
@@ -86,15 +109,57 @@ class NameLookup {
     const full = stripZone(name, serviceZone) ?? stripZone(name, "svc");
     // An alias of another namespace must not shadow a name such as `db.shop` or `shop-db-1`.
     const found =
-      this.#reverse(name) ?? this.#pass(name, full, "own") ?? this.#pass(name, full, "all");
+      this.#reverse(name) ??
+      resolveDashedName(stripZone(name, podZone) ?? "") ??
+      (full === undefined
+        ? this.#frontend(name, this.#namespace)
+        : this.#frontend(...splitLast(full, "."))) ??
+      this.#pass(name, full, "own") ??
+      this.#inOtherNamespaces(name, full);
     if (found !== undefined) return found;
     const hidden = this.#hidden;
+    // Most of what a pod's search list produces is in the cluster's zone, and does not exist.
+    const isInZone =
+      full !== undefined || (this.#mayBePod && `.${name}`.endsWith(`.${clusterZone}`));
     // No public name ends in a number.
-    const isClusterName = full !== undefined || link !== undefined || /\.\d+$/.test(name);
+    const isClusterName = isInZone || link !== undefined || /\.\d+$/.test(name);
     // `shop.dev` may also be a public name, which an unrelated namespace must not shadow.
     if (hidden !== undefined && (isClusterName || this.#isInClientNamespace(hidden)))
       return { ...none, hidden };
     return isClusterName ? none : undefined;
+  }
+
+  /** All pods share a network, so a pod finds other namespaces only through its search list. */
+  #inOtherNamespaces(name: string, full: string | undefined): LookupResult | undefined {
+    if (this.#client?.isSandboxed) return undefined;
+    return this.#pass(name, full, "all") ?? this.#frontend(...splitLast(name, "."));
+  }
+
+  /** Resolves `[PREFIX.]FRONTEND`. */
+  #frontend(name: string, namespace = ""): LookupResult | undefined {
+    const builtIn = this.#builtIn(`${name}.${namespace}`);
+    if (builtIn !== undefined) return builtIn;
+    const [prefix, own] = splitLast(name, ".");
+    const frontend = this.#directory.table.services.get(frontendKey(namespace, own));
+    const found = frontend && resolveInFrontend(frontend, prefix);
+    if (frontend === undefined || found === undefined) return undefined;
+    if (this.#isVisible(frontend)) return found.kind === "alias" ? this.#follow(found) : found;
+    this.#hidden ??= frontend;
+    return undefined;
+  }
+
+  /** Resolves the two Services that every Kubernetes cluster has. */
+  #builtIn(name: string): LookupResult | undefined {
+    if (!this.#mayBePod) return undefined;
+    if (name === "kubernetes.default") return resolveIpv4(apiAddress(this.#directory.table.range));
+    return name === "kube-dns.kube-system" ? resolveIpv4(this.#resolver ?? "") : undefined;
+  }
+
+  #follow(alias: Extract<Resolution, { kind: "alias" }>): LookupResult {
+    if (stripZone(alias.name, clusterZone) === undefined)
+      return { ...alias, servers: upstreamsOf(this.#directory, this.#client) };
+    this.#aliases += 1;
+    return this.#aliases > maxAliases ? none : { ...alias, target: this.find(alias.name) ?? none };
   }
 
   #pass(
@@ -255,6 +320,8 @@ class NameLookup {
     const entry = this.#directory.entries.get(address);
     if (entry === undefined || entry.service.isRemoved || !this.#isVisible(entry.service))
       return none;
+    if (entry.service.frontend || entry.service.isSandboxed)
+      return { kind: "pointer", name: findReverseName(this.#directory, entry), ttlSeconds };
     const { namespace, name: service } = splitServiceKey(entry.service.key);
     const labels = [service.toLowerCase(), entry.slot ?? [], namespace, serviceZone];
     return { kind: "pointer", name: labels.flat().join("."), ttlSeconds };

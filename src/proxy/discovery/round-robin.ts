@@ -1,6 +1,8 @@
 // Balances service connections across the tasks behind a virtual IP.
 
 import { type Random, randomBelow } from "../../lib/index.ts";
+import { pickByRendezvous } from "../../lib/rendezvous.ts";
+import { hash32 } from "../../lib/text-hash.ts";
 import { type DiscoveryTask, type IpProtocol, ranks } from "./discovery-table.ts";
 import { groupByLocality } from "./locality.ts";
 import { type DirectoryEntry, listListeningTasks, selectTargetTasks } from "./service-directory.ts";
@@ -10,6 +12,8 @@ export type RoundRobinTarget = {
   readonly port: number;
   /** The kernel's fast path has already given local containers their share. */
   readonly isPastFastPath: boolean;
+  /** Identifies the client for session affinity. */
+  readonly client?: string | undefined;
 };
 
 type Rotation = { readonly tasks: readonly DiscoveryTask[]; cursor: number };
@@ -27,7 +31,14 @@ export class TaskRoundRobin {
   *order(entry: DirectoryEntry, target: RoundRobinTarget): Iterable<DiscoveryTask> {
     const rotation = this.#getRotation(entry, target);
     const { tasks, cursor } = rotation;
-    const first = tasks[cursor % tasks.length];
+    const first =
+      entry.service.frontend?.isSticky && target.client !== undefined
+        ? pickByRendezvous(
+            hash32(target.client),
+            tasks.map((task) => ({ taskId: task.id, task })),
+            () => true,
+          )?.task
+        : tasks[cursor % tasks.length];
     if (first === undefined) return;
     rotation.cursor += 1;
     yield first;

@@ -17,7 +17,7 @@ import { groupByLocality } from "./locality.ts";
 import { findPolicyDenial, type PolicyDenial } from "./network-policy.ts";
 import { isPublished } from "./published-ranges.ts";
 
-/** The target of a virtual IP: a service or one of its slots. */
+/** The target of a virtual IP: a service, one of its slots, or a frontend. */
 export type DirectoryEntry = {
   readonly address: string;
   readonly service: DiscoveryService;
@@ -73,6 +73,11 @@ export class ServiceDirectory {
       );
   }
 
+  /** Lists the frontends that select a pod with this address. */
+  listFrontendsOf(address: string): readonly DiscoveryService[] {
+    return frontendsByPodAddress(this.table.services).get(address) ?? [];
+  }
+
   /** Finds the target of an external name that a service of the namespace declares. */
   findExternal(namespace: string, name: string): string | undefined {
     return this.#byExternalName.get(`${namespace}/${name}`)?.at(-1)?.externals?.[name];
@@ -116,20 +121,30 @@ function uniqueIndex<K, V>(entriesOf: (service: DiscoveryService) => readonly (r
   );
 }
 
+function ownTasksOf({ frontend, tasks }: DiscoveryService): readonly DiscoveryTask[] {
+  return frontend ? [] : tasks;
+}
+
+const frontendsByPodAddress = groupIndex(
+  ({ frontend, tasks }) => (frontend ? tasks.map(({ address }) => address) : []),
+  compareServices,
+);
+
 const entriesByAddress = uniqueIndex((service) =>
   listEntries(service).map((entry) => [entry.address, entry]),
 );
 const tasksById = uniqueIndex((service) =>
-  service.tasks.map((task) => [task.id, { task, service }]),
+  ownTasksOf(service).map((task) => [task.id, { task, service }]),
 );
 
-const servicesByName = groupIndex(({ key, networks, isRemoved }) => {
+const servicesByName = groupIndex(({ key, networks, isRemoved, isSandboxed, frontend }) => {
+  if (isRemoved || isSandboxed || frontend) return [];
   const aliases = networks.flatMap((network) => network.aliases);
-  return isRemoved ? [] : [splitServiceKey(key).name.toLowerCase(), ...aliases];
+  return [splitServiceKey(key).name.toLowerCase(), ...aliases];
 }, compareServices);
 
 const servicesByHostname = groupIndex(
-  ({ tasks }) => tasks.flatMap(({ hostname }) => hostname ?? []),
+  (service) => ownTasksOf(service).flatMap(({ hostname }) => hostname ?? []),
   compareServices,
 );
 
@@ -139,7 +154,7 @@ const servicesByExternalName = groupIndex(({ key, externals = {}, isRemoved }) =
 }, compareServices);
 
 const localTasksByService = selectIndex((service: DiscoveryService) => {
-  const local = service.tasks.flatMap((task) => (task.here ? { task, service } : []));
+  const local = ownTasksOf(service).flatMap((task) => (task.here ? { task, service } : []));
   return local.length === 0 ? undefined : local;
 });
 
@@ -150,8 +165,20 @@ export function listLocalTasks({ services }: IndexedDiscovery): readonly Service
     .sort((a, b) => compareServices(a.service, b.service));
 }
 
+/** Lists the services and frontends that have a task on this node. */
+export function listLocalServices(table: IndexedDiscovery): ReadonlySet<DiscoveryService> {
+  const frontends = frontendsByPodAddress(table.services);
+  return new Set(
+    listLocalTasks(table).flatMap(({ task, service }) => [
+      service,
+      ...(frontends.get(task.address) ?? []),
+    ]),
+  );
+}
+
 /** Lists a service's own virtual IP and those of its slots. */
 export function listEntries(service: DiscoveryService): readonly DirectoryEntry[] {
+  if (service.frontend?.isHeadless || service.frontend?.externalName) return [];
   const bySlot = Map.groupBy(service.tasks, (task) => task.address);
   return [
     { address: service.address, service, tasks: service.tasks },
@@ -165,7 +192,10 @@ export function listEntries(service: DiscoveryService): readonly DirectoryEntry[
 }
 
 /** Lists the tasks that may receive connections. */
-export function listEligibleTasks({ tasks, slot }: DirectoryEntry): readonly DiscoveryTask[] {
+export function listEligibleTasks({
+  tasks,
+  slot,
+}: Pick<DirectoryEntry, "tasks" | "slot">): readonly DiscoveryTask[] {
   return tasks.filter(
     ({ rank }) => rank !== undefined && (slot !== undefined || rank < ranks.unhealthy),
   );
@@ -185,7 +215,8 @@ export function selectTargetTasks(
 
 /**
  * Lists the tasks that are known to listen on a port. For a published port without any, lists all
- * eligible tasks: media and FTP servers open a port just before the client connects.
+ * eligible tasks: media and FTP servers open a port just before the client connects. Likewise for a
+ * frontend, whose pod may be ready before its port is reported.
  */
 export function listListeningTasks(
   entry: DirectoryEntry,
@@ -194,7 +225,19 @@ export function listListeningTasks(
 ): readonly DiscoveryTask[] {
   const tasks = listEligibleTasks(entry);
   const listening = tasks.filter((task) => task[protocol].includes(port));
-  return listening.length === 0 && isPublished(entry.service, protocol, port) ? tasks : listening;
+  if (listening.length > 0) return listening;
+  if (entry.service.frontend) return tasks.filter((task) => targetPortOf(task, protocol, port));
+  return isPublished(entry.service, protocol, port) ? tasks : [];
+}
+
+/** Maps the port of a virtual IP to the task's own. Undefined if a frontend's pod lacks it. */
+export function targetPortOf(
+  { targets }: Pick<DiscoveryTask, "targets">,
+  protocol: IpProtocol,
+  port: number,
+): number | undefined {
+  if (targets === undefined) return port;
+  return targets.find((each) => each.protocol === protocol && each.port === port)?.target;
 }
 
 export function selectBestRanked(tasks: readonly DiscoveryTask[]): readonly DiscoveryTask[] {

@@ -143,7 +143,7 @@ t.test("the NAT plan covers only ports with a listener", async (t) => {
   t.strictSame(natPlanFor(cluster).soleTargets, [{ address: "198.18.1.1", target: "172.17.0.2" }]);
   const caller = defined(cluster.directory().tasks.get(taskId("web1")));
   t.strictSame(
-    ["web", "web.1", "web.2"].map((name) => canUseFastPath(caller, cluster.entry(name).address)),
+    ["web", "web.1", "web.2"].map((name) => canUseFastPath(caller, cluster.entry(name), 80)),
     [false, false, true],
   );
 });

@@ -100,6 +100,9 @@ function volumeUses(spec: ServiceSpec): readonly ResourceUse[] {
 }
 
 function networkUses(spec: ServiceSpec): readonly ResourceUse[] {
+  // A pod has no DNS name of its own, and no namespace owns the network that all pods share.
+  if (spec.template.sandbox)
+    return [{ kind: "network", name: networkName(spec.namespace, defaultAttachment) }];
   const { attachments = [defaultAttachment], aliases = [] } = spec.network ?? {};
   const { hostname, engine, pod } = spec.template;
   const host = hostname && resolveTemplatedName(hostname, spec);

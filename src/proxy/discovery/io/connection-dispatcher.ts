@@ -165,10 +165,11 @@ export class ConnectionDispatcher implements ListenerHandler, Disposable {
     // A container that is still unknown will retry. Many programs treat an error as final.
     if (origin === undefined || directory === undefined) return { kind: "ignored" };
     const client = origin === "machine" ? undefined : origin.service;
+    const resolver = this.#options.hostNetwork()?.resolver;
     let found =
       origin === "machine"
-        ? resolveDnsName(directory, client, name)
-        : resolveDnsNameForTask(directory, origin, name);
+        ? resolveDnsName(directory, client, name, resolver)
+        : resolveDnsNameForTask(directory, origin, name, resolver);
     if (found.kind === "failure") {
       await waitForDirectory(
         applied,

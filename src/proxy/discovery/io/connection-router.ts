@@ -24,6 +24,7 @@ import {
   listListeningTasks,
   type ServiceDirectory,
   type ServiceTask,
+  targetPortOf,
 } from "../service-directory.ts";
 import { hasProcessExited, waitForDirectory } from "./dns/identify-source.ts";
 import type { AdmitConnection, Flow, FlowListener, MeshTransport } from "./mesh-transport.ts";
@@ -149,7 +150,7 @@ export class ConnectionRouter {
     const onEnd = this.#beginUse(connection.protocol === "tcp" ? task : undefined);
     return {
       ...destination,
-      from: this.#chooseSourceAddress(connection.caller, destination.address),
+      from: this.#chooseSourceAddress(connection.caller, task, destination.address),
       onEnd,
     };
   };
@@ -195,10 +196,11 @@ export class ConnectionRouter {
       !this.#isAllowed(directory, origin, entry)
     )
       return false;
-    const isPastFastPath = !entry.service.isMetered && this.#isPastFastPath(origin, servicePort);
+    const isPastFastPath = this.#isPastFastPath(origin, entry, servicePort);
+    const client = identifyClient(origin);
     const failedNodes = new Set<NodeId>();
     let attempts = 0;
-    for (const task of this.#roundRobin.order(entry, { ...servicePort, isPastFastPath })) {
+    for (const task of this.#roundRobin.order(entry, { ...servicePort, isPastFastPath, client })) {
       const route = failedNodes.has(task.nodeId)
         ? undefined
         : this.#findRoute(directory, task, toConnectionSource(origin), servicePort);
@@ -211,9 +213,13 @@ export class ConnectionRouter {
     return false;
   }
 
-  #isPastFastPath(origin: ConnectionOrigin, { protocol, address }: ServiceAddressPort): boolean {
+  #isPastFastPath(
+    origin: ConnectionOrigin,
+    entry: DirectoryEntry,
+    { protocol, port }: ServiceAddressPort,
+  ): boolean {
     if (typeof origin === "string" || protocol !== "tcp") return false;
-    return this.#options.hostNetwork()?.hasFastPath === true && canUseFastPath(origin, address);
+    return this.#options.hostNetwork()?.hasFastPath === true && canUseFastPath(origin, entry, port);
   }
 
   #isAllowed(
@@ -237,28 +243,39 @@ export class ConnectionRouter {
     { protocol, address, port }: ServiceAddressPort,
   ): ConnectionRoute | undefined {
     const node = directory.nodes.get(task.nodeId);
-    if (node !== undefined)
-      return {
-        kind: "node",
-        node,
-        connection: { protocol, to: address, port, task: task.id, caller },
-      };
+    if (node !== undefined) {
+      // The peer may know another version of a frontend, and needs it only for a published port.
+      const dialled =
+        task.targets && caller.kind !== "outside"
+          ? { to: task.address, port: targetPortOf(task, protocol, port) ?? port }
+          : { to: address, port };
+      return { kind: "node", node, connection: { protocol, ...dialled, task: task.id, caller } };
+    }
     const destination = hasProcessExited(task) ? undefined : findDestination(task, protocol, port);
     return (
       destination && {
         kind: "local",
         ...destination,
-        from: this.#chooseSourceAddress(caller, destination.address),
+        from: this.#chooseSourceAddress(caller, task, destination.address),
       }
     );
   }
 
   /** The range is local on every host, so the task can be shown the client's virtual IP. */
-  #chooseSourceAddress(caller: ConnectionSource, destination: string): string | undefined {
+  #chooseSourceAddress(
+    caller: ConnectionSource,
+    task: DiscoveryTask,
+    destination: string,
+  ): string | undefined {
     const hostNetwork = this.#options.hostNetwork();
     if (hostNetwork === undefined || caller.kind === "outside" || destination.includes(":"))
       return undefined;
-    return caller.kind === "task" ? caller.address : hostNetwork.resolver;
+    if (caller.kind !== "task") return hostNetwork.resolver;
+    // A sandbox holds its virtual IP, so replies to that address would never leave it.
+    const isOwn =
+      caller.address === task.address &&
+      this.#options.directory.get()?.tasks.get(task.id)?.service.isSandboxed;
+    return isOwn ? hostNetwork.resolver : caller.address;
   }
 
   /** Whether both ends of a flow are unchanged and still allowed to communicate. */
@@ -293,4 +310,9 @@ export class ConnectionRouter {
 function toConnectionSource(origin: ConnectionOrigin): ConnectionSource {
   if (typeof origin === "string") return { kind: origin };
   return { kind: "task", task: origin.task.id, address: origin.task.address };
+}
+
+function identifyClient(origin: ConnectionOrigin): string | undefined {
+  if (origin === "outside") return undefined;
+  return origin === "machine" ? origin : origin.task.address;
 }

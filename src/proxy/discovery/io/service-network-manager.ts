@@ -18,7 +18,7 @@ import type { IndexedDiscovery } from "../discovery-table.ts";
 import { findPolicyDenial } from "../network-policy.ts";
 import { withoutTasks } from "../plan-nat.ts";
 import { RefusalCounts } from "../refusal-counts.ts";
-import { listLocalTasks, ServiceDirectory } from "../service-directory.ts";
+import { listLocalServices, ServiceDirectory } from "../service-directory.ts";
 import { ConnectionDispatcher } from "./connection-dispatcher.ts";
 import { ConnectionRouter, type ConnectionRouterOptions } from "./connection-router.ts";
 import { hasProcessExited } from "./dns/identify-source.ts";
@@ -247,6 +247,5 @@ export class ServiceNetworkManager {
 }
 
 function withoutExitedTasks(table: IndexedDiscovery): IndexedDiscovery {
-  const local = new Set(listLocalTasks(table).map(({ service }) => service));
-  return withoutTasks(table, hasProcessExited, local);
+  return withoutTasks(table, hasProcessExited, listLocalServices(table));
 }

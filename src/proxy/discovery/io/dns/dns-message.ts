@@ -4,7 +4,16 @@
  */
 import { encodeFrame, type FrameFormat, FrameReader } from "../../../../lib/frames.ts";
 
-export const recordTypes = { a: 1, cname: 5, ptr: 12, opt: 41, ixfr: 251, axfr: 252, any: 255 };
+export const recordTypes = {
+  a: 1,
+  cname: 5,
+  ptr: 12,
+  srv: 33,
+  opt: 41,
+  ixfr: 251,
+  axfr: 252,
+  any: 255,
+};
 export const internetClass = 1;
 
 export const responseCodes = { noError: 0, formErr: 1, servFail: 2, nxDomain: 3, notImp: 4 };

@@ -30,7 +30,6 @@ export type ResponderSettings = UpstreamSettings & {
 
 type Query = DnsMessage & { readonly question: DnsQuestion; readonly source: string };
 type Outcome = Pick<DnsMessage, "flags" | "sections">;
-type AnswerableResolution = Exclude<Resolution, { kind: "ignored" }>;
 
 const plainMaxBytes = 512;
 const badVersion = 1;
@@ -94,21 +93,15 @@ export class DnsResponder implements Disposable {
     }
   }
 
-  async #answer(query: Query, resolution: AnswerableResolution): Promise<Outcome> {
+  async #answer(query: Query, resolution: Resolution): Promise<Outcome> {
     const { question } = query;
     const { name } = question;
     if (query.edns?.upperCode === badVersion) return { flags: 0 };
     const isTransfer = question.type === recordTypes.axfr || question.type === recordTypes.ixfr;
     if (query.flags & flagBits.opcode || isTransfer) return { flags: responseCodes.notImp };
     switch (resolution.kind) {
-      case "addresses": {
-        const ttl = resolution.ttlSeconds;
-        const addresses = asksFor(question, recordTypes.a) ? rotate(resolution.addresses) : [];
-        return answerAuthoritatively(
-          question,
-          addresses.map((data) => ({ type: "A", name, ttl, data })),
-        );
-      }
+      case "addresses":
+        return answerAuthoritatively(question, listAnswers(question, resolution));
       case "pointer": {
         const pointer = {
           type: "PTR",
@@ -125,14 +118,12 @@ export class DnsResponder implements Disposable {
       case "none":
         return answerAuthoritatively(question, [], responseCodes.nxDomain);
       case "failure":
+      case "ignored":
         return failed;
     }
   }
 
-  async #followAlias(
-    query: Query,
-    to: Extract<AnswerableResolution, { kind: "alias" }>,
-  ): Promise<Outcome> {
+  async #followAlias(query: Query, to: Extract<Resolution, { kind: "alias" }>): Promise<Outcome> {
     const { question } = query;
     const target = renameQuestion(question, to.name);
     const alias = {
@@ -142,7 +133,10 @@ export class DnsResponder implements Disposable {
       data: target.name,
     } as const;
     if (asksFor(question, recordTypes.cname)) return answerAuthoritatively(question, [alias]);
-    const reply = await this.#forward({ ...query, question: target }, to.servers);
+    const renamed = { ...query, question: target };
+    const reply = to.target
+      ? { id: query.id, question: target, ...(await this.#answer(renamed, to.target)) }
+      : await this.#forward(renamed, to.servers);
     if (reply === undefined) return failed;
     return answerAuthoritatively(
       question,
@@ -168,6 +162,18 @@ function answerAuthoritatively(
   flags = responseCodes.noError,
 ): Outcome {
   return { flags: flagBits.authoritative | flags, sections: [writeAnswers(question, answers)] };
+}
+
+function listAnswers(
+  question: DnsQuestion,
+  { addresses, srv = [], ttlSeconds: ttl }: Extract<Resolution, { kind: "addresses" }>,
+): readonly Answer[] {
+  const { name } = question;
+  if (asksFor(question, recordTypes.a))
+    return rotate(addresses).map((data) => ({ type: "A", name, ttl, data }));
+  if (!asksFor(question, recordTypes.srv)) return [];
+  // Load balancers read a weight of 0 as disabled.
+  return srv.map((each) => ({ type: "SRV", name, ttl, data: { ...each, weight: 100 } }));
 }
 
 function asksFor(question: DnsQuestion, type: number): boolean {
