@@ -1,6 +1,7 @@
-// Matches requests to ingress routes by host name and path prefix.
+// Matches requests to ingress routes by host name and path.
 
-import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
+import { anyHost, hostRouteName } from "../model/spec/network/ingress-patterns.ts";
+import type { ProxyOptions } from "../model/spec/network/ingress-spec.ts";
 import { normalizeHostName, toWildcardName } from "./http/client-hello.ts";
 import {
   canonicalizeEscapes,
@@ -17,7 +18,8 @@ import { changesPath, isGuarded } from "./middleware/classify-options.ts";
 type Route<T> = {
   readonly host: string;
   readonly path: string;
-  readonly options?: RouteOptions | undefined;
+  readonly isExact?: boolean | undefined;
+  readonly options?: ProxyOptions | undefined;
   readonly value: T;
 };
 
@@ -34,19 +36,21 @@ type Match<T> = { readonly value: T; readonly normalized?: NormalizedTarget };
 type Rule<T> = Match<T> & {
   readonly path: string;
   readonly decodedPath: string;
+  readonly isExact: boolean;
   /** For an access-controlled route: its path as lenient applications interpret it. */
   readonly guarded: string | undefined;
   readonly dependsOnPath: boolean;
 };
 
 /**
- * Finds the route for a host and path. An exact host wins over a single-label wildcard. Within a
- * host, the longest path prefix wins, compared by whole decoded segments.
+ * Finds the route for a host and path. An exact host wins over a single-label wildcard, and that
+ * over rules for any host. Within a host, an exact path wins, and then the longest prefix, compared
+ * by whole decoded segments.
  */
 export class HostRouter<T> {
-  /** Rules by host in match order, including those of the host's wildcard. */
+  /** Rules by host in match order, including those of the host's wildcard and of any host. */
   readonly #rules = new Map<string, readonly Rule<T>[]>();
-  /** Each host's own rules, by configured path. */
+  /** Each host's own rules, by route name. */
   readonly #ownRules = new Map<string, Map<string, Rule<T>>>();
 
   /** Of several routes with the same host and path, the first wins. */
@@ -60,17 +64,17 @@ export class HostRouter<T> {
     remove,
   }: {
     readonly set: readonly Route<T>[];
-    readonly remove: readonly Pick<Route<T>, "host" | "path">[];
+    readonly remove: readonly Pick<Route<T>, "host" | "path" | "isExact">[];
   }): void {
-    for (const { host, path } of remove) this.#ownRules.get(host)?.delete(path);
+    for (const route of remove) this.#ownRules.get(route.host)?.delete(hostRouteName(route));
     for (const route of set) {
       const own = this.#ownRules.get(route.host) ?? new Map<string, Rule<T>>();
-      this.#ownRules.set(route.host, own.set(route.path, compileRule(route)));
+      this.#ownRules.set(route.host, own.set(hostRouteName(route), compileRule(route)));
     }
     const hosts = new Set([...set, ...remove].map(({ host }) => host));
     if (hosts.values().some((host) => host === toWildcardName(host))) {
       for (const host of this.#ownRules.keys())
-        if (hosts.has(toWildcardName(host))) hosts.add(host);
+        if (hosts.has(anyHost) || hosts.has(toWildcardName(host))) hosts.add(host);
     }
     for (const host of hosts) this.#orderRules(host);
   }
@@ -85,7 +89,7 @@ export class HostRouter<T> {
       [...(this.#ownRules.get(name) ?? [])]
         .sort(([pathA, a], [pathB, b]) => byPrecedence(a, b) || (pathA < pathB ? -1 : 1))
         .map(([, rule]) => rule);
-    this.#rules.set(host, [...new Set([host, toWildcardName(host)])].flatMap(order));
+    this.#rules.set(host, [...new Set([host, toWildcardName(host), anyHost])].flatMap(order));
   }
 
   /** `host` is a Host header, with or without a port. `target` is a request target. */
@@ -98,26 +102,41 @@ export class HostRouter<T> {
     for (const rule of rules) {
       if (rule.guarded !== undefined || rule.path !== rule.decodedPath)
         return matchNormalized(rules, target);
-      if (isPathPrefix(rule.path, path)) return rule;
+      if (matchesPath(rule, path)) return rule;
     }
     return undefined;
   }
 
   #findRules(name: string): readonly Rule<T>[] | undefined {
-    return this.#rules.get(name) ?? this.#rules.get(toWildcardName(name));
+    return (
+      this.#rules.get(name) ?? this.#rules.get(toWildcardName(name)) ?? this.#rules.get(anyHost)
+    );
   }
 }
 
-function compileRule<T>({ path: rawPath, options = {}, value }: Route<T>): Rule<T> {
-  const guarded = isGuarded(options) ? normalizeLeniently(rawPath) : undefined;
+function compileRule<T>({
+  path: rawPath,
+  isExact = false,
+  options = {},
+  value,
+}: Route<T>): Rule<T> {
+  const guarded = isGuarded(options) && !isExact ? normalizeLeniently(rawPath) : undefined;
   // Many applications treat `/admin` and `/admin/` as the same resource.
   const path = guarded === undefined ? rawPath : stripTrailingSlash(rawPath) || "/";
-  const dependsOnPath = path !== "/" || changesPath(options);
-  return { value, path, decodedPath: canonicalizeEscapes(path), guarded, dependsOnPath };
+  const dependsOnPath = path !== "/" || isExact || changesPath(options);
+  return { value, path, decodedPath: canonicalizeEscapes(path), isExact, guarded, dependsOnPath };
+}
+
+function matchesPath<T>({ decodedPath, isExact }: Rule<T>, path: string): boolean {
+  return isExact ? path === decodedPath : isPathPrefix(decodedPath, path);
 }
 
 function byPrecedence<T>(a: Rule<T>, b: Rule<T>): number {
-  return b.decodedPath.length - a.decodedPath.length || Number(!a.guarded) - Number(!b.guarded);
+  return (
+    b.decodedPath.length - a.decodedPath.length ||
+    Number(b.isExact) - Number(a.isExact) ||
+    Number(!a.guarded) - Number(!b.guarded)
+  );
 }
 
 /**
@@ -128,7 +147,7 @@ function matchNormalized<T>(rules: readonly Rule<T>[], target: string): Match<T>
   const rawPath = stripQuery(target);
   const path = removeDotSegments(rawPath);
   const decodedPath = canonicalizeEscapes(path);
-  const index = rules.findIndex((rule) => isPathPrefix(rule.decodedPath, decodedPath));
+  const index = rules.findIndex((rule) => matchesPath(rule, decodedPath));
   const rule = rules[index];
   if (rule === undefined) return undefined;
   const { value } = rule;

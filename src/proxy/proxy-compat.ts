@@ -16,6 +16,9 @@ export const httpsRevision = 4;
 /** The first revision with middleware and the PROXY protocol. */
 const middlewareRevision = 4;
 
+/** The first revision with the matches and options of route records. */
+const routeRecordsRevision = 5;
+
 type ProxyInfo = { readonly revision: number; readonly socketPath: string };
 
 /** Formats the command that stops a proxy. It needs sudo, as only the daemon's user has access. */
@@ -71,7 +74,11 @@ export function findUnsupportedHosts(
  * Reduces a plan to what an older proxy can serve safely. Routes that it cannot protect get no
  * endpoints.
  */
-export function downgradePlan(revision: number, plan: RoutePlan): RoutePlan {
+export function downgradePlan(revision: number, full: RoutePlan): RoutePlan {
+  const known = full.hostRoutes.filter(
+    ({ targetIndex }) => revision >= routeRecordsRevision || targetIndex === undefined,
+  );
+  const plan = known.length < full.hostRoutes.length ? { ...full, hostRoutes: known } : full;
   if (revision >= middlewareRevision) return plan;
   const closed = findUnsupportedHosts(revision, plan.hostRoutes);
   const hostRoutes = keepHighestWeight(plan.hostRoutes).map((route) =>

@@ -6,11 +6,9 @@ import {
   type PortSpec,
   type ServiceSpec,
 } from "../model/spec/index.ts";
+import { hostRouteName } from "../model/spec/network/ingress-patterns.ts";
 
-/** Formats the metrics name of a host route: `shop.example/api`. */
-export function hostRouteName({ host, path }: { readonly host: string; readonly path: string }) {
-  return host + path;
-}
+export { hostRouteName };
 
 /** Formats the metrics name of a published port: `:8080` or `10.0.0.1:8080`. */
 export function portRouteName(address: string | undefined, port: number): string {

@@ -2,7 +2,7 @@
 
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import type { BalanceSpec } from "../model/spec/network/balance-spec.ts";
-import type { RouteOptions } from "../model/spec/network/ingress-spec.ts";
+import type { ProxyOptions } from "../model/spec/network/ingress-spec.ts";
 import type { DiscoveryTable, LocalityTiers } from "./discovery/index.ts";
 
 /** A replica that can receive traffic. */
@@ -61,13 +61,16 @@ export type PublishedPort = {
 export type ScopedPort = PublishedPort & { readonly address?: string | undefined };
 
 export type HostRoute = {
-  /** Lower-case host name, or `*.` and a suffix. */
+  /** Lower-case host name, `*.` and a suffix, or `anyHost`. */
   readonly host: string;
   readonly path: string;
+  readonly isExact?: boolean | undefined;
+  /** For a rule of a route record: the position of the backend among its targets. */
+  readonly targetIndex?: number | undefined;
   /** Leaves TLS to the service that publishes the HTTPS port, unless another route enables it. */
   readonly hasNoTls?: boolean | undefined;
   readonly backend: Backend;
-  readonly options?: RouteOptions | undefined;
+  readonly options?: ProxyOptions | undefined;
   /** Redirects plain HTTP requests to HTTPS. */
   readonly redirectsToHttps?: boolean | undefined;
 };

@@ -195,9 +195,10 @@ function explainRoute(
   if (options.isInMaintenance)
     return refused("gets 503: `maintenance` is set. To serve requests, remove it and deploy again");
   const middleware = new RouteMiddleware(path, options);
-  const loop = middleware.detectLoop(target, { host: url.host, isTls: url.protocol === "https:" });
+  const origin = { host: url.host, isTls: url.protocol === "https:" };
+  const loop = middleware.detectLoop(target, origin);
   if (loop !== undefined) return refused(`gets 404: ${loop}`);
-  const location = middleware.locationFor(target);
+  const location = middleware.locationFor(target, origin);
   const guard = options.users === undefined ? "" : ", with a password";
   if (location !== undefined) return served(`is redirected to ${location}${guard}`);
   if (value.replicas.length === 0 && !value.isAsleep)

@@ -243,7 +243,7 @@ export function activeRolloutSpec({ spec, rollout, revisions }: Service): Rollou
   return strategy?.kind === "blue-green" ? { ...rollback, strategy } : rollback;
 }
 
-export function serviceKeyOf(spec: ServiceSpec): ServiceKey {
+export function serviceKeyOf(spec: Pick<ServiceSpec, "namespace" | "name">): ServiceKey {
   return serviceKey(spec.namespace, spec.name);
 }
 

@@ -1,7 +1,11 @@
 /** Reads and rewrites header fields in validated text: `Name: value` lines, each with its CRLF. */
 
-/** An empty value removes the field. */
-export type Field = { readonly name: string; readonly value: string };
+/** An empty value removes the field. With `isAdded`, existing lines stay. */
+export type Field = {
+  readonly name: string;
+  readonly value: string;
+  readonly isAdded?: true | undefined;
+};
 
 /** Creates a reader for one field, which joins repeated lines with commas. */
 export function createFieldReader(name: string): (lines: string) => string | undefined {
@@ -18,7 +22,9 @@ export function createFieldReader(name: string): (lines: string) => string | und
  */
 export function createFieldWriter(fields: readonly Field[]): (lines: string) => string {
   if (fields.length === 0) return (lines) => lines;
-  const names = fields.map(({ name }) => name.replace(/[^a-z\d]/gi, "[^a-z\\d:\\s]"));
+  const names = fields
+    .filter(({ isAdded }) => !isAdded)
+    .map(({ name }) => name.replace(/[^a-z\d]/gi, "[^a-z\\d:\\s]"));
   const pattern = new RegExp(`^(?:${names.join("|")}):.*\r\n`, "gim");
   const added = fields.map(({ name, value }) => value && `${name}: ${value}\r\n`).join("");
   return (lines) => lines.replace(pattern, "") + added;

@@ -1,4 +1,4 @@
-import type { RouteOptions } from "../../model/spec/network/ingress-spec.ts";
+import type { ProxyOptions } from "../../model/spec/network/ingress-spec.ts";
 import {
   isPathPrefix,
   replacePathPrefix,
@@ -10,9 +10,11 @@ import { createFieldWriter } from "./field-lines.ts";
 import { type ForwardedClient, formatForwardingHeaders } from "./forwarded.ts";
 import { RateLimiter } from "./rate-limiter.ts";
 
+type Origin = Pick<ForwardedClient, "host" | "isTls">;
+
 /** A route's options, compiled into middleware. It is reused while the options stay the same. */
 export class RouteMiddleware {
-  readonly options: RouteOptions;
+  readonly options: ProxyOptions;
   readonly trustedProxies: AddressRanges | undefined;
   readonly limiter: RateLimiter | undefined;
   readonly #path: string;
@@ -20,7 +22,7 @@ export class RouteMiddleware {
   readonly #setResponseFields: (lines: string) => string;
   readonly #setSecureResponseFields: (lines: string) => string;
 
-  constructor(path: string, options: RouteOptions, name = path) {
+  constructor(path: string, options: ProxyOptions, name = path) {
     const { trustedProxies, rateLimit, requestHeaders = [], responseHeaders = [], hsts } = options;
     this.options = options;
     this.trustedProxies = trustedProxies && new AddressRanges(trustedProxies);
@@ -37,24 +39,27 @@ export class RouteMiddleware {
   /** Returns the request target to send upstream. */
   targetFor(target: string): string {
     const { stripsPrefix, rewrite = stripsPrefix && "/" } = this.options;
-    return rewrite === undefined ? target : replacePathPrefix(target, this.#path, rewrite);
+    if (rewrite === undefined) return target;
+    return this.options.rewritesWholePath
+      ? rewrite + target.slice(stripQuery(target).length)
+      : replacePathPrefix(target, this.#path, rewrite);
   }
 
   /** Returns the redirect location, if the route redirects. */
-  locationFor(target: string): string | undefined {
-    const { redirect } = this.options;
+  locationFor(target: string, origin: Origin): string | undefined {
+    const { redirect, redirectParts } = this.options;
+    if (redirectParts) return formatOrigin(origin, redirectParts) + this.targetFor(target);
     if (redirect === undefined) return undefined;
     const { to, dropsPath } = redirect;
     return dropsPath || /[?#]/.test(to) ? to : replacePathPrefix(target, this.#path, to);
   }
 
   /** Returns an error message if the request is already at the redirect's target and would loop. */
-  detectLoop(
-    target: string,
-    { host, isTls }: Pick<ForwardedClient, "host" | "isTls">,
-  ): string | undefined {
-    const { redirect } = this.options;
-    const here = redirect && URL.parse(`${isTls ? "https" : "http"}://${host}`);
+  detectLoop(target: string, origin: Origin): string | undefined {
+    const { redirect, redirectParts } = this.options;
+    if (redirectParts && this.locationFor(target, origin) === formatOrigin(origin) + target)
+      return `Redirect loop: the route for ${this.#path} redirects this URL to itself. Add a route that serves it.`;
+    const here = redirect && URL.parse(formatOrigin(origin));
     const to = here && URL.parse(redirect.to, here.href);
     if (!to || to.origin !== here.origin) return undefined;
     if (!(isPathPrefix(this.#path, to.pathname) && isPathPrefix(to.pathname, stripQuery(target))))
@@ -76,6 +81,18 @@ export class RouteMiddleware {
   }
 }
 
+/** A new scheme implies its default port. */
+function formatOrigin(
+  { host, isTls }: Origin,
+  parts: Omit<NonNullable<ProxyOptions["redirectParts"]>, "status"> = {},
+): string {
+  const scheme = parts.scheme ?? (isTls ? "https" : "http");
+  const [, name = "", ownPort] = /^(.*?)(?::(\d+))?$/.exec(host) ?? [];
+  const port = parts.port ?? (parts.scheme ? undefined : ownPort);
+  const isDefault = port === undefined || Number(port) === (scheme === "https" ? 443 : 80);
+  return `${scheme}://${parts.host ?? name}${isDefault ? "" : `:${port}`}`;
+}
+
 /**
  * Whether the target is an ACME challenge. A service may run its own ACME client over plain HTTP.
  */
@@ -87,7 +104,7 @@ function hstsField({
   maxAgeMs,
   includesSubdomains,
   isPreloaded,
-}: NonNullable<RouteOptions["hsts"]>) {
+}: NonNullable<ProxyOptions["hsts"]>) {
   const parts = [
     `max-age=${Math.floor(maxAgeMs / 1_000)}`,
     includesSubdomains && "includeSubDomains",

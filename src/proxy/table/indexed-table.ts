@@ -153,7 +153,9 @@ export function flattenTable(table: IndexedTable): RoutePlan {
     ...(narrowPorts.length > 0 && { narrowPorts }),
     hostRoutes: [...table.hostRoutes.values()]
       .flat()
-      .sort((a, b) => compareText(a.host, b.host) || compareText(a.path, b.path)),
+      .sort(
+        (a, b) => compareText(a.host, b.host) || compareText(hostRouteName(a), hostRouteName(b)),
+      ),
     local: sortByKey(table.local).flat(),
     ...(table.metered.size > 0 && { metered: sortByKey(table.metered) }),
     ...(names && {

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { nodeId, serviceKey, taskId } from "../../lib/index.ts";
 import { balanceSpec } from "../../model/spec/network/balance-spec.ts";
-import { routeOptionsSpec } from "../../model/spec/network/ingress-spec.ts";
+import { proxyOptionsSpec } from "../../model/spec/network/ingress-spec.ts";
 import {
   discoveryServiceSchema,
   discoveryTableSchema,
@@ -66,8 +66,10 @@ const publishedSchema = z.object({
 const hostRouteSchema = z.object({
   host: text,
   path: text,
+  isExact: z.boolean().optional(),
+  targetIndex: z.int().optional(),
   backend: backendSchema,
-  options: routeOptionsSpec.optional(),
+  options: proxyOptionsSpec.optional(),
   hasNoTls: z.boolean().optional(),
   redirectsToHttps: z.boolean().optional(),
 });

@@ -26,10 +26,7 @@ export function filterByService<Row extends { readonly service: string }>(
 }
 
 export function isOwnHost(host: string, scope: TokenScope): boolean {
-  return (
-    scope.isWholeCluster ||
-    scope.ownSpecs.some(({ ingress }) => ingress.some((rule) => rule.host === host))
-  );
+  return scope.isWholeCluster || scope.listUses({ kind: "host", name: host }, "own").length > 0;
 }
 
 export function isOwnRecord({ namespace, object }: AuditRecordView, scope: TokenScope): boolean {

@@ -13,6 +13,20 @@ export const framingHeaderPattern =
 export const plainPath = /^\/[!"$->@-~]{0,1023}$/;
 export const redirectTarget = /^(?:https?:\/\/[\w[]|\/)[!-~]{0,2048}$/;
 
+/** The host of a rule that applies to every request. */
+export const anyHost = "";
+
+type RouteMatch = {
+  readonly host: string;
+  readonly path: string;
+  readonly isExact?: boolean | undefined;
+};
+
+/** Identifies a host route, also in metrics: `shop.example/api`. */
+export function hostRouteName({ host, path, isExact }: RouteMatch): string {
+  return isExact ? `${host}${path} (exact)` : host + path;
+}
+
 export const maxMaintenancePageLength = 32_768;
 
 /**

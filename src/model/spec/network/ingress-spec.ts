@@ -16,19 +16,16 @@ const positive = z.int().positive();
 const optionalPositive = positive.optional();
 
 /** Each entry replaces all headers of that name. An empty value only removes them. */
-const headerRules = z
-  .array(
-    z.strictObject({
-      name: text
-        .regex(headerNamePattern)
-        .refine(
-          (name) => !framingHeaderPattern.test(name),
-          "can only be set by the proxy; remove this header",
-        ),
-      value: text.regex(headerValuePattern),
-    }),
-  )
-  .optional();
+const headerRule = z.strictObject({
+  name: text
+    .regex(headerNamePattern)
+    .refine(
+      (name) => !framingHeaderPattern.test(name),
+      "can only be set by the proxy; remove this header",
+    ),
+  value: text.regex(headerValuePattern),
+});
+const headerRules = z.array(headerRule).optional();
 
 /**
  * The middleware options of an ingress rule. They are copied unchanged into the route table, and
@@ -77,6 +74,27 @@ export const routeOptionsSpec = z.strictObject({
   trustedProxies: z.array(text).optional(),
 });
 
+/** With `isAdded`, existing headers of that name stay. */
+const headerEdits = z.array(headerRule.extend({ isAdded: optionalTrue })).optional();
+
+/** All options that the proxy implements. Only route records can have the additional ones. */
+export const proxyOptionsSpec = routeOptionsSpec.extend({
+  weight: z.int().nonnegative().optional(),
+  requestHeaders: headerEdits,
+  responseHeaders: headerEdits,
+  /** `rewrite` replaces the whole path. */
+  rewritesWholePath: optionalTrue,
+  /** Redirects to the request's own URL after `rewrite`, with these parts replaced. */
+  redirectParts: z
+    .strictObject({
+      scheme: z.enum(["http", "https"]).optional(),
+      host: text.regex(/^[\w.-]{1,253}$/).optional(),
+      port: optionalPositive,
+      status: z.literal([301, 302, 303, 307, 308]),
+    })
+    .optional(),
+});
+
 /** One `host[/path] -> port` rule of `x-ingress`, served by every node. */
 export const ingressRuleSpec = z.strictObject({
   /** Lower-case host name; a leading `*.` matches exactly one label. */
@@ -103,3 +121,4 @@ export const ingressRuleSpec = z.strictObject({
 });
 
 export type RouteOptions = z.infer<typeof routeOptionsSpec>;
+export type ProxyOptions = z.infer<typeof proxyOptionsSpec>;

@@ -18,11 +18,15 @@ import { storedValueUsers } from "../secrets/stored-value-references.ts";
 import { type StoredValueName, storedValueKey } from "../secrets/stored-values.ts";
 import { admitObject } from "./admit-object.ts";
 import { newClaims } from "./owners.ts";
-import { checkNamespace, checkPrivileges, type Denial, forbidden, policies } from "./policies.ts";
+import {
+  checkNamespace,
+  checkOwnedCount,
+  checkPrivileges,
+  type Denial,
+  forbidden,
+  policies,
+} from "./policies.ts";
 import { type Ownable, Tenant } from "./tenant.ts";
-
-/** Keeps one token from filling the cluster's table of owners. */
-export const maxOwnedPerNamespace = 5_000;
 
 /**
  * Decides whether a token that is not an admin's may have a command applied. It runs when a request
@@ -57,7 +61,11 @@ export function admit(
                   ),
                 )),
         ) ??
-        checkOwnedCount(tenant, command.specs)
+        checkOwnedCount(
+          tenant,
+          newClaims(state, command.specs),
+          command.specs.map(({ namespace }) => namespace),
+        )
       );
     case "roll_back_service": {
       const { state: next, outcome } = rollBackService(state, command);
@@ -220,20 +228,5 @@ function checkQuotaKept({ quotas }: ClusterState, namespace: string) {
   return forbidden(
     `Only an admin may remove ${namespace}, because that also removes its quota.`,
     "Ask an admin, or remove only its services.",
-  );
-}
-
-function checkOwnedCount({ owners, state }: Tenant, specs: readonly ServiceSpec[]) {
-  const claims = newClaims(state, specs);
-  if (claims.length === 0) return undefined;
-  const owned = Map.groupBy([...owners.values(), ...claims], ({ namespace }) => namespace);
-  const full = specs.find(
-    ({ namespace }) => (owned.get(namespace)?.length ?? 0) > maxOwnedPerNamespace,
-  );
-  return (
-    full &&
-    forbidden(
-      `Namespace ${full.namespace} would own more than ${maxOwnedPerNamespace} names and ports. Release those that it no longer needs. See: skein owner ls`,
-    )
   );
 }

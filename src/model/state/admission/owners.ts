@@ -8,6 +8,8 @@ import {
   type ServiceSpec,
 } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { type ObjectWith, recordsOf } from "../objects/stored-object.ts";
+import { byAge } from "../routes/active-rules.ts";
 import { tasksByService } from "../task-indexes.ts";
 import {
   findNamespaceByPrefix,
@@ -23,13 +25,15 @@ import {
   normalizeResource,
   type ResourceUse,
   resourceUses,
+  routeUses,
 } from "./resource-uses.ts";
 
 /** By `state.owners`, then `state.storage`. A state without them is its own key. */
 const ownersCache = new WeakMap<object, WeakMap<object, Owners>>();
+/** By the services, then the routes. */
 const usersCache = new WeakMap<
-  ClusterState["services"],
-  ReadonlyMap<string, readonly ServiceSpec[]>
+  object,
+  WeakMap<object, ReadonlyMap<string, readonly ResourceUser[]>>
 >();
 
 /**
@@ -58,13 +62,34 @@ export function volumeOwnership(name: string, creator: string): Ownership {
   return { ...volume, namespace: isNamedAfter(volume, creator) ? creator : null };
 }
 
-/** The services that name each resource, by {@link resourceKey}. */
-export function usersOf(state: ClusterState): ReadonlyMap<string, readonly ServiceSpec[]> {
-  return usersCache.getOrInsertComputed(state.services, () => {
-    const users = new Map<string, ServiceSpec[]>();
-    for (const spec of specsOf(state)) {
-      for (const key of new Set(resourceUses(spec).map(resourceKey)))
-        users.getOrInsert(key, []).push(spec);
+/** A service or a route, with the resources that it names. */
+export type ResourceUser = {
+  readonly namespace: string;
+  readonly name: string;
+  readonly uses: readonly ResourceUse[];
+};
+
+export function serviceAsUser(spec: ServiceSpec): ResourceUser {
+  return { namespace: spec.namespace, name: spec.name, uses: resourceUses(spec) };
+}
+
+export function routeAsUser({ kind, namespace, name, record }: ObjectWith<"route">): ResourceUser {
+  return { namespace, name: `${name} (${kind})`, uses: routeUses(record) };
+}
+
+/** The services and then the routes, oldest first. */
+export function listResourceUsers(state: ClusterState): readonly ResourceUser[] {
+  const routes = [...recordsOf(state, "route").values()].sort(byAge);
+  return [...specsOf(state).map(serviceAsUser), ...routes.map(routeAsUser)];
+}
+
+/** The users of each resource, by {@link resourceKey}. */
+export function usersOf(state: ClusterState): ReadonlyMap<string, readonly ResourceUser[]> {
+  const byRoutes = usersCache.getOrInsertComputed(state.services, () => new WeakMap());
+  return byRoutes.getOrInsertComputed(recordsOf(state, "route"), () => {
+    const users = new Map<string, ResourceUser[]>();
+    for (const user of listResourceUsers(state)) {
+      for (const key of new Set(user.uses.map(resourceKey))) users.getOrInsert(key, []).push(user);
     }
     return users;
   });

@@ -8,6 +8,7 @@ import {
   type ServiceSpec,
   withoutPin,
 } from "../../spec/index.ts";
+import { anyHost } from "../../spec/network/ingress-patterns.ts";
 import { networksOf } from "../../spec/network/network-names.ts";
 import { parseBindAddress } from "../../spec/network/port-address.ts";
 import { resolveTemplatedName, sampleName } from "../../spec/templates/resolve-name.ts";
@@ -15,6 +16,7 @@ import { serviceKeyOf } from "../cluster-state.ts";
 import { isInRange, parseCidr } from "../network/address-range.ts";
 import { overlaps } from "./overlap.ts";
 import { specsOf } from "./owners.ts";
+import type { Ownership } from "./resource.ts";
 import { boundPorts, hostVolumesOf, type ResourceUse, resourceUses } from "./resource-uses.ts";
 import type { Tenant } from "./tenant.ts";
 
@@ -114,9 +116,7 @@ function findVolumePrivileges({ tenant, spec }: Review): readonly string[] {
 }
 
 function checkOwnership({ tenant, spec }: Review): Denial | undefined {
-  const use = resourceUses(spec).find(
-    (each) => !tenant.uses(each) && (!tenant.owns(each) || shadowsBorrowedPath(tenant, each)),
-  );
+  const use = resourceUses(spec).find((each) => isForeign(tenant, each));
   if (use === undefined) return undefined;
   const { kind, name, access } = use;
   const deny = (rest: string) => forbidden(tenant.describeLimit(rest));
@@ -124,8 +124,7 @@ function checkOwnership({ tenant, spec }: Review): Denial | undefined {
     const message = `Service ${serviceKeyOf(spec)} cannot have the published port ${name}: another namespace has it. Publish another port, or ask an admin to release it.`;
     return { code: "port_taken", message };
   }
-  if (kind === "host")
-    return deny(`and another namespace owns the host name ${name}. An admin can share it`);
+  if (kind === "host") return checkHostUse(tenant, use);
   if (kind === "dns")
     return deny(
       `and another namespace owns the DNS name ${name}. Rename it in ${serviceKeyOf(spec)}, or ask an admin to deploy the service`,
@@ -135,16 +134,44 @@ function checkOwnership({ tenant, spec }: Review): Denial | undefined {
   return forbidden(tenant.describeForeign(use, ` that ${serviceKeyOf(spec)} uses`));
 }
 
+function isForeign(tenant: Tenant, use: ResourceUse): boolean {
+  return !tenant.uses(use) && (!tenant.owns(use) || shadowsBorrowedPath(tenant, use));
+}
+
+export function checkHostUse(tenant: Tenant, use: ResourceUse): Denial | undefined {
+  if (!isForeign(tenant, use)) return undefined;
+  return forbidden(
+    tenant.describeLimit(
+      use.name === anyHost
+        ? "and a rule without a host name would get the unmatched requests of all namespaces. Name a host"
+        : `and another namespace owns the host name ${use.name}. An admin can share it`,
+    ),
+  );
+}
+
 /** A longer path would capture the requests of a namespace that an admin has granted a path. */
-function shadowsBorrowedPath(tenant: Tenant, { kind, name, access = "" }: ResourceUse): boolean {
+function shadowsBorrowedPath(tenant: Tenant, use: ResourceUse): boolean {
+  const { kind, access = "" } = use;
   return (
     kind === "host" &&
-    tenant.othersSpecs
-      .flatMap(resourceUses)
-      .some(
-        (other) =>
-          other.kind === kind && other.name === name && access.startsWith(other.access ?? ""),
-      )
+    tenant.listUses(use, "others").some((other) => access.startsWith(other.access ?? ""))
+  );
+}
+
+/** Keeps one token from filling the cluster's table of owners. */
+export const maxOwnedPerNamespace = 5_000;
+
+export function checkOwnedCount(
+  { owners }: Tenant,
+  claims: readonly Pick<Ownership, "namespace">[],
+  namespaces: readonly string[],
+): Denial | undefined {
+  if (claims.length === 0) return undefined;
+  const owned = Map.groupBy([...owners.values(), ...claims], ({ namespace }) => namespace);
+  const full = namespaces.find((each) => (owned.get(each)?.length ?? 0) > maxOwnedPerNamespace);
+  if (full === undefined) return undefined;
+  return forbidden(
+    `Namespace ${full} would own more than ${maxOwnedPerNamespace} names and ports. Release those that it no longer needs. See: skein owner ls`,
   );
 }
 

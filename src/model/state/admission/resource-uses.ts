@@ -15,6 +15,7 @@ import {
   valueMountsOf,
 } from "../../spec/index.ts";
 import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
+import type { RouteRecord } from "../routes/route-record.ts";
 import type { Resource } from "./resource.ts";
 
 export type ResourceUse = Resource & {
@@ -46,6 +47,15 @@ export function resourceUses(spec: ServiceSpec): readonly ResourceUse[] {
     ];
     return uses.map(normalizeResource);
   });
+}
+
+/** A borrowed exact path or fallback does not grant the prefix. */
+export function routeUses({ rules }: RouteRecord): readonly ResourceUse[] {
+  return rules.map(({ host, path, isExact, isFallback }) => ({
+    kind: "host",
+    name: host,
+    access: `${path}${isExact ? " exact" : ""}${isFallback ? " fallback" : ""}`,
+  }));
 }
 
 /** Returns the resource with its name in canonical form. */

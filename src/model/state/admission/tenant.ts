@@ -1,11 +1,12 @@
 // Decides which resources a namespace-scoped token owns or may use.
 
 import type { ServiceSpec } from "../../spec/index.ts";
+import { anyHost } from "../../spec/network/ingress-patterns.ts";
 import type { StoredValueName } from "../../spec/storage/stored-value-spec.ts";
 import type { Grant } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { literalPrefix, overlaps } from "./overlap.ts";
-import { namespacesOf, ownersOf, specsOf } from "./owners.ts";
+import { namespacesOf, ownersOf, specsOf, usersOf } from "./owners.ts";
 import {
   findNamespaceByPrefix,
   isAddressResource,
@@ -14,7 +15,7 @@ import {
   type Resource,
   resourceKey,
 } from "./resource.ts";
-import { type ResourceUse, resourceUses } from "./resource-uses.ts";
+import type { ResourceUse } from "./resource-uses.ts";
 
 /** A registry credential needs no ownership record: its name contains its namespace. */
 export type Ownable = Resource | StoredValueName;
@@ -28,7 +29,6 @@ export class Tenant {
   readonly #discovered: readonly Ownership[];
   #owners: Owners | undefined;
   #known: ReadonlySet<string> | undefined;
-  #uses: ReadonlyMap<string, readonly ResourceUse[]> | undefined;
 
   /** `discovered` are owners according to the engines. A record takes precedence. */
   constructor({ namespaces }: Grant, state: ClusterState, discovered: readonly Ownership[] = []) {
@@ -85,20 +85,24 @@ export class Tenant {
   /** Whether the resource is recorded as the tenant's, or is free for the tenant to claim. */
   owns({ kind, name }: Ownable): boolean {
     if (this.isWholeCluster) return true;
+    if (kind === "host" && name === anyHost) return false;
     if (kind === "login") return name.includes("@") && this.has(name.split("@", 1)[0] ?? "");
     const record = this.owners.get(resourceKey({ kind, name }));
     return record === undefined ? this.#mayClaim({ kind, name }) : this.has(record.namespace);
   }
 
   /**
-   * Whether one of its services already has this access. That is how an admin shares a resource.
+   * Whether one of its services or routes has this access. That is how an admin shares a resource.
    */
   uses(requested: ResourceUse): boolean {
-    this.#uses ??= Map.groupBy(this.ownSpecs.flatMap(resourceUses), resourceKey);
-    return (
-      this.#uses.get(resourceKey(requested))?.some(({ access }) => access === requested.access) ??
-      false
-    );
+    return this.listUses(requested, "own").some(({ access }) => access === requested.access);
+  }
+
+  listUses(resource: Resource, whose: "own" | "others"): readonly ResourceUse[] {
+    return (usersOf(this.state).get(resourceKey(resource)) ?? [])
+      .filter(({ namespace }) => this.has(namespace) === (whose === "own"))
+      .flatMap(({ uses }) => uses)
+      .filter(({ kind, name }) => kind === resource.kind && name === resource.name);
   }
 
   mayUse({ kind, name }: Ownable): boolean {

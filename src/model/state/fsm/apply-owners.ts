@@ -2,7 +2,17 @@
 
 import { diffMaps, editMap, withoutKey } from "../../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
-import { newClaims, ownersOf, specsOf, usersOf } from "../admission/owners.ts";
+import { anyHost } from "../../spec/network/ingress-patterns.ts";
+import {
+  listResourceUsers,
+  newClaims,
+  ownersOf,
+  type ResourceUser,
+  routeAsUser,
+  serviceAsUser,
+  specsOf,
+  usersOf,
+} from "../admission/owners.ts";
 import {
   isAddressResource,
   type Owners,
@@ -10,9 +20,9 @@ import {
   type Resource,
   resourceKey,
 } from "../admission/resource.ts";
-import { resourceUses } from "../admission/resource-uses.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { recordsOf } from "../objects/stored-object.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
 import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
@@ -78,14 +88,18 @@ export function reconcileOwners(
   const isFirst = state.owners === undefined;
   const changed = isFirst ? specsOf(state) : changedSpecs(before, state);
   const deleted = deletedData(before, command, state);
-  if (!isFirst && changed.length === 0 && deleted.length === 0) return applied;
+  const users = changedUsers(before, changed, state);
+  if (!isFirst && users.length === 0 && deleted.length === 0) return applied;
   const draft = editMap(state.owners ?? new Map<string, Ownership>());
-  const released = [...deleted, ...movedAddresses(before, changed, state)];
+  const released = [...deleted, ...movedAddresses(before, users, state)];
   for (const key of released) draft.delete(key);
   const kept = draft.finish();
   // A released resource that is still in use goes to its remaining user.
   const claimants = released.length > 0 ? specsOf(state) : changed;
-  const owners = withOwners(kept, newClaims({ ...state, owners: kept }, claimants));
+  const owners = withHostOwners(
+    withOwners(kept, newClaims({ ...state, owners: kept }, claimants)),
+    released.length > 0 ? listResourceUsers(state) : users.map(({ user }) => user),
+  );
   return { outcome, state: { ...state, owners: evictUnused(owners, state) } };
 }
 
@@ -93,6 +107,39 @@ function withOwners(owners: Owners, records: readonly Ownership[]): Owners {
   const draft = editMap(owners);
   for (const each of records) draft.set(resourceKey(each), each);
   return draft.finish();
+}
+
+/** Gives each host name without an owner to its first user. Routes name nothing else. */
+function withHostOwners(owners: Owners, users: readonly ResourceUser[]): Owners {
+  const draft = editMap(owners);
+  for (const { namespace, uses } of users) {
+    for (const { kind, name } of uses) {
+      const key = resourceKey({ kind, name });
+      if (kind === "host" && name !== anyHost && draft.get(key) === undefined)
+        draft.set(key, { kind, name, namespace });
+    }
+  }
+  return draft.finish();
+}
+
+type UserChange = { readonly previous: ResourceUser | undefined; readonly user: ResourceUser };
+
+function changedUsers(
+  old: ClusterState,
+  specs: readonly ServiceSpec[],
+  state: ClusterState,
+): readonly UserChange[] {
+  const services = specs.map((spec) => {
+    const before = old.services.get(serviceKeyOf(spec));
+    return { previous: before && serviceAsUser(before.spec), user: serviceAsUser(spec) };
+  });
+  const routes = diffMaps(recordsOf(old, "route"), recordsOf(state, "route")).flatMap(
+    ({ before, after }) =>
+      after === undefined || after.record === before?.record
+        ? []
+        : { previous: before && routeAsUser(before), user: routeAsUser(after) },
+  );
+  return [...services, ...routes];
 }
 
 function changedSpecs(previous: ClusterState, { services }: ClusterState): readonly ServiceSpec[] {
@@ -117,28 +164,25 @@ function deletedData(
 
 /**
  * The keys of addresses that their owner does not use, and that it has just dropped from a service
- * or that another namespace has just been admitted to.
+ * or route, or that another namespace has just been admitted to.
  */
 function movedAddresses(
   before: ClusterState,
-  changed: readonly ServiceSpec[],
+  changed: readonly UserChange[],
   state: ClusterState,
 ): readonly string[] {
-  const addressesOf = (spec: ServiceSpec | undefined) =>
-    new Set(spec && resourceUses(spec).filter(isAddressResource).map(resourceKey));
+  const addressesOf = (user: ResourceUser | undefined) =>
+    new Set(user?.uses.filter(isAddressResource).map(resourceKey));
   const isUsedBy = (at: ClusterState, key: string, namespace: string | null) =>
     usersOf(at)
       .get(key)
-      ?.some((spec) => spec.namespace === namespace) ?? false;
-  return changed.flatMap((spec) => {
-    const [was, is] = [
-      addressesOf(before.services.get(serviceKeyOf(spec))?.spec),
-      addressesOf(spec),
-    ];
+      ?.some((user) => user.namespace === namespace) ?? false;
+  return changed.flatMap(({ previous, user }) => {
+    const [was, is] = [addressesOf(previous), addressesOf(user)];
     return [...was.symmetricDifference(is)].filter((key) => {
       const owner = state.owners?.get(key)?.namespace;
       if (owner === undefined || isUsedBy(state, key, owner)) return false;
-      return was.has(key) ? owner === spec.namespace : !isUsedBy(before, key, spec.namespace);
+      return was.has(key) ? owner === user.namespace : !isUsedBy(before, key, user.namespace);
     });
   });
 }

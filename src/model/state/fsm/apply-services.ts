@@ -13,7 +13,11 @@ import {
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { taskResources } from "../held-resources.ts";
 import { allocatePorts, checkPortsAllocated } from "../network/allocate-ports.ts";
-import { checkFrontendPorts, findRouteConflict } from "../network/route-conflict.ts";
+import {
+  checkFrontendPorts,
+  findRecordConflict,
+  findRouteConflict,
+} from "../network/route-conflict.ts";
 import { holdTraffic } from "../network/traffic.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkQuotas } from "../quota.ts";
@@ -62,6 +66,8 @@ export function putServices(
   if (unavailable !== undefined) return rejected(state, "port_taken", unavailable);
   const conflict = findRouteConflict(services, new Set(specs.map(serviceKeyOf)));
   if (conflict !== undefined) return rejected(state, "port_taken", conflict.message, conflict);
+  const taken = findRecordConflict(state, specs);
+  if (taken !== undefined) return rejected(state, "port_taken", taken);
   const refusal = checkQuotas(state, services);
   if (refusal !== undefined) return rejected(state, "quota_exceeded", refusal);
   return accepted({ ...removal.state, services });

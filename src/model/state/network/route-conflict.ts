@@ -1,4 +1,5 @@
 import type { ServiceKey } from "../../../lib/index.ts";
+import { groupIndex } from "../../../lib/map-index.ts";
 import type { ErrorFields } from "../../reasons/codes.ts";
 import {
   formatPortClaim,
@@ -7,10 +8,11 @@ import {
   type RouteClaim,
   type ServiceSpec,
 } from "../../spec/index.ts";
-import type { ClusterState, Service } from "../cluster-state.ts";
-import { compareText, serviceKeyOf } from "../cluster-state.ts";
+import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
+import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { publishedByFrontends } from "../frontends/frontend.ts";
-import { describeObject } from "../objects/stored-object.ts";
+import { describeObject, type ObjectWith } from "../objects/stored-object.ts";
+import { activeRules } from "../routes/active-rules.ts";
 
 /**
  * Finds the first published port, or ingress host and path, that a submitted service would take
@@ -74,4 +76,46 @@ export function checkFrontendPorts(
       return `Service ${key} cannot have the published port ${formatPortClaim(port)}: the Kubernetes ${describeObject(frontend)} has it. Publish another port, or change that Service.`;
   }
   return undefined;
+}
+
+const servicesByRoute = groupIndex(
+  ({ spec }: Service) => spec.ingress.map(hostRouteName),
+  (a, b) => compareText(serviceKeyOf(a.spec), serviceKeyOf(b.spec)),
+);
+
+/** Describes a host and path that a route record would take from a service. */
+export function findServiceConflict(
+  { services }: ClusterState,
+  route: ObjectWith<"route">,
+): string | undefined {
+  for (const rule of route.record.rules) {
+    const [owner] = servicesByRoute(services).get(hostRouteName(rule)) ?? [];
+    if (owner !== undefined && !rule.isFallback)
+      return describeTaken(
+        describeObject(route),
+        hostRouteName(rule),
+        `service ${serviceKeyOf(owner.spec)}`,
+      );
+  }
+  return undefined;
+}
+
+/** Describes a host and path that one of the services would take from a route record. */
+export function findRecordConflict(
+  state: ClusterState,
+  specs: readonly ServiceSpec[],
+): string | undefined {
+  for (const spec of specs) {
+    for (const name of spec.ingress.map(hostRouteName)) {
+      const rule = activeRules(state).get(name);
+      // A rule can inherit a host from its gateway. It then gives way to the service that has it.
+      if (rule !== undefined && !rule.isFallback && !servicesByRoute(state.services).has(name))
+        return describeTaken(`Service ${serviceKeyOf(spec)}`, name, describeObject(rule.object));
+    }
+  }
+  return undefined;
+}
+
+function describeTaken(claimant: string, route: string, holder: string): string {
+  return `${claimant} cannot have the host name and path ${route}: ${holder} has it. Choose another host name or path, or remove it there.`;
 }

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { frontendRecordSchema } from "../frontends/frontend-record.ts";
+import { gatewayRecordSchema, routeRecordSchema } from "../routes/route-record.ts";
 
 const limit = z.int().nonnegative().optional();
 
@@ -15,6 +16,8 @@ export const objectRecordSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("namespace") }),
   quotaRecordSchema,
   frontendRecordSchema,
+  routeRecordSchema,
+  gatewayRecordSchema,
 ]);
 
 export type ObjectRecord = z.infer<typeof objectRecordSchema>;

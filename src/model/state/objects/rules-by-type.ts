@@ -1,4 +1,5 @@
 import { frontendRules } from "../frontends/frontend-rules.ts";
+import { gatewayRules, routeRules } from "../routes/route-rules.ts";
 import { namespaceRules, quotaRules } from "./namespace-rules.ts";
 import type { RecordRules } from "./record-rules.ts";
 import type { ObjectRecord, RecordType } from "./records.ts";
@@ -7,6 +8,8 @@ const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
   namespace: namespaceRules,
   quota: quotaRules,
   frontend: frontendRules,
+  route: routeRules,
+  gateway: gatewayRules,
 };
 
 /** The result must be called only with records of the same type. */

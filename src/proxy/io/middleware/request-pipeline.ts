@@ -111,10 +111,15 @@ export class RequestPipeline {
 
   #evaluateAfterAuth(verdict: PasswordVerdict): LocalResponse | undefined {
     if (verdict !== "valid") return authFailureResponses[verdict];
-    const { redirect, maxBodyBytes = Number.POSITIVE_INFINITY } = this.middleware.options;
+    const {
+      redirect,
+      redirectParts,
+      maxBodyBytes = Number.POSITIVE_INFINITY,
+    } = this.middleware.options;
     const loop = this.middleware.detectLoop(this.#target, this.#client);
     if (loop !== undefined) return { status: 404, message: loop };
-    const location = this.middleware.locationFor(this.#target);
+    const location = this.middleware.locationFor(this.#target, this.#client);
+    if (redirectParts) return { status: redirectParts.status, fields: `Location: ${location}\r\n` };
     if (location !== undefined) return this.#redirect(location, redirect?.isPermanent === true);
     return this.head.contentLength > maxBodyBytes ? contentTooLarge(maxBodyBytes) : undefined;
   }

@@ -48,5 +48,6 @@ export class LiveHosts {
 }
 
 function formatRouteKey(route: HostRoute): string {
-  return `${hostRouteName(route)} ${route.backend.service}`;
+  const key = `${hostRouteName(route)} ${route.backend.service}`;
+  return route.targetIndex ? `${key} ${route.targetIndex}` : key;
 }

@@ -1,5 +1,6 @@
 import type { Random } from "../../../lib/index.ts";
 import { GoldenRatioSequence } from "../../balancer/golden-ratio-sequence.ts";
+import { hostRouteName } from "../../route-names.ts";
 import type { HostRoute } from "../../route-table.ts";
 import type { LiveBackend } from "./find-endpoint.ts";
 
@@ -38,14 +39,16 @@ export class RouteSplit<Route extends { readonly backend: LiveBackend }> {
   }
 }
 
-type Entry<Route> = Pick<HostRoute, "host" | "path" | "options"> & { readonly value: Route };
+type Entry<Route> = Pick<HostRoute, "host" | "path" | "isExact" | "options"> & {
+  readonly value: Route;
+};
 
 /** Merges entries with the same host and path into one that has a `split`. */
 export function withSplits<Route extends { readonly backend: LiveBackend }>(
   entries: readonly Entry<Route>[],
   tableVersion: number,
 ): readonly Entry<Route>[] {
-  return [...Map.groupBy(entries, ({ host, path }) => host + path).values()].flatMap((group) => {
+  return [...Map.groupBy(entries, hostRouteName).values()].flatMap((group) => {
     const [first, second] = group;
     if (first === undefined || second === undefined) return group;
     const shares = group.map(({ value, options }) => ({

@@ -2,11 +2,9 @@ import t from "tap";
 import { foreignOwnerNotices } from "../../../../src/features/services/foreign-owners.ts";
 import { Cell, nodeId, serviceKey } from "../../../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../../../../src/model/spec/index.ts";
-import {
-  maxOwnedPerNamespace,
-  toRetiredSpec,
-} from "../../../../src/model/state/admission/admit.ts";
+import { toRetiredSpec } from "../../../../src/model/state/admission/admit.ts";
 import { volumeOwnership } from "../../../../src/model/state/admission/owners.ts";
+import { maxOwnedPerNamespace } from "../../../../src/model/state/admission/policies.ts";
 import type { Resource } from "../../../../src/model/state/admission/resource.ts";
 import { maxOwners } from "../../../../src/model/state/fsm/apply-owners.ts";
 import { encodeState } from "../../../../src/model/state/fsm/snapshot.ts";

@@ -1,0 +1,116 @@
+// Resolves all route records into the rules that are in force: one for each host and path.
+
+import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
+import { groupIndex } from "../../../lib/map-index.ts";
+import { editMap } from "../../../lib/persistent-map.ts";
+import type { IngressRule } from "../../spec/index.ts";
+import { anyHost, hostRouteName } from "../../spec/network/ingress-patterns.ts";
+import { type ClusterState, compareText } from "../cluster-state.ts";
+import {
+  type ObjectName,
+  type ObjectWith,
+  objectKey,
+  recordsOf,
+} from "../objects/stored-object.ts";
+import { sameValue } from "../same-value.ts";
+import { attachRoute, intersectHosts } from "./attachment.ts";
+import type { RouteRule, RouteTarget } from "./route-record.ts";
+
+/** What certificates and URLs depend on, in a rule of a service or of a route record. */
+export type HostRule = Pick<IngressRule, "host" | "path" | "https"> & {
+  readonly tlsSecret?: ObjectName;
+};
+
+export type ActiveRule = HostRule & Omit<RouteRule, "tls"> & { readonly object: ObjectName };
+
+type ActiveRules = ReadonlyMap<string, ActiveRule>;
+type Resolved = { readonly inputs: readonly unknown[]; readonly rules: ActiveRules };
+
+const noRules: ActiveRules = new Map();
+const cache = new WeakMap<object, Resolved>();
+let latest = noRules;
+
+/**
+ * Returns the rules by {@link hostRouteName}, in no particular order. The oldest object wins a
+ * contested route. Unchanged rules keep their identity, so the result is cheap to diff.
+ */
+export function activeRules(state: ClusterState): ActiveRules {
+  const routes = recordsOf(state, "route");
+  if (routes.size === 0) return noRules;
+  const gateways = recordsOf(state, "gateway");
+  const inputs = [gateways, gateways.size > 0 && recordsOf(state, "namespace")];
+  const cached = cache.get(routes);
+  if (cached?.inputs.every((input, i) => input === inputs[i])) return cached.rules;
+  const winners = new Map<string, ActiveRule>();
+  for (const rule of [...routes.values()]
+    .sort(byAge)
+    .flatMap((each) => resolveRules(state, each))) {
+    const rival = winners.get(hostRouteName(rule));
+    if (rival === undefined || (rival.isFallback && !rule.isFallback))
+      winners.set(hostRouteName(rule), rule);
+  }
+  const draft = editMap(latest);
+  for (const name of latest.keys()) if (!winners.has(name)) draft.delete(name);
+  for (const [name, rule] of winners) if (!sameValue(latest.get(name), rule)) draft.set(name, rule);
+  latest = draft.finish();
+  cache.set(routes, { inputs, rules: latest });
+  return latest;
+}
+
+export function byAge(a: ObjectWith<"route">, b: ObjectWith<"route">): number {
+  return a.createdAtMs - b.createdAtMs || compareText(objectKey(a), objectKey(b));
+}
+
+function resolveRules(state: ClusterState, route: ObjectWith<"route">): readonly ActiveRule[] {
+  const { kind, namespace, name, record } = route;
+  const object = { kind, namespace, name };
+  if (record.parents === undefined)
+    return record.rules.map(({ tls, ...rule }) => ({
+      ...rule,
+      object,
+      ...resolveTls(tls, namespace),
+    }));
+  const listeners = record.parents
+    .flatMap((parent) =>
+      attachRoute(state, route, parent).listeners.map((each) => ({ ...each, parent })),
+    )
+    // The most specific listener supplies the certificate.
+    .sort((a, b) => b.host.replace("*", "").length - a.host.replace("*", "").length);
+  return record.rules.flatMap((rule) => {
+    const hosts = new Set(listeners.flatMap(({ host }) => intersectHosts(rule.host, host) ?? []));
+    return [...hosts].flatMap((host) => {
+      const serving = listeners.filter((each) => intersectHosts(host, each.host) === host);
+      const secure = host === anyHost ? undefined : serving.find((each) => each.tls);
+      const redirects = serving.every((each) => each.tls);
+      // A certificate needs a host name, and a rule for HTTPS only must not be served without it.
+      if (redirects && secure === undefined) return [];
+      const tls = secure && { ...secure.tls, redirects };
+      return { ...rule, host, object, ...resolveTls(tls, secure?.parent.namespace ?? namespace) };
+    });
+  });
+}
+
+function resolveTls(
+  tls: RouteRule["tls"],
+  namespace: string,
+): Pick<HostRule, "https" | "tlsSecret"> {
+  if (tls === undefined) return { https: { mode: "off" } };
+  const { secret, ...https } = tls;
+  return { https, ...(secret && { tlsSecret: { kind: "Secret", namespace, name: secret } }) };
+}
+
+/** The frontend of a target. One that forwards nothing goes by the name of its route. */
+export function backendKeyOf({ object }: ActiveRule, { backend }: RouteTarget): ServiceKey {
+  return serviceKey(object.namespace, (backend ?? object).name);
+}
+
+function byName(a: ActiveRule, b: ActiveRule): number {
+  return compareText(hostRouteName(a), hostRouteName(b));
+}
+
+export const rulesByBackend = groupIndex(
+  (rule: ActiveRule) => rule.targets.map((target) => backendKeyOf(rule, target)),
+  byName,
+);
+
+export const rulesByHost = groupIndex(({ host }: ActiveRule) => [host], byName);

@@ -1,0 +1,52 @@
+// Attaches routes to the listeners of gateways.
+
+import { anyHost } from "../../spec/network/ingress-patterns.ts";
+import { matchesSelector } from "../../spec/pods/label-selector.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import {
+  findObject,
+  hasRecord,
+  namespaceLabels,
+  type ObjectWith,
+} from "../objects/stored-object.ts";
+import type { GatewayListener, RouteParent } from "./route-record.ts";
+
+type Attachment = {
+  readonly listeners: readonly GatewayListener[];
+  /** Why there are no listeners. */
+  readonly refusal?: "no_listener" | "namespace" | "host";
+};
+
+/** Stands for a gateway that does not exist, since the proxy needs none. */
+const implicitListener: GatewayListener = { name: "", port: 80, host: anyHost, namespaces: [] };
+
+export function attachRoute(
+  state: ClusterState,
+  { namespace, record }: ObjectWith<"route">,
+  parent: RouteParent,
+): Attachment {
+  const gateway = findObject(state, { ...parent, kind: "Gateway" });
+  if (!hasRecord(gateway, "gateway")) return { listeners: [implicitListener] };
+  const named = gateway.record.listeners.filter(
+    ({ name, port }) => name === (parent.listener ?? name) && port === (parent.port ?? port),
+  );
+  if (named.length === 0) return { listeners: [], refusal: "no_listener" };
+  const labels = namespaceLabels(state, namespace);
+  const allowed = named.filter(({ namespaces }) => matchesSelector(namespaces, labels));
+  if (allowed.length === 0) return { listeners: [], refusal: "namespace" };
+  const listeners = allowed.filter(({ host }) =>
+    record.rules.some((rule) => intersectHosts(rule.host, host) !== undefined),
+  );
+  return listeners.length > 0 ? { listeners } : { listeners, refusal: "host" };
+}
+
+/** Returns the narrower of two host patterns, or undefined if no name matches both. */
+export function intersectHosts(a: string, b: string): string | undefined {
+  if (coversHost(a, b)) return b;
+  return coversHost(b, a) ? a : undefined;
+}
+
+function coversHost(pattern: string, host: string): boolean {
+  if (pattern === anyHost || pattern === host) return true;
+  return pattern.startsWith("*.") && host.endsWith(pattern.slice(1));
+}

@@ -1,0 +1,64 @@
+// Records that route host names and paths to frontends, apart from any service spec.
+
+import { z } from "zod";
+import { proxyOptionsSpec } from "../../spec/network/ingress-spec.ts";
+import { labelSelectorSchema } from "../../spec/pods/label-selector.ts";
+
+const text = z.string();
+const optionalTrue = z.literal(true).optional();
+
+/** The cluster's issuer stands in while the secret is missing, or if none is named. */
+const tlsSchema = z.object({ secret: text.optional(), redirects: z.boolean().optional() });
+
+const ruleSchema = z.object({
+  /** As in an ingress rule, or `anyHost`. */
+  host: text,
+  path: text,
+  isExact: optionalTrue,
+  /** Gives way to every other rule for the same host and path. */
+  isFallback: optionalTrue,
+  /** Absent for plain HTTP. */
+  tls: tlsSchema.optional(),
+  /** Several share the requests by weight. */
+  targets: z.array(
+    z.object({
+      /** A frontend in the route's namespace, and its port. Absent if nothing is forwarded. */
+      backend: z.object({ name: text, port: z.union([z.int(), text]) }).optional(),
+      options: proxyOptionsSpec.optional(),
+    }),
+  ),
+});
+
+const parentSchema = z.object({
+  namespace: text,
+  name: text,
+  listener: text.optional(),
+  port: z.int().optional(),
+});
+
+export const routeRecordSchema = z.object({
+  type: z.literal("route"),
+  rules: z.array(ruleSchema),
+  /** If set, the rules get their TLS from these gateways, which may also narrow their hosts. */
+  parents: z.array(parentSchema).optional(),
+});
+
+const listenerSchema = z.object({
+  name: text,
+  port: z.int(),
+  host: text,
+  tls: tlsSchema.optional(),
+  /** Selects the namespaces whose routes may attach. */
+  namespaces: labelSelectorSchema,
+});
+
+export const gatewayRecordSchema = z.object({
+  type: z.literal("gateway"),
+  listeners: z.array(listenerSchema),
+});
+
+export type RouteRecord = z.infer<typeof routeRecordSchema>;
+export type RouteRule = z.infer<typeof ruleSchema>;
+export type RouteTarget = RouteRule["targets"][number];
+export type RouteParent = z.infer<typeof parentSchema>;
+export type GatewayListener = z.infer<typeof listenerSchema>;

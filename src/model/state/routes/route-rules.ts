@@ -1,0 +1,43 @@
+// The state machine's rules for route and gateway records.
+
+import { anyHost } from "../../spec/network/ingress-patterns.ts";
+import { checkHostUse, checkOwnedCount, forbidden } from "../admission/policies.ts";
+import { resourceKey } from "../admission/resource.ts";
+import { routeUses } from "../admission/resource-uses.ts";
+import { accepted, rejected } from "../apply-result.ts";
+import { findServiceConflict } from "../network/route-conflict.ts";
+import type { RecordRules } from "../objects/record-rules.ts";
+
+export const routeRules: RecordRules<"route"> = {
+  admit(tenant, { namespace }, record) {
+    const uses = routeUses(record);
+    // Not even if an admin created it: with another parent, it would get other host names.
+    if (!tenant.isWholeCluster && record.parents && uses.some(({ name }) => name === anyHost))
+      return forbidden(tenant.describeLimit("so its routes must list their host names. Add them"));
+    const unowned = new Set(uses.map(resourceKey)).difference(tenant.owners);
+    return (
+      uses
+        .values()
+        .map((use) => checkHostUse(tenant, use))
+        .find(Boolean) ??
+      checkOwnedCount(
+        tenant,
+        [...unowned].map(() => ({ namespace })),
+        [namespace],
+      )
+    );
+  },
+  onPut(state, route) {
+    const conflict = findServiceConflict(state, route);
+    return conflict === undefined ? accepted(state) : rejected(state, "port_taken", conflict);
+  },
+};
+
+export const gatewayRules: RecordRules<"gateway"> = {
+  admit(tenant, _object, { listeners }) {
+    const foreign = listeners
+      .map(({ host }) => ({ kind: "host", name: host }) as const)
+      .find((host) => host.name !== anyHost && !tenant.owns(host));
+    return foreign && forbidden(tenant.describeForeign(foreign));
+  },
+};
