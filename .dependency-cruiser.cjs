@@ -357,6 +357,7 @@ const mayImport = {
     "model/reasons",
     "model/spec",
     "model/state",
+    "compose",
     "api/contract",
     "api/client",
     "api/views",

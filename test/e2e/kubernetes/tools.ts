@@ -1,0 +1,1 @@
+export { findKubeTool } from "../../../scripts/kubernetes/tools.ts";
