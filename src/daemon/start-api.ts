@@ -6,6 +6,7 @@ import { startDiagnostics } from "../features/diagnostics/io/start-diagnostics.t
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
 import { startEventQueries } from "../features/events/io/start-event-queries.ts";
 import { startExec } from "../features/exec/io/start-exec.ts";
+import { startKubernetes } from "../features/kubernetes/io/start-kubernetes.ts";
 import { startLogs } from "../features/logs/start-logs.ts";
 import { startPrometheus } from "../features/metrics/io/start-prometheus.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
@@ -59,6 +60,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     startLogs(context),
   ]);
   const debugging = startDebugging(context, handlers);
+  const kubernetes = startKubernetes(context, { facts, recordAudit: audit.note });
   return {
     // Does not compile unless every route has a handler.
     handlers: withOpenApi({ ...handlers, ...debugging.handlers }, context.version),
@@ -66,6 +68,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     recordAudit: audit.note,
     facts,
     metrics,
+    kubernetes,
     exec: { open: startExec(context, audit.note), clock: context.clock },
   };
 }

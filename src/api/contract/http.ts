@@ -17,3 +17,8 @@ export const maxExecFrameBytes = 256 * 1024;
 
 /** With the value `viewer`, this header limits a request to that role. */
 export const roleHeader = "skein-role";
+
+/** Whether a URL belongs to the Kubernetes API. */
+export function isKubernetesPath(url = ""): boolean {
+  return /^\/(?:apis?|openapi|version|healthz|livez|readyz)(?:[/?]|$)/.test(url);
+}

@@ -40,3 +40,8 @@ export function kubeNodeName(name: string): string {
     name.length <= 253 && name.split(".").every((part) => escapeName(part) === part);
   return isSubdomain ? name : escapeName(name);
 }
+
+/** Returns a copy with some metadata replaced. */
+export function withMetadata<T extends KubeObject>(object: T, metadata: ObjectMeta): T {
+  return { ...object, metadata: { ...object.metadata, ...metadata } };
+}

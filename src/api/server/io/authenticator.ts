@@ -53,7 +53,7 @@ export class Authenticator {
    * Returns undefined for an admin, so a daemon with only admin clients never loads the RBAC code.
    */
   async createGuard(request: IncomingMessage): Promise<Guard | undefined> {
-    const grant = this.#resolveGrant(request);
+    const grant = this.resolveGrant(request);
     if (grant.role === "admin") return undefined;
     if (this.#facts === undefined)
       throw new ApiError("forbidden", "This request requires the admin role. Use an admin token.");
@@ -61,7 +61,8 @@ export class Authenticator {
     return new Guard(grant, this.#facts, this.#discoverOwners);
   }
 
-  #resolveGrant(request: IncomingMessage): Grant {
+  /** Call this only for an authenticated request. */
+  resolveGrant(request: IncomingMessage): Grant {
     const grant: Grant | undefined =
       this.#access === undefined
         ? { role: "admin" }

@@ -6,6 +6,7 @@ import type { Duplex } from "node:stream";
 import { type Clock, codeOf, messageOf } from "../../../lib/index.ts";
 import { type ExecChannel, ExecLink, type ExecStream } from "../../contract/exec/link.ts";
 import type { ExecSessionRequest } from "../../contract/exec/request.ts";
+import { isKubernetesPath } from "../../contract/http.ts";
 import { ApiError, errorFieldsOf, isProblemCode } from "../../contract/problem.ts";
 import type { CallerContext } from "../handler.ts";
 import type { Authenticator } from "./authenticator.ts";
@@ -44,6 +45,7 @@ type UpgradeOptions = {
 export function serveExecSessions(server: Server, options: UpgradeOptions): void {
   let count = 0;
   server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
+    if (isKubernetesPath(request.url)) return;
     socket.on("error", () => undefined);
     const refusal = checkUpgrade(request, options, count);
     if (refusal !== undefined) {

@@ -1,4 +1,4 @@
-// Carries exec frames over a WebSocket, for browsers.
+// Carries exec frames over a WebSocket, for browsers and Kubernetes clients.
 
 import { on } from "node:events";
 import type { IncomingMessage } from "node:http";
@@ -12,19 +12,19 @@ import { maxExecFrameBytes } from "../../contract/http.ts";
 /** Number of unread frames at which the connection is paused. */
 const maxUnread = 16;
 
-const handshakes = new WebSocketServer({
-  noServer: true,
-  clientTracking: false,
-  maxPayload: maxExecFrameBytes,
-  handleProtocols: (offered) => offered.has(execSubprotocol) && execSubprotocol,
-});
-
 /** Completes the WebSocket handshake. Each frame is one binary message. */
 export async function acceptWebSocket(
   request: IncomingMessage,
   socket: Duplex,
   head: Buffer,
+  { protocol = execSubprotocol, maxMessageBytes = maxExecFrameBytes } = {},
 ): Promise<ExecStream> {
+  const handshakes = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    maxPayload: maxMessageBytes,
+    handleProtocols: (offered) => offered.has(protocol) && protocol,
+  });
   const { promise, resolve, reject } = Promise.withResolvers<ExecStream>();
   const onClose = () => reject(new Error("The client disconnected."));
   if (socket.destroyed) onClose();

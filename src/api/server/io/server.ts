@@ -39,6 +39,7 @@ import {
   type RequestSignalFactory,
   serveExecSessions,
 } from "./exec-endpoint.ts";
+import { addKubernetesEndpoint, type ServeKubernetes } from "./kubernetes-endpoint.ts";
 import { type PrometheusSource, serveMetrics } from "./metrics-routes.ts";
 import { createProxyProtocolServer } from "./proxy-protocol-server.ts";
 
@@ -79,6 +80,7 @@ type ServerOptions = {
   readonly exec?: { readonly open: OpenExecSession; readonly clock: Clock };
   readonly content?: ContentService;
   readonly metrics?: PrometheusSource;
+  readonly kubernetes?: ServeKubernetes;
   readonly interceptor?: RequestInterceptor;
   readonly logger: Logger;
 };
@@ -120,6 +122,8 @@ export async function startApiServer(options: ServerOptions): Promise<AsyncDispo
     });
     return AbortSignal.any([lifetime.signal, shutdown]);
   };
+  if (options.kubernetes !== undefined)
+    addKubernetesEndpoint(app, { serve: options.kubernetes, authenticator, requestSignal });
   app.addHook("onRequest", (request) => checkCaller(authenticator, request));
   if (exec !== undefined) {
     serveExecSessions(app.server, { ...exec, authenticator, requestSignal, signal });

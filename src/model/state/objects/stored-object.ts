@@ -1,7 +1,7 @@
 // API objects in the replicated state, and the indexes through which planners find their records.
 
 import type { ServiceKey } from "../../../lib/index.ts";
-import { deriveFromMap } from "../../../lib/map-index.ts";
+import { countIndex, deriveFromMap } from "../../../lib/map-index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
 import type { Labels } from "../../spec/pods/label-selector.ts";
 import type { ObjectRecord, RecordOf, RecordType } from "./records.ts";
@@ -87,6 +87,12 @@ export const objectsOfKind = partitionObjects(({ kind }) => [kind]);
 export const objectsInNamespace = partitionObjects(({ namespace }) => [namespace]);
 export const objectsWithUid = partitionObjects(({ uid }) => [uid]);
 export const objectsOwnedBy = partitionObjects(({ owners }) => owners);
+
+const namespaceCounts = countIndex(({ namespace }: StoredObject) => (namespace ? [namespace] : []));
+
+export function namespacesWithObjects({ objects }: WithObjects): Iterable<string> {
+  return objects ? namespaceCounts(objects).keys() : [];
+}
 
 const objectsByRecord = partitionObjects(({ record, namespace }) =>
   record ? [record.type, `${record.type}/${namespace}`] : [],

@@ -1,0 +1,74 @@
+// Decides what a token's role and namespaces allow. Admission then checks the content of a write.
+
+import { mask } from "../../../model/reasons/mask.ts";
+import { type Grant, roles } from "../../../model/state/index.ts";
+import { escapeName, type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
+import type { Caller, Resource, View } from "../resource.ts";
+import type { Target, Verb } from "./request.ts";
+
+export const readVerbs: readonly Verb[] = ["get", "list", "watch"];
+
+/** Every other subresource, such as `exec`, acts on the object even when the method is GET. */
+const readableSubresources = ["", "status", "scale", "log"];
+
+/** The cluster-scoped kinds that a token for some namespaces may read. */
+const sharedKinds = [
+  "Namespace",
+  "Node",
+  "NodeMetrics",
+  "CustomResourceDefinition",
+  "GatewayClass",
+  "IngressClass",
+  "PriorityClass",
+  "StorageClass",
+];
+
+/** Annotations that tools depend on, and that hold no values of an application. */
+const publicAnnotation =
+  /^(?:deployment\.kubernetes\.io\/|meta\.helm\.sh\/|kubectl\.kubernetes\.io\/default-container$|\w+\.kubernetes\.io\/is-default-class$)/;
+
+/** Returns why the caller may not do this, or undefined if it may. */
+export function authorize({ grant }: Caller, target: Target): string | undefined {
+  const needed = requiredRole(target);
+  if (roles.indexOf(grant.role) < roles.indexOf(needed))
+    return `this needs the role ${needed}, and the token has the role ${grant.role}. Ask an admin for another token`;
+  if (grant.namespaces === undefined) return undefined;
+  const { resource } = target;
+  const namespace = resource.kind === "Namespace" ? target.name : target.namespace;
+  // A list across namespaces is filtered instead.
+  const isCovered =
+    (resource.isNamespaced || sharedKinds.includes(resource.kind)) &&
+    (namespace === "" || coversNamespace(grant, namespace));
+  if (isCovered) return undefined;
+  return `the token is limited to the namespaces ${grant.namespaces.join(", ")}. Select one with -n, or ask an admin for another token`;
+}
+
+function requiredRole({ verb, resource, subresource }: Target): Grant["role"] {
+  if (readVerbs.includes(verb) && readableSubresources.includes(subresource))
+    return resource.readRole ?? "viewer";
+  if (resource.kind === "ResourceQuota") return "admin";
+  return resource.isNamespaced || resource.kind === "Namespace" ? "deploy" : "admin";
+}
+
+function coversNamespace({ namespaces }: Grant, name: string): boolean {
+  return namespaces?.some((each) => escapeName(each) === name) ?? true;
+}
+
+/** Returns the object as the caller may see it, or undefined if it is hidden. */
+export function visibleTo(
+  { grant }: Caller,
+  resource: Resource,
+  object: KubeObject,
+  view: View,
+): KubeObject | undefined {
+  if (grant.role === "admin") return object;
+  const namespace = resource.kind === "Namespace" ? nameOf(object) : namespaceOf(object);
+  if (namespace !== "" && !coversNamespace(grant, namespace)) return undefined;
+  const visible = resource.redact ? resource.redact(object, grant, view) : object;
+  if (grant.role !== "viewer" || visible?.metadata?.annotations === undefined) return visible;
+  const masked = Object.entries(visible.metadata.annotations).map(([key, value]) => [
+    key,
+    publicAnnotation.test(key) ? value : mask,
+  ]);
+  return withMetadata(visible, { annotations: Object.fromEntries(masked) });
+}

@@ -1,0 +1,29 @@
+// Translates native errors.
+
+import { isProblemCode, type ProblemCode } from "../../../api/contract/problem.ts";
+import { codeOf, messageOf } from "../../../lib/index.ts";
+import { StatusError, type StatusReason } from "../status.ts";
+
+const reasons: Readonly<Record<ProblemCode, StatusReason>> = {
+  invalid: "Invalid",
+  unauthorized: "Unauthorized",
+  forbidden: "Forbidden",
+  not_found: "NotFound",
+  conflict: "Conflict",
+  port_taken: "Invalid",
+  quota_exceeded: "Forbidden",
+  name_taken: "Conflict",
+  too_large: "RequestEntityTooLarge",
+  busy: "TooManyRequests",
+  internal: "InternalError",
+  queued: "ServiceUnavailable",
+  no_quorum: "ServiceUnavailable",
+  unreachable: "ServiceUnavailable",
+  timed_out: "Timeout",
+};
+
+export function toStatusError(error: unknown): StatusError {
+  if (error instanceof StatusError) return error;
+  const code = codeOf(error);
+  return new StatusError(isProblemCode(code) ? reasons[code] : "InternalError", messageOf(error));
+}

@@ -1,0 +1,72 @@
+// Serves the `scale` subresource, as a view of `spec.replicas`.
+
+import type { IScale } from "kubernetes-models/autoscaling/v1/Scale";
+import type { KubeObject } from "../object.ts";
+import { trackUpdate } from "../patch/managed-fields.ts";
+import { formatSelector, type KubeSelector } from "../selectors.ts";
+import { notFound } from "../status.ts";
+import { formatTime } from "../time.ts";
+import { scaleType } from "./endpoints.ts";
+import { findEntry, requireEntry } from "./read.ts";
+import { jsonReply, type Operation, type Reply } from "./request.ts";
+import { saveObject } from "./save.ts";
+import { checkPreconditions, retryStale, Transaction } from "./transaction.ts";
+import { applyBody, fieldManagerOf } from "./write.ts";
+
+type Scalable = KubeObject & {
+  spec?: { replicas?: number; selector?: KubeSelector & Record<string, string> };
+  status?: { replicas?: number };
+};
+
+export async function getScale(operation: Operation): Promise<Reply> {
+  return jsonReply(toScale((await requireEntry(operation)).object));
+}
+
+export async function updateScale(operation: Operation): Promise<Reply> {
+  const { resource, name, findings } = operation;
+  return await retryStale(operation, async () => {
+    const { entry, view } = await findEntry(operation);
+    if (entry === undefined) throw notFound(resource, name);
+    const scale = (await applyBody(operation, scaleType, toScale(entry.object))) as IScale;
+    const { replicas = 0 } = scale.spec ?? {};
+    if (replicas < 0) findings.invalid("spec.replicas", replicas, "use 0 or more");
+    findings.throwIfInvalid(scaleType, name);
+    checkPreconditions(operation, entry, scale.metadata);
+    const transaction = new Transaction(operation, view);
+    const { status: _status, ...before }: Scalable = entry.object;
+    const after: Scalable = structuredClone({ ...before, spec: { ...before.spec, replicas } });
+    const [manager, time] = [fieldManagerOf(operation), formatTime(transaction.nowMs)];
+    const object = trackUpdate({
+      type: resource,
+      before,
+      after,
+      manager,
+      time,
+      subresource: "scale",
+    });
+    return jsonReply(toScale(await saveObject(operation, transaction, object, entry)));
+  });
+}
+
+function toScale({ kind, metadata, spec, status }: Scalable): IScale {
+  const {
+    name = "",
+    namespace = "",
+    uid = "",
+    resourceVersion = "",
+    creationTimestamp = "",
+  } = metadata ?? {};
+  const { replicas, selector = {} } = spec ?? {};
+  return {
+    kind: "Scale",
+    apiVersion: "autoscaling/v1",
+    metadata: { name, namespace, uid, resourceVersion, creationTimestamp },
+    spec: replicas ? { replicas } : {},
+    status: {
+      replicas: status?.replicas ?? 0,
+      selector: formatSelector(
+        kind === "ReplicationController" ? { matchLabels: selector } : selector,
+      ),
+    },
+  };
+}

@@ -1,0 +1,99 @@
+// Serves create, update and patch.
+
+import { checkNamespaceExists } from "../cluster/namespace.ts";
+import type { GroupVersionKind, KubeObject } from "../object.ts";
+import { mutate } from "../patch/mutate.ts";
+import { notFound, objectError } from "../status.ts";
+import { formatTime } from "../time.ts";
+import { authorize } from "./authorize.ts";
+import { identify } from "./metadata.ts";
+import { findEntry, withContent } from "./read.ts";
+import { jsonReply, mediaTypeOf, type Operation, type Reply, readFlag } from "./request.ts";
+import { readOnlyError, saveObject } from "./save.ts";
+import { checkPreconditions, retryStale, Transaction } from "./transaction.ts";
+
+const maxManagerLength = 128;
+const validationModes = ["Ignore", "Strict", "Warn"] as const;
+
+export async function createObject(operation: Operation): Promise<Reply> {
+  if (operation.resource.stored === undefined) throw readOnlyError(operation);
+  return await retryStale(operation, () => create(operation));
+}
+
+export async function updateObject(operation: Operation): Promise<Reply> {
+  const { resource, name } = operation;
+  if (!resource.stored && !resource.derived?.update) throw readOnlyError(operation);
+  await operation.body();
+  return await retryStale(operation, async () => {
+    const found = await findEntry(operation);
+    const entry = found.entry && (await withContent(operation, found.entry));
+    if (entry === undefined && isApply(operation)) return await create(operation);
+    if (entry === undefined) throw notFound(resource, name);
+    const object = await applyBody(operation, resource, entry.object);
+    identify(operation, object);
+    checkPreconditions(operation, entry, object.metadata);
+    return jsonReply(
+      await saveObject(operation, new Transaction(operation, found.view), object, entry),
+    );
+  });
+}
+
+async function create(request: Operation): Promise<Reply> {
+  const { resource, namespace, caller } = request;
+  const object = await applyBody(request, resource, undefined);
+  const operation = { ...request, name: identify(request, object) };
+  // The name of a new namespace is known only now.
+  const denial = authorize(caller, operation);
+  if (denial) throw objectError("Forbidden", resource, operation.name, `is forbidden: ${denial}`);
+  const { entry, view } = await findEntry(operation);
+  if (resource.isNamespaced) checkNamespaceExists(view.state, namespace);
+  // If a concurrent apply has just stored it, the commit fails and this one becomes an update.
+  if (entry !== undefined && !(isApply(request) && entry.stored)) {
+    const problem = entry.object.metadata?.deletionTimestamp
+      ? "is being deleted, and already exists"
+      : "already exists";
+    throw objectError("AlreadyExists", resource, operation.name, problem);
+  }
+  return jsonReply(await saveObject(operation, new Transaction(operation, view), object), 201);
+}
+
+function isApply(operation: Operation): boolean {
+  return operation.verb === "patch" && mediaTypeOf(operation) === "application/apply-patch+yaml";
+}
+
+export function fieldManagerOf({ query, header }: Operation): string {
+  const [product = ""] = header("user-agent").split("/", 1);
+  return query.get("fieldManager") || product.slice(0, maxManagerLength) || "unknown";
+}
+
+/** Returns the object that the request's body makes of `live`. */
+export async function applyBody(
+  operation: Operation,
+  type: GroupVersionKind,
+  live: KubeObject | undefined,
+): Promise<KubeObject> {
+  const { verb, query, findings, resource, backend } = operation;
+  const manager = fieldManagerOf(operation);
+  const validation = query.get("fieldValidation") || undefined;
+  findings.oneOf("fieldValidation", validation, validationModes);
+  if (manager.length > maxManagerLength)
+    findings.invalid("fieldManager", manager, `use at most ${maxManagerLength} characters`);
+  if (isApply(operation) && !query.get("fieldManager"))
+    findings.required("fieldManager", "server-side apply needs one");
+  if (verb === "patch" && !isApply(operation) && query.has("force"))
+    findings.forbidden("force", "only server-side apply takes it");
+  findings.throwIfInvalid(resource, operation.name);
+  return mutate({
+    type,
+    verb: verb === "create" || verb === "update" ? verb : "patch",
+    contentType: mediaTypeOf(operation),
+    body: await operation.body(),
+    live,
+    manager,
+    force: readFlag(operation, "force"),
+    fieldValidation: validationModes.find((mode) => mode === validation) ?? "Warn",
+    time: formatTime(backend.clock.now()),
+    setDefaults: (object) => type === resource && resource.stored?.setDefaults?.(object),
+    findings,
+  });
+}

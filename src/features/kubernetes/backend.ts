@@ -1,0 +1,18 @@
+import type { RecordAudit } from "../../api/server/audit.ts";
+import type { Abortable } from "../../lib/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+import type { KubeObject } from "./object.ts";
+import type { View } from "./resource.ts";
+
+/** What the generic API code needs from its node. */
+export type Backend = Pick<
+  NodeContext,
+  "state" | "observations" | "submit" | "clock" | "random" | "signal"
+> & {
+  view(): View;
+  /** Resolves once this node has applied every entry that was committed before the call. */
+  barrier(options: Abortable): Promise<unknown>;
+  encode(document: KubeObject): string;
+  newUid(): string;
+  readonly recordAudit: RecordAudit;
+};

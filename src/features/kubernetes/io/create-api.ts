@@ -1,0 +1,27 @@
+// Assembles the Kubernetes API. The daemon imports this file with the first request.
+
+import { randomUUID } from "node:crypto";
+import type { ServeKubernetes } from "../../../api/server/io/kubernetes-endpoint.ts";
+import { createRouter } from "../api/router.ts";
+import type { Backend } from "../backend.ts";
+import { decodeCached, encodeDocument } from "./body-codec.ts";
+import type { KubernetesDeps } from "./deps.ts";
+import { serveExchange } from "./http.ts";
+import { createResources } from "./resources.ts";
+
+export function createKubernetesApi(deps: KubernetesDeps): ServeKubernetes {
+  const backend: Backend = {
+    ...deps,
+    view: () => {
+      // Not spread: that would compute the node's warnings.
+      const { self, version, state, observations, log, pending } = deps.facts();
+      return { self, version, state, observations, log, pending, decode: decodeCached };
+    },
+    barrier: (options) => deps.raft.barrier(options),
+    encode: encodeDocument,
+    newUid: randomUUID,
+  };
+  const route = createRouter(backend, createResources(deps), new Map());
+  const server = { ...backend, route, logger: deps.logger.child({ part: "api" }) };
+  return (exchange) => serveExchange(exchange, server);
+}

@@ -1,0 +1,13 @@
+import type { RecordAudit } from "../../../api/server/audit.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { FactsSource } from "../../../node/facts.ts";
+
+/** What the Kubernetes API takes from the node and from other features. */
+export type KubernetesDeps = FactsSource &
+  Pick<
+    NodeContext,
+    "state" | "observations" | "submit" | "clock" | "random" | "logger" | "signal"
+  > & {
+    readonly raft: Pick<NodeContext["raft"], "barrier">;
+    readonly recordAudit: RecordAudit;
+  };

@@ -1,0 +1,89 @@
+// Keeps a cache for each kind that clients have read recently.
+
+import { type Abortable, raceAbort } from "../../../lib/index.ts";
+import type { Backend } from "../backend.ts";
+import type { Resource, View } from "../resource.ts";
+import { KindCache } from "./kind-cache.ts";
+import { VersionCounter } from "./versions.ts";
+
+/** A cache that nobody has read for this long is dropped. A watch reads more often. */
+const idleMs = 300_000;
+
+type ActiveKind = {
+  readonly cache: KindCache;
+  readonly lifetime: AbortController;
+  ready?: Promise<void> | undefined;
+  /** What the cache was last updated from. */
+  seen?: Pick<View, "state" | "observations"> | undefined;
+  readAtMs: number;
+};
+
+/** Caches are updated when they are read, so a kind that nobody watches costs no CPU. */
+export class Projection {
+  readonly #backend: Backend;
+  readonly #kinds = new Map<Resource, ActiveKind>();
+  readonly #listeners = new Set<() => void>();
+  #versions: VersionCounter;
+
+  constructor(backend: Backend) {
+    this.#backend = backend;
+    this.#versions = new VersionCounter(backend.random);
+  }
+
+  get subscriberCount(): number {
+    return this.#listeners.size;
+  }
+
+  /** Calls `use` with a cache that matches the view. Neither may be kept for later. */
+  async read<T>(
+    resource: Resource,
+    { signal }: Abortable,
+    use: (cache: KindCache, view: View) => T,
+  ): Promise<T> {
+    if (this.#versions.isExhausted) {
+      for (const { lifetime } of this.#kinds.values()) lifetime.abort();
+      this.#versions = new VersionCounter(this.#backend.random);
+    }
+    const kind = this.#kinds.get(resource) ?? this.#activate(resource);
+    kind.readAtMs = this.#backend.clock.monotonic();
+    if (kind.ready) await raceAbort(kind.ready, signal);
+    const view = this.#backend.view();
+    if (kind.seen?.state !== view.state || kind.seen.observations !== view.observations) {
+      kind.cache.update(view);
+      kind.seen = view;
+    }
+    return use(kind.cache, view);
+  }
+
+  /** Calls the listener whenever some object may have changed. */
+  subscribe(listener: () => void): Disposable {
+    const stack = new DisposableStack();
+    this.#listeners.add(listener);
+    stack.defer(() => this.#listeners.delete(listener));
+    stack.defer(this.#backend.state.subscribe(listener));
+    stack.defer(this.#backend.observations.subscribe(listener));
+    return stack;
+  }
+
+  #activate(resource: Resource): ActiveKind {
+    const lifetime = new AbortController();
+    const signal = AbortSignal.any([lifetime.signal, this.#backend.signal]);
+    const cache = new KindCache(resource, this.#versions);
+    const kind: ActiveKind = { cache, lifetime, readAtMs: this.#backend.clock.monotonic() };
+    this.#kinds.set(resource, kind);
+    lifetime.signal.addEventListener("abort", () => this.#kinds.delete(resource));
+    kind.ready = resource.derived?.follow?.(() => {
+      kind.seen = undefined;
+      for (const listener of this.#listeners) listener();
+    }, signal);
+    const end = () => lifetime.abort();
+    Promise.all([kind.ready, this.#whenIdle(kind, signal)]).then(end, end);
+    return kind;
+  }
+
+  async #whenIdle(kind: ActiveKind, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#backend;
+    const remainingMs = () => kind.readAtMs + idleMs - clock.monotonic();
+    while (remainingMs() > 0) await clock.sleep(remainingMs(), { signal });
+  }
+}
