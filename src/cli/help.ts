@@ -9,7 +9,7 @@ const groups: Readonly<Record<string, string>> = {
   "Data and traffic:": "cp port-forward volume secret config-file ns owner route certificate ca",
   "Nodes:": "install upgrade uninstall daemon node token firewall prometheus",
   "Cluster state:": "backup restore cluster-name voters queue recover",
-  "CLI:": "ctx whoami completion version help",
+  "CLI:": "ctx whoami kubeconfig completion version help",
 };
 
 /** Groups the top-level help. Arguments are omitted so that each command fits in 80 columns. */

@@ -4,21 +4,46 @@ import { collect, stringList } from "./arguments.ts";
 
 const load = {
   audit: () => import("../commands/observe/audit.ts"),
+  kubeconfig: () => import("../commands/cluster/kubeconfig.ts"),
   token: () => import("../commands/cluster/token.ts"),
 };
 
-/** Declares `skein token`, `whoami` and `audit`. */
+/** Collects every -n. Other commands use only the last one. */
+function collectNamespaces(...commands: readonly Command[]): readonly string[] {
+  const namespaces: string[] = [];
+  for (const command of commands)
+    for (const flag of ["namespace", "project-name"])
+      command.on(`option:${flag}`, (name: string) => namespaces.push(name));
+  return namespaces;
+}
+
+function addKubeconfigCommand(program: Command): void {
+  const command = program.command("kubeconfig");
+  const namespaces = collectNamespaces(program, command);
+  clientAction(
+    command
+      .description("print a configuration for kubectl, Helm and k9s")
+      .addHelpText(
+        "after",
+        "\nAn admin gets a new token, which each -n limits to a namespace.\nAnyone else gets a file for the token that they already have.",
+      )
+      .option("--role <ROLE>", "viewer, deploy or admin (default: admin, or deploy with -n)")
+      .option("--name <NAME>", "the holder, shown in the token list and the audit log")
+      .option("--ttl <DURATION>", "how long it is valid (default: 30d)")
+      .option("-A, --all-namespaces", "for all namespaces, ignoring SKEIN_NAMESPACE"),
+    async (session, _, options) =>
+      (await load.kubeconfig()).printKubeconfig(session, { ...options, namespaces }),
+  );
+}
+
+/** Declares `skein token`, `kubeconfig`, `whoami` and `audit`. */
 export function addTokenCommands(program: Command): void {
   const token = program
     .command("token")
     .description("manage join tokens and API tokens")
     .exitOverride();
-  // Collect every -n. Other commands use only the last one.
-  const namespaces: string[] = [];
   const create = token.command("create");
-  for (const command of [program, create])
-    for (const flag of ["namespace", "project-name"])
-      command.on(`option:${flag}`, (name: string) => namespaces.push(name));
+  const namespaces = collectNamespaces(program, create);
   clientAction(
     create
       .addHelpText(
@@ -49,6 +74,7 @@ export function addTokenCommands(program: Command): void {
       .argument("<ID...>"),
     async (session, [ids]) => (await load.token()).revokeTokens(session, stringList(ids)),
   );
+  addKubeconfigCommand(program);
   clientAction(
     program.command("whoami").description("show your token's role and namespaces"),
     async (session) => (await load.token()).whoami(session),

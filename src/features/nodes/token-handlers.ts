@@ -11,7 +11,9 @@ import { compareText, parseAuthorToken } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { TokenSpec } from "../../node/pki/issue-token.ts";
 
-type Deps = Pick<NodeContext, "state" | "submit"> & {
+type Deps = Pick<NodeContext, "self" | "state" | "submit"> & {
+  readonly credentials: { readonly caPem: string };
+  readonly serverName: string;
   readonly tokenClock: Pick<NodeContext["tokenClock"], "now">;
   readonly createToken: (options: TokenSpec, caller: CallerContext) => Promise<CreatedToken>;
 };
@@ -36,6 +38,17 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
     handle: async (request, { submit }) => ({
       index: await commit(submit, { kind: "revoke_token", tokenId: request.params.id }, request),
     }),
+  },
+  apiEndpoints: {
+    permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },
+    handle: async (_, { self, state, credentials: { caPem }, serverName }) => {
+      const nodes = [...state.get().nodes.values()]
+        .sort(
+          (a, b) => Number(b.id === self) - Number(a.id === self) || compareText(a.name, b.name),
+        )
+        .map(({ id, name, address }) => ({ id, name, address }));
+      return { cluster: state.get().name ?? "skein", caPem, serverName, nodes };
+    },
   },
   whoami: {
     permission: { role: "viewer", authorize: anyRequest, filter: unfiltered },

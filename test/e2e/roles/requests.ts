@@ -48,6 +48,7 @@ const blob = { digest, size: 1 };
 
 export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   whoami: list,
+  apiEndpoints: list,
   openApi: list,
   status: list,
   listNodes: list,

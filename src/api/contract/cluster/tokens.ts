@@ -32,6 +32,18 @@ export const whoamiSchema = z.object({
   expiresAt: z.string().nullable(),
 });
 
+/** What a client that is not Skein's needs to reach the API. */
+export const apiEndpointsSchema = z.object({
+  /** The cluster's name, or `skein` if it has none. */
+  cluster: z.string(),
+  /** The cluster's CA. `serverName` is a name in every node's certificate. */
+  caPem: z.string(),
+  serverName: z.string(),
+  /** The responding node is first. */
+  nodes: z.array(z.object({ id: z.string(), name: z.string(), address: z.string() })),
+});
+
+export type ApiEndpoints = z.infer<typeof apiEndpointsSchema>;
 export type Whoami = z.infer<typeof whoamiSchema>;
 export type TokenView = z.infer<typeof tokenViewSchema>;
 export type CreatedToken = z.infer<typeof createdTokenSchema>;
@@ -74,6 +86,12 @@ export const routes = {
     summary: "Revoke a token",
     params: z.object({ id: z.string().max(64) }),
     response: committedSchema,
+  },
+  apiEndpoints: {
+    method: "GET",
+    path: "/v1/api-endpoints",
+    summary: "Get the addresses of the nodes and the CA that verifies them",
+    response: apiEndpointsSchema,
   },
   whoami: {
     method: "GET",

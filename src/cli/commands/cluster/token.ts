@@ -93,10 +93,10 @@ export function parseTtl(text: string): number {
 }
 
 /** Returns the token's namespaces, or undefined for all. A selected namespace always limits it. */
-function resolveNamespaces(
+export function resolveNamespaces(
   session: Session,
   role: (typeof roles)[number],
-  { namespaces = [], namespace, allNamespaces }: TokenOptions,
+  { namespaces = [], namespace, allNamespaces }: Omit<TokenOptions, "role" | "ttl">,
 ): string[] | undefined {
   const isLimitable = role === "viewer" || role === "deploy";
   const explicit = [...new Set([...namespaces, ...(namespace === undefined ? [] : [namespace])])];

@@ -60,7 +60,10 @@ async function* streamEvents(operation: Operation, format: Format, from: bigint)
         after: filter(each.after, view),
       }));
     });
-    if (changes === undefined) return yield formatExpired();
+    if (changes === undefined) {
+      yield formatExpired();
+      return;
+    }
     for (const change of changes) yield await formatChange(operation, format, change);
     if (clock.monotonic() >= beatMs) {
       beatMs = clock.monotonic() + heartbeatMs;

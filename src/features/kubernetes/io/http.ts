@@ -21,6 +21,8 @@ const stallMs = 60_000;
 /** Clients limit the size of all headers, some to 16 KiB. */
 const maxWarningsLength = 12_000;
 
+const bodyTimeout = new StatusError("Timeout", "The request's body did not arrive in time.");
+
 type Server = Pick<Backend, "clock" | "view"> & { readonly route: Router; readonly logger: Logger };
 
 export async function serveExchange(exchange: KubernetesExchange, server: Server): Promise<void> {
@@ -62,8 +64,7 @@ function toApiRequest(
   clock: Clock,
 ): ApiRequest {
   const [, path = "", query] = /^([^?]*)(.*)$/s.exec(request.url ?? "") ?? [];
-  const reason = () => new StatusError("Timeout", "The request's body did not arrive in time.");
-  const timeout = { timeoutMs: stallMs, signal: caller.signal, reason };
+  const timeout = { timeoutMs: stallMs, signal: caller.signal, reason: bodyTimeout };
   return {
     method: request.method ?? "",
     path: path.split("/").filter(Boolean).map(decodeSegment),

@@ -3,6 +3,7 @@ import { QuorumRecovery } from "../../../node/consensus/recovery.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { issueToken } from "../../../node/pki/issue-token.ts";
+import { anyNodeName } from "../../../transport/io/pki/credentials.ts";
 import { clusterHandlers, type ListAlerts } from "../cluster-handlers.ts";
 import { nodeHandlers } from "../node-handlers.ts";
 import { recoveryHandlers } from "../recovery-handlers.ts";
@@ -22,6 +23,7 @@ export function startNodes(
       ...bindHandlers(recoveryHandlers, new QuorumRecovery(context)),
       ...bindHandlers(tokenHandlers, {
         ...context,
+        serverName: anyNodeName,
         createToken: (options, caller) => issueToken(context, options, caller),
       }),
     },

@@ -1,0 +1,124 @@
+// Docker nodes, and real Kubernetes clients on a host outside the cluster.
+
+import { writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { Test } from "tap";
+import { ClusterObserver } from "../cluster-observer.ts";
+import { shortDirectory } from "../directory.ts";
+import {
+  type CommandResult,
+  collect,
+  neighbour,
+  TestHosts,
+  testHostsUnavailable,
+} from "../test-hosts.ts";
+import { findKubeTool } from "./tools.ts";
+
+/** Returns why this host cannot run a {@link KubeCluster} with these tools, or undefined if it can. */
+export function kubeClusterUnavailable(...tools: readonly string[]): string | undefined {
+  const missing = ["kubectl", ...tools].find((name) => findKubeTool(name) === undefined);
+  return testHostsUnavailable() ?? (missing && `needs ${missing}: npm run setup:test`);
+}
+
+/** Its nodes are m1, m2, … and have the images of {@link TestHosts}, with all tools as `busybox NAME`. */
+export class KubeCluster {
+  readonly hosts: TestHosts;
+  readonly watch: ClusterObserver;
+  readonly directory: string;
+  readonly kubeconfig: string;
+  /** The nodes that commands go to, in turn. Take one out while it is down. */
+  targets: readonly number[];
+  #turn = 0;
+
+  constructor(t: Test, hosts: TestHosts, numbers: readonly number[]) {
+    this.hosts = hosts;
+    this.watch = new ClusterObserver(t, hosts, numbers);
+    this.directory = shortDirectory(t);
+    this.kubeconfig = join(this.directory, "kubeconfig");
+    this.targets = numbers;
+  }
+
+  /** Starts a cluster that is torn down with the test. */
+  static async start(
+    t: Test,
+    count: number,
+    options: Parameters<typeof TestHosts.start>[1] = {},
+  ): Promise<KubeCluster> {
+    const hosts = await TestHosts.start(count, options);
+    t.teardown(() => hosts[Symbol.asyncDispose]());
+    const numbers = Array.from({ length: count }, (_, i) => i + 1);
+    const cluster = new KubeCluster(t, hosts, numbers);
+    const { watch } = cluster;
+    hosts.startDaemon(1);
+    await watch.until(
+      "the first daemon responds",
+      90_000,
+      async () => (await watch.nodes(1)).length === 1,
+    );
+    const token = count > 1 ? await cluster.skein("token", "create") : "";
+    for (const number of numbers.slice(1))
+      hosts.startDaemon(number, "--join", `${hosts.address(1)}:7946`, "--token", token);
+    await watch.until("all nodes are ready", 90_000, async () => {
+      const views = await Promise.all(numbers.map((number) => watch.seesAllReady(number)));
+      return views.every(Boolean) && (count < 3 || (await watch.voters(1)) >= 3);
+    });
+    writeFileSync(cluster.kubeconfig, await cluster.skein("kubeconfig"), { mode: 0o600 });
+    return cluster;
+  }
+
+  /** Runs the CLI on the first target, and returns its output. Throws if it fails. */
+  async skein(...args: readonly string[]): Promise<string> {
+    return outputOf(args, await this.hosts.skein(this.targets[0] ?? 1, ...args));
+  }
+
+  nextContext(): string {
+    this.#turn += 1;
+    return `skein-m${this.targets[this.#turn % this.targets.length]}`;
+  }
+
+  /** Starts a program outside the cluster, with the clients and the kubeconfig in its environment. */
+  open(...argv: readonly string[]) {
+    const path = `${dirname(findKubeTool("kubectl") ?? "")}:${process.env["PATH"]}`;
+    const environment = [`PATH=${path}`, `HOME=${this.directory}`, `KUBECONFIG=${this.kubeconfig}`];
+    return this.hosts.open(neighbour.number, ["env", "-i", ...environment, ...argv]);
+  }
+
+  /** Runs kubectl against the next node. */
+  async tryKubectl(args: readonly string[], input = ""): Promise<CommandResult> {
+    const child = this.open("kubectl", "--context", this.nextContext(), ...args);
+    child.stdin.on("error", () => undefined).end(input);
+    return await collect(child);
+  }
+
+  /** Returns the output, and throws on failure. `words` is split at spaces, and `rest` is not. */
+  async kubectl(words: string, ...rest: readonly string[]): Promise<string> {
+    const args = [...words.split(" "), ...rest];
+    return outputOf(args, await this.tryKubectl(args));
+  }
+
+  /** Applies YAML texts or objects. */
+  async apply(...manifests: readonly (string | object)[]): Promise<string> {
+    const texts = manifests.map(
+      (each) => `---\n${typeof each === "string" ? each : JSON.stringify(each)}\n`,
+    );
+    return outputOf(["apply"], await this.tryKubectl(["apply", "-f", "-"], texts.join("")));
+  }
+
+  /** `kubectl get WORDS`, parsed. */
+  async get(words: string) {
+    return JSON.parse(await this.kubectl(`get ${words} -o json`));
+  }
+
+  /** Runs a shell script in a pod. `target` may have flags: `web -c init -n shop`. */
+  async sh(target: string, script: string): Promise<string> {
+    return await this.kubectl(`exec ${target} -- sh -c`, script);
+  }
+}
+
+export function outputOf(
+  args: readonly string[],
+  { status, stdout, stderr }: CommandResult,
+): string {
+  if (status !== 0) throw new Error(`${args.join(" ")} exited with ${status}: ${stdout}${stderr}`);
+  return stdout.trim();
+}
