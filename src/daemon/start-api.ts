@@ -47,6 +47,8 @@ function startApiFeatures(context: NodeContext, started: Started) {
     warnings: () => [...started.warnings(), ...queue.losses()],
   });
   const metrics = startPrometheus(context, { facts, sampling: collectors });
+  const logs = startLogs(context);
+  const openExec = startExec(context, audit.note);
   const { handlers } = combineFeatures([
     started,
     eventQueries,
@@ -57,10 +59,15 @@ function startApiFeatures(context: NodeContext, started: Started) {
     startNodes(context, { facts, listAlerts: live.listAlerts }),
     startServices(context, { ...queue, facts, pending, pinImage }),
     startDiagnostics(context, { ...started, facts, recentEvents: eventQueries.recentEvents }),
-    startLogs(context),
+    logs,
   ]);
   const debugging = startDebugging(context, handlers);
-  const kubernetes = startKubernetes(context, { facts, recordAudit: audit.note });
+  const kubernetes = startKubernetes(context, {
+    facts,
+    recordAudit: audit.note,
+    readLogs: logs.readLogs,
+    openExec,
+  });
   return {
     // Does not compile unless every route has a handler.
     handlers: withOpenApi({ ...handlers, ...debugging.handlers }, context.version),
@@ -69,6 +76,6 @@ function startApiFeatures(context: NodeContext, started: Started) {
     facts,
     metrics,
     kubernetes,
-    exec: { open: startExec(context, audit.note), clock: context.clock },
+    exec: { open: openExec, clock: context.clock },
   };
 }

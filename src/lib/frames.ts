@@ -2,7 +2,7 @@
 export type FrameFormat = {
   /** Header bytes before the length. */
   readonly lengthOffset?: number;
-  readonly lengthBytes: 2 | 4;
+  readonly lengthBytes: 2 | 3 | 4;
   /** The largest payload that a reader accepts, and what it throws for a larger one. */
   readonly limit?: { readonly maxBytes: number; readonly error: (length: number) => Error };
 };

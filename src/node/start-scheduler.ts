@@ -34,7 +34,9 @@ export async function startScheduler(context: NodeContext): Promise<Scheduling> 
 }
 
 /** Omits replicas that only wait for another task to stop. */
-function toPendingReasons(explanations: Explanations): Map<ServiceKey, readonly PendingReason[]> {
+export function toPendingReasons(
+  explanations: Explanations,
+): Map<ServiceKey, readonly PendingReason[]> {
   const reasons = new Map<ServiceKey, readonly PendingReason[]>();
   for (const [key, pending] of explanations) {
     const stuck = pending.filter(({ cause }) => cause !== "waiting_for_stop");

@@ -7,6 +7,7 @@ import { TaskLogs } from "./task-logs.ts";
 export function startLogs(context: NodeContext) {
   const taskLogs = new TaskLogs(context);
   return {
+    readLogs: taskLogs.readContainer.bind(taskLogs),
     handlers: bindHandlers(logHandlers, {
       state: context.state,
       logs: (isSelected, options) => taskLogs.read(isSelected, options),

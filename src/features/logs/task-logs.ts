@@ -153,7 +153,7 @@ export class TaskLogs {
     for (let retries = 0; ; retries += 1) {
       const seenMs = lastMs;
       try {
-        for await (const { timeMs, stream, text } of this.#readOnce(task, requested)) {
+        for await (const { timeMs, stream, text } of this.readContainer(task, requested)) {
           if (seenMs !== undefined && timeMs <= seenMs) continue;
           lastMs = timeMs;
           retries = 0;
@@ -177,7 +177,7 @@ export class TaskLogs {
   }
 
   /** Reads the task's current container. */
-  async *#readOnce(task: Task, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
+  async *readContainer(task: Task, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
     const read = (requested: TaskLogOptions) =>
       unwrapFrames(this.#callRead(task.nodeId, toRequest(task, requested), requested));
     if (!isSearch(options)) return yield* read(options);

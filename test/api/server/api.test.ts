@@ -159,6 +159,9 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     ...bindHandlers(placementHandlers, deps),
     ...bindHandlers(backupHandlers, deps),
     ...bindHandlers(tokenHandlers, {
+      self: nodeId("n1"),
+      credentials: { caPem: "" },
+      serverName: "",
       state,
       submit,
       tokenClock: deps.clock,

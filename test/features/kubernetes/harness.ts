@@ -39,6 +39,7 @@ import {
 } from "../../../src/model/state/index.ts";
 import { TokenAccess } from "../../../src/node/pki/token-access.ts";
 import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
+import { toPendingReasons } from "../../../src/node/start-scheduler.ts";
 import { FakeCluster, type FakeClusterOptions } from "../../scheduler/fake-cluster.ts";
 
 /** A parsed response or manifest. Tests reach into it freely. */
@@ -110,7 +111,7 @@ export class KubeHarness implements AsyncDisposable {
         state: this.#state.get(),
         observations: this.#observations.get(),
         log: { ...log, hasQuorum: this.hasQuorum },
-        pending: summarizePending(cluster.lastPlan.explanations),
+        pending: toPendingReasons(cluster.lastPlan.explanations),
       }),
       raft: {
         barrier: async () => {
@@ -121,6 +122,13 @@ export class KubeHarness implements AsyncDisposable {
       },
       submit: async (command, { author = "" }) => this.#commit(command, parseAuthorToken(author)),
       recordAudit: (record) => void this.audit.push(record),
+      readLogs: async function* ({ id }) {
+        yield { stream: "stdout", timeMs: cluster.now, text: `output of ${id}` };
+      },
+      openExec: async (_, client, caller) => {
+        await client.send({ kind: "exited", exitCode: 0 }, caller);
+        await client.close();
+      },
       clock: { ...systemClock, now: () => cluster.now },
       random: seededRandom(options.seed ?? 1),
       logger,

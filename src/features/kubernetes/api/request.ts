@@ -3,7 +3,6 @@
 import type { ExecStream } from "../../../api/contract/exec/link.ts";
 import type { Backend } from "../backend.ts";
 import type { Findings } from "../findings.ts";
-import type { KubeObject } from "../object.ts";
 import type { Projection } from "../projection/projection.ts";
 import type { Caller, Resource } from "../resource.ts";
 import { StatusError } from "../status.ts";
@@ -59,7 +58,7 @@ export type Operation = ApiRequest &
   Target & { readonly backend: Backend; readonly projection: Projection };
 
 /** A subresource of pods that streams, such as `log`. Returns no reply after an upgrade. */
-export type PodStream = (pod: KubeObject, operation: Operation) => Promise<Reply | undefined>;
+export type PodStream = (operation: Operation) => Promise<Reply | undefined>;
 
 export function jsonReply(value: unknown, status = 200): Reply {
   return { status, body: JSON.stringify(value) };

@@ -68,7 +68,7 @@ export function createRouter(
     const stream = streams.get(subresource);
     if (stream || readVerbs.includes(verb)) await catchUp(operation);
     else await requireQuorum(operation);
-    if (stream) return await stream((await requireEntry(operation)).object, operation);
+    if (stream) return await stream(operation);
     if (subresource === "scale") return await (verb === "get" ? getScale : updateScale)(operation);
     return (await runAction(operation)) ?? (await handlers[verb](operation));
   };

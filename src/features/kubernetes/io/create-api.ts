@@ -2,8 +2,12 @@
 
 import { randomUUID } from "node:crypto";
 import type { ServeKubernetes } from "../../../api/server/io/kubernetes-endpoint.ts";
+import type { PodStream } from "../api/request.ts";
 import { createRouter } from "../api/router.ts";
 import type { Backend } from "../backend.ts";
+import { serveExec } from "../streams/io/exec.ts";
+import { servePortForward } from "../streams/io/port-forward.ts";
+import { serveLogs } from "../streams/logs.ts";
 import { decodeCached, encodeDocument } from "./body-codec.ts";
 import type { KubernetesDeps } from "./deps.ts";
 import { serveExchange } from "./http.ts";
@@ -21,7 +25,13 @@ export function createKubernetesApi(deps: KubernetesDeps): ServeKubernetes {
     encode: encodeDocument,
     newUid: randomUUID,
   };
-  const route = createRouter(backend, createResources(deps), new Map());
+  const streams = new Map<string, PodStream>([
+    ["log", (operation) => serveLogs(operation, deps.readLogs)],
+    ["exec", (operation) => serveExec(operation, deps.openExec)],
+    ["attach", (operation) => serveExec(operation, deps.openExec)],
+    ["portforward", (operation) => servePortForward(operation, deps.openExec)],
+  ]);
+  const route = createRouter(backend, createResources(deps), streams);
   const server = { ...backend, route, logger: deps.logger.child({ part: "api" }) };
   return (exchange) => serveExchange(exchange, server);
 }

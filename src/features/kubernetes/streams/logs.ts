@@ -1,0 +1,77 @@
+// Serves `pods/log`.
+
+import { formatIsoTime } from "../../../lib/format-time.ts";
+import { messageOf } from "../../../lib/index.ts";
+import { memberStatus, nodeName } from "../../../model/state/index.ts";
+import type { TaskLogs } from "../../logs/task-logs.ts";
+import { type Operation, type Reply, readCount, readFlag } from "../api/request.ts";
+import { StatusError } from "../status.ts";
+import { parseTime } from "../time.ts";
+import { findContainer } from "./container.ts";
+
+export type ReadLogs = TaskLogs["readContainer"];
+
+const utf8 = new TextEncoder();
+
+export async function serveLogs(operation: Operation, readLogs: ReadLogs): Promise<Reply> {
+  const { task, name, status, container } = await findContainer(operation);
+  const { backend, caller } = operation;
+  const previous = readFlag(operation, "previous");
+  const subject = `container "${name}" in pod "${operation.name}"`;
+  if (status?.lastState?.terminated === undefined) {
+    if (previous)
+      throw new StatusError("BadRequest", `${subject} has not restarted. Leave out --previous`);
+    if (status?.state?.waiting)
+      throw new StatusError(
+        "BadRequest",
+        `${subject} is waiting to start: ${status.state.waiting.reason}`,
+      );
+  }
+  const unavailable = (why: string) =>
+    new StatusError(
+      "ServiceUnavailable",
+      `Cannot read the log on node ${nodeName(backend.state.get(), task.nodeId)}: ${why}`,
+    );
+  if (memberStatus(backend.observations.get(), task.nodeId) === "failed")
+    throw unavailable("the node is down. See: skein status");
+  const follow = readFlag(operation, "follow");
+  const options = {
+    follow,
+    previous,
+    container,
+    tail: readCount(operation, "tailLines"),
+    sinceMs: readSince(operation),
+    signal: caller.signal,
+  };
+  const hasTimestamps = readFlag(operation, "timestamps");
+  let remaining = readCount(operation, "limitBytes") ?? Number.POSITIVE_INFINITY;
+
+  async function* stream() {
+    if (follow) yield "";
+    try {
+      for await (const { timeMs, text } of readLogs(task, options)) {
+        const line = utf8.encode(
+          hasTimestamps ? `${formatIsoTime(timeMs)} ${text}\n` : `${text}\n`,
+        );
+        yield line.subarray(0, remaining);
+        remaining -= line.length;
+        if (remaining <= 0) return;
+      }
+    } catch (error) {
+      throw unavailable(messageOf(error));
+    }
+  }
+  return { contentType: "text/plain", body: stream() };
+}
+
+function readSince(operation: Operation): number | undefined {
+  const seconds = readCount(operation, "sinceSeconds");
+  if (seconds !== undefined) return operation.backend.clock.now() - seconds * 1_000;
+  const time = operation.query.get("sinceTime");
+  if (time && Number.isNaN(parseTime(time)))
+    throw new StatusError(
+      "BadRequest",
+      `Invalid sinceTime "${time}". Write it as 2026-01-31T12:00:00Z.`,
+    );
+  return time ? parseTime(time) : undefined;
+}
