@@ -1,4 +1,9 @@
+import { accessVerdicts } from "./access.ts";
+import { clusterVerdicts } from "./cluster.ts";
 import type { Verdicts } from "./verdict.ts";
 
 /** The verdicts of all areas. */
-export const verdicts: Verdicts = {};
+export const verdicts: Verdicts = {
+  ...accessVerdicts,
+  ...clusterVerdicts,
+};
