@@ -194,10 +194,12 @@ export class PlanFixture {
       ),
       ...forget.map((id) => `forget ${id}`),
       ...results.map(({ id, result }) => `${id} ${result.outcome}`),
-      ...rollouts.map(({ state }) => `rollout ${state}`),
+      ...rollouts.map(({ state, progress }) => `rollout ${progress ?? state}`),
       ...traffic.map(({ revision }) => `traffic to r${revision}`),
       ...runs
-        .map(({ change }) => (change.kind === "end" ? change : change.run))
+        .map(({ change }) =>
+          change.kind === "start" ? change.run : { state: "deleted", ...change },
+        )
         .map(({ number, state }) => `run ${number} ${state}`),
       ...remove.map((key) => `remove ${key}`),
     ];

@@ -28,6 +28,12 @@ export function describeCommandForAudit(step: StateTransition): readonly AuditRe
       return [serviceRecord(step, command.service, command.action)];
     case "steer_rollout":
       return [serviceRecord(step, command.service, `rollout-${command.action}`)];
+    case "stop_task": {
+      const action = command.ready ? "evict" : command.isForced ? "task-force-rm" : "task-rm";
+      return [createRecord(action, serviceObject(command.service), [`task ${command.taskId}`])];
+    }
+    case "delete_run":
+      return [createRecord("run-rm", serviceObject(command.service), [`run ${command.run}`])];
     case "trigger_job":
       return [serviceRecord(step, command.service, "job-run")];
     case "suspend_schedule":
@@ -69,7 +75,7 @@ function apiObject({ kind, namespace, name }: ObjectName): AuditRecord["object"]
 
 type ClusterCommand = Exclude<
   Command,
-  | { readonly kind: "put_object" | "delete_object" }
+  | { readonly kind: "put_object" | "delete_object" | "stop_task" | "delete_run" }
   | { readonly kind: "put_services" | "remove_services" | "put_value" | "remove_value" }
   | { readonly kind: "remove_namespace" | "set_quota" | "trigger_job" | "suspend_schedule" }
   | { readonly kind: "scale_service" | "roll_back_service" | "steer_service" | "steer_rollout" }
@@ -82,6 +88,10 @@ function describeClusterCommand(
   switch (command.kind) {
     case "set_eligibility": {
       const action = command.eligibility === "drain" ? "drain" : "resume";
+      return [createRecord(action, nodeObject(before, command.nodeId))];
+    }
+    case "cordon_node": {
+      const action = command.isCordoned ? "cordon" : "uncordon";
       return [createRecord(action, nodeObject(before, command.nodeId))];
     }
     case "label_node":

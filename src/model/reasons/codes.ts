@@ -77,6 +77,7 @@ export const errorCodes = {
   address_taken: "Another service has the published port, or the host name and path.",
   token_refused: "The token is missing, unknown, revoked, expired or of the wrong kind.",
   revision_current: "The service already runs the revision to roll back to.",
+  disruption_budget: "Evicting the pod would leave fewer ready pods than its budget requires.",
 } as const;
 
 export type ErrorReason = keyof typeof errorCodes;

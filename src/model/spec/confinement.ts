@@ -1,6 +1,7 @@
 import { allow, type FieldRules, findRefused } from "./field-rules.ts";
 import { mountsOf } from "./pod.ts";
 import type { ActionSpec, ProbeSpec } from "./pods/lifecycle-spec.ts";
+import { type SchedulingSpec } from "./pods/scheduling-spec.ts";
 import type {
   EngineOptions,
   IngressRule,
@@ -185,6 +186,26 @@ const rolloutRules = {
   ...allow("monitorMs", "failureAction", "maxFailureRatio"),
 };
 
+const selector = allow("key", "operator", "values");
+
+const schedulingRules: FieldRules<SchedulingSpec> = {
+  nodes: () => false,
+  preferredNodes: { selector, weight: "allowed" },
+  affinity: {
+    selector,
+    // It would keep other tenants' pods off the pod's nodes.
+    namespaces: (_, { isAnti, weight }) =>
+      isAnti === true && weight === undefined && "required `podAntiAffinity` to other namespaces",
+    ...allow("topologyKey", "isAnti", "weight"),
+  },
+  spread: {
+    selector,
+    ...allow("topologyKey", "maxSkew", "minDomains", "countsAllNodes", "skipsUnschedulable"),
+  },
+  priorityClass: "checked",
+  toleratesCordon: "allowed",
+};
+
 export const specRules: FieldRules<ServiceSpec> = {
   namespace: "owned",
   name: "owned",
@@ -201,6 +222,7 @@ export const specRules: FieldRules<ServiceSpec> = {
       ipc: () => "`hostIPC`",
       pid: (mode) => mode === "host" && "`hostPID`",
       ...allow("fsGroup", "checksRootGroupOnly"),
+      scheduling: schedulingRules,
       naming: allow("kind", "name", "prefix", "first"),
       ports: allow("name", "port", "protocol"),
     },
@@ -246,8 +268,18 @@ export const specRules: FieldRules<ServiceSpec> = {
     ...allow("windowMs", "cooldownMs", "idleMs", "holdMs"),
   },
   schedule: allow("cron", "timezone", "overlap", "isSuspended"),
+  batch: {
+    ...allow("backoffLimit", "deadlineMs", "ttlMs", "startingDeadlineMs"),
+    ...allow("isIndexed", "isWorkQueue", "isSuspended"),
+    history: allow("succeeded", "failed"),
+  },
   update: {
     ...rolloutRules,
+    pods: {
+      ...allow("kind", "partition", "isOrdered", "isPaused", "progressDeadlineMs", "historyLimit"),
+      maxSurge: allow("value", "isPercent"),
+      maxUnavailable: allow("value", "isPercent"),
+    },
     strategy: {
       ...allow("kind", "keepMs", "weightPercent", "bakeMs", "pauses"),
       share: allow("kind", "count", "percent"),

@@ -5,8 +5,10 @@ import { maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
+import { batchSpec } from "./pods/batch-spec.ts";
 import { lifecycleSpec } from "./pods/lifecycle-spec.ts";
 import { podMountFields, podMountKinds } from "./pods/mount-spec.ts";
+import { podUpdateSpec } from "./pods/pod-update-spec.ts";
 import { ownerSpec, sandboxSpec } from "./pods/sandbox-spec.ts";
 import { maxOwnerId, type ValueMount } from "./storage/stored-value-spec.ts";
 
@@ -382,6 +384,8 @@ const strategySpec = z.discriminatedUnion("kind", [
 const updateSpec = rolloutSpec.extend({
   /** Defaults to a rolling update. */
   strategy: strategySpec.optional(),
+  /** For a sandboxed service. `toPodUpdate` derives the other fields from it. */
+  pods: podUpdateSpec.optional(),
 });
 
 /** Controls what happens to a node's tasks when it fails and when it reconnects. */
@@ -443,6 +447,7 @@ export const serviceSpecSchema = z.strictObject({
   autoscale: autoscaleSpec.optional(),
   /** When a job runs. Without a schedule, it runs once after each template change. */
   schedule: scheduleSpec.optional(),
+  batch: batchSpec.optional(),
   /** A user stopped the service. It has no tasks until it is started or deployed again. */
   isStopped: optionalTrue,
   /** Removes the job shortly after its run ends, even if the client has disconnected. */

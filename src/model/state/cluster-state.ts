@@ -31,6 +31,8 @@ export type ClusterNode = {
    */
   readonly assignedLabels?: Readonly<Record<string, string | null>>;
   readonly eligibility: "active" | "drain";
+  /** It keeps its tasks, but gets no new ones except those of global services. */
+  readonly isCordoned?: true;
   readonly admittedAtMs: number;
 };
 
@@ -90,6 +92,14 @@ export type ScalingDecision = {
   readonly slept?: { readonly revision: number; readonly ports: ListeningPorts };
 };
 
+/** The last change in the progress of a sandboxed service's rollout. */
+export type RolloutProgress = {
+  readonly revision: number;
+  /** `complete` is final for the revision. `stalled`: the progress deadline has passed. */
+  readonly state: "progressing" | "stalled" | "complete";
+  readonly atMs: number;
+};
+
 export type Service = {
   readonly spec: ServiceSpec;
   /** Increments when the template changes, but not on scaling. */
@@ -107,6 +117,12 @@ export type Service = {
   readonly forgivenRestarts?: Readonly<Record<string, number>>;
   /** The newest revision whose canary was promoted, automatically or by a user. */
   readonly promotedRevision?: number;
+  /** A rollout of pods is progressing unless this says otherwise for its revision. */
+  readonly progress?: RolloutProgress;
+  /** The last revision whose pods were all available, with no others left. */
+  readonly completedRevision?: number;
+  /** With `update.pods.isPaused`: the revision that new pods get. 0 if it was created paused. */
+  readonly pausedAtRevision?: number;
   /** Marks a restart: tasks of earlier revisions are outdated even if their template is equal. */
   readonly restartedAtRevision?: number;
   /** Absent if all serving tasks get traffic. */

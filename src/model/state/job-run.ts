@@ -37,9 +37,17 @@ export type JobRun = {
   readonly message: string;
   /** Recorded at the end, since a run outlives its tasks. Absent if none were recorded. */
   readonly counts?: RunCounts;
+  /** In a batch job, the outcomes so far. They still count when their tasks are deleted. */
+  readonly attempts?: { readonly succeededSlots: readonly number[]; readonly failed: number };
+  readonly cause?: RunFailureCause;
+  /** The record remains only so that its number and due time are not used again. */
+  readonly isDeleted?: true;
 };
 
-/** The scheduler's decision to start or end a run. */
+/** Why the run of a batch job failed. */
+export type RunFailureCause = "backoff_limit" | "deadline";
+
+/** The scheduler's decision to start, end or delete a run. */
 export type RunChange =
   | { readonly kind: "start"; readonly run: JobRun }
   | {
@@ -49,13 +57,17 @@ export type RunChange =
       readonly atMs: number;
       readonly message: string;
       readonly counts?: RunCounts;
-    };
+      readonly cause?: RunFailureCause;
+    }
+  | { readonly kind: "delete"; readonly number: number };
 
 /** Counts the results among the given tasks of a run. */
 export function countResults(
-  run: Pick<JobRun, "number">,
+  run: Pick<JobRun, "number" | "attempts">,
   tasks: readonly { readonly run?: number; readonly result?: TaskResult }[],
 ): RunCounts {
+  if (run.attempts)
+    return { succeeded: run.attempts.succeededSlots.length, failed: run.attempts.failed };
   const outcomes = tasks.flatMap((task) =>
     task.run === run.number && task.result !== undefined ? [task.result.outcome] : [],
   );
@@ -70,10 +82,13 @@ export const maxEndedRuns = 20;
 export function applyRunChange(
   runs: readonly JobRun[],
   change: RunChange,
+  { keepsUntilDeleted = false } = {},
 ): readonly JobRun[] | undefined {
+  if (change.kind === "delete")
+    return runs.map((run) => (run.number === change.number ? { ...run, isDeleted: true } : run));
   if (change.kind === "end") {
-    const { number, state, atMs, message, counts } = change;
-    const end = { state, endedAtMs: atMs, ...(counts === undefined ? {} : { counts }) };
+    const { number, state, atMs, message, counts, cause } = change;
+    const end = { state, endedAtMs: atMs, ...(counts && { counts }), ...(cause && { cause }) };
     return runs.map((run) =>
       run.number === number && run.state === "active"
         ? { ...run, ...end, message: message || run.message }
@@ -86,5 +101,6 @@ export function applyRunChange(
   );
   if (isStale) return undefined;
   const ended = runs.filter(({ state }) => state !== "active").slice(-maxEndedRuns + 1);
-  return runs.filter((run) => run.state === "active" || ended.includes(run)).concat(change.run);
+  const isKept = (run: JobRun) => (keepsUntilDeleted ? !run.isDeleted : run.state === "active");
+  return runs.filter((run) => isKept(run) || ended.includes(run)).concat(change.run);
 }

@@ -127,6 +127,9 @@ const script: Script = {
     ];
   },
   trigger_job: () => [{ service: job, nowMs }],
+  delete_run: () => [{ service: job, run: 1, nowMs }],
+  stop_task: () => [{ service: web, taskId: outdated.id, ready: [], nowMs }],
+  cordon_node: () => [{ nodeId: second, isCordoned: true }],
   suspend_schedule: () => [{ service: job, isSuspended: true, nowMs }],
   bind_volume: () => [{ taskId: writer.id, volume }],
   claim_storage: () => [{ taskId: writer.id, claims: [{ name: volume, hasData: true }] }],

@@ -15,6 +15,9 @@ export const stopPrefixes = {
   update: "Stopped first, to be updated to revision ",
   dependency_update: "Stopped, to start anew after a service that it depends on was updated.",
   volume_locked: "Stopped while its volume is being ",
+  deleted: "Deleted on request.",
+  evicted: "Evicted on request.",
+  displaced: "Its node became unavailable during a rollout.",
 } as const;
 
 export const storageStopReason = "Its data is not on its node.";
@@ -66,6 +69,8 @@ const routine = [
   /^(?:A|Stopped, to start anew after a) service that it depends on was updated$/,
   /^Stopped while its volume is being \w+(?: (?:from|to) \S+)*$/,
   /^Preempted by \S+ \(priority -?\d+ > -?\d+\)$/,
+  /^(?:(?:Deleted|Evicted) on request|Its node became unavailable during a rollout)$/,
+  /^The (?:job is suspended|run (?:was deleted|exceeded its deadline of [\w .]+))$/,
   /^Its data is not on its node$/,
   /^Scaled down to \d+ replicas?$/,
   /^(?:Another task does the same work|The task on \S+ has done its work)$/,
@@ -76,7 +81,7 @@ const routine = [
 const routineEnding =
   /(?:; a new task on \S+ replaces it|; it stops before another one starts)?\.$/;
 const failurePrefix =
-  /^(?:Failed: (?:it could not be started on \S+: )?|(?:task \d+|the task of one node) failed (?:once|\d+ times): )/;
+  /^(?:Failed: (?:it could not be started on \S+: )?|(?:task \d+|the task of one node) failed (?:once|\d+ times): |The run reached its backoff limit of \d+: )/;
 
 /**
  * The failure in a stop reason, a task result or a run's message. Undefined only for text that is

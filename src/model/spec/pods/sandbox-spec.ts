@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { sandboxRuntimeFields } from "./lifecycle-spec.ts";
+import { schedulingSpec } from "./scheduling-spec.ts";
 
 const text = z.string();
 const stringMap = z.record(text, text);
@@ -24,6 +25,7 @@ export const sandboxSpec = z.strictObject({
     /** `PREFIX-SUFFIX`, with a suffix from the task's id. */
     z.strictObject({ kind: z.literal("generated"), prefix: text }),
   ]),
+  scheduling: schedulingSpec.optional(),
   /** Defaults to the pod's name. */
   hostname: text.optional(),
   /** The headless frontend under which the host name resolves. */

@@ -99,6 +99,8 @@ export function admit(
     case "scale_service":
     case "steer_service":
     case "steer_rollout":
+    case "stop_task":
+    case "delete_run":
     case "trigger_job":
     case "suspend_schedule":
       return checkService(tenant, command.service);

@@ -14,6 +14,7 @@ import { parseBindAddress } from "../../spec/network/port-address.ts";
 import { resolveTemplatedName, sampleName } from "../../spec/templates/resolve-name.ts";
 import { serviceKeyOf } from "../cluster-state.ts";
 import { isInRange, parseCidr } from "../network/address-range.ts";
+import { findPriority } from "../scheduling/priority-classes.ts";
 import { overlaps } from "./overlap.ts";
 import { specsOf } from "./owners.ts";
 import type { Ownership } from "./resource.ts";
@@ -217,7 +218,10 @@ function checkDnsNames({ tenant, spec }: Review) {
 }
 
 function checkPriority({ tenant, spec }: Review) {
-  if ((spec.placement.priority ?? 0) <= 0) return undefined;
+  // A class that does not exist yet could get any value.
+  const namesClass = spec.template.sandbox?.scheduling?.priorityClass !== undefined;
+  const ofClass = namesClass ? (findPriority(tenant.state, spec)?.value ?? Infinity) : 0;
+  if (Math.max(spec.placement.priority ?? 0, ofClass) <= 0) return undefined;
   return forbidden(
     tenant.describeLimit(
       `and a priority above 0 would let ${serviceKeyOf(spec)} preempt other services`,

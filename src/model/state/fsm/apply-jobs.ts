@@ -5,7 +5,8 @@ import { type MapDraft, withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import { applyRunChange, type RunChange } from "../job-run.ts";
+import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
+import { type Task } from "../task.ts";
 import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 
 /** Starts a run of a job now, regardless of its schedule. */
@@ -22,6 +23,10 @@ export function triggerJob(
       "invalid",
       `Service ${key} is a long-running service, not a job. To replace its tasks, restart it.`,
     );
+  }
+  if (service.spec.batch && !service.spec.schedule) {
+    const message = `${key} runs only once. To run it again, delete it and apply its manifest.`;
+    return rejected(state, "invalid", message);
   }
   const runs = service.runs ?? [];
   const active = runs.find((run) => run.state === "active");
@@ -42,6 +47,55 @@ export function triggerJob(
       `Another run of ${key} was started concurrently. See: skein ps`,
     );
   return accepted({ ...state, services: withEntry(state.services, key, next) });
+}
+
+/** The scheduler then stops the run's tasks. */
+export function deleteRun(
+  state: ClusterState,
+  { service: key, run: number, nowMs }: CommandOf<"delete_run">,
+): ApplyResult {
+  const service = state.services.get(key);
+  const next =
+    service?.spec.schedule &&
+    service.runs?.some((run) => run.number === number && !run.isDeleted) &&
+    applyServiceRunChanges(state, { ...service, version: state.index }, [
+      { kind: "end", number, state: "replaced", atMs: nowMs, message: "The run was deleted." },
+      { kind: "delete", number },
+    ]);
+  if (!next)
+    return rejected(state, "not_found", `Run ${number} of ${key} not found. See: skein ps`);
+  return accepted({ ...state, services: withEntry(state.services, key, next) });
+}
+
+/** Adds the outcome of a batch job's task to its run. */
+export function withAttemptCounted(
+  service: Service,
+  task: Task,
+  outcome: TaskResult["outcome"],
+): Service {
+  if (service.spec.batch === undefined) return service;
+  const runs = (service.runs ?? []).map((run) => {
+    if (run.number !== task.run || run.state !== "active") return run;
+    const { succeededSlots = [], failed = 0 } = run.attempts ?? {};
+    const attempts =
+      outcome === "failed"
+        ? { succeededSlots, failed: failed + 1 }
+        : { succeededSlots: [...new Set([...succeededSlots, task.slot])], failed };
+    return { ...run, attempts };
+  });
+  return { ...service, runs };
+}
+
+/** Resuming a batch job restarts the deadline of its active runs. */
+export function runsAfterChange(
+  { spec: before, runs }: Service,
+  spec: Service["spec"],
+  nowMs: number,
+): Pick<Service, "runs"> {
+  if (!runs || !before.batch?.isSuspended || spec.batch?.isSuspended) return {};
+  return {
+    runs: runs.map((run) => (run.state === "active" ? { ...run, startedAtMs: nowMs } : run)),
+  };
 }
 
 /** Suspends or resumes a schedule. Runs missed while it was suspended are not made up. */
@@ -80,7 +134,7 @@ export function needsNewRun({ spec: before, runs = [] }: Service, spec: Service[
   if (before.mode.kind !== "replicated-job" || spec.mode.kind !== "replicated-job") return false;
   const hasEnded = runs.length > 0 && runs.every(({ state }) => state !== "active");
   const isSame = before.mode.completions === spec.mode.completions;
-  return hasEnded && !isSame && spec.schedule === undefined;
+  return hasEnded && !isSame && spec.schedule === undefined && spec.batch === undefined;
 }
 
 /** Computes `dueAfterMs` after a spec change. */
@@ -129,8 +183,9 @@ function applyServiceRunChanges(
 ): Service | undefined {
   let runs = service.runs ?? [];
   let dueAfterMs = service.dueAfterMs;
+  const keepsUntilDeleted = service.spec.batch !== undefined;
   for (const change of changes) {
-    const next = applyRunChange(runs, change);
+    const next = applyRunChange(runs, change, { keepsUntilDeleted });
     if (next === undefined) return undefined;
     runs = next;
     if (change.kind !== "start" || change.run.dueAtMs === undefined) continue;

@@ -86,8 +86,8 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
  * Merges a rejoining node: keeps the cluster's settings for it, and takes the rest from its daemon.
  */
 function mergeRejoinedNode(node: ClusterNode, existing: ClusterNode): ClusterNode {
-  const { eligibility, admittedAtMs } = existing;
-  const merged = { ...node, eligibility, admittedAtMs };
+  const { eligibility, admittedAtMs, isCordoned } = existing;
+  const merged = { ...node, eligibility, admittedAtMs, ...(isCordoned && { isCordoned }) };
   if (existing.assignedLabels === undefined) return merged;
   // Drop the removal markers of labels that the daemon no longer sets.
   const kept = Object.entries(existing.assignedLabels).filter(
@@ -127,6 +127,18 @@ export function setEligibility(
     return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
   const changed = { ...node, eligibility: command.eligibility };
   return accepted({ ...state, nodes: withEntry(state.nodes, node.id, changed) });
+}
+
+export function cordonNode(
+  state: ClusterState,
+  { nodeId, isCordoned }: CommandOf<"cordon_node">,
+): ApplyResult {
+  const node = state.nodes.get(nodeId);
+  if (node === undefined)
+    return rejected(state, "not_found", `Node ${nodeId} not found. See: skein node ls`);
+  const { isCordoned: _before, ...rest } = node;
+  const changed = { ...rest, ...(isCordoned && { isCordoned }) };
+  return accepted({ ...state, nodes: withEntry(state.nodes, nodeId, changed) });
 }
 
 export function labelNode(state: ClusterState, command: CommandOf<"label_node">): ApplyResult {

@@ -100,6 +100,8 @@ export function markOutgoingRevision(state: ClusterState, service: Service): Ser
   const { spec, templates, revisions = [] } = service;
   const last = revisions.at(-1);
   if (clusterVersionOf(state) < neverRanMinVersion || last === undefined) return service;
+  // As in Kubernetes, a workload can return to any revision of its history.
+  if (spec.update.pods !== undefined) return service;
   const neverRan = { ...service, revisions: revisions.with(-1, { ...last, hasNotRun: true }) };
   if (isJobMode(spec.mode)) {
     const isUnscheduled = spec.schedule === undefined;
@@ -139,6 +141,13 @@ function hasWaitedSinceCreation({ spec, version, revisions = [] }: Service): boo
 
 /** Returns the revisions whose templates are kept even if no task uses them. */
 export function retainedRevisions(service: Service): readonly number[] {
+  const { pods } = service.spec.update;
+  if (pods !== undefined) {
+    const { revision, completedRevision = 1, pausedAtRevision = revision } = service;
+    const limit = Math.min(pods.historyLimit ?? keptRevisions, maxRevisionRecords);
+    const history = rollbackTargets(service).slice(0, limit);
+    return [revision, completedRevision, pausedAtRevision, ...history];
+  }
   // Fast path: nothing is dropped, so no templates need comparing.
   if (service.templates.size <= keptRevisions) return [...service.templates.keys()];
   const newest = [...service.templates.keys()].sort((a, b) => b - a).slice(0, keptRevisions);

@@ -14,6 +14,12 @@ export function applyRolloutChange(
   change: RolloutChange,
   index: number,
 ): Service {
+  if (change.progress !== undefined) {
+    const { revision } = service;
+    const progress = { revision, state: change.progress, atMs: change.atMs ?? 0 };
+    const isComplete = progress.state === "complete";
+    return { ...service, progress, ...(isComplete && { completedRevision: revision }) };
+  }
   if (change.state === "rolled_back") return rollBackFailedRevision(service, change, index);
   const { pauseCause: _before, ...before } = service;
   const rest =
@@ -48,6 +54,10 @@ export function controlRollout(
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const conflict = checkExpectedVersion(state, key, expected);
   if (conflict !== undefined) return rejected(state, "conflict", conflict);
+  if (service.spec.update.pods !== undefined) {
+    const message = `${key} was created from a Kubernetes manifest. For a Deployment, use: kubectl rollout ${action}`;
+    return rejected(state, "conflict", message);
+  }
   const isPaused = service.rollout === "paused";
   if (action === "pause" && isPaused) {
     return rejected(

@@ -23,9 +23,10 @@ import { podIdentity } from "../objects/pod-identity.ts";
 import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
 import { carryOverReplicas } from "../scaling.ts";
+import { withScalingRule } from "../scheduling/scaling-rules.ts";
 import { tasksByService } from "../task-indexes.ts";
 import { writtenStorage } from "../volumes/storage-mounts.ts";
-import { dueAfterChange, needsNewRun } from "./apply-jobs.ts";
+import { dueAfterChange, needsNewRun, runsAfterChange } from "./apply-jobs.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
 import { scaleManually } from "./apply-scaling.ts";
 import { clusterVersionOf } from "./cluster-version.ts";
@@ -85,12 +86,13 @@ function checkOwner(state: ClusterState, spec: ServiceSpec, uid: string | undefi
     : `Service ${key} belongs to the ${other.owner.kind} ${other.owner.name}. Change that object's manifest, or choose another name.`;
 }
 
-/** Returns the service after `spec` is submitted, with a new revision if it needs one. */
+/** Returns the service after a spec is submitted, with a new revision if it needs one. */
 export function applySpec(
   before: Service | undefined,
-  spec: ServiceSpec,
+  submitted: ServiceSpec,
   { state, nowMs }: { readonly state: ClusterState; readonly nowMs: number },
 ): Service {
+  const spec = submitted.owner ? withScalingRule(state, submitted) : submitted;
   const { index } = state;
   if (before === undefined) {
     return {
@@ -103,17 +105,24 @@ export function applySpec(
       templates: new Map([[1, spec.template]]),
       revisions: [{ revision: 1, index, atMs: nowMs, cause: "submitted" }],
       ...dueAfterChange(undefined, spec, nowMs),
+      ...(spec.update.pods?.isPaused && { pausedAtRevision: 0 }),
     };
   }
   // Deploying the same spec again must change nothing, not even the version.
-  if (sameValue(before.spec, spec)) return before;
-  const changed = carryOverReplicas(before, {
-    ...before,
+  if (sameValue(before.spec, spec) && !(spec.owner && before.scaling)) return before;
+  const { pausedAtRevision = before.revision, ...unpaused } = before;
+  const edited = {
+    ...unpaused,
+    ...(spec.update.pods?.isPaused && { pausedAtRevision }),
     spec,
     version: index,
     updatedAtMs: nowMs,
     ...dueAfterChange(before, spec, nowMs),
-  });
+    ...runsAfterChange(before, spec, nowMs),
+  };
+  // An object's replica count is read from its service, so its spec has the count to continue from.
+  const { scaling: _decision, ...rescaled } = edited;
+  const changed = spec.owner ? rescaled : carryOverReplicas(before, edited);
   if (sameValue(before.spec.template, spec.template) && !needsNewRun(before, spec)) {
     return holdTraffic(before, changed);
   }
@@ -133,8 +142,8 @@ export function scaleService(
   if (service.spec.mode.kind !== "replicated") {
     return rejected(state, "invalid", command.service + describeUnscalable(service.spec.mode));
   }
-  const { autoscale } = service.spec;
-  if (autoscale !== undefined) return scaleManually(state, command, { service, autoscale });
+  const { autoscale, owner } = service.spec;
+  if (autoscale && !owner) return scaleManually(state, command, { service, autoscale });
   const { isStopped: _before, ...rest } = service.spec;
   const spec: ServiceSpec = {
     ...rest,

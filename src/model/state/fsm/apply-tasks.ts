@@ -13,7 +13,7 @@ import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
 import { volumesOfTask } from "../volumes/volume-uses.ts";
-import { applyRunChanges } from "./apply-jobs.ts";
+import { applyRunChanges, withAttemptCounted } from "./apply-jobs.ts";
 import { applyRolloutChange } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
 import { clusterVersionOf, discoveryMinVersion, storageMinVersion } from "./cluster-version.ts";
@@ -32,10 +32,15 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     const task = tasks.get(id);
     if (task !== undefined) tasks.set(id, markStopped(task, state.index, reason));
   }
+  const services = editMap(state.services);
   for (const { id, result } of command.results ?? []) {
     const task = tasks.get(id);
     // The first result is final.
-    if (task !== undefined && task.result === undefined) tasks.set(id, { ...task, result });
+    if (task === undefined || task.result !== undefined) continue;
+    tasks.set(id, { ...task, result });
+    const service = services.get(task.service);
+    if (service?.spec.batch)
+      services.set(task.service, withAttemptCounted(service, task, result.outcome));
   }
   for (const id of command.forget) tasks.delete(id);
   const siblings = new Map<ServiceKey, Task[]>();
@@ -50,7 +55,6 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     others.push(task);
   }
   const volumeHomes = updateLegacyLocations(state, command.create);
-  const services = editMap(state.services);
   for (const change of command.rollouts) {
     const service = services.get(change.service);
     if (service === undefined) continue;
@@ -100,6 +104,9 @@ function checkNewTask(
   if (service === undefined) return `Service ${task.service} does not exist.`;
   if (!state.nodes.has(task.nodeId)) return `Node ${task.nodeId} does not exist.`;
   if (!service.templates.has(task.revision)) return `Revision ${task.revision} does not exist.`;
+  const run = service.runs?.find(({ number }) => number === task.run);
+  if (run?.attempts?.succeededSlots.includes(task.slot))
+    return `Slot ${task.slot} of ${task.service} has already completed.`;
   const isGlobal = runsPerNode(service.spec.mode);
   for (const other of siblings) {
     const isSameSlot = isGlobal ? other.nodeId === task.nodeId : other.slot === task.slot;

@@ -9,11 +9,12 @@ import { setQuota } from "../quota.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
-import { suspendSchedule, triggerJob } from "./apply-jobs.ts";
+import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
 import {
   admitNode,
   bootstrap,
+  cordonNode,
   labelNode,
   putToken,
   raiseClusterVersion,
@@ -29,6 +30,7 @@ import { controlRollout } from "./apply-rollout.ts";
 import { autoscaleService } from "./apply-scaling.ts";
 import { controlService } from "./apply-service-control.ts";
 import { putServices, removeServices, scaleService } from "./apply-services.ts";
+import { stopTask } from "./apply-stop-task.ts";
 import { applyStorage, reconcileStorage } from "./apply-storage.ts";
 import { putValue, reconcileStoredValues, removeValue } from "./apply-stored-values.ts";
 import { updateTasks } from "./apply-tasks.ts";
@@ -74,6 +76,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return admitNode(state, command);
     case "set_eligibility":
       return setEligibility(state, command);
+    case "cordon_node":
+      return cordonNode(state, command);
     case "label_node":
       return labelNode(state, command);
     case "remove_node":
@@ -135,6 +139,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return controlService(state, command);
     case "steer_rollout":
       return controlRollout(state, command);
+    case "stop_task":
+      return stopTask(state, command);
+    case "delete_run":
+      return deleteRun(state, command);
     case "trigger_job":
       return triggerJob(state, command);
     case "suspend_schedule":

@@ -179,6 +179,24 @@ const versionGates: readonly {
   },
   {
     rules: objectsMinVersion,
+    name: "Cordoning a node",
+    appliesTo: ({ kind }) => kind === "cordon_node",
+  },
+  {
+    rules: objectsMinVersion,
+    name: "Deleting one task or job run",
+    appliesTo: ({ kind }) => kind === "stop_task" || kind === "delete_run",
+  },
+  {
+    rules: objectsMinVersion,
+    name: "The progress of a Kubernetes workload",
+    appliesTo: (command) =>
+      command.kind === "update_tasks" &&
+      (command.rollouts.some(({ progress }) => progress !== undefined) ||
+        (command.runs ?? []).some(({ change }) => change.kind === "delete" || "cause" in change)),
+  },
+  {
+    rules: objectsMinVersion,
     name: "A Kubernetes object",
     appliesTo: ({ kind }) => kind === "put_object" || kind === "delete_object",
   },

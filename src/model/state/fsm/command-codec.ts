@@ -9,6 +9,7 @@ import type { TokenAuthority } from "../authority.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { objectCommandSchemas } from "../objects/object-commands.ts";
+import { schedulingCommandSchemas } from "../scheduling/scheduling-commands.ts";
 import { maxListeningPorts } from "../task.ts";
 import { validateNamespaceName, validateServiceName } from "../validate-names.ts";
 import { storageCommandSchemas } from "../volumes/storage-codec.ts";
@@ -91,7 +92,9 @@ const runChangeSchema = z.discriminatedUnion("kind", [
     counts: z
       .object({ succeeded: z.number().int().min(0), failed: z.number().int().min(0) })
       .optional(),
+    cause: z.enum(["backoff_limit", "deadline"]).optional(),
   }),
+  z.object({ kind: z.literal("delete"), number: z.int().positive() }),
 ]);
 
 const namespaceSchema = z.string().min(1).max(128);
@@ -214,6 +217,7 @@ const commandSchema = z.discriminatedUnion("kind", [
       z.object({
         service: serviceKeySchema,
         state: z.enum(["normal", "paused", "rolled_back"]),
+        progress: z.enum(["progressing", "stalled", "complete"]).optional(),
         promoted: z.number().int().positive().optional(),
         cause: z.enum(["failed", "canary", "asked"]).optional(),
         forgivenRestarts: z.record(taskIdSchema, z.number().int().nonnegative()).optional(),
@@ -258,6 +262,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...httpsCommandSchemas,
   ...ownerCommandSchemas,
   ...objectCommandSchemas,
+  ...schedulingCommandSchemas,
   ...storageCommandSchemas,
   auditCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),

@@ -8,12 +8,14 @@ import type {
   ListeningPorts,
   NamespaceQuota,
   PauseCause,
+  RolloutProgress,
   RolloutState,
   Token,
 } from "../cluster-state.ts";
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
+import { type SchedulingCommand } from "../scheduling/scheduling-commands.ts";
 import type { StoredValueName, ValueBody } from "../secrets/stored-values.ts";
 import type { Task } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
@@ -153,6 +155,7 @@ export type Command =
   | AuditCommand
   | OwnerCommand
   | ObjectCommand
+  | SchedulingCommand
   | StorageCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }
@@ -220,6 +223,8 @@ export type RolloutChange = {
   readonly state: RolloutState;
   /** The revision whose canary is promoted. */
   readonly promoted?: number;
+  /** Records only this, for a sandboxed service. */
+  readonly progress?: RolloutProgress["state"];
   /** The cause of a pause. Defaults to `failed`. */
   readonly cause?: PauseCause;
   /** After a resume, the restart counts to ignore, by task. */

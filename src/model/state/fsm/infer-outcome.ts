@@ -43,6 +43,8 @@ function affectedServices(
     case "scale_service":
     case "roll_back_service":
     case "steer_service":
+    case "stop_task":
+    case "delete_run":
       return [command.service];
     default:
       return undefined;

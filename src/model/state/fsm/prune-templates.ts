@@ -26,6 +26,7 @@ export function pruneTemplates(state: ClusterState): ClusterState {
 function expiredRevisions(service: Service): Set<number> {
   const expired = new Set(service.templates.keys());
   for (const revision of retainedRevisions(service)) expired.delete(revision);
-  for (const run of service.runs ?? []) if (run.state === "active") expired.delete(run.revision);
+  for (const { state, isDeleted, revision } of service.runs ?? [])
+    if (service.spec.batch ? !isDeleted : state === "active") expired.delete(revision);
   return expired;
 }

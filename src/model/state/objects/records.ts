@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { frontendRecordSchema } from "../frontends/frontend-record.ts";
 import { gatewayRecordSchema, routeRecordSchema } from "../routes/route-record.ts";
+import { schedulingRecordSchemas } from "../scheduling/scheduling-records.ts";
 
 const limit = z.int().nonnegative().optional();
 
@@ -15,6 +16,7 @@ export const objectRecordSchema = z.discriminatedUnion("type", [
   /** A namespace that exists even while it is empty. Its labels are the object's. */
   z.object({ type: z.literal("namespace") }),
   quotaRecordSchema,
+  ...schedulingRecordSchemas,
   frontendRecordSchema,
   routeRecordSchema,
   gatewayRecordSchema,

@@ -1,5 +1,7 @@
 import { frontendRules } from "../frontends/frontend-rules.ts";
 import { gatewayRules, routeRules } from "../routes/route-rules.ts";
+import { priorityRules } from "../scheduling/priority-rules.ts";
+import { scalingRules } from "../scheduling/scaling-rules.ts";
 import { namespaceRules, quotaRules } from "./namespace-rules.ts";
 import type { RecordRules } from "./record-rules.ts";
 import type { ObjectRecord, RecordType } from "./records.ts";
@@ -7,6 +9,9 @@ import type { ObjectRecord, RecordType } from "./records.ts";
 const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
   namespace: namespaceRules,
   quota: quotaRules,
+  budget: { admit: () => undefined },
+  scaling: scalingRules,
+  priority: priorityRules,
   frontend: frontendRules,
   route: routeRules,
   gateway: gatewayRules,

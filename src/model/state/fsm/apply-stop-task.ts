@@ -1,0 +1,60 @@
+import { withEntry, withoutKey } from "../../../lib/persistent-map.ts";
+import { stopPrefixes, volumesLeftSuffix } from "../../reasons/legacy/state.ts";
+import {
+  type ApplyResult,
+  accepted,
+  type CommandOf,
+  markStopped,
+  rejected,
+} from "../apply-result.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import { podIdentity } from "../objects/pod-identity.ts";
+import { checkEviction } from "../scheduling/budgets.ts";
+import type { Task } from "../task.ts";
+import { withAttemptCounted } from "./apply-jobs.ts";
+import { collectGarbage, markDeleted } from "./delete-objects.ts";
+
+/**
+ * Deletes or evicts one task. A budget counts only those of the `ready` tasks that no earlier entry
+ * has stopped, so concurrent evictions cannot both spend the same allowance.
+ */
+export function stopTask(state: ClusterState, command: CommandOf<"stop_task">): ApplyResult {
+  const task = state.tasks.get(command.taskId);
+  if (task?.service !== command.service) {
+    const message = `Task ${command.taskId} of ${command.service} not found. See: skein ps`;
+    return rejected(state, "not_found", message);
+  }
+  const run = state.services.get(task.service)?.runs?.find(({ number }) => number === task.run);
+  if (task.result && task.desired === "running" && run?.state === "active" && !run.attempts) {
+    const message = `Run ${run.number} of ${task.service} still needs the result of task ${task.id}. Wait until the run has ended.`;
+    return rejected(state, "conflict", message);
+  }
+  const ready = new Set(command.ready);
+  const refusal = command.ready && checkEviction(state, task, ({ id }) => ready.has(id));
+  if (refusal) return rejected(state, "conflict", refusal, { reason: "disruption_budget" });
+  const next = task.desired === "running" ? requestStop(state, task, command) : state;
+  const isGone =
+    command.isForced && podIdentity(state, task) && next.tasks.get(task.id)?.desired === "stopped";
+  return accepted(isGone ? { ...next, tasks: withoutKey(next.tasks, task.id) } : next);
+}
+
+function requestStop(
+  state: ClusterState,
+  task: Task,
+  { ready, nowMs }: CommandOf<"stop_task">,
+): ClusterState {
+  const service = state.services.get(task.service);
+  if (service === undefined) return state;
+  const { owner, namespace, template } = service.spec;
+  if (owner && template.sandbox?.naming.kind === "fixed")
+    return collectGarbage(markDeleted(state, { ...owner, namespace }, nowMs));
+  const cause = ready ? stopPrefixes.evicted : stopPrefixes.deleted;
+  const reason = state.storage?.has(task.service) ? cause + volumesLeftSuffix : cause;
+  const counted = task.result ? service : withAttemptCounted(service, task, "failed");
+  return {
+    ...state,
+    // The new version rejects a plan in flight, which counts on this task.
+    services: withEntry(state.services, task.service, { ...counted, version: state.index }),
+    tasks: withEntry(state.tasks, task.id, markStopped(task, state.index, reason)),
+  };
+}

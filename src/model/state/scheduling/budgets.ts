@@ -1,0 +1,79 @@
+// Evaluates disruption budgets. Readiness is observed state, so callers supply it.
+
+import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
+import { matchesSelector } from "../../spec/pods/label-selector.ts";
+import { resolveCount } from "../../spec/pods/pod-update.ts";
+import { type ClusterState, compareText } from "../cluster-state.ts";
+import { podIdentity } from "../objects/pod-identity.ts";
+import { type ObjectWith, recordsOf } from "../objects/stored-object.ts";
+import { desiredReplicas } from "../scaling.ts";
+import type { Task } from "../task.ts";
+import { tasksOf } from "../task-indexes.ts";
+import { podServicesIn } from "./pod-services.ts";
+
+type Budget = ObjectWith<"budget">;
+
+function selects(state: ClusterState, { record: { selector } }: Budget, task: Task): boolean {
+  if (selector === undefined || task.desired !== "running" || task.result) return false;
+  const pod = podIdentity(state, task);
+  return pod !== undefined && matchesSelector(selector, pod.labels);
+}
+
+/** The budgets that protect a task, by name. */
+export function budgetsOf(state: ClusterState, task: Task): readonly Budget[] {
+  return [...recordsOf(state, "budget", splitServiceKey(task.service).namespace).values()]
+    .filter((budget) => selects(state, budget, task))
+    .sort((a, b) => compareText(a.name, b.name));
+}
+
+export function measureBudget(
+  state: ClusterState,
+  budget: Budget,
+  isReady: (task: Task) => boolean,
+) {
+  const { minAvailable, maxUnavailable } = budget.record;
+  const ready: Task[] = [];
+  let expected = 0;
+  for (const key of podServicesIn(state, budget.namespace)) {
+    const pods = tasksOf(state, key).filter((task) => selects(state, budget, task));
+    ready.push(...pods.filter(isReady));
+    expected += countExpected(state, budget, key, pods);
+  }
+  const required = maxUnavailable
+    ? Math.max(0, expected - resolveCount(maxUnavailable, expected))
+    : resolveCount(minAvailable, expected);
+  return { expected, required, ready, allowed: Math.max(0, ready.length - required) };
+}
+
+/** Includes missing pods, or each eviction would lower the number that the budget requires. */
+function countExpected(
+  state: ClusterState,
+  { record: { selector } }: Budget,
+  key: ServiceKey,
+  pods: readonly Task[],
+): number {
+  const service = state.services.get(key);
+  const labels = service?.spec.template.sandbox?.labels;
+  if (!service || !labels || !selector) return 0;
+  if (pods.length === 0 && !matchesSelector(selector, labels)) return 0;
+  if (service.spec.mode.kind === "replicated") return desiredReplicas(service);
+  const unfinished = tasksOf(state, key).filter(({ result }) => result === undefined);
+  const isGlobal = service.spec.mode.kind === "global";
+  return new Set(unfinished.map(({ nodeId, run, slot }) => (isGlobal ? nodeId : `${run}/${slot}`)))
+    .size;
+}
+
+/** Says which budget forbids a task's eviction, if one does. */
+export function checkEviction(
+  state: ClusterState,
+  task: Task,
+  isReady: (task: Task) => boolean,
+): string | undefined {
+  for (const budget of budgetsOf(state, task)) {
+    if (!isReady(task) && budget.record.alwaysEvictsUnready) continue;
+    const { ready, required } = measureBudget(state, budget, isReady);
+    if (ready.length - Number(isReady(task)) >= required) continue;
+    return `Cannot evict pod ${podIdentity(state, task)?.name}: its disruption budget ${budget.name} needs ${required} ready and has ${ready.length}. Wait for more pods to become ready, or change the budget.`;
+  }
+  return undefined;
+}

@@ -1,0 +1,28 @@
+// Schemas of the commands that cordon a node, stop one task and delete one job run.
+
+import { z } from "zod";
+import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
+
+export const schedulingCommandSchemas = [
+  z.object({ kind: z.literal("cordon_node"), nodeId: nodeIdSchema, isCordoned: z.boolean() }),
+  /** Stops a task, which the scheduler then replaces. A bare pod's object is deleted instead. */
+  z.object({
+    kind: z.literal("stop_task"),
+    service: serviceKeySchema,
+    taskId: taskIdSchema,
+    /** Asserts that a sandboxed task has exited, without waiting for its node to confirm that. */
+    isForced: z.boolean().optional(),
+    /** Makes it an eviction, which disruption budgets limit. Lists their pods that are ready. */
+    ready: z.array(taskIdSchema).optional(),
+    nowMs: z.number(),
+  }),
+  /** Deletes a run of a scheduled job with its tasks, whether or not it has ended. */
+  z.object({
+    kind: z.literal("delete_run"),
+    service: serviceKeySchema,
+    run: z.int().positive(),
+    nowMs: z.number(),
+  }),
+] as const;
+
+export type SchedulingCommand = Readonly<z.infer<(typeof schedulingCommandSchemas)[number]>>;
