@@ -150,8 +150,8 @@ export class KubeHarness implements AsyncDisposable {
   }
 
   /** Serves the same cluster with caches of its own, as another node does. Returns the URL. */
-  async startOtherNode(): Promise<string> {
-    return await this.#listen({ kubernetes: createKubernetesApi(this.deps) });
+  async startOtherNode(deps: Partial<KubernetesDeps> = {}): Promise<string> {
+    return await this.#listen({ kubernetes: createKubernetesApi({ ...this.deps, ...deps }) });
   }
 
   sync(): void {
