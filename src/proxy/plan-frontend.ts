@@ -1,12 +1,28 @@
 // Plans a frontend's part of the route table. Its backends follow from its discovery entry.
 
 import type { ServiceKey } from "../lib/index.ts";
+import { redirectsToHttps } from "../model/state/certificates/views.ts";
 import {
   findFrontend,
   findFrontendPort,
   listPublishedPorts,
 } from "../model/state/frontends/frontend.ts";
-import { routeToNode, statusOf } from "../model/state/index.ts";
+import { routeToNode, serviceKeyOf, statusOf } from "../model/state/index.ts";
+import {
+  externalClient,
+  findDeniedDirection,
+  ingressProxies,
+  type Party,
+} from "../model/state/policies/evaluate-policy.ts";
+import { resolveTaskPolicy } from "../model/state/policies/task-policy.ts";
+import {
+  type ActiveRule,
+  activeRules,
+  backendKeyOf,
+  rulesByBackend,
+} from "../model/state/routes/active-rules.ts";
+import { findServiceBackend } from "../model/state/routes/backends.ts";
+import type { RouteTarget } from "../model/state/routes/route-record.ts";
 import {
   type DiscoveryTask,
   findDestination,
@@ -15,38 +31,104 @@ import {
   selectBestRanked,
   targetPortOf,
 } from "./discovery/index.ts";
-import { planPortRoute, type RoutingInputs, type ServicePlan } from "./plan-routes.ts";
+import {
+  createBackendPlanner,
+  planPortRoute,
+  type RoutingInputs,
+  type ServicePlan,
+} from "./plan-routes.ts";
 import { isRoutedPort } from "./route-names.ts";
-import type { Backend, Balancing, Endpoint } from "./route-table.ts";
+import type { Backend, Balancing, Endpoint, HostRoute } from "./route-table.ts";
 
 /** Like `planService`, for the key of a frontend. */
 export function planFrontend(inputs: RoutingInputs, key: ServiceKey): ServicePlan | undefined {
   const record = findFrontend(inputs.state, key)?.record;
-  if (record === undefined) return undefined;
+  const rules = rulesByBackend(activeRules(inputs.state)).get(key) ?? [];
+  const hostRoutes = rules.flatMap((rule) => planHostRoutes(inputs, key, rule));
+  if (record === undefined)
+    return rules.length > 0 ? { key, ports: [], hostRoutes, discovery: undefined } : undefined;
   const ports = listPublishedPorts(record)
     .filter(isRoutedPort)
     .map((port) =>
       planPortRoute(
         port,
-        planFrontendBackend(inputs, key, port.target, record.isSticky && "address"),
+        planFrontendBackend(inputs, key, port.target, {
+          clients: [externalClient],
+          affinity: record.isSticky && "address",
+        }),
       ),
     );
-  return { key, ports, hostRoutes: [], discovery: planFrontendEntry(inputs, key) };
+  return { key, ports, hostRoutes, discovery: planFrontendEntry(inputs, key) };
 }
 
+/** Plans those targets of a rule that lead to this frontend. */
+function planHostRoutes(
+  inputs: RoutingInputs,
+  key: ServiceKey,
+  rule: ActiveRule,
+): readonly HostRoute[] {
+  const { state, nowMs } = inputs;
+  const { host, path, isExact, https } = rule;
+  return rule.targets.flatMap((target, targetIndex) => {
+    if (backendKeyOf(rule, target) !== key) return [];
+    const { options } = target;
+    return {
+      host,
+      path,
+      targetIndex,
+      backend: {
+        ...planTargetBackend(inputs, key, target),
+        ...(options?.isH2c && { isH2c: true }),
+      },
+      ...(isExact && { isExact }),
+      ...(options && { options }),
+      ...(https?.mode === "off" && { hasNoTls: true }),
+      ...(nowMs !== undefined &&
+        redirectsToHttps(state, rule, nowMs) && { redirectsToHttps: true }),
+    };
+  });
+}
+
+function planTargetBackend(
+  inputs: RoutingInputs,
+  key: ServiceKey,
+  { backend, options }: RouteTarget,
+): Backend {
+  if (backend === undefined) return { service: key, endpoints: [] };
+  const affinity = options?.isSticky && "cookie";
+  const service = findServiceBackend(inputs.state, key);
+  return service && typeof backend.port === "number"
+    ? createBackendPlanner(inputs, serviceKeyOf(service.spec), service)(backend.port, affinity)
+    : planFrontendBackend(inputs, key, backend.port, { clients: ingressProxies, affinity });
+}
+
+type BackendUse = {
+  /** What network policies take the traffic for. A pod must allow one of these. */
+  readonly clients: readonly Party[];
+  readonly affinity: Balancing["affinity"];
+};
+
 /** Plans the backend of a TCP port, given by number or name. It is empty if there is no such port. */
-export function planFrontendBackend(
+function planFrontendBackend(
   inputs: RoutingInputs,
   key: ServiceKey,
   wanted: number | string,
-  affinity?: Balancing["affinity"],
+  { clients, affinity }: BackendUse,
 ): Backend {
   const record = findFrontend(inputs.state, key)?.record;
   const found = record && findFrontendPort(record, wanted);
   const entry = found && planFrontendEntry(inputs, key);
   if (found === undefined || entry === undefined) return { service: key, endpoints: [] };
   const { port, appProtocol } = found;
-  const tasks = listEligibleTasks(entry).filter((task) => targetPortOf(task, "tcp", port));
+  const tasks = listEligibleTasks(entry).filter((task) => {
+    const target = targetPortOf(task, "tcp", port);
+    const pod = inputs.state.tasks.get(task.id);
+    if (target === undefined || pod === undefined) return false;
+    const to = { policy: resolveTaskPolicy(inputs.state, pod) };
+    return clients.some(
+      (from) => !findDeniedDirection(from, to, { protocol: "tcp", port: target }),
+    );
+  });
   const { tiers } = entry;
   return {
     service: key,

@@ -94,12 +94,7 @@ export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan
   const discovery = planDiscoveryService(inputs, key);
   if (service === undefined) return discovery && { key, ports: [], hostRoutes: [], discovery };
   const { spec } = service;
-  const byTarget = groupCandidatesByTarget(inputs, key, service);
-  const planBackend = (target: number, affinity: Balancing["affinity"]): Backend => {
-    const endpoints = selectEndpoints(byTarget.get(target) ?? []);
-    const protocol = usesH2c(spec, target) && { isH2c: true };
-    return withBalancing({ service: key, ...protocol, endpoints }, inputs, affinity);
-  };
+  const planBackend = createBackendPlanner(inputs, key, service);
   const ports = spec.ports
     .filter(isRoutedPort)
     .map((port) => planPortRoute(port, planBackend(port.target, port.isSticky && "address")));
@@ -116,6 +111,17 @@ export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan
     };
   });
   return { key, ports, hostRoutes, metered: planMetering(service), discovery };
+}
+
+/** Returns a function that plans the backend of one of a service's container ports. */
+export function createBackendPlanner(inputs: RoutingInputs, key: ServiceKey, { spec }: Service) {
+  let byTarget: ReturnType<typeof groupCandidatesByTarget> | undefined;
+  return (target: number, affinity: Balancing["affinity"]): Backend => {
+    byTarget ??= groupCandidatesByTarget(inputs, key);
+    const endpoints = selectEndpoints(byTarget.get(target) ?? []);
+    const protocol = usesH2c(spec, target) && { isH2c: true };
+    return withBalancing({ service: key, ...protocol, endpoints }, inputs, affinity);
+  };
 }
 
 /** Declaring h2c on one port or ingress rule applies to every route to that container port. */
@@ -165,9 +171,7 @@ export function planHostModeHttpPorts(inputs: RoutingInputs): readonly PortRoute
 function groupCandidatesByTarget(
   inputs: RoutingInputs,
   key: ServiceKey,
-  { spec }: Service,
 ): ReadonlyMap<number, readonly Candidate[]> {
-  if (spec.ports.length + spec.ingress.length === 0) return new Map();
   const previous = collectPreviousEndpoints(inputs, key);
   const candidates = tasksOf(inputs.state, key)
     .toSorted((a, b) => compareText(a.id, b.id))
@@ -365,7 +369,10 @@ function planCanary(
  * Merges the routes that services claim for one host and path. Only weighted routes can share it.
  * They redirect together, and one without basic auth users inherits those of the first with any.
  */
-export function mergeHostRoutes(claims: readonly HostRoute[]): readonly HostRoute[] {
+export function mergeHostRoutes(all: readonly HostRoute[]): readonly HostRoute[] {
+  const claims = all.filter(({ targetIndex }) => targetIndex === undefined);
+  // The others are the targets of one rule of a route record, which gives way to services.
+  if (claims.length === 0) return all;
   const rivals = Map.groupBy(claims, ({ options, backend }) =>
     options?.weight === undefined ? undefined : backend.service,
   );

@@ -1,7 +1,7 @@
 // Finds the services and nodes whose routes may differ between two sets of planner inputs.
 // Everything that `planService` reads must be compared here.
 
-import type { NodeId, ServiceKey } from "../lib/index.ts";
+import { type NodeId, type ServiceKey, splitServiceKey } from "../lib/index.ts";
 import { groupIndex } from "../lib/map-index.ts";
 import { diffMaps } from "../lib/persistent-map.ts";
 import { type Frontend, frontendKey } from "../model/state/frontends/frontend.ts";
@@ -17,6 +17,13 @@ import {
   tasksOnNode,
 } from "../model/state/index.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
+import { listServicesWithChangedPolicies } from "../model/state/policies/task-policy.ts";
+import {
+  activeRules,
+  backendKeyOf,
+  rulesByBackend,
+  rulesByHost,
+} from "../model/state/routes/active-rules.ts";
 import { listDependentServices } from "./discovery/index.ts";
 import { isHttpsPortPublished } from "./plan-https.ts";
 import type { RoutingInputs } from "./plan-routes.ts";
@@ -43,14 +50,17 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
       .values()
       .flatMap((node) => tasksOnNode(after.state, node).map(({ service }) => service)),
     ...listServicesWithChangedCertificates(before, after),
+    ...listServicesWithChangedPolicies(before.state, after.state),
   ]);
   return { services: services.union(findChangedFrontends(before, after, services)), nodes };
 }
 
 const frontendsOf = ({ state }: RoutingInputs) => recordsOf(state, "frontend");
-const keyOf = ({ namespace, name }: Frontend) => frontendKey(namespace, name);
+const routesOf = ({ state }: RoutingInputs) => rulesByBackend(activeRules(state));
+const keyOf = ({ namespace, name }: Pick<Frontend, "namespace" | "name">) =>
+  frontendKey(namespace, name);
 
-/** A frontend changes with its record, and with the services whose pods it selected or selects. */
+/** A frontend changes with its record and routes, and with the services that were or are behind it. */
 function findChangedFrontends(
   before: RoutingInputs,
   after: RoutingInputs,
@@ -62,7 +72,11 @@ function findChangedFrontends(
   const selecting = [before, after].flatMap(({ state }) =>
     [...services].flatMap((key) => listCandidateFrontends(state, key)),
   );
-  return new Set([...edited, ...selecting].map(keyOf));
+  const rerouted = diffMaps(routesOf(before), routesOf(after)).map(({ key }) => key);
+  const namesakes = [...services]
+    .map((key) => keyOf(splitServiceKey(key)))
+    .filter((key) => routesOf(after).has(key));
+  return new Set([...[...edited, ...selecting].map(keyOf), ...rerouted, ...namesakes]);
 }
 
 function listEverything(versions: readonly RoutingInputs[]): RouteChanges {
@@ -73,6 +87,7 @@ function listEverything(versions: readonly RoutingInputs[]): RouteChanges {
         ...inputs.state.services.keys(),
         ...(inputs.state.addresses?.services.keys() ?? []),
         ...frontendsOf(inputs).values().map(keyOf),
+        ...routesOf(inputs).keys(),
       ]),
     ),
     nodes: new Set(states.flatMap(({ nodes, removedNodes }) => [...nodes.keys(), ...removedNodes])),
@@ -134,7 +149,10 @@ function listServicesWithChangedCertificates(
     const untilMs = record.certificate?.untilMs ?? 0;
     if (isValid(untilMs, before) !== isValid(untilMs, after)) hosts.push(host);
   }
-  return hosts
-    .flatMap((host) => servicesByHost(after.state.services).get(host) ?? [])
-    .map(({ spec }) => serviceKeyOf(spec));
+  const services = hosts.flatMap((host) => servicesByHost(after.state.services).get(host) ?? []);
+  const rules = hosts.flatMap((host) => rulesByHost(activeRules(after.state)).get(host) ?? []);
+  return [
+    ...services.map(({ spec }) => serviceKeyOf(spec)),
+    ...rules.flatMap((rule) => rule.targets.map((target) => backendKeyOf(rule, target))),
+  ];
 }

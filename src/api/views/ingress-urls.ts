@@ -1,8 +1,8 @@
 // Builds the URLs at which an ingress rule is served.
 
-import type { IngressRule } from "../../model/spec/index.ts";
 import { redirectsToHttps, servesHttps } from "../../model/state/certificates/views.ts";
 import { type ClusterState, memberStatus, type Observations } from "../../model/state/index.ts";
+import type { HostRule } from "../../model/state/routes/active-rules.ts";
 
 type UrlContext = {
   readonly state: ClusterState;
@@ -14,11 +14,12 @@ export const defaultSchemePorts = { http: 80, https: 443 } as const;
 type Scheme = keyof typeof defaultSchemePorts;
 
 /** Lists a rule's URLs, with HTTPS last. Omits those that only redirect to HTTPS. */
-export function listIngressUrls(facts: UrlContext, rule: IngressRule): string[] {
+export function listIngressUrls(facts: UrlContext, rule: HostRule): string[] {
   const { state, nowMs = 0 } = facts;
+  const host = rule.host || "*";
   const urls = (scheme: Scheme) =>
     servingPorts(facts, scheme).map((port) => {
-      const authority = port === defaultSchemePorts[scheme] ? rule.host : `${rule.host}:${port}`;
+      const authority = port === defaultSchemePorts[scheme] ? host : `${host}:${port}`;
       return `${scheme}://${authority}${rule.path === "/" ? "" : rule.path}`;
     });
   const secure = servesHttps(state, rule, nowMs) ? urls("https") : [];

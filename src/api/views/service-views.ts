@@ -37,6 +37,7 @@ import {
   tasksOf,
   templateOf,
 } from "../../model/state/index.ts";
+import { listRulesOf } from "../../model/state/routes/backends.ts";
 import type { ServiceView } from "../contract/workloads/services.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
 import { withSecretsHidden } from "./hide-secrets.ts";
@@ -161,9 +162,13 @@ function desiredCount({ state, observations }: ClusterFacts, service: Service): 
   return [...state.nodes.values()].filter(isEligible).length;
 }
 
-function listEndpoints(facts: ClusterFacts, { spec }: Service): string[] {
+function listEndpoints(facts: ClusterFacts, service: Service): string[] {
+  const { spec } = service;
   const ports = spec.ports.map(formatPortMapping);
-  return [...ports, ...spec.ingress.flatMap((rule) => listIngressUrls(facts, rule))];
+  return [
+    ...ports,
+    ...listRulesOf(facts.state, service).flatMap((rule) => listIngressUrls(facts, rule)),
+  ];
 }
 
 export function taskViews(

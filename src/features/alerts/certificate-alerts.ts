@@ -1,6 +1,7 @@
 import { issuerWarnings } from "../../model/state/certificates/issuer-choice.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
 import { getStoredHost } from "../../model/state/index.ts";
+import { listRulesOf } from "../../model/state/routes/backends.ts";
 import { commandAction } from "./actions.ts";
 import { type AlertCandidate, clusterSubject, serviceSubject } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
@@ -32,7 +33,8 @@ export function detectCertificateAlerts(context: AlertContext): readonly AlertCa
     const [key] =
       state.services
         .entries()
-        .find(([, { spec }]) => spec.ingress.some((rule) => rule.host === host)) ?? [];
+        .find(([, service]) => listRulesOf(state, service).some((rule) => rule.host === host)) ??
+      [];
     if (key === undefined) continue;
     const what =
       endsAt === undefined

@@ -10,6 +10,7 @@ import {
   tasksOnNode,
   templateOf,
 } from "../../model/state/index.ts";
+import { recordsOf } from "../../model/state/objects/stored-object.ts";
 
 type PortInputs = {
   readonly state: ClusterState;
@@ -33,7 +34,9 @@ export function planOpenPorts(
 ): readonly FirewallPort[] {
   const isIncluded = (key: string) => namespace === undefined || key.startsWith(`${namespace}/`);
   const services = [...inputs.state.services].filter(([key]) => isIncluded(key));
-  const hasHosts = services.some(([, { spec }]) => spec.ingress.length > 0);
+  const hasHosts =
+    services.some(([, { spec }]) => spec.ingress.length > 0) ||
+    recordsOf(inputs.state, "route", namespace).size > 0;
   return mergeRanges([
     tcpPort(inputs.clusterPort, "cluster"),
     ...(hasHosts ? [tcpPort(inputs.httpPort, "http")] : []),

@@ -12,8 +12,11 @@ import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/vie
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { findClosestMatch } from "../../lib/did-you-mean.ts";
 import { mask } from "../../model/reasons/mask.ts";
+import { renderRouteOptions } from "../../model/spec/diff/render-ingress.ts";
 import { isHttpPort, renderRouteKeys } from "../../model/spec/index.ts";
+import { hostRouteName } from "../../model/spec/network/ingress-patterns.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
+import { parseFrontendKey } from "../../model/state/frontends/frontend.ts";
 import {
   isScaledToZero,
   isServing,
@@ -22,6 +25,8 @@ import {
   taskName,
   tasksOf,
 } from "../../model/state/index.ts";
+import { describeObject } from "../../model/state/objects/stored-object.ts";
+import { activeRules } from "../../model/state/routes/active-rules.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { type HostRoute, HostRouter, planRoutes, RouteMiddleware } from "../../proxy/index.ts";
 
@@ -70,28 +75,57 @@ function listRoutes(facts: ClusterFacts): readonly ListedRoute[] {
   return planRoutes(facts).hostRoutes.flatMap((route) => {
     const { host, path, backend } = route;
     const service = state.services.get(backend.service);
-    if (service === undefined) return [];
-    const spec = withSecretsHidden(service.spec);
-    const rule = spec.ingress.find((each) => each.host === host && each.path === path);
-    if (rule === undefined) return [];
+    const source =
+      route.targetIndex === undefined
+        ? describeServiceRule(facts, route)
+        : describeRecordRule(facts, route);
+    if (source === undefined) return [];
     const tasks = backend.endpoints.flatMap(({ taskId }) => state.tasks.get(taskId) ?? []);
     const value = {
       host,
       path,
-      namespace: spec.namespace,
-      service: spec.name,
-      port: rule.port,
-      urls: listIngressUrls(facts, rule),
-      keys: renderRouteKeys(spec, rule),
+      ...source,
       replicas: tasks
         .sort((a, b) => a.slot - b.slot)
         .map((task) => ({ task: taskName(state, task), node: nodeName(state, task.nodeId) })),
       balancing: formatBalancing(backend),
-      isAsleep: isScaledToZero(service),
+      isAsleep: service !== undefined && isScaledToZero(service),
       certificate: certificates?.get(host),
     };
     return { ...route, value };
   });
+}
+
+function describeServiceRule(facts: ClusterFacts, { host, path, backend }: HostRoute) {
+  const service = facts.state.services.get(backend.service);
+  const spec = service && withSecretsHidden(service.spec);
+  const rule = spec?.ingress.find((each) => each.host === host && each.path === path);
+  if (spec === undefined || rule === undefined) return undefined;
+  return {
+    namespace: spec.namespace,
+    service: spec.name,
+    port: rule.port,
+    urls: listIngressUrls(facts, rule),
+    keys: renderRouteKeys(spec, rule),
+  };
+}
+
+function describeRecordRule(facts: ClusterFacts, route: HostRoute) {
+  const rule = activeRules(facts.state).get(hostRouteName(route));
+  if (rule === undefined) return undefined;
+  const { backend, options } = rule.targets[route.targetIndex ?? 0] ?? {};
+  const requestHeaders = options?.requestHeaders?.map(({ name }) => ({ name, value: mask }));
+  return {
+    namespace: rule.object.namespace,
+    service: (backend ?? rule.object).name,
+    port: route.backend.endpoints[0]?.target ?? (Number(backend?.port) || 0),
+    urls: listIngressUrls(facts, rule),
+    keys: {
+      object: describeObject(rule.object),
+      ...(rule.isExact && { exact: true }),
+      ...renderRouteOptions({ ...options, requestHeaders }),
+    },
+  };
 }
 
 /** Evaluates a URL with the proxy's own router and middleware, without sending a request. */
@@ -105,7 +139,9 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
       ? []
       : [`The nodes serve ${scheme.toUpperCase()} on port ${ports.join(", ")}, not ${port}.`];
   const requested = url.pathname + url.search;
-  const match = new HostRouter(all).match(url.host, requested);
+  const match = new HostRouter(
+    all.map((route) => ({ ...route, value: hostRouteName(route) })),
+  ).match(url.host, requested);
   if (match === undefined) {
     const outcome = explainPublishedPort(facts, url, port);
     const notes = outcome === undefined ? [explainNoRoute(all, url), ...portNotes] : [outcome.text];
@@ -113,7 +149,7 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
   }
   const { target = requested, refusal } = match.normalized ?? {};
   const matches = all
-    .filter(({ host, path }) => host === match.value.host && path === match.value.path)
+    .filter((route) => hostRouteName(route) === match.value)
     .map((route) => ({
       view: route.value,
       ...(explainListener(route.value, scheme, refusal) ?? explainRoute(route, target, url)),
@@ -201,9 +237,12 @@ function explainRoute(
   const location = middleware.locationFor(target, origin);
   const guard = options.users === undefined ? "" : ", with a password";
   if (location !== undefined) return served(`is redirected to ${location}${guard}`);
+  const name = `${value.namespace}/${value.service}`;
+  if (value.replicas.length === 0 && parseFrontendKey(backend.service))
+    return refused(
+      `gets 503: the Service ${name} or its port is missing, no pod of it is ready, or a NetworkPolicy denies the proxy. Check those with kubectl`,
+    );
   if (value.replicas.length === 0 && !value.isAsleep)
     return refused(`finds no ready replica. See: skein why ${backend.service}`);
-  return served(
-    `goes to ${backend.service}:${value.port} as ${middleware.targetFor(target)}${guard}`,
-  );
+  return served(`goes to ${name}:${value.port} as ${middleware.targetFor(target)}${guard}`);
 }

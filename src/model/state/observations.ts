@@ -50,6 +50,8 @@ export type NodeReport = {
   readonly logIndex?: number;
   /** The node accepts no inbound connections, and is reached over those that it opened. */
   readonly isDialOutOnly?: boolean;
+  /** The node has no firewall that could enforce network policies. */
+  readonly lacksPodFilter?: boolean;
   /**
    * The container engine has been unresponsive for a long time, so the node cannot start or stop
    * tasks.

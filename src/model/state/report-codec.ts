@@ -158,6 +158,7 @@ const reportSchema = z.object({
   rules: z.int().positive().optional(),
   logIndex: z.int().nonnegative().optional(),
   isDialOutOnly: z.boolean().optional(),
+  lacksPodFilter: z.boolean().optional(),
   isEngineSilent: z.boolean().optional(),
   feeder: z.string().max(128).transform(nodeId).optional(),
   digest: z.object({ index: z.int().nonnegative(), value: z.int().nonnegative() }).optional(),

@@ -68,6 +68,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   /** For display only. */
   readonly usage: ReadableCell<NodeReport["usage"]>;
   readonly isDialOutOnly: ReadableCell<boolean>;
+  readonly discovery?: ReadableCell<{ readonly filtersPods?: boolean | undefined } | undefined>;
   /** Whether the container engine has been unreachable for a long time. */
   readonly isEngineSilent: ReadableCell<boolean>;
   /** The prefetch status of the images that updates wait for. */
@@ -147,6 +148,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       appliedIndex: state.get().index,
       logIndex: appliedIndex,
       ...(isDialOutOnly.get() ? { isDialOutOnly: true } : {}),
+      ...(options.discovery && !options.discovery.get()?.filtersPods && { lacksPodFilter: true }),
       ...(isEngineSilent.get() ? { isEngineSilent: true } : {}),
       ...(feeder === undefined ? {} : { feeder }),
       ...(used === undefined ? {} : { usage: used }),
@@ -190,7 +192,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
   }
 
   const sources = [
-    ...[options.volumes, options.upgrade].filter((cell) => cell !== undefined),
+    ...[options.volumes, options.upgrade, options.discovery].filter((cell) => cell !== undefined),
     ...(options.warningSources ?? []),
     state,
     statuses,

@@ -98,6 +98,7 @@ export async function startReporting(
       ...acked,
       isLogPositionNeeded: () => isAnyNodeLagging() || sources.hasDiverged(),
       isDialOutOnly,
+      discovery: proxy.discovery,
       portProblems: routes.problems,
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,

@@ -41,6 +41,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     !sameValue(report.images, last.images) ||
     !sameValue(report.volumes, last.volumes) ||
     report.isDialOutOnly !== last.isDialOutOnly ||
+    report.lacksPodFilter !== last.lacksPodFilter ||
     report.isUpgrading !== last.isUpgrading ||
     report.proxyPid !== last.proxyPid ||
     report.isEngineSilent !== last.isEngineSilent ||

@@ -4,9 +4,15 @@ import type { NodeId } from "../../lib/index.ts";
 import type { PolicyRefusal } from "./discovery-status.ts";
 import type { DiscoveryService, DiscoveryTask, IpProtocol } from "./discovery-table.ts";
 import { findPolicyDenial } from "./network-policy.ts";
+import { findPodDenial } from "./pod-policy.ts";
 import { isPublished } from "./published-ranges.ts";
 import type { ServiceConnection, TaskDestination } from "./service-connection.ts";
-import { type ServiceDirectory, selectTargetTasks, targetPortOf } from "./service-directory.ts";
+import {
+  type ServiceDirectory,
+  type ServiceTask,
+  selectTargetTasks,
+  targetPortOf,
+} from "./service-directory.ts";
 
 export type ConnectionAuthorization =
   | {
@@ -41,7 +47,19 @@ export function authorizeConnection(
     entry.tasks.find(({ id }) => id === connection.task) ??
     selectTargetTasks(entry, protocol, port).find(({ here }) => here !== undefined);
   const destination = task && findDestination(task, protocol, port);
-  return task && destination ? { kind: "admitted", task, destination } : { kind: "absent" };
+  if (task === undefined || destination === undefined) return { kind: "absent" };
+  const denial = findPodDenial(directory, findSource(directory, connection), task, connection);
+  return denial ? { kind: "refused", ...denial } : { kind: "admitted", task, destination };
+}
+
+/** A task that a proxy without a daemon does not know counts as its predecessor in the slot. */
+function findSource(
+  directory: ServiceDirectory,
+  { caller }: ServiceConnection,
+): ServiceTask | undefined {
+  if (caller.kind !== "task") return undefined;
+  const predecessor = directory.entries.get(caller.address)?.tasks[0];
+  return directory.tasks.get(caller.task) ?? (predecessor && directory.tasks.get(predecessor.id));
 }
 
 function checkPolicy(

@@ -14,6 +14,8 @@ export const discoveryStatusSchema = z.object({
   reason: z.string().optional(),
   /** The command that enables a better backend. */
   remedy: z.string().optional(),
+  /** The firewall sees all traffic of containers, so network policies hold. */
+  filtersPods: z.boolean().optional(),
   /** Problems with the active backend, as full sentences. */
   problems: z.array(z.string()).readonly(),
 });
@@ -29,7 +31,13 @@ export const refusalsSchema = z
       /** A service key. */
       to: z.string(),
       /** `unproven`: the source node does not run the task that it claimed. */
-      why: z.enum(["no_common_network", "not_allowed", "unproven"]),
+      why: z.enum([
+        "no_common_network",
+        "not_allowed",
+        "unproven",
+        "ingress_policy",
+        "egress_policy",
+      ]),
       count: z.int(),
     }),
   )

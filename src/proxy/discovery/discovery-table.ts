@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
+import { taskPolicySchema } from "../../model/state/policies/policy-record.ts";
 import { localityTiersSchema } from "./locality.ts";
 
 /** The service discovery part of a route table. Its keys are part of the control protocol. */
@@ -36,6 +37,8 @@ const taskSchema = z.object({
   hostname: text.optional(),
   /** It uses the host network, so its connections appear to come from the host. */
   isOnMachine: optionalTrue,
+  /** Absent behind a frontend. */
+  policy: taskPolicySchema.optional(),
   /** The real addresses of a local task. */
   here: z
     .object({

@@ -1,6 +1,6 @@
 // Compiles a NAT plan into iptables chains.
 
-import { listQuarantinedSubnets, type NatPlan } from "./nat-plan.ts";
+import { listQuarantinedSubnets, type NatPlan, type PodFilter } from "./nat-plan.ts";
 
 /**
  * In write order: a new container gets its NAT rules before the filter rules that would reject it.
@@ -86,9 +86,12 @@ function buildNatChains(
 function buildInputChains(natPlan: NatPlan, chain: Namer): Parts {
   const { range, bridges, listeners, containers } = natPlan;
   const refuse = `-j ${chain("REFUSE")}`;
+  const egress = natPlan.podFilters?.filter(({ direction }) => direction === "egress") ?? [];
   return {
+    ...buildPodChains(egress, chain),
     FIRST: [`${isUntranslated} -j ${chain("NEW")}`],
     NEW: [
+      ...(egress.length > 0 ? [`! -d ${range} -j ${chain("PODS")}`] : []),
       `-d ${range} -p icmp -j RETURN`,
       ...listeners
         .toSorted((a, b) => a - b)
@@ -123,7 +126,7 @@ function buildInputChains(natPlan: NatPlan, chain: Namer): Parts {
  * first in `filter` at each start.
  */
 function buildForwardChains(natPlan: NatPlan, chain: Namer): Parts {
-  const { bridges, subnets, containers, groups, expects } = natPlan;
+  const { bridges, subnets, containers, groups, expects, podFilters = [] } = natPlan;
   const internal = new Set(
     containers.flatMap(({ address, isInternal }) => (isInternal ? address : [])),
   );
@@ -138,6 +141,7 @@ function buildForwardChains(natPlan: NatPlan, chain: Namer): Parts {
   return {
     FIRST: [
       "-m conntrack --ctdir REPLY -j RETURN",
+      ...(podFilters.length > 0 ? [`${isNew} -j ${chain("PODS")}`] : []),
       ...bridges.map((bridge) => `-i ${bridge} -j ${chain("BRIDGE")}`),
     ],
     BRIDGE: [
@@ -146,6 +150,7 @@ function buildForwardChains(natPlan: NatPlan, chain: Namer): Parts {
       ...(expects === undefined ? [] : [`${isNew} -j ${chain("APART")}`]),
     ],
     ...Object.fromEntries(groupChains),
+    ...buildPodChains(podFilters, chain),
     APART: [
       // Ports published by Docker are open to all.
       "-m conntrack --ctstate DNAT -j RETURN",
@@ -154,6 +159,26 @@ function buildForwardChains(natPlan: NatPlan, chain: Namer): Parts {
     ],
     LAST: [],
   };
+}
+
+function buildPodChains(filters: readonly PodFilter[], chain: Namer): Parts {
+  if (filters.length === 0) return {};
+  const chains = filters.map(({ direction, rules }, i) => {
+    const lines = rules.flatMap(({ isAllowed, peers = ["0.0.0.0/0"], ports }) => {
+      const port = ports ? `-p ${ports.protocol} --dport ${ports.first}:${ports.last} ` : "";
+      return peers.map(
+        (peer) =>
+          `${direction === "ingress" ? "-s" : "-d"} ${peer} ${port}-j ${isAllowed ? "RETURN" : "DROP"}`,
+      );
+    });
+    return [`P${i}`, [...lines, "-j DROP"]] as const;
+  });
+  const jumps = filters.flatMap(({ direction, members }, i) =>
+    members.map(
+      (member) => `${direction === "egress" ? "-s" : "-d"} ${member} -j ${chain(`P${i}`)}`,
+    ),
+  );
+  return { ...Object.fromEntries(chains), PODS: jumps };
 }
 
 /** Dispatches by source with `-g`, so that group members skip the rules that follow. */

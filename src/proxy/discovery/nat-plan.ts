@@ -1,5 +1,6 @@
 // The NAT and isolation rules that a host needs, independent of the firewall backend.
 
+import type { Direction, PortRange } from "../../model/state/policies/policy-record.ts";
 import type { DiscoveryTable, IpProtocol } from "./discovery-table.ts";
 
 /** A port of a virtual IP that has a listener behind it. */
@@ -33,6 +34,21 @@ export type FastPath = {
   readonly targetPort?: number;
 };
 
+/** Without `peers` or `ports`, it matches all. A peer is an address or a CIDR block. */
+export type FilterRule = {
+  readonly isAllowed: boolean;
+  readonly peers?: readonly string[] | undefined;
+  readonly ports?: PortRange | undefined;
+};
+
+/** Filters new connections of local pods. The first matching rule decides, and the rest is dropped. */
+export type PodFilter = {
+  readonly direction: Direction;
+  /** Their addresses on the engine's bridge. */
+  readonly members: readonly string[];
+  readonly rules: readonly FilterRule[];
+};
+
 export type NatPlan = {
   readonly range: string;
   /** The resolver's address, open to all local clients. */
@@ -54,6 +70,7 @@ export type NatPlan = {
   }[];
   /** Each container is in exactly one group. */
   readonly groups: readonly PolicyGroup[];
+  readonly podFilters?: readonly PodFilter[];
   readonly fastPaths: readonly FastPath[];
   /** Local containers, each with a frontend that may lead back to it. */
   readonly hairpins?: readonly { readonly address: string; readonly frontend: string }[];

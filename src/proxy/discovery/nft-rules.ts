@@ -6,6 +6,7 @@ import {
   type FastPath,
   listQuarantinedSubnets,
   type NatPlan,
+  type PodFilter,
   type PolicyGroup,
 } from "./nat-plan.ts";
 import type { NftChain, NftSet, NftTable } from "./nft-script.ts";
@@ -57,6 +58,7 @@ export function buildIpTable(natPlan: NatPlan, { hasTimeouts = true } = {}): Nft
     buildInputRules(natPlan),
     ...buildIsolationRules(natPlan, "goto refuse"),
     buildForwardRules(natPlan),
+    buildPodRules(natPlan),
   ]);
   return hasTimeouts ? { ...table, timeouts } : table;
 }
@@ -71,6 +73,7 @@ export function buildBridgeTable(natPlan: NatPlan): NftTable {
   ];
   return mergeParts(`bridge ${formatTableName(natPlan.resolver)}`, [
     ...buildIsolationRules(natPlan, "drop"),
+    buildBridgedPodRules(natPlan),
     { chains: { forwarding: { hook: "filter hook forward priority 10", rules } } },
   ]);
 }
@@ -294,6 +297,64 @@ function buildForwardRules(natPlan: NatPlan): Part {
     sets: { internal: addressSet(internal) },
     chains: { forwarding: { hook: "filter hook forward priority -10", rules } },
   };
+}
+
+/** Sees fast paths after their translation. The proxy checks the connections that reach it. */
+function buildPodRules({ podFilters = [], range }: NatPlan): Part {
+  if (podFilters.length === 0) return {};
+  const known = "ct state established,related accept";
+  return {
+    chains: {
+      ...buildPodChains(podFilters),
+      pods_forward: { hook: "filter hook forward priority -11", rules: [known, "jump pods"] },
+      pods_input: {
+        hook: "filter hook input priority -11",
+        rules: [known, `ip daddr != ${range} jump pods`],
+      },
+    },
+  };
+}
+
+/** Without conntrack, a set remembers the allowed UDP flows, so that their replies pass. */
+function buildBridgedPodRules({ podFilters = [] }: NatPlan): Part {
+  if (podFilters.length === 0) return {};
+  const rules = [
+    "tcp flags & (syn | ack) != syn accept",
+    "ip daddr . udp dport . ip saddr . udp sport @pod_flows accept",
+    "jump pods",
+    "meta l4proto udp update @pod_flows { ip saddr . udp sport . ip daddr . udp dport }",
+  ];
+  const flow = "ipv4_addr . inet_service . ipv4_addr . inet_service";
+  return {
+    sets: {
+      pod_flows: { type: `${flow}; flags dynamic, timeout; timeout 30s; size 65535`, elements: [] },
+    },
+    chains: {
+      ...buildPodChains(podFilters),
+      pods_forward: { hook: "filter hook forward priority 11", rules },
+    },
+  };
+}
+
+function buildPodChains(filters: readonly PodFilter[]): Record<string, NftChain> {
+  const match = (isSource: boolean, addresses: readonly string[]) =>
+    `ip ${isSource ? "saddr" : "daddr"} { ${addresses.join(", ")} }`;
+  const chains = filters.map(({ direction, rules }, i) => {
+    const lines = rules.map(({ isAllowed, peers, ports }) =>
+      [
+        peers && match(direction === "ingress", peers),
+        ports && `${ports.protocol} dport ${[...new Set([ports.first, ports.last])].join("-")}`,
+        isAllowed ? "return" : "drop",
+      ]
+        .filter(Boolean)
+        .join(" "),
+    );
+    return [`pods_${i}`, { rules: [...lines, "drop"] }] as const;
+  });
+  const jumps = filters.map(
+    ({ direction, members }, i) => `${match(direction === "egress", members)} jump pods_${i}`,
+  );
+  return { ...Object.fromEntries(chains), pods: { rules: jumps } };
 }
 
 function buildGroupMap(groups: readonly PolicyGroup[], chain: string): NftSet {

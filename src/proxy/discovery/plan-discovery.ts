@@ -25,6 +25,7 @@ import {
   taskTemplateContext,
   templateOf,
 } from "../../model/state/index.ts";
+import { resolveTaskPolicy } from "../../model/state/policies/task-policy.ts";
 import { describeService, normalizeDnsName } from "./describe-services.ts";
 import {
   type DiscoveryService,
@@ -93,9 +94,14 @@ export function planDiscoveryService(
     })),
     tasks: tasks.flatMap((task) => {
       const address = addresses.get(addressSlotKey(entry, task));
+      const policy = resolveTaskPolicy(state, task);
       return address === undefined
         ? []
-        : { ...describeTask(task, address), ...expandHostname(task, inputs) };
+        : {
+            ...describeTask(task, address),
+            ...expandHostname(task, inputs),
+            ...(policy && { policy }),
+          };
     }),
   };
 }
@@ -173,7 +179,10 @@ export function createTaskDescriber(
   };
 }
 
-function reusePrevious({ desired }: Task, { rank, ...previous }: DiscoveryTask): DiscoveryTask {
+function reusePrevious(
+  { desired }: Task,
+  { rank, policy: _policy, ...previous }: DiscoveryTask,
+): DiscoveryTask {
   if (rank === undefined || desired !== "running") return previous;
   return { ...previous, rank: rank | ranks.unattended };
 }

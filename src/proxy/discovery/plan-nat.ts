@@ -5,6 +5,7 @@ import { diffMaps, editMap } from "../../lib/persistent-map.ts";
 import type { DiscoveryService, DiscoveryTask, IndexedDiscovery } from "./discovery-table.ts";
 import type { FastPath, NatPlan, NatUpdate, PolicyGroup, ServiceAddressPort } from "./nat-plan.ts";
 import { findPolicyDenial } from "./network-policy.ts";
+import { planPodFilters } from "./pod-policy.ts";
 import {
   type DirectoryEntry,
   listEligibleTasks,
@@ -75,6 +76,7 @@ export function planNat(
       isInternal: service.isInternal === true,
     })),
     groups: [...policies.values()].map((policy) => planPolicyGroup(policy, directory, services)),
+    podFilters: planPodFilters(directory),
     fastPaths: servicePorts.flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
     hairpins: services.flatMap(({ frontend, address, tasks }) =>
       frontend ? bridgeAddresses(tasks).map((each) => ({ address: each, frontend: address })) : [],
@@ -216,7 +218,11 @@ export function canUseFastPath(
 /** Whether removing the rules would let local containers reach more than they are allowed to. */
 export function enforcesIsolation(directory: ServiceDirectory): boolean {
   const local = [...directory.containers.values()].map(({ service }) => service);
-  return local.some(({ isInternal }) => isInternal) || deniesAny(planPolicies(directory), local);
+  return (
+    local.some(({ isInternal }) => isInternal) ||
+    deniesAny(planPolicies(directory), local) ||
+    planPodFilters(directory).length > 0
+  );
 }
 
 /**
@@ -229,8 +235,10 @@ export function withoutTasks<Table extends Pick<IndexedDiscovery, "services">>(
   candidates: Iterable<DiscoveryService> = table.services.values(),
 ): Table {
   const strip = (task: DiscoveryTask): DiscoveryTask => {
-    const { id, nodeId, address } = task;
-    return isGone(task) ? { id, nodeId, address, tcp: [], udp: [] } : task;
+    const { id, nodeId, address, policy } = task;
+    return isGone(task)
+      ? { id, nodeId, address, tcp: [], udp: [], ...(policy && { policy }) }
+      : task;
   };
   const draft = editMap(table.services);
   for (const service of candidates) {

@@ -1,4 +1,5 @@
 import type { TaskId } from "../../lib/index.ts";
+import { isIsolated } from "../../model/state/policies/task-policy.ts";
 import type { DiscoveryTable } from "./discovery-table.ts";
 import { findPolicyDenial } from "./network-policy.ts";
 
@@ -8,7 +9,15 @@ export function planStartupIsolation(
   starting: ReadonlySet<TaskId>,
 ): DiscoveryTable["expects"] {
   const startingServices = services.filter(({ tasks }) => tasks.some(({ id }) => starting.has(id)));
-  if (startingServices.some(({ isInternal }) => isInternal)) return "internal";
+  const startingTasks = startingServices
+    .flatMap(({ tasks }) => tasks)
+    .filter(({ id }) => starting.has(id));
+  if (
+    startingServices.some(({ isInternal }) => isInternal) ||
+    startingTasks.some(({ policy }) => policy?.egress)
+  )
+    return "internal";
+  if (startingTasks.some(({ policy }) => isIsolated(policy))) return "apart";
   const localServices = services.filter(({ tasks }) => tasks.some(({ nodeId }) => nodeId === self));
   const needsIsolation = startingServices.some((one) =>
     localServices.some((other) => findPolicyDenial(one, other) ?? findPolicyDenial(other, one)),

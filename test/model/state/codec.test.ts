@@ -243,6 +243,7 @@ t.test("a report with every field round-trips", async (t) => {
     rules: 2,
     logIndex: 7,
     isDialOutOnly: true,
+    lacksPodFilter: true,
     isEngineSilent: true,
     digest: { index: 7, value: 2 ** 53 - 1 },
     images: [{ image: "web:2", isThere: false, failures: 1, ...uncoded("denied") }],

@@ -12,6 +12,7 @@ import {
   type Observations,
   splitAddress,
 } from "../../../model/state/index.ts";
+import { activeRules } from "../../../model/state/routes/active-rules.ts";
 
 const maxPorts = 64;
 
@@ -42,7 +43,8 @@ export async function probePublishedPorts(
   const host = node && splitAddress(node.address)?.host;
   if (!node || !report || !host || report.isDialOutOnly) return undefined;
   const services = [...state.services.values()];
-  const hasIngress = services.some(({ spec }) => spec.ingress.length > 0);
+  const hasIngress =
+    services.some(({ spec }) => spec.ingress.length > 0) || activeRules(state).size > 0;
   const published = services
     // A connection would wake the service.
     .filter((service) => !isScaledToZero(service))

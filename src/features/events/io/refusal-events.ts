@@ -77,6 +77,9 @@ const reasons: Readonly<Record<PolicyRefusal["why"], string>> = {
   no_common_network: "they share no network. To allow them, add both to one network",
   not_allowed:
     "the client is not in its x-network.allow. To allow them, list the client's service there",
+  ingress_policy:
+    "no NetworkPolicy of the destination allows them. To allow them, add an ingress rule",
+  egress_policy: "no NetworkPolicy of the client allows them. To allow them, add an egress rule",
   unproven:
     "the source node does not run the task that it claimed. If this continues, check that node",
 };

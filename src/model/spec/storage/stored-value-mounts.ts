@@ -29,7 +29,7 @@ export function resolveValueTarget(kind: ValueMount["kind"], target: string): st
 }
 
 /** The names of the secrets that hold an ingress rule's custom certificate and key. */
-export function certificateSecretsOf({ https }: IngressRule): readonly string[] {
+export function certificateSecretsOf({ https }: Pick<IngressRule, "https">): readonly string[] {
   return [...new Set([https?.certificate, https?.key])].filter((name) => name !== undefined);
 }
 

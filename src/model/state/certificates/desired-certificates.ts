@@ -1,6 +1,8 @@
 import { type ReadableCell, selectChanges, type Watchable } from "../../../lib/index.ts";
-import { certificateSecretsOf, type IngressRule } from "../../spec/index.ts";
-import { type ClusterState, findValueVersion } from "../index.ts";
+import { certificateSecretsOf } from "../../spec/index.ts";
+import { anyHost, hostRouteName } from "../../spec/network/ingress-patterns.ts";
+import { type ClusterState, compareText, findValueVersion } from "../index.ts";
+import { activeRules, type HostRule } from "../routes/active-rules.ts";
 import { selectFromServices } from "../service-indexes.ts";
 
 /** The certificate that an ingress host should have. A change of `source` requires a new one. */
@@ -48,8 +50,12 @@ export function desiredCertificates(state: ClusterState): ReadonlyMap<string, De
   return desired;
 }
 
-export function ingressRules({ services }: ClusterState): readonly IngressRule[] {
-  return [...services.values()].flatMap(({ spec }) => spec.ingress);
+/** Lists the rules that name a host: first those of services, then those of route records. */
+export function ingressRules(state: ClusterState): readonly HostRule[] {
+  const routed = [...activeRules(state).values()]
+    .filter(({ host }) => host !== anyHost)
+    .sort((a, b) => compareText(hostRouteName(a), hostRouteName(b)));
+  return [...state.services.values().flatMap(({ spec }) => spec.ingress), ...routed];
 }
 
 function mayOrder(host: string, issuer: string, profile: string): boolean {
@@ -75,5 +81,11 @@ const ingressByService = selectFromServices(({ spec }) =>
 
 /** The changes of the state that can affect certificates. */
 export function httpsChanges(state: ReadableCell<ClusterState>): Watchable {
-  return selectChanges(state, (now) => [ingressByService(now), now.https, now.values, now.rules]);
+  return selectChanges(state, (now) => [
+    ingressByService(now),
+    activeRules(now),
+    now.https,
+    now.values,
+    now.rules,
+  ]);
 }

@@ -3,8 +3,8 @@
 import { pluralize } from "../../../lib/index.ts";
 import type { NodeWarning } from "../../reasons/schemas.ts";
 import { nodeWarning } from "../../reasons/warning.ts";
-import type { IngressRule } from "../../spec/index.ts";
 import { type ClusterState, compareText, getStoredHost } from "../index.ts";
+import type { HostRule } from "../routes/active-rules.ts";
 import { formatCertificateHint } from "./custom-certificate-hint.ts";
 import {
   type DesiredCertificate,
@@ -104,7 +104,7 @@ export function certificateWarnings(state: ClusterState, nowMs: number): readonl
 
 export function servesHttps(
   state: ClusterState,
-  { host, https }: IngressRule,
+  { host, https }: HostRule,
   nowMs: number,
 ): boolean {
   const { certificate } = getStoredHost(state, host).record;
@@ -116,7 +116,7 @@ export function servesHttps(
  * Whether HTTP is redirected. By default, clients are never redirected to a certificate from the
  * local CA, which they may not trust.
  */
-export function redirectsToHttps(state: ClusterState, rule: IngressRule, nowMs: number): boolean {
+export function redirectsToHttps(state: ClusterState, rule: HostRule, nowMs: number): boolean {
   if (!servesHttps(state, rule, nowMs)) return false;
   const { host, https } = rule;
   const { certificate } = getStoredHost(state, host).record;

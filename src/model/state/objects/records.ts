@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { frontendRecordSchema } from "../frontends/frontend-record.ts";
+import { policyRecordSchema } from "../policies/policy-record.ts";
 import { gatewayRecordSchema, routeRecordSchema } from "../routes/route-record.ts";
 import { schedulingRecordSchemas } from "../scheduling/scheduling-records.ts";
 
@@ -19,6 +20,7 @@ export const objectRecordSchema = z.discriminatedUnion("type", [
   ...schedulingRecordSchemas,
   frontendRecordSchema,
   routeRecordSchema,
+  policyRecordSchema,
   gatewayRecordSchema,
 ]);
 

@@ -1,4 +1,5 @@
 import { frontendRules } from "../frontends/frontend-rules.ts";
+import { policyRules } from "../policies/policy-rules.ts";
 import { gatewayRules, routeRules } from "../routes/route-rules.ts";
 import { priorityRules } from "../scheduling/priority-rules.ts";
 import { scalingRules } from "../scheduling/scaling-rules.ts";
@@ -14,6 +15,7 @@ const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
   priority: priorityRules,
   frontend: frontendRules,
   route: routeRules,
+  policy: policyRules,
   gateway: gatewayRules,
 };
 

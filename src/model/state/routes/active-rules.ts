@@ -1,11 +1,12 @@
 // Resolves all route records into the rules that are in force: one for each host and path.
 
-import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
+import type { ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
 import type { IngressRule } from "../../spec/index.ts";
 import { anyHost, hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
+import { frontendKey } from "../frontends/frontend.ts";
 import {
   type ObjectName,
   type ObjectWith,
@@ -101,7 +102,7 @@ function resolveTls(
 
 /** The frontend of a target. One that forwards nothing goes by the name of its route. */
 export function backendKeyOf({ object }: ActiveRule, { backend }: RouteTarget): ServiceKey {
-  return serviceKey(object.namespace, (backend ?? object).name);
+  return frontendKey(object.namespace, (backend ?? object).name);
 }
 
 function byName(a: ActiveRule, b: ActiveRule): number {

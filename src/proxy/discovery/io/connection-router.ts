@@ -11,6 +11,7 @@ import { type DiscoveryTask, ranks } from "../discovery-table.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import { findPolicyDenial } from "../network-policy.ts";
 import { canUseFastPath } from "../plan-nat.ts";
+import { findPodDenial } from "../pod-policy.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
 import { TaskRoundRobin } from "../round-robin.ts";
 import { isStillWaking } from "../scale-from-zero.ts";
@@ -198,9 +199,10 @@ export class ConnectionRouter {
       return false;
     const isPastFastPath = this.#isPastFastPath(origin, entry, servicePort);
     const client = identifyClient(origin);
+    const tasks = this.#roundRobin.order(entry, { ...servicePort, isPastFastPath, client });
     const failedNodes = new Set<NodeId>();
     let attempts = 0;
-    for (const task of this.#roundRobin.order(entry, { ...servicePort, isPastFastPath, client })) {
+    for (const task of this.#filterByPolicy(directory, origin, servicePort, tasks)) {
       const route = failedNodes.has(task.nodeId)
         ? undefined
         : this.#findRoute(directory, task, toConnectionSource(origin), servicePort);
@@ -211,6 +213,21 @@ export class ConnectionRouter {
       if (failure !== "absent") failedNodes.add(task.nodeId);
     }
     return false;
+  }
+
+  /** Skips the tasks that a network policy denies, and counts one refusal if none is left. */
+  *#filterByPolicy(
+    directory: ServiceDirectory,
+    origin: ConnectionOrigin,
+    servicePort: ServiceAddressPort,
+    tasks: Iterable<DiscoveryTask>,
+  ): Iterable<DiscoveryTask> {
+    let refusal: ReturnType<typeof findPodDenial>;
+    for (const task of tasks) {
+      refusal = checkPodPolicy(directory, origin, task, servicePort);
+      if (refusal === undefined) yield task;
+    }
+    if (refusal !== undefined && origin !== "outside") this.#options.refusals.add(refusal);
   }
 
   #isPastFastPath(
@@ -293,7 +310,12 @@ export class ConnectionRouter {
     if (task === undefined || task.here?.pid !== before.here?.pid) return false;
     const isWorse = (task.rank ?? 0) > ((before.rank ?? 0) | ranks.unattended);
     const caller = typeof origin === "string" ? origin : directory.tasks.get(origin.task.id);
-    return !isWorse && caller !== undefined && this.#isAllowed(directory, caller, entry);
+    return (
+      !isWorse &&
+      caller !== undefined &&
+      this.#isAllowed(directory, caller, entry) &&
+      checkPodPolicy(directory, caller, task, servicePort) === undefined
+    );
   }
 
   /**
@@ -305,6 +327,22 @@ export class ConnectionRouter {
     usage.begin(task.id);
     return () => usage.end(task.id);
   }
+}
+
+/** A node may always reach its own pods, as probes do. */
+function checkPodPolicy(
+  directory: ServiceDirectory,
+  origin: ConnectionOrigin,
+  task: DiscoveryTask,
+  servicePort: ServiceAddressPort,
+) {
+  if (origin === "machine" && task.nodeId === directory.table.self) return undefined;
+  return findPodDenial(
+    directory,
+    typeof origin === "string" ? undefined : origin,
+    task,
+    servicePort,
+  );
 }
 
 function toConnectionSource(origin: ConnectionOrigin): ConnectionSource {

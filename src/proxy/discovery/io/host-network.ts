@@ -135,7 +135,12 @@ export class HostNetwork {
         `The cluster's range ${this.#options.range} overlaps ${this.#shadowedNetwork}, so this node cannot reach those addresses. Renumber that network, or remove its route.`,
       );
     }
-    return { ...way, resolver: this.resolver, problems: problems.slice(0, problemsMax) };
+    return {
+      ...way,
+      resolver: this.resolver,
+      ...(firewall?.problems.length === 0 && { filtersPods: true }),
+      problems: problems.slice(0, problemsMax),
+    };
   }
 
   /** Always includes `docker0`, which a starting engine may not have created yet. */

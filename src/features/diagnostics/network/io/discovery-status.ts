@@ -6,6 +6,7 @@ import type { NodeId } from "../../../../lib/index.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../../model/reasons/warning.ts";
 import { type ClusterState, compareText, tasksOnNode } from "../../../../model/state/index.ts";
+import { isIsolated, resolveTaskPolicy } from "../../../../model/state/policies/task-policy.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import { type DiscoveryStatus, discoveryStatusSchema } from "../../../../proxy/discovery/index.ts";
 import { formatStopProxyCommand } from "../../../../proxy/index.ts";
@@ -86,7 +87,7 @@ export function findDiscoveryWarnings(inputs: WarningInputs): readonly NodeWarni
     ...names.problems.map((message) =>
       nodeWarning("discovery_degraded", (node) => (node ? `On ${node}: ${message}` : message)),
     ),
-    ...(isUnknown ? [] : findUnenforcedIsolation(inputs)),
+    ...(isUnknown ? [] : [...findUnenforcedIsolation(inputs), ...findUnfilteredPods(inputs)]),
   ];
   if (configuredRange === undefined || configuredRange === range) return warnings;
   return [
@@ -128,6 +129,19 @@ export function findUnenforcedIsolation(
   const summary = (node?: string) =>
     `${what(node)}: service discovery ${names.way === "off" ? "is disabled" : "runs without a firewall"}`;
   return [{ ...nodeWarning(reason, summary), message: `${summary()}. See: skein doctor` }];
+}
+
+/** Such pods started before their policy, or before the node lost its firewall. */
+function findUnfilteredPods({ self, state, names }: WarningInputs): readonly NodeWarning[] {
+  if (names.filtersPods) return [];
+  const services = tasksOnNode(state, self)
+    .filter(({ desired, result }) => desired === "running" && result === undefined)
+    .flatMap((task) => (isIsolated(resolveTaskPolicy(state, task)) ? task.service : []));
+  if (services.length === 0) return [];
+  const summary = (node = "this node") =>
+    `the NetworkPolicy of ${joinTruncated([...new Set(services)].sort(compareText))} is not enforced on ${node}: no firewall filters its pods`;
+  const remedy = "Delete the pods, so that other nodes run them. For the cause, see: skein doctor";
+  return [nodeWarning("isolation_unenforced", summary, { remedy })];
 }
 
 const maxListed = 5;

@@ -44,6 +44,7 @@ function createSamplePlan(resolver: string): NatPlan {
     listeners: [],
     containers: [],
     groups: [{ id: 0, members: one, addresses: one, neighbours: one }],
+    podFilters: [{ direction: "egress", members: one, rules: [] }],
     fastPaths: [{ address: resolver, port: 1, targets: one, total: 2 }],
     expects: "internal",
   };
