@@ -4,13 +4,14 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
+import { findMissingKubePackages, installKubePackages } from "./kubernetes/tools.ts";
 import { run } from "./run.ts";
 import { chooseTier, tierEngines } from "./test-plan.ts";
 import { findMissingPackages, isInstalled } from "./test-tools.ts";
 
 /**
- * `npm run setup:test`: lists the Debian packages and engines that a tier lacks. `--yes` installs
- * the packages and unpacks the engines.
+ * `npm run setup:test`: lists the Debian packages, engines and Kubernetes programs that a tier
+ * lacks. `--yes` installs them.
  */
 
 /** Debian starts and enables the services of a new package, unless these files forbid it. */
@@ -57,10 +58,14 @@ try {
   console.log(`Debian packages missing for the ${tier} tier: ${missing.join(" ") || "none"}`);
   const engines = tierEngines[tier].filter((engine) => !existsSync(engineDirectory(engine)));
   if (engines.length > 0) console.log(`Engines to unpack: ${engines.join(" ")}`);
+  const kubernetes = tier === "full" || tier === "long" ? findMissingKubePackages() : [];
+  if (kubernetes.length > 0)
+    console.log(`conda-forge packages to install with micromamba: ${kubernetes.join(" ")}`);
   if (values.yes) {
     if (missing.length > 0) await install(missing);
     for (const engine of engines) await unpackEngine(engine);
-  } else if (missing.length + engines.length > 0) {
+    if (kubernetes.length > 0) await installKubePackages(kubernetes);
+  } else if (missing.length + engines.length + kubernetes.length > 0) {
     console.log("To install them, run this again as root with `-- --yes`.");
   }
 } catch (error) {

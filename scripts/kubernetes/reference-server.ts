@@ -86,8 +86,9 @@ export class ReferenceServer implements AsyncDisposable {
       "allow-privileged": true,
       // The reconciler refuses a loopback address.
       "endpoint-reconciler-type": "none",
-      // These wait for a controller or a kubelet.
-      "disable-admission-plugins": "ServiceAccount,TaintNodesByCondition",
+      // These rely on controllers, the scheduler or kubelets.
+      "disable-admission-plugins":
+        "ServiceAccount,TaintNodesByCondition,DefaultTolerationSeconds,Priority,StorageObjectInUseProtection",
       // Needs a newer etcd than conda-forge has.
       "feature-gates": "WatchList=false",
     });

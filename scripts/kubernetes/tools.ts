@@ -2,8 +2,18 @@
 
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { run } from "../run.ts";
 
 const prefix = "/var/cache/skein-test/kubernetes";
+
+/** The conda-forge packages, and their programs. */
+const packages = {
+  "kubernetes-client=1.34": ["kubectl"],
+  "kubernetes-server=1.34": ["kube-apiserver", "kube-controller-manager", "kube-scheduler"],
+  "kubernetes-helm=4": ["helm"],
+  "k9s=0.50": ["k9s"],
+  etcd: ["etcd"],
+};
 
 /** The path of a program that `setup:test` installed, or that is on the PATH. */
 export function findKubeTool(name: string): string | undefined {
@@ -15,4 +25,29 @@ export function requireKubeTool(name: string): string {
   const path = findKubeTool(name);
   if (!path) throw new Error(`${name} was not found. Run \`npm run setup:test\`.`);
   return path;
+}
+
+export function findMissingKubePackages(): string[] {
+  return Object.entries(packages)
+    .filter(([, programs]) => !programs.every(findKubeTool))
+    .map(([name]) => name);
+}
+
+export async function installKubePackages(names: readonly string[]): Promise<void> {
+  if (!findKubeTool("micromamba"))
+    throw new Error(
+      `micromamba was not found. Install it, or put the programs of ${names.join(", ")} on the PATH.`,
+    );
+  const verb = existsSync(`${prefix}/conda-meta`) ? "install" : "create";
+  const options = [
+    "--yes",
+    "--quiet",
+    "--prefix",
+    prefix,
+    "--override-channels",
+    "--channel",
+    "conda-forge",
+  ];
+  const status = await run("micromamba", [verb, ...options, ...names]);
+  if (status !== 0) throw new Error(`micromamba ${verb} failed with status ${status}.`);
 }
