@@ -7,17 +7,19 @@ import {
   type Logger,
   messageOf,
   type NodeId,
+  type ReadableCell,
   raceAbort,
   type TaskId,
   withTimeout,
 } from "../lib/index.ts";
 import { Semaphore } from "../lib/semaphore.ts";
 import type { TaskFailure } from "../model/reasons/schemas.ts";
-import type { TaskTemplate } from "../model/spec/index.ts";
-import type { Task } from "../model/state/index.ts";
+import type { TaskContainer, TaskTemplate } from "../model/spec/index.ts";
+import type { ClusterState, Task } from "../model/state/index.ts";
+import type { Probes } from "./health/health.ts";
 import { runStopHooks } from "./hooks.ts";
 import type { TaskIncident } from "./incident.ts";
-import type { NodeAction, StopRequest } from "./plan-node.ts";
+import type { NodeAction, StopRequest } from "./node-plan.ts";
 import type { TaskActivity } from "./report.ts";
 import {
   type ContainerRequest,
@@ -25,6 +27,8 @@ import {
   formatEngineName,
   makeContainerLabels,
 } from "./runtime/index.ts";
+import { preparePodNetwork } from "./sandbox/pod-network.ts";
+import { stopInOrder, stopSlackMs } from "./sandbox/stop-in-order.ts";
 import { toStartFailure } from "./start-failure.ts";
 import { volumeOwnerOf } from "./task-record.ts";
 
@@ -35,8 +39,6 @@ import { volumeOwnerOf } from "./task-record.ts";
 const maxConcurrentStarts = 4;
 const pullTimeoutMs = 900_000;
 const startTimeoutMs = 120_000;
-/** Time allowed for the engine's own work, in addition to the grace period. */
-const stopSlackMs = 30_000;
 /** Delay before an action is retried after a failure that the container did not cause. */
 const retryDelayMs = 1_000;
 /** An engine that lists containers but cannot start them for this long has a permanent error. */
@@ -53,6 +55,7 @@ export type ActionOutcome =
       readonly kind: "start_failed";
       readonly taskId: TaskId;
       readonly template: TaskTemplate;
+      readonly container: TaskContainer;
       readonly failure: TaskFailure;
     }
   /**
@@ -65,6 +68,8 @@ export type ActionRunnerOptions = {
   readonly runtime: ContainerRuntime;
   readonly ensureImage?: ContainerRuntime["ensureImage"] | undefined;
   readonly run?: ContainerRuntime["run"] | undefined;
+  readonly probes: Probes;
+  readonly state: Pick<ReadableCell<ClusterState>, "get">;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly self: NodeId;
@@ -156,6 +161,9 @@ export class ActionRunner {
           return await this.#start(action, inFlight, signal);
         case "stop":
           return await this.#stop(action, signal);
+        case "stop_in_order":
+          await stopInOrder(this.#options, action, signal);
+          return { kind: "ended", taskId: action.taskId };
         default:
           return assertNever(action);
       }
@@ -179,20 +187,25 @@ export class ActionRunner {
     onProgress();
     // Remove only stopped containers: a start requested by the previous daemon may have completed
     // since the listing.
-    const volumeOwner = volumeOwnerOf(task, container.name);
+    const volumeOwner = action.sandbox ? undefined : volumeOwnerOf(task, container.name);
     const options = {
       onlyIfStopped: true,
       ...(volumeOwner === undefined ? {} : { volumeOwner }),
       signal,
     };
     for (const id of leftovers) await runtime.remove(id, options);
-    const request = this.#buildRequest(action);
+    const network = action.sandbox && (await this.#prepareNetwork(action, signal));
+    const request = { ...this.#buildRequest(action), ...(network && { pod: network.pod }) };
     const containerId = await withTimeout(
       clock,
       { timeoutMs: startTimeoutMs, signal },
       (deadlineSignal) => run(request, { signal: deadlineSignal }),
     );
     this.#engineErrorSinceMs.delete(taskId);
+    if (network?.problem && container.role === "main" && restarts === 0) {
+      const message = `The pod cannot bind its cluster address, and uses ${network.pod.address} instead: ${network.problem}. Check the node with: skein doctor`;
+      this.#options.onIncident?.({ taskId, reason: "NetworkDegraded", message });
+    }
     logger.info(
       { task: taskId, service: task.service, container: container.name, containerId, restarts },
       "container started",
@@ -200,9 +213,17 @@ export class ActionRunner {
     return { kind: "started", taskId, containerId, isMain: container.role === "main" };
   }
 
+  #prepareNetwork(
+    { task, template: { sandbox: spec }, sandbox }: StartAction,
+    signal: AbortSignal,
+  ) {
+    const node = { runtime: this.#options.runtime, state: this.#options.state.get() };
+    return spec && preparePodNetwork(node, { task, spec }, sandbox?.container, { signal });
+  }
+
   #buildRequest(action: StartAction): ContainerRequest {
     const { taskId, task, container, restarts, networkOf, volumesFrom, reuseId } = action;
-    const volumeOwner = volumeOwnerOf(task, container.name);
+    const volumeOwner = action.sandbox ? undefined : volumeOwnerOf(task, container.name);
     const labels = makeContainerLabels({
       ...task,
       clusterId: this.#options.clusterId(),
@@ -210,6 +231,7 @@ export class ActionRunner {
       taskId,
       restarts,
       container: container.name,
+      sandboxRun: action.sandbox?.run,
     });
     return {
       taskId,
@@ -280,6 +302,7 @@ export class ActionRunner {
         kind: "start_failed",
         taskId,
         template: action.template,
+        container: action.container,
         failure: toStartFailure(error),
       };
     }

@@ -16,9 +16,12 @@ import type { Agent, AgentOptions } from "./agent.ts";
 import { ContainerMonitor } from "./container-monitor.ts";
 import { withHostResources } from "./limits/host-resources.ts";
 import { LocalTasks } from "./local-tasks.ts";
-import { type NodePlan, planNode } from "./plan-node.ts";
+import type { NodePlan } from "./node-plan.ts";
+import { planNode } from "./plan-node.ts";
 import { reportTasks } from "./report.ts";
 import type { Container } from "./runtime/index.ts";
+import { recordStartFailure, restartRuleOf } from "./sandbox/container-record.ts";
+import { recordOf } from "./sandbox/observe-pod.ts";
 import {
   emptyTaskRecord,
   recordRunning,
@@ -93,6 +96,8 @@ class RunningAgent implements Agent {
         return options.run?.(request, runOptions) ?? runtime.run(request, runOptions);
       }),
       onIncident,
+      probes: options.probes,
+      state: options.state,
       ensureImage: options.ensureImage,
       clock,
       logger,
@@ -217,6 +222,7 @@ class RunningAgent implements Agent {
       // Unhealthy containers are restarted. Ignore health until the agent may act, since they may
       // recover by then.
       healthOf: (containerId) => (mayAct ? this.#monitor.healthOf(containerId) : undefined),
+      probeStateOf: this.#monitor.probes.stateOf,
       lastOutputOf: (containerId) => this.#monitor.lastOutput.get(containerId),
       isDrained: drained,
       isFencedOff: (task) => fencedOff?.get().has(task.id) ?? false,
@@ -234,6 +240,7 @@ class RunningAgent implements Agent {
       records: this.#records,
       activityOf: (taskId) => this.#actions.activityOf(taskId),
       healthOf: (id) => this.#monitor.healthOf(id) ?? this.#monitor.networks.healthOf(id),
+      probeStateOf: this.#monitor.probes.stateOf,
       throttledPercentOf: (id) => this.#monitor.limits.throttledPercentOf(id),
       networkOf: (taskId) => this.#monitor.networks.networkOf(taskId),
       templateOf: (task) => this.#localTasks.templateOf(task),
@@ -255,7 +262,16 @@ class RunningAgent implements Agent {
         break;
       }
       case "start_failed": {
-        const { template, failure } = outcome;
+        const { template, container, failure } = outcome;
+        if (template.sandbox !== undefined) {
+          const { name } = container;
+          const times = { now: clock.now(), monotonicMs: clock.monotonic() };
+          const rule = restartRuleOf(template, container);
+          const own = recordStartFailure(recordOf(record, name), failure, rule, times);
+          const containers = new Map(record.containers).set(name, own);
+          records.set(outcome.taskId, { ...record, containers });
+          break;
+        }
         const termination = { cause: "start_failed", failure, uptimeMs: 0 } as const;
         records.set(
           outcome.taskId,

@@ -10,6 +10,7 @@ import { LimitMonitor } from "./limits/limit-monitor.ts";
 import type { LocalTasks } from "./local-tasks.ts";
 import { NetworkMonitor } from "./network/network-monitor.ts";
 import type { Container } from "./runtime/index.ts";
+import { ProbeMonitor } from "./sandbox/probe-monitor.ts";
 import { StartHookRunner } from "./start-hooks.ts";
 
 type Listener = {
@@ -24,6 +25,7 @@ export class ContainerMonitor implements AsyncDisposable {
   readonly #localTasks: LocalTasks;
   readonly #health: HealthMonitor;
   readonly #hooks: StartHookRunner;
+  readonly probes: ProbeMonitor;
   readonly limits: LimitMonitor;
   readonly networks: NetworkMonitor;
   readonly lastOutput: LastOutputCache;
@@ -49,6 +51,14 @@ export class ContainerMonitor implements AsyncDisposable {
       runCounters: runCounters.hooks,
       onChange: onHealth,
     });
+    this.probes = new ProbeMonitor({
+      runtime,
+      probes,
+      clock,
+      runCounters: runCounters.hooks,
+      beforeServing,
+      onChange: onHealth,
+    });
     this.limits = new LimitMonitor({
       counters: options.counters,
       templateOf: (container) => this.#localTasks.templateOfContainer(container),
@@ -72,6 +82,7 @@ export class ContainerMonitor implements AsyncDisposable {
   /** Runs the containers' `post_start` hooks, and then their health checks. */
   check(containers: readonly Container[]): void {
     this.#hooks.watch(containers, (each) => this.#localTasks.templateOfContainer(each)?.postStart);
+    this.probes.watch(this.#localTasks.probeTargets(containers));
     this.#health.watch(
       this.#localTasks
         .healthTargets(containers)
@@ -87,6 +98,7 @@ export class ContainerMonitor implements AsyncDisposable {
     this.#hooks[Symbol.dispose]();
     this.limits[Symbol.dispose]();
     await this.#health[Symbol.asyncDispose]();
+    await this.probes[Symbol.asyncDispose]();
     await this.networks[Symbol.asyncDispose]();
   }
 }

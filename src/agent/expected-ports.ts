@@ -28,7 +28,8 @@ export function findExpectedPorts(
 ): PortExpectation {
   const task = state.tasks.get(container.taskId);
   const template = task && templateOf(state, task);
-  if (task === undefined || template === undefined) return { isInit: false, ports: [] };
+  if (task === undefined || template === undefined || template.sandbox)
+    return { isInit: false, ports: [] };
   const predecessors = tasksOf(state, task.service).filter((other) => isSuccessor(task, other));
   const ports = predecessors.flatMap((other) => statusOf(observations, other)?.network?.tcp ?? []);
   return {

@@ -5,12 +5,16 @@ import {
   type ClusterState,
   inCreationOrder,
   type Task,
+  taskAddress,
   tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
 import type { HealthTarget } from "./health/health-monitor.ts";
 import { buildHealthTargets, containersByName } from "./pod.ts";
+import { containerRunKey } from "./run-counters.ts";
 import type { Container } from "./runtime/index.ts";
+import { isSandboxed } from "./runtime/sandbox.ts";
+import { findProbeAddress, type ProbedContainer } from "./sandbox/probe-monitor.ts";
 import { containerNameOf } from "./task-record.ts";
 
 /** A snapshot of this node's tasks and their templates, as of the agent's last pass. */
@@ -56,13 +60,39 @@ export class LocalTasks {
     return template && containersByName(template).get(containerNameOf(container))?.template;
   }
 
+  /** Returns the running containers of sandboxed pods. A paused one would fail every probe. */
+  probeTargets(containers: readonly Container[]): readonly ProbedContainer[] {
+    const pods = Map.groupBy(containers.filter(isSandboxed), ({ taskId }) => taskId);
+    return this.#tasks.flatMap((task) => {
+      const listed = pods.get(task.id);
+      if (listed === undefined || task.desired !== "running") return [];
+      const address = findProbeAddress(listed);
+      const isBound = listed.some(({ network }) => network?.address && network.hasNames);
+      const podAddress = isBound ? taskAddress(this.#state.get(), task) : undefined;
+      return listed.flatMap((each) => {
+        const template = this.templateOfContainer(each);
+        if (template === undefined || each.state.kind !== "running" || each.state.isPaused)
+          return [];
+        return {
+          id: each.id,
+          name: containerNameOf(each),
+          runKey: containerRunKey(each),
+          startedAtMs: each.state.startedAtMs,
+          lifecycle: template.lifecycle ?? {},
+          address,
+          podAddress,
+        };
+      });
+    });
+  }
+
   healthTargets(containers: readonly Container[]): readonly HealthTarget[] {
     const tasks = new Map(this.#tasks.map((task) => [task.id, task]));
     return [...Map.groupBy(containers, ({ taskId }) => taskId)].flatMap(
       ([taskId, taskContainers]) => {
         const task = tasks.get(taskId);
         const template = task && this.templateOf(task);
-        if (template === undefined || task?.desired !== "running") return [];
+        if (template === undefined || template.sandbox || task?.desired !== "running") return [];
         const spec = this.#state.get().services.get(task.service)?.spec;
         const access = task.run === undefined ? spec : undefined;
         return buildHealthTargets(template, taskContainers, access).map((target) => {

@@ -6,12 +6,11 @@ import {
   containerImages,
   containersOf,
   drainTimeMs,
-  type HookSpec,
   type TaskContainer,
   type TaskTemplate,
 } from "../model/spec/index.ts";
 import type { Task } from "../model/state/index.ts";
-import type { ContainerHealth } from "./health/health.ts";
+import type { NodeAction, NodePlan, NodePlanInput, StopRequest, TaskPlan } from "./node-plan.ts";
 import {
   canStartContainer,
   containersByName,
@@ -20,7 +19,9 @@ import {
   isContainerComplete,
 } from "./pod.ts";
 import type { ContainerTermination } from "./restart-policy.ts";
-import type { Container, ContainerRequest } from "./runtime/index.ts";
+import type { Container } from "./runtime/index.ts";
+import { isSandbox, isSandboxed } from "./runtime/sandbox.ts";
+import { planSandboxedPod } from "./sandbox/plan-pod.ts";
 import {
   containerNameOf,
   describeExit,
@@ -40,86 +41,6 @@ import {
 
 /** The drain time and stop grace period of a task whose template is unknown. */
 const defaultGraceMs = 10_000;
-
-export type NodePlanInput = {
-  /** The tasks assigned to this node. */
-  readonly tasks: readonly Task[];
-  readonly templateOf: (task: Task) => TaskTemplate | undefined;
-  /** All of this node's containers, running or not. */
-  readonly containers: readonly Container[];
-  readonly records: ReadonlyMap<TaskId, TaskRecord>;
-  /** Returns undefined for a container without a health check. */
-  readonly healthOf: (containerId: string) => ContainerHealth | undefined;
-  /** Returns the last output of a failed container, or an empty string. */
-  readonly lastOutputOf?: (containerId: string) => string;
-  /** Whether the task receives no new requests and its in-flight requests have finished. */
-  readonly isDrained: (task: Task) => boolean;
-  /** Whether the task must not run here, because another node may be running it. */
-  readonly isFencedOff?: (task: Task) => boolean;
-  /** Tasks with an action in flight. The listing of their containers may be stale. */
-  readonly busy: ReadonlySet<TaskId>;
-  /** Wall clock, ms. */
-  readonly now: number;
-  /** Monotonic time for delays, which must not grow when the wall clock is set back. */
-  readonly monotonicMs: number;
-};
-
-/** A planned action. A plan has at most one per task. */
-export type NodeAction =
-  /** Pulls the images, removes leftovers of earlier attempts, then runs the container. */
-  | {
-      readonly kind: "start";
-      readonly taskId: TaskId;
-      readonly task: Task;
-      /** The template of the whole task. */
-      readonly template: TaskTemplate;
-      readonly container: TaskContainer;
-      readonly networkOf: string | undefined;
-      readonly volumesFrom: ContainerRequest["volumesFrom"];
-      /** The first container of a pod waits for the images of the whole pod. */
-      readonly images: readonly string[];
-      readonly restarts: number;
-      /** The id of an exited container to restart instead of creating one. */
-      readonly reuseId: string | undefined;
-      readonly leftovers: readonly string[];
-    }
-  /** Stops the running containers, then removes all that are not marked as kept. */
-  | { readonly kind: "stop"; readonly taskId: TaskId; readonly containers: readonly StopRequest[] };
-
-/** Describes how to stop one container. */
-export type StopRequest = {
-  readonly id: string;
-  /**
-   * If false, the container is only removed. One that starts in the meantime must be drained first.
-   */
-  readonly isRunning: boolean;
-  readonly graceMs: number;
-  /** The `pre_stop` hooks. */
-  readonly hooks?: readonly HookSpec[];
-  readonly stopSignal: string | undefined;
-  /**
-   * Whether to keep the stopped container, so that its logs stay readable until the task is
-   * removed.
-   */
-  readonly isKept: boolean;
-  /** Whether to stop it after the other containers, which share its network namespace. */
-  readonly isLast: boolean;
-  /** The key under which a successor finds its anonymous volumes. */
-  readonly volumeOwner: string | undefined;
-};
-
-export type NodePlan = {
-  readonly actions: readonly NodeAction[];
-  readonly records: ReadonlyMap<TaskId, TaskRecord>;
-  /** Monotonic time at which to plan again even if nothing changes. */
-  readonly nextWakeMs?: number;
-};
-
-type TaskPlan = {
-  readonly record: TaskRecord | undefined;
-  readonly action?: NodeAction;
-  readonly wakeAtMs?: number;
-};
 
 /**
  * Compares the desired tasks with the actual containers. Every pass needs a fresh listing, because
@@ -147,13 +68,14 @@ export function planNode(input: NodePlanInput): NodePlan {
 }
 
 function planTask(input: NodePlanInput, task: Task, containers: readonly Container[]): TaskPlan {
+  const template = input.templateOf(task);
+  if (template?.sandbox) return planSandboxedPod(input, { task, template, listed: containers });
   const known = input.records.get(task.id);
   if (input.busy.has(task.id)) return { record: known };
   if (input.isFencedOff?.(task) === true) return planFencedOff(input, task, known, containers);
   if (task.desired === "stopped") return planStopped(input, task, known, containers);
   if (task.result !== undefined) return planFinished(input, task, known, containers);
   const record = known ?? recoverTaskRecord(containers);
-  const template = input.templateOf(task);
   if (template === undefined) {
     const message = "The task's template is missing from the cluster state.";
     return { record: { ...record, failure: { reason: "start_failed", message, details: {} } } };
@@ -391,8 +313,11 @@ function buildStopAction(
       graceMs: container?.template.stopGracePeriodMs ?? defaultGraceMs,
       ...(container?.template.preStop && { hooks: container.template.preStop }),
       stopSignal: container?.template.stopSignal,
-      isLast: container?.role === "main",
-      volumeOwner: "service" in task ? volumeOwnerOf(task, containerNameOf(each)) : undefined,
+      isLast: container?.role === "main" || isSandbox(each),
+      volumeOwner:
+        "service" in task && !isSandboxed(each)
+          ? volumeOwnerOf(task, containerNameOf(each))
+          : undefined,
     };
   });
   return { kind: "stop", taskId: task.id, containers: requests };

@@ -18,6 +18,10 @@ import {
 import type { ContainerHealth } from "./health/health.ts";
 import { aggregatePodHealth, buildContainerStatuses, isPodUp } from "./pod-status.ts";
 import { type Container, formatEngineName } from "./runtime/index.ts";
+import { isSandbox, isSandboxed } from "./runtime/sandbox.ts";
+import type { Pod } from "./sandbox/observe-pod.ts";
+import { reportPod } from "./sandbox/pod-report.ts";
+import type { ProbeLookup } from "./sandbox/probe-monitor.ts";
 import {
   emptyTaskRecord,
   hasStartGrace,
@@ -37,6 +41,7 @@ export type ReportInput = {
   readonly records: ReadonlyMap<TaskId, TaskRecord>;
   readonly activityOf: (taskId: TaskId) => TaskActivity | undefined;
   readonly healthOf: (containerId: string) => ContainerHealth | undefined;
+  readonly probeStateOf?: ProbeLookup;
   readonly throttledPercentOf?: (containerId: string) => number;
   readonly networkOf: (taskId: TaskId) => TaskNetwork | undefined;
   readonly templateOf: (task: Task) => TaskTemplate | undefined;
@@ -61,7 +66,10 @@ export function reportTasks(input: ReportInput): readonly TaskStatus[] {
   for (const task of input.tasks) {
     const taskContainers = containers.get(task.id) ?? [];
     const before = previous.get(task.id);
-    const status = buildTaskStatus(input, task, taskContainers);
+    const template = input.templateOf(task);
+    const status = template?.sandbox
+      ? buildSandboxedStatus(input, { task, template, listed: taskContainers })
+      : buildTaskStatus(input, task, taskContainers);
     if (status !== undefined) {
       statuses.push(
         keepMonotonic(
@@ -112,11 +120,9 @@ function buildTaskStatus(
     if (running !== undefined) {
       return { ...buildRunningStatus(input, running, "stopping", "none", record), ...pod };
     }
-    const isGone =
-      containers.length === 0 &&
-      input.activityOf(task.id) === undefined &&
-      !input.isChanging(task.id);
-    return isGone ? undefined : { ...buildInactiveStatus(input, task, record, "stopping"), ...pod };
+    return isGone(input, task, containers)
+      ? undefined
+      : { ...buildInactiveStatus(input, task, record, "stopping"), ...pod };
   }
   const main = isPod ? findRunningMain(podStatuses, containers) : running;
   if (main !== undefined) {
@@ -139,6 +145,36 @@ function buildTaskStatus(
     ...buildInactiveStatus(input, task, record, isStarting ? "starting" : "preparing"),
     ...pod,
     ...startGraceFields(input, record, containers),
+  };
+}
+
+function isGone(input: ReportInput, { id }: Task, containers: readonly Container[]): boolean {
+  return containers.length === 0 && input.activityOf(id) === undefined && !input.isChanging(id);
+}
+
+function buildSandboxedStatus(input: ReportInput, pod: Pod): TaskStatus | undefined {
+  const { task, listed } = pod;
+  const record = input.records.get(task.id);
+  const { phase, health, upSinceMs, containers, summary } = reportPod(
+    pod,
+    record,
+    input.probeStateOf,
+  );
+  const running = containers.filter(({ state }) => state === "running");
+  const { containerId } = running.find(({ role }) => role === "main") ?? running[0] ?? {};
+  const common = { containers, ...(containerId && { containerId }) };
+  if (task.result !== undefined)
+    return { ...buildFinishedStatus(input, task, summary, task.result), ...common };
+  if (phase === "stopping" && isGone(input, task, listed)) return undefined;
+  const sandbox = listed.find((each) => isSandbox(each) && isRunning(each));
+  const pause = sandbox && findPauseFailure({ ...input, containers: listed }, sandbox);
+  return {
+    ...buildInactiveStatus(input, task, summary, phase),
+    ...common,
+    health,
+    ...(sandbox && { endpoints: sandbox.endpoints, hostPorts: sandbox.hostPorts }),
+    ...(pause && { ...failureFields(pause), isPaused: true }),
+    ...(phase === "running" && { sinceMs: upSinceMs }),
   };
 }
 
@@ -216,6 +252,8 @@ function withVolumes(
   containers: readonly Container[],
   before: TaskStatus | undefined,
 ): TaskStatus {
+  // The anonymous volumes of a sandboxed pod end with their containers.
+  if (containers.some(isSandboxed)) return status;
   const holdsVolumes = [before, ...containers].some((each) => each?.holdsVolumes === true);
   return holdsVolumes ? { ...status, holdsVolumes } : status;
 }
@@ -292,7 +330,7 @@ function buildInactiveStatus(
   { now, monotonicMs }: ReportInput,
   task: Task,
   record: TaskRecord | undefined,
-  phase: Exclude<TaskPhase, "running">,
+  phase: TaskPhase,
 ): TaskStatus {
   const delayMs = (record?.startAtMs ?? 0) - monotonicMs;
   const isWaiting = phase === "preparing" && delayMs > 0;

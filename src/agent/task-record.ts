@@ -9,6 +9,7 @@ import {
   type RestartHistory,
 } from "./restart-policy.ts";
 import { type Container, containerLabels } from "./runtime/index.ts";
+import type { ContainerRecord } from "./sandbox/container-record.ts";
 
 /**
  * The agent's in-memory state for a task between passes. After a daemon restart, the restart count
@@ -35,6 +36,8 @@ export type TaskRecord = {
   readonly ended?: ReadonlySet<string>;
   /** Monotonic time at which this node learned that the task should stop. */
   readonly stoppingSinceMs?: number;
+  /** For a sandboxed pod: the records of its containers and its sandbox, by name. */
+  readonly containers?: ReadonlyMap<string, ContainerRecord>;
 };
 
 export const emptyTaskRecord: TaskRecord = { history: emptyRestartHistory, startAtMs: 0 };

@@ -7,8 +7,10 @@ import { openRunCounterFile } from "../agent/io/run-counter-file.ts";
 import { readInboundConnections } from "../agent/io/socket-tables.ts";
 import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
+import { isSandbox } from "../agent/runtime/sandbox.ts";
 import { kernelCounters } from "../lib/stats/io/kernel-counters.ts";
 import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
+import { withoutHttpPort } from "../proxy/controller/io/host-ports.ts";
 import type { StartGate } from "../proxy/controller/start-gate.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
 import type { PrestartHook } from "./feature.ts";
@@ -88,8 +90,12 @@ export async function startNodeAgent(
       saveState: () => raft.saveApplied(),
       runtime,
       ensureImage,
-      run: async (request, options) =>
-        await gate.run({ run: runWithLease }, await prestart(request, options), options),
+      run: async (planned, options) => {
+        const request = isSandbox(planned)
+          ? withoutHttpPort(planned, context.settings.httpPort)
+          : await prestart(planned, options);
+        return await gate.run({ run: runWithLease }, request, options);
+      },
       probes: networkProbes,
       counters: kernelCounters,
       runCounters: {

@@ -1,5 +1,6 @@
 import t from "tap";
-import { type NodePlanInput, planNode } from "../../src/agent/plan-node.ts";
+import type { NodePlanInput } from "../../src/agent/node-plan.ts";
+import { planNode } from "../../src/agent/plan-node.ts";
 import type { Container } from "../../src/agent/runtime/index.ts";
 import type { TaskRecord } from "../../src/agent/task-record.ts";
 import { taskId } from "../../src/lib/index.ts";

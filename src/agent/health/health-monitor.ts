@@ -167,17 +167,8 @@ export class HealthMonitor implements AsyncDisposable {
   async #runCheck(target: ProbeTarget, signal: AbortSignal): Promise<HealthProbeResult> {
     const { test } = target.spec;
     if (test.kind === "command") {
-      const { exitCode, output } = await this.#options.runtime.exec(target.containerId, test.argv, {
-        signal,
-      });
-      if (exitCode === 0) return { kind: "passed" };
-      const message = `The command ended with exit code ${exitCode}. ${output}`;
-      return {
-        kind: "failed",
-        message: toSingleLine(message),
-        details: { exitCode },
-        output: toSingleLine(output),
-      };
+      const { runtime } = this.#options;
+      return toCommandResult(await runtime.exec(target.containerId, test.argv, { signal }));
     }
     const endpoint = target.endpoints.find((each) => each.target === test.port);
     if (endpoint === undefined) {
@@ -195,7 +186,21 @@ export class HealthMonitor implements AsyncDisposable {
   }
 }
 
-function toFailedProbe(message: string): HealthProbeResult {
+export function toCommandResult({
+  exitCode,
+  output,
+}: Awaited<ReturnType<ContainerRuntime["exec"]>>): HealthProbeResult {
+  if (exitCode === 0) return { kind: "passed" };
+  const message = `The command ended with exit code ${exitCode}. ${output}`;
+  return {
+    kind: "failed",
+    message: toSingleLine(message),
+    details: { exitCode },
+    output: toSingleLine(output),
+  };
+}
+
+export function toFailedProbe(message: string): HealthProbeResult {
   return { kind: "failed", message: toSingleLine(message) };
 }
 

@@ -43,7 +43,15 @@ export interface Probes {
       readonly port: number;
       readonly path: string;
       readonly host: string;
+      /** Set for a pod's probes, which also follow redirects within the server. */
+      readonly headers?: readonly { readonly name: string; readonly value: string }[];
+      readonly isTls?: true | undefined;
     },
+    options: Abortable,
+  ): Promise<HealthProbeResult>;
+  /** Passes if the standard gRPC health service reports that `service` is serving. */
+  grpc?(
+    target: { readonly address: string; readonly port: number; readonly service: string },
     options: Abortable,
   ): Promise<HealthProbeResult>;
   /** Passes if the port accepts a connection. */
@@ -62,7 +70,7 @@ export const startingHealth: ContainerHealth = {
 };
 
 /** The initial probe interval of a container that has not passed yet. */
-const firstProbeIntervalMs = 250;
+export const firstProbeIntervalMs = 250;
 
 /**
  * Applies a probe result. One pass makes the container healthy, and `retries` consecutive failures

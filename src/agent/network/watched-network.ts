@@ -1,11 +1,12 @@
 // Tracks one task's listening ports, and whether it has opened those of its predecessor.
 
-import type { Clock } from "../../lib/index.ts";
+import { type Clock, elapsedMs } from "../../lib/index.ts";
 import { sameValue, type TaskNetwork } from "../../model/state/index.ts";
 import type { PortExpectation } from "../expected-ports.ts";
 import { type ContainerHealth, startingHealth } from "../health/health.ts";
 import type { SocketOwner, SocketScanner } from "../health/sockets.ts";
 import type { Container } from "../runtime/index.ts";
+import { isSandbox } from "../runtime/sandbox.ts";
 import {
   describeNetwork,
   findTaskSocketOwner,
@@ -48,7 +49,7 @@ export class WatchedNetwork {
   readonly #holder: NetworkHolder;
   readonly #expected: PortExpectation;
   readonly #clock: Clock;
-  readonly #startedAtMs: number;
+  #startedAtMs: number;
   #containers: readonly Container[] = [];
   #owner: SocketOwner | undefined;
   #fingerprint: string | undefined;
@@ -117,6 +118,14 @@ export class WatchedNetwork {
     const summarize = (all: readonly Container[]) =>
       all.map(({ pid, imageHealth }) => `${pid} ${imageHealth?.status}`).join();
     const hasChanged = summarize(containers) !== summarize(this.#containers);
+    // A sandbox outlives its containers, each of which opens its ports early in its own life.
+    if (hasChanged && isSandbox(this.#holder)) {
+      const starts = containers.map(({ state }) =>
+        state.kind === "running" ? state.startedAtMs : 0,
+      );
+      this.#startedAtMs =
+        this.#clock.monotonic() - elapsedMs(Math.max(...starts), this.#clock.now());
+    }
     this.#containers = containers;
     this.#owner = this.#expected.isInit ? undefined : findTaskSocketOwner(this.#holder, containers);
     return hasChanged;

@@ -12,6 +12,8 @@ export const containerLabels = {
   restarts: "skein.restarts",
   /** The container's name in its pod. Absent for a single-container task. */
   container: "skein.container",
+  /** In a sandboxed pod: the restart count of the sandbox that it is, or runs in. */
+  sandbox: "skein.sandbox",
   /** The named generic resources that it has claimed, as `KIND=NAME,…`. */
   resources: "skein.resources",
   /** Set by the runtime: the template's exposed ports, without those of the image. */
@@ -40,6 +42,7 @@ export function makeContainerLabels(fields: {
   readonly restarts: number;
   /** Empty for a single-container task. */
   readonly container?: string;
+  readonly sandboxRun?: number | undefined;
 }): Readonly<Record<string, string>> {
   return {
     [containerLabels.clusterId]: fields.clusterId,
@@ -50,6 +53,9 @@ export function makeContainerLabels(fields: {
     [containerLabels.revision]: String(fields.revision),
     [containerLabels.restarts]: String(fields.restarts),
     ...(fields.container ? { [containerLabels.container]: fields.container } : {}),
+    ...(fields.sandboxRun !== undefined && {
+      [containerLabels.sandbox]: String(fields.sandboxRun),
+    }),
   };
 }
 
@@ -61,7 +67,9 @@ type Labels = Readonly<Record<string, string>>;
  */
 export function formatEngineName(labels: Labels): string {
   const restarts = restartsAtCreation(labels);
-  return restarts === 0 ? formatBaseName(labels) : `${formatBaseName(labels)}-${restarts}`;
+  // In a sandbox, the first restart of `db` can run beside a container named `db-1`.
+  const separator = labels[containerLabels.sandbox] === undefined ? "-" : ".";
+  return formatBaseName(labels) + (restarts === 0 ? "" : separator + restarts);
 }
 
 /**

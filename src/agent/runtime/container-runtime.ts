@@ -8,6 +8,7 @@ import type { ContainerFiles } from "./container-files.ts";
 import type { ContainerSession, ExecRequest } from "./container-session.ts";
 import type { ForeignContainers } from "./foreign-containers.ts";
 import type { ImageStore } from "./image-store.ts";
+import type { PodRequest } from "./sandbox.ts";
 import type { FileOwner } from "./user-remap.ts";
 import type { VolumeStore } from "./volume-store.ts";
 
@@ -24,6 +25,8 @@ export type ContainerRequest = {
    * gets its own network.
    */
   readonly networkOf?: string;
+  /** Set for a sandbox, and for the containers in one. */
+  readonly pod?: PodRequest;
   /** Containers on this node, running or not, whose mounts it inherits. */
   readonly volumesFrom?: readonly { readonly containerId: string; readonly readOnly: boolean }[];
   /**
@@ -70,6 +73,8 @@ export type Container = {
     | {
         readonly kind: "exited";
         readonly exitCode: number;
+        /** Set in a sandboxed pod. */
+        readonly startedAtMs?: number;
         readonly finishedAtMs: number;
         readonly isOomKilled: boolean;
         /** It was killed so soon after starting that the engine could have missed an OOM event. */
@@ -196,6 +201,13 @@ export type ContainerRunOptions = {
   readonly signal: AbortSignal;
 };
 
+export type SandboxOptions = Abortable & {
+  /** The address that the pod's servers can bind. Traffic to the sandbox is translated to it. */
+  readonly address: string;
+  /** The content of `/etc/hosts`. */
+  readonly hosts: string;
+};
+
 export type RemoveOptions = {
   /** Removes the container only if it has exited or never started. */
   readonly onlyIfStopped?: boolean;
@@ -251,6 +263,8 @@ export interface ContainerRuntime extends AsyncDisposable {
    * a reused one is left as it was.
    */
   run(request: ContainerRequest, options: ContainerRunOptions): Promise<string>;
+  /** Does nothing if it has succeeded before. Absent in runtimes without network namespaces. */
+  configureSandbox?(sandbox: Container, options: SandboxOptions): Promise<void>;
   /**
    * Lists the names or pids of orphaned containers, left running by an earlier identity of this
    * host. Each is stopped when a task needs its resources. Absent in runtimes that cannot detect

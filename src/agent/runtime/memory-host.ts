@@ -10,6 +10,7 @@ import type {
 import type { ExecRequest } from "./container-session.ts";
 import { RuntimeError } from "./errors.ts";
 import { type MemoryCommand, MemorySession } from "./memory-session.ts";
+import { isSandbox } from "./sandbox.ts";
 
 /** Log lines kept per container. */
 const maxLogLines = 10_000;
@@ -215,6 +216,7 @@ export class MemoryHost {
     }
     container.state = { kind: "running", startedAtMs: this.clock.now() };
     this.#notify(container);
+    if (isSandbox(request)) return;
     this.#options.program?.({
       containerId: id,
       request,
@@ -257,7 +259,9 @@ export class MemoryHost {
     if (container.state.kind === "exited") return;
     const finishedAtMs = this.clock.now();
     const ended = { exitCode, finishedAtMs, isOomKilled: false, error: "", ...flags };
-    container.state = { kind: "exited", ...ended };
+    const { request, state } = container;
+    const start = request.pod && state.kind === "running" && { startedAtMs: state.startedAtMs };
+    container.state = { kind: "exited", ...start, ...ended };
     delete container.imageHealth;
     container.endpoints = [];
     container.hostPorts = [];

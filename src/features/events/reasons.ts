@@ -70,6 +70,10 @@ export const eventReasons = {
   OOMKilled: warning(
     "A process of a task was killed for lack of memory. The message gives the limit.",
   ),
+  NetworkDegraded: warning(
+    "A pod cannot bind its cluster address, and uses its address on the node instead.",
+    "Run the daemon as root on the host, with service discovery and nft or iptables.",
+  ),
   HookFailed: warning(
     "A `pre_stop` hook failed or timed out. The task is stopped anyway.",
     "Fix the `pre_stop` hook and deploy again.",

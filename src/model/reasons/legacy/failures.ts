@@ -31,6 +31,8 @@ const rules: readonly Rule[] = [
     new RegExp(`${containerPrefix} (?:is unhealthy|was stopped): (?<rest>.*)`, "s"),
     parseUnhealthyStop,
   ],
+  [/^The pod ran longer than /, () => ({ reason: "deadline_exceeded", details: {} })],
+  containerExitRule("runs_as_root", "must not run as root"),
   [/^Stopped here: /, () => ({ reason: "fenced", details: {} })],
   [
     /^paused by somebody.*: docker unpause (?<engineName>[\w.-]+)$/,

@@ -47,7 +47,9 @@ export function formatFailure({ reason, details, output }: Omit<TaskFailure, "me
     case "command_not_found":
       return `The command ${mask} is not an executable file.`;
     case "runs_as_root":
+      return `${subject} must not run as root, but its user may be root.`;
     case "deadline_exceeded":
+      return "The pod ran longer than its activeDeadlineSeconds.";
     case "port_in_use":
       return `The port ${ports.join(", ") || mask} of this machine is taken.`;
     case "no_space":

@@ -3,6 +3,9 @@
 import type { HostConfig } from "dockerode";
 import type { ContainerRequest, EngineDns } from "../../container-runtime.ts";
 import { clientDomainNdots } from "../../discovery-settings.ts";
+import { clusterSearchDomains } from "../../sandbox.ts";
+
+type DnsSettings = Pick<HostConfig, "Dns" | "DnsSearch" | "DnsOptions">;
 
 /**
  * The default of every resolver. Setting any option stops the engine from copying the host's
@@ -15,11 +18,15 @@ const neutralOption = "attempts:2";
  * Returns undefined if there is no resolver or the container has no network of its own.
  */
 export function buildDnsSettings(
-  { discovery, template: { engine }, networkOf }: ContainerRequest,
+  request: ContainerRequest,
   network: string,
   defaults: EngineDns = {},
-): Pick<HostConfig, "Dns" | "DnsSearch" | "DnsOptions"> | undefined {
-  if (discovery === undefined || networkOf !== undefined || network === "none") return undefined;
+): DnsSettings | undefined {
+  const { discovery, template, networkOf } = request;
+  const { engine } = template;
+  if (networkOf !== undefined || network === "none") return undefined;
+  if (request.pod !== undefined) return buildPodDns(request, defaults);
+  if (discovery === undefined) return undefined;
   const search = (engine?.dnsSearch ?? defaults.dnsSearch ?? []).filter((domain) => domain !== ".");
   const options = engine?.dnsOptions ?? defaults.dnsOptions ?? [];
   if (network === "host") {
@@ -37,6 +44,39 @@ export function buildDnsSettings(
     Dns: [discovery.resolver],
     DnsSearch: search.length > 0 ? search : ["."],
     DnsOptions: all.length > 0 ? [...all] : [neutralOption],
+  };
+}
+
+/** Adds a pod's own settings to their base. The engine fills an empty list from the host's. */
+function buildPodDns(
+  { discovery, template, pod }: ContainerRequest,
+  defaults: EngineDns,
+): DnsSettings {
+  const {
+    base = "cluster",
+    servers = [],
+    searches = [],
+    options = [],
+  } = template.sandbox?.dns ?? {};
+  if (base === "none") {
+    return {
+      Dns: servers,
+      DnsSearch: searches.length > 0 ? searches : ["."],
+      DnsOptions: options.length > 0 ? options : [neutralOption],
+    };
+  }
+  if (base === "host" || discovery === undefined)
+    return { Dns: servers, DnsSearch: searches, DnsOptions: options };
+  const domains = [
+    ...(template.networkMode === "host" ? [discovery.clientDomain] : []),
+    ...clusterSearchDomains(pod?.namespace ?? ""),
+    ...(defaults.dnsSearch ?? []),
+    ...searches,
+  ];
+  return {
+    Dns: [discovery.resolver, ...servers],
+    DnsSearch: [...new Set(domains)].filter((domain) => domain !== "."),
+    DnsOptions: options.some(isNdotsOption) ? options : [clientDomainNdots, ...options],
   };
 }
 

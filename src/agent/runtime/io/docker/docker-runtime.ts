@@ -27,6 +27,7 @@ import type {
   PullOptions,
   RemoveOptions,
   RuntimeInfo,
+  SandboxOptions,
 } from "../../container-runtime.ts";
 import type { ContainerSession, ExecRequest } from "../../container-session.ts";
 import { RuntimeError } from "../../errors.ts";
@@ -240,6 +241,11 @@ class DockerRuntime implements ContainerRuntime {
   async run(request: ContainerRequest, options: ContainerRunOptions): Promise<string> {
     using _mutation = this.#lister.trackMutation();
     return await this.#detectShutdown(this.#starter.run(request, options), options.signal);
+  }
+
+  async configureSandbox(sandbox: Container, options: SandboxOptions): Promise<void> {
+    const { configureSandbox } = await import("./sandbox/configure-sandbox.ts");
+    await configureSandbox(this.#engine, sandbox, options);
   }
 
   async listOrphans(options: Abortable): Promise<readonly string[]> {

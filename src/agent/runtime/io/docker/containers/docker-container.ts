@@ -5,6 +5,7 @@ import { z } from "zod";
 import { taskId } from "../../../../../lib/index.ts";
 import { containerLabels, withRestartsFromName } from "../../../container-labels.ts";
 import type { Container } from "../../../container-runtime.ts";
+import { isSandboxed } from "../../../sandbox.ts";
 
 const checkSchema = z.object({ ExitCode: z.number().int(), Output: z.string() });
 
@@ -79,7 +80,7 @@ export function parseContainerInspection(inspected: unknown): InspectedContainer
   const holdsVolumes =
     labels[containerLabels.holdsVolumes] !== undefined ||
     mounts.some(({ anonymousVolume }) => anonymousVolume !== undefined);
-  const state = parseState(inspection.State);
+  const state = parseState(inspection.State, labels);
   const isRunning = state.kind === "running";
   const imageHealth = isRunning ? parseImageHealth(inspection.State) : undefined;
   const network = isRunning ? parseNetwork(inspection, labels) : undefined;
@@ -122,7 +123,7 @@ export function parseCreatedContainer({ Id, State, Labels }: ContainerInfo): Con
   return { id: Id, taskId: taskId(task), labels: Labels, state, endpoints: [], hostPorts: [] };
 }
 
-function parseState(state: Inspection["State"]): Container["state"] {
+function parseState(state: Inspection["State"], labels: Container["labels"]): Container["state"] {
   // It never ran, so the reported exit code 0 is meaningless.
   if (state.Status === "removing" && parseTimestamp(state.StartedAt) === 0)
     return { kind: "created" };
@@ -141,6 +142,7 @@ function parseState(state: Inspection["State"]): Container["state"] {
       return {
         kind: "exited",
         exitCode: state.ExitCode,
+        ...(isSandboxed({ labels }) && { startedAtMs: parseTimestamp(state.StartedAt) }),
         finishedAtMs: parseTimestamp(state.FinishedAt),
         isOomKilled: state.OOMKilled,
         ...(isKilledEarly(state) && { isKilledEarly: true }),

@@ -43,7 +43,9 @@ export function buildCreateOptions(
   const network = template.networkMode ?? settings.network;
   const dns = buildDnsSettings(request, network, settings.dns?.get());
   const environment = { ...template.environment, ...discoveryEnvironment(request) };
-  const { entrypoint, command, workingDirectory, user, hostname, stopSignal } = template;
+  const { entrypoint, command, workingDirectory, user, stopSignal } = template;
+  const hasOwnNetwork = networkOf === undefined && network !== "host";
+  const hostname = hasOwnNetwork && request.pod ? request.pod.hostname : template.hostname;
   return {
     Image: template.image,
     ...(entrypoint !== undefined && { Entrypoint: [...entrypoint] }),
@@ -61,7 +63,8 @@ export function buildCreateOptions(
       Healthcheck: buildHealthTiming(template.imageHealthTiming),
     }),
     // Close stdin when the attached client disconnects.
-    ...(template.startsAttached && template.engine?.openStdin && { StdinOnce: true }),
+    ...((template.startsAttached ?? template.lifecycle?.closesStdin) &&
+      template.engine?.openStdin && { StdinOnce: true }),
     Env: Object.entries(environment).map(([name, value]) => `${name}=${value}`),
     StopTimeout: Math.ceil(template.stopGracePeriodMs / 1000),
     // The engine rejects ports on a container that shares another's network.
@@ -74,7 +77,7 @@ export function buildCreateOptions(
         [containerLabels.dataLocation]: settings.dataLocation,
       }),
       [containerLabels.exposedPorts]: template.exposedPorts.join(","),
-      ...(dns !== undefined && { [containerLabels.hasNames]: "cluster" }),
+      ...(dns && request.discovery && { [containerLabels.hasNames]: "cluster" }),
       ...(anonymousVolumes.length > 0 && { [containerLabels.holdsVolumes]: "kept" }),
     },
     HostConfig: {

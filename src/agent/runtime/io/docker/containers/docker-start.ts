@@ -5,7 +5,9 @@ import { type Abortable, type Logger, messageOf } from "../../../../../lib/index
 import type { AttachRegistry } from "../../../attach-registry.ts";
 import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, ContainerRunOptions } from "../../../container-runtime.ts";
+import { resolveUser } from "../../../container-user.ts";
 import { RuntimeError } from "../../../errors.ts";
+import { isSandbox } from "../../../sandbox.ts";
 import type { VolumeStore } from "../../../volume-store.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
 import { isImageMissing, translateRunError } from "../docker-failures.ts";
@@ -68,8 +70,12 @@ export class DockerStarter {
   }
 
   /** Implements {@link ContainerRuntime.run}. */
-  async run(request: ContainerRequest, options: ContainerRunOptions): Promise<string> {
+  async run(given: ContainerRequest, options: ContainerRunOptions): Promise<string> {
     const { signal } = options;
+    const { image } = given.template;
+    const template = await resolveUser(given.template, () => this.#images.readUser(image, options));
+    const request = { ...given, template };
+    if (isSandbox(request)) await this.#images.ensure(image, { signal });
     await assertMountsSupported(this.#engine, request.template.mounts, { signal });
     await this.#orphans.stopConflicting(request, { signal });
     const restartedId = await this.#restart(request, options);
@@ -208,6 +214,9 @@ export class DockerStarter {
     const body = buildCreateOptions(request, this.#settings, extras);
     if (!(await this.#engine.isPodman(options))) return body;
     await assertPodmanSupports(this.#engine, request.template, options);
+    // Unlike Docker, Podman does not pass on the host name with the network.
+    if (request.pod && request.networkOf)
+      body.HostConfig = { ...body.HostConfig, UTSMode: `container:${request.networkOf}` };
     return await preparePodmanMounts(body, this.#volumes, options);
   }
 

@@ -1,13 +1,14 @@
 // Pulls missing images and classifies pull errors.
 
 import { z } from "zod";
-import { type Abortable, type Clock, messageOf } from "../../../../../lib/index.ts";
+import { type Abortable, type Clock, messageOf, raceAbort } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import type { FailureDetails } from "../../../../../model/reasons/schemas.ts";
 import { registryOf } from "../../../../../model/spec/images/registry-login.ts";
 import { isPinTag, withoutPin } from "../../../../../model/spec/index.ts";
 import type { PullOptions } from "../../../container-runtime.ts";
 import { RuntimeError } from "../../../errors.ts";
+import { pauseImage } from "../../../sandbox.ts";
 import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
 import { readLines } from "../streams/docker-lines.ts";
 import { buildAuthConfig, isAuthError } from "./docker-login.ts";
@@ -22,7 +23,9 @@ const pullStallMs = 90_000;
 const imageReference = /^[a-z0-9][a-z0-9._/:@-]{0,511}$/i;
 
 const imageSchema = z.object({
-  Config: z.object({ Volumes: z.record(z.string(), z.unknown()).nullish() }).nullish(),
+  Config: z
+    .object({ User: z.string().nullish(), Volumes: z.record(z.string(), z.unknown()).nullish() })
+    .nullish(),
 });
 
 /** Short, so that a removed image is noticed even before a start fails. */
@@ -36,6 +39,7 @@ export class DockerImages {
   readonly #engine: DockerEngine;
   readonly #clock: Clock;
   readonly #cache = new Map<string, CachedImage>();
+  #pauseImport: Promise<void> | undefined;
 
   constructor(engine: DockerEngine, clock: Clock) {
     this.#engine = engine;
@@ -47,16 +51,34 @@ export class DockerImages {
     const cached = this.#cache.get(image);
     if (cached !== undefined && this.#clock.monotonic() - cached.atMs < cacheTtlMs)
       return cached.volumes;
-    const volumes = await ensureDockerImage(this.#engine, image, options);
+    if (image === pauseImage) {
+      this.#pauseImport ??= ensurePauseImage(this.#engine).finally(() => {
+        this.#pauseImport = undefined;
+      });
+      await raceAbort(this.#pauseImport, options.signal);
+    }
+    const volumes =
+      image === pauseImage ? [] : await ensureDockerImage(this.#engine, image, options);
     if (this.#cache.size >= maxCached) this.#cache.clear();
     this.#cache.set(image, { atMs: this.#clock.monotonic(), volumes });
     return volumes;
+  }
+
+  /** Returns the image's `USER`, or an empty string. */
+  async readUser(image: string, options: Abortable): Promise<string> {
+    return imageSchema.parse(await inspectImage(this.#engine, image, options)).Config?.User ?? "";
   }
 
   /** Evicts an image from the cache, and returns whether it was cached. */
   evict(image: string): boolean {
     return this.#cache.delete(image);
   }
+}
+
+async function ensurePauseImage(engine: DockerEngine): Promise<void> {
+  if (await inspectVolumes(engine, pauseImage, { signal: engine.closedSignal })) return;
+  const { importPauseImage } = await import("../sandbox/pause-image.ts");
+  await importPauseImage(engine);
 }
 
 /** Prefers the local image, so that a registry outage does not prevent starts. */
