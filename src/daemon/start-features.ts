@@ -37,6 +37,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const agent = await startNodeAgent(context, {
     gate,
     prestart: workload.prestart,
+    sandboxPrestart: workload.sandboxPrestart,
     ensureImage: images.ensure,
     onIncident: (incident) => recordIncident(context, events, incident),
   });
@@ -95,7 +96,7 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
     volumes,
     fileSync,
     secrets,
-    { prestart: reserveHttpPort(context) },
+    { prestart: reserveHttpPort(context), sandboxPrestart: reserveHttpPort(context) },
     certificates,
     registries,
     // Last, so that a task that cannot start here binds no storage to this node.

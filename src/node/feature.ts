@@ -21,6 +21,8 @@ export type Feature = {
   /** API handlers by route name. The API server checks that every route has one. */
   readonly handlers?: object;
   readonly prestart?: PrestartHook;
+  /** Runs in place of `prestart` for a pod's sandbox container. */
+  readonly sandboxPrestart?: PrestartHook;
   /** Problems of this node. They are gossiped in its report. */
   readonly warnings?: Warnings;
   /** Problems that only appear in this node's response to `skein status`. */
@@ -36,14 +38,18 @@ type MergedHandlers<Features> = Features extends readonly [infer First, ...infer
 export function combineFeatures<const Features extends readonly Feature[]>(
   features: Features,
 ): Required<Feature> & { readonly handlers: MergedHandlers<Features> } {
-  return {
-    handlers: Object.assign({}, ...features.map(({ handlers }) => handlers)),
-    prestart: async (planned, options) => {
+  const chain =
+    (kind: "prestart" | "sandboxPrestart"): PrestartHook =>
+    async (planned, options) => {
       let request = planned;
       for (const feature of features)
-        request = (await feature.prestart?.(request, options)) ?? request;
+        request = (await feature[kind]?.(request, options)) ?? request;
       return request;
-    },
+    };
+  return {
+    handlers: Object.assign({}, ...features.map(({ handlers }) => handlers)),
+    prestart: chain("prestart"),
+    sandboxPrestart: chain("sandboxPrestart"),
     warnings: () => features.flatMap((feature) => feature.warnings?.() ?? []),
     statusWarnings: () => features.flatMap((feature) => feature.statusWarnings?.() ?? []),
   };

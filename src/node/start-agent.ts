@@ -10,7 +10,6 @@ import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
 import { isSandbox } from "../agent/runtime/sandbox.ts";
 import { kernelCounters } from "../lib/stats/io/kernel-counters.ts";
 import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
-import { withoutHttpPort } from "../proxy/controller/io/host-ports.ts";
 import type { StartGate } from "../proxy/controller/start-gate.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
 import type { PrestartHook } from "./feature.ts";
@@ -40,13 +39,14 @@ export async function startRuntime(
 
 type AgentHooks = Required<Pick<AgentOptions, "ensureImage" | "onIncident">> & {
   readonly prestart: PrestartHook;
+  readonly sandboxPrestart: PrestartHook;
   readonly gate: StartGate;
 };
 
 /** Starts the agent on this node's runtime, with connection draining and fencing. */
 export async function startNodeAgent(
   context: NodeContext,
-  { ensureImage, onIncident, prestart, gate }: AgentHooks,
+  { ensureImage, onIncident, prestart, sandboxPrestart, gate }: AgentHooks,
 ): Promise<Agent> {
   const { self, state, observations, isSettled, raft, proxy, runtime, clock, resources } = context;
   const logger = context.logger.child({ part: "agent" });
@@ -91,9 +91,7 @@ export async function startNodeAgent(
       runtime,
       ensureImage,
       run: async (planned, options) => {
-        const request = isSandbox(planned)
-          ? withoutHttpPort(planned, context.settings.httpPort)
-          : await prestart(planned, options);
+        const request = await (isSandbox(planned) ? sandboxPrestart : prestart)(planned, options);
         return await gate.run({ run: runWithLease }, request, options);
       },
       probes: networkProbes,

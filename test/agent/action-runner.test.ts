@@ -1,10 +1,10 @@
-import { networkProbes } from "../../src/agent/io/probes.ts";
-import { emptyClusterState } from "../../src/model/state/index.ts";
 import t from "tap";
 import { type ActionOutcome, ActionRunner } from "../../src/agent/action-runner.ts";
+import { networkProbes } from "../../src/agent/io/probes.ts";
 import type { NodeAction, StopRequest } from "../../src/agent/node-plan.ts";
 import { type ContainerRuntime, MemoryHost, MemoryRuntime } from "../../src/agent/runtime/index.ts";
 import { CodedError, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
+import { emptyClusterState } from "../../src/model/state/index.ts";
 import { task, template } from "../builders.ts";
 import { WatchedClock } from "./watched-clock.ts";
 
@@ -47,8 +47,8 @@ function createRunner(
     results.push(`${outcome.taskId} ${outcome.kind} at ${clock.monotonic()}`);
   };
   const runner = new ActionRunner({
-probes: networkProbes,
-state: { get: () => emptyClusterState },
+    probes: networkProbes,
+    state: { get: () => emptyClusterState },
     runtime,
     clock,
     logger: { ...silentLogger, info: log, warn: log },

@@ -39,7 +39,9 @@ function runPlanner(
   const steps = plan.actions.flatMap((action) =>
     action.kind === "start"
       ? `start ${action.container.name || action.taskId}`
-      : action.containers.map(({ id, isKept }) => `${isKept ? "stop" : "remove"} ${id}`),
+      : action.containers.map(
+          (each) => `${"isKept" in each && each.isKept ? "stop" : "remove"} ${each.id}`,
+        ),
   );
   return {
     plan,

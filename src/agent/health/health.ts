@@ -43,7 +43,7 @@ export interface Probes {
       readonly port: number;
       readonly path: string;
       readonly host: string;
-      /** Set for a pod's probes, which also follow redirects within the server. */
+      /** Set for the probes of a sandboxed pod. They override the defaults. */
       readonly headers?: readonly { readonly name: string; readonly value: string }[];
       readonly isTls?: true | undefined;
     },

@@ -5,21 +5,30 @@ import type { HealthProbeResult, Probes } from "../index.ts";
 
 const passed: HealthProbeResult = { kind: "passed" };
 
-/** HTTP and TCP health probes from the host's network. Each opens a new connection. */
+/** HTTP, TCP and gRPC health probes from the host's network. Each opens a new connection. */
 export const networkProbes: Probes = {
   http: (target, { signal }) => probeHttp(target, signal).catch(toFailedProbe),
   tcp: ({ address, port }, { signal }) =>
     probeTcp({ host: address, port }, signal).catch(toFailedProbe),
+  grpc: async (target, { signal }) =>
+    (await import("./grpc-probe.ts")).probeGrpc(target, signal).catch(toFailedProbe),
 };
 
 async function probeHttp(
-  { address, port, path, host }: Parameters<Probes["http"]>[0],
+  { address, port, path, host, headers: custom, isTls }: Parameters<Probes["http"]>[0],
   signal: AbortSignal,
 ): Promise<HealthProbeResult> {
   const { promise, resolve, reject } = Promise.withResolvers<number>();
-  const headers = { host, "user-agent": "skein-health", connection: "close" };
+  const headers = {
+    host,
+    "user-agent": "skein-health",
+    connection: "close",
+    ...(custom && buildPodHeaders(custom)),
+  };
   const target = { host: address, port, path, agent: false, headers, signal };
-  const request = http.request(target, (response) => {
+  const client = isTls ? (await import("node:https")).default : http;
+  // A certificate rarely names the address of a pod.
+  const request = client.request({ ...target, rejectUnauthorized: false }, (response) => {
     resolve(response.statusCode ?? 0);
     // The body is not needed, and may be endless.
     response.destroy();
@@ -34,9 +43,17 @@ async function probeHttp(
   const hint = ` The Host header was ${host}; set \`host\` in \`x-healthcheck\` to change it.`;
   return {
     kind: "failed",
-    message: isHostRejected ? message + hint : message,
+    message: isHostRejected && !custom ? message + hint : message,
     details: { httpStatus: status },
   };
+}
+
+/** Applications match this user agent to exempt probes from logging, redirects and logins. */
+function buildPodHeaders(custom: NonNullable<Parameters<Probes["http"]>[0]["headers"]>) {
+  const fields = Map.groupBy(custom, ({ name }) => name.toLowerCase())
+    .entries()
+    .map(([name, all]) => [name, all.map(({ value }) => value).join(", ")] as const);
+  return { "user-agent": "kube-probe/1.34", accept: "*/*", ...Object.fromEntries(fields) };
 }
 
 async function probeTcp(

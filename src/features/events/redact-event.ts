@@ -44,6 +44,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   Unhealthy: false,
   OOMKilled: true,
   HookFailed: false,
+  NetworkDegraded: true,
   Restarted: false,
   Completed: true,
   Failed: false,

@@ -4,8 +4,11 @@ import type { IContainer } from "kubernetes-models/v1/Container";
 import { maxPodContainers } from "../../../model/spec/limits.ts";
 import type { SandboxSpec } from "../../../model/spec/pods/sandbox-spec.ts";
 import type { PodContainer, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
+import { compileLifecycle } from "./compile-lifecycle.ts";
 import { compilePorts } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
+import { compileSandbox } from "./compile-sandbox.ts";
+import { compileSecurity } from "./compile-security.ts";
 import { mergeParts, type PodContext } from "./pod-context.ts";
 
 const restartConditions = { Always: "any", OnFailure: "on-failure", Never: "none" } as const;
@@ -33,6 +36,7 @@ export function compilePod(
   return mergeParts<TaskTemplate>({ ...main, pod: { main: name, others }, sandbox }, [
     { sandbox: { hostname: spec.hostname || undefined, subdomain: spec.subdomain || undefined } },
     compilePorts(pod),
+    compileSandbox(pod),
   ]);
 }
 
@@ -72,6 +76,8 @@ function compileContainer(
       engine: stdin || tty ? { openStdin: stdin, tty } : undefined,
     },
     compileResources(container, path, pod),
+    compileLifecycle(container, path, pod),
+    compileSecurity(container, pod),
   ]);
 }
 
