@@ -551,7 +551,7 @@ const impure = ["/io/", "^src/(cli|daemon|node)/", "^src/main\\.mjs$"];
 
 /** Packages that only compute, and so may be used anywhere. */
 const purePackages =
-  "node_modules/(zod|msgpackr|yaml|preact|ipaddr\\.js|get-east-asian-width|rfc6902|@?kubernetes-models)/";
+  "node_modules/(zod|msgpackr|yaml|preact|ipaddr\\.js|get-east-asian-width|@?kubernetes-models)/";
 
 const rules = [
   ...layers.map((layer, index) => ({

@@ -27,10 +27,9 @@ export function requireKubeTool(name: string): string {
   return path;
 }
 
+/** All or none, because a stray kubectl may be too old: Debian 12 has 1.20. */
 export function findMissingKubePackages(): string[] {
-  return Object.entries(packages)
-    .filter(([, programs]) => !programs.every(findKubeTool))
-    .map(([name]) => name);
+  return Object.values(packages).flat().every(findKubeTool) ? [] : Object.keys(packages);
 }
 
 export async function installKubePackages(names: readonly string[]): Promise<void> {
