@@ -34,11 +34,11 @@ const schemas = new Map<string, [name: string, schema: OpenApiSchema]>();
 await using server = await ReferenceServer.start();
 for (const [apiVersion, names] of Object.entries(builtinKinds)) {
   const isCore = apiVersion === "v1";
-  const { text } = await server.request(
+  const { body } = await server.request(
     "GET",
     `/openapi/v3/${isCore ? "api" : "apis"}/${apiVersion}`,
   );
-  for (const entry of Object.entries<OpenApiSchema>(JSON.parse(text).components.schemas))
+  for (const entry of Object.entries<OpenApiSchema>(JSON.parse(body.toString()).components.schemas))
     schemas.set(toTypeId(entry[0]), entry);
   const prefix = isCore ? "core.v1" : apiVersion.replace(/(\..*)?\//, ".");
   for (const kind of names.split(/\s+/)) kinds[`${apiVersion}/${kind}`] = `${prefix}.${kind}`;

@@ -9,7 +9,7 @@ import { Agent, request } from "node:https";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { requireKubeTool } from "./tools.ts";
 
@@ -37,19 +37,25 @@ export class ReferenceServer implements AsyncDisposable {
   }
 
   /** Sends a request as an administrator. */
-  async request(method: string, path: string, body = "", contentType = "application/json") {
+  async request(
+    method: string,
+    path: string,
+    body = "",
+    headers: Readonly<Record<string, string>> = {},
+  ) {
     const outgoing = request(this.#url + path, {
       method,
       agent: this.#agent,
       ca: readFileSync(this.#certificate),
       headers: {
         authorization: `Bearer ${this.#token}`,
-        "content-type": contentType,
+        "content-type": "application/json",
         "content-length": Buffer.byteLength(body),
+        ...headers,
       },
     });
     const response: IncomingMessage = (await once(outgoing.end(body), "response"))[0];
-    return { code: response.statusCode ?? 0, text: await text(response) };
+    return { code: response.statusCode ?? 0, body: await buffer(response) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
