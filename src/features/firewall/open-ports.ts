@@ -1,6 +1,7 @@
 import type { FirewallPort } from "../../api/contract/index.ts";
 import type { NodeId } from "../../lib/index.ts";
 import { isLoopback, type PortSpec } from "../../model/spec/index.ts";
+import { publishedByFrontends } from "../../model/state/frontends/frontend.ts";
 import {
   type ClusterState,
   compareText,
@@ -42,6 +43,9 @@ export function planOpenPorts(
     ...(hasHosts ? [tcpPort(inputs.httpPort, "http")] : []),
     ...(hasHosts && inputs.httpsPort !== undefined ? [tcpPort(inputs.httpsPort, "https")] : []),
     ...services.flatMap(([key, { spec }]) => spec.ports.flatMap((port) => toOpenPorts(port, key))),
+    ...publishedByFrontends(inputs.state).flatMap(({ key, port }) =>
+      isIncluded(key) ? toOpenPorts(port, key) : [],
+    ),
     ...(omitsHostMode
       ? []
       : listTaskHostPorts(inputs).filter(({ purpose }) => isIncluded(purpose))),

@@ -4,6 +4,7 @@
 import { z } from "zod";
 import type { Finding } from "../../../api/contract/index.ts";
 import type { NodeId } from "../../../lib/index.ts";
+import { publishedByFrontends } from "../../../model/state/frontends/frontend.ts";
 import {
   type ClusterState,
   compareText,
@@ -49,6 +50,7 @@ export async function probePublishedPorts(
     // A connection would wake the service.
     .filter((service) => !isScaledToZero(service))
     .flatMap(({ spec }) => spec.ports)
+    .concat(publishedByFrontends(state).map(({ port }) => port))
     .filter(({ protocol, address = host }) => protocol === "tcp" && address === host)
     .flatMap(({ published: first, count = 1 }) => (first ? [first, first + count - 1] : []));
   const ports = [

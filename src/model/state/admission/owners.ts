@@ -3,12 +3,14 @@
 import { splitServiceKey } from "../../../lib/index.ts";
 import {
   containersOf,
+  formatPortClaim,
   oneOffOrigin,
   parseImageFingerprint,
   type ServiceSpec,
 } from "../../spec/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { type ObjectWith, recordsOf } from "../objects/stored-object.ts";
+import { compareFrontends, type Frontend, listPublishedPorts } from "../frontends/frontend.ts";
+import { noObjects, type ObjectWith, recordsOf } from "../objects/stored-object.ts";
 import { byAge } from "../routes/active-rules.ts";
 import { tasksByService } from "../task-indexes.ts";
 import {
@@ -30,7 +32,7 @@ import {
 
 /** By `state.owners`, then `state.storage`. A state without them is its own key. */
 const ownersCache = new WeakMap<object, WeakMap<object, Owners>>();
-/** By the services, then the routes. */
+/** By the services, then the objects. */
 const usersCache = new WeakMap<
   object,
   WeakMap<object, ReadonlyMap<string, readonly ResourceUser[]>>
@@ -62,7 +64,7 @@ export function volumeOwnership(name: string, creator: string): Ownership {
   return { ...volume, namespace: isNamedAfter(volume, creator) ? creator : null };
 }
 
-/** A service or a route, with the resources that it names. */
+/** A service, route or frontend, with the resources that it names. */
 export type ResourceUser = {
   readonly namespace: string;
   readonly name: string;
@@ -77,16 +79,28 @@ export function routeAsUser({ kind, namespace, name, record }: ObjectWith<"route
   return { namespace, name: `${name} (${kind})`, uses: routeUses(record) };
 }
 
-/** The services and then the routes, oldest first. */
+export function frontendAsUser({ kind, namespace, name, record }: Frontend): ResourceUser {
+  const uses = listPublishedPorts(record).map(
+    (port) => ({ kind: "port", name: formatPortClaim(port) }) as const,
+  );
+  return { namespace, name: `${name} (${kind})`, uses };
+}
+
+/** The services, the routes and the frontends, each oldest first. */
 export function listResourceUsers(state: ClusterState): readonly ResourceUser[] {
   const routes = [...recordsOf(state, "route").values()].sort(byAge);
-  return [...specsOf(state).map(serviceAsUser), ...routes.map(routeAsUser)];
+  const frontends = [...recordsOf(state, "frontend").values()].sort(compareFrontends);
+  return [
+    ...specsOf(state).map(serviceAsUser),
+    ...routes.map(routeAsUser),
+    ...frontends.map(frontendAsUser),
+  ];
 }
 
 /** The users of each resource, by {@link resourceKey}. */
 export function usersOf(state: ClusterState): ReadonlyMap<string, readonly ResourceUser[]> {
-  const byRoutes = usersCache.getOrInsertComputed(state.services, () => new WeakMap());
-  return byRoutes.getOrInsertComputed(recordsOf(state, "route"), () => {
+  const byObjects = usersCache.getOrInsertComputed(state.services, () => new WeakMap());
+  return byObjects.getOrInsertComputed(state.objects ?? noObjects, () => {
     const users = new Map<string, ResourceUser[]>();
     for (const user of listResourceUsers(state)) {
       for (const key of new Set(user.uses.map(resourceKey))) users.getOrInsert(key, []).push(user);

@@ -4,6 +4,7 @@ import { diffMaps, editMap, withoutKey } from "../../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import { anyHost } from "../../spec/network/ingress-patterns.ts";
 import {
+  frontendAsUser,
   listResourceUsers,
   newClaims,
   ownersOf,
@@ -21,7 +22,7 @@ import {
   resourceKey,
 } from "../admission/resource.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
-import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
+import { type ClusterState, compareText, serviceKeyOf } from "../cluster-state.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
 import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
@@ -96,7 +97,7 @@ export function reconcileOwners(
   const kept = draft.finish();
   // A released resource that is still in use goes to its remaining user.
   const claimants = released.length > 0 ? specsOf(state) : changed;
-  const owners = withHostOwners(
+  const owners = withAddressOwners(
     withOwners(kept, newClaims({ ...state, owners: kept }, claimants)),
     released.length > 0 ? listResourceUsers(state) : users.map(({ user }) => user),
   );
@@ -109,13 +110,13 @@ function withOwners(owners: Owners, records: readonly Ownership[]): Owners {
   return draft.finish();
 }
 
-/** Gives each host name without an owner to its first user. Routes name nothing else. */
-function withHostOwners(owners: Owners, users: readonly ResourceUser[]): Owners {
+/** Gives each host name and port without an owner to its first user. Records name nothing else. */
+function withAddressOwners(owners: Owners, users: readonly ResourceUser[]): Owners {
   const draft = editMap(owners);
   for (const { namespace, uses } of users) {
     for (const { kind, name } of uses) {
       const key = resourceKey({ kind, name });
-      if (kind === "host" && name !== anyHost && draft.get(key) === undefined)
+      if ((kind === "host" || kind === "port") && name !== anyHost && draft.get(key) === undefined)
         draft.set(key, { kind, name, namespace });
     }
   }
@@ -139,7 +140,18 @@ function changedUsers(
         ? []
         : { previous: before && routeAsUser(before), user: routeAsUser(after) },
   );
-  return [...services, ...routes];
+  return [...services, ...routes, ...changedFrontends(old, state)];
+}
+
+/** A deleted frontend releases its ports, or the range of node ports would run out. */
+function changedFrontends(old: ClusterState, state: ClusterState): readonly UserChange[] {
+  return diffMaps(recordsOf(old, "frontend"), recordsOf(state, "frontend"))
+    .toSorted((a, b) => compareText(a.key, b.key))
+    .flatMap(({ before, after }) => {
+      const previous = before && frontendAsUser(before);
+      const user = after ? frontendAsUser(after) : previous && { ...previous, uses: [] };
+      return user ? { previous, user } : [];
+    });
 }
 
 function changedSpecs(previous: ClusterState, { services }: ClusterState): readonly ServiceSpec[] {

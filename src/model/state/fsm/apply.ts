@@ -50,7 +50,10 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   const cause = toServiceCommand(command);
   const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
   const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
-  return reconcilePublications(before, reconcileOwners(before, cause, reconciled));
+  const owned = reconcileOwners(before, cause, reconciled);
+  // A port that was just released may pass to a frontend, which then owns it.
+  const published = reconcilePublications(before, owned);
+  return published.state === owned.state ? owned : reconcileOwners(owned.state, cause, published);
 }
 
 /** Below cluster version 7 only `update_tasks` prunes, so a service without tasks keeps every revision. */
