@@ -16,8 +16,8 @@ export const httpsRevision = 4;
 /** The first revision with middleware and the PROXY protocol. */
 const middlewareRevision = 4;
 
-/** The first revision with the matches and options of route records. */
-const routeRecordsRevision = 5;
+/** The first revision with frontends, and the matches and options of route records. */
+const recordsRevision = 5;
 
 type ProxyInfo = { readonly revision: number; readonly socketPath: string };
 
@@ -75,10 +75,7 @@ export function findUnsupportedHosts(
  * endpoints.
  */
 export function downgradePlan(revision: number, full: RoutePlan): RoutePlan {
-  const known = full.hostRoutes.filter(
-    ({ targetIndex }) => revision >= routeRecordsRevision || targetIndex === undefined,
-  );
-  const plan = known.length < full.hostRoutes.length ? { ...full, hostRoutes: known } : full;
+  const plan = revision >= recordsRevision ? full : withoutRecords(full);
   if (revision >= middlewareRevision) return plan;
   const closed = findUnsupportedHosts(revision, plan.hostRoutes);
   const hostRoutes = keepHighestWeight(plan.hostRoutes).map((route) =>
@@ -89,6 +86,17 @@ export function downgradePlan(revision: number, full: RoutePlan): RoutePlan {
   // Without PROXY protocol support, a client could forge the header that the replica trusts.
   const publishedPorts = plan.publishedPorts.filter((port) => port.proxyProtocol === undefined);
   return { ...plan, hostRoutes, publishedPorts };
+}
+
+/** An older proxy would take a frontend for the service of its pods, and widen a route's match. */
+function withoutRecords({ names, hostRoutes, ...plan }: RoutePlan): RoutePlan {
+  return {
+    ...plan,
+    hostRoutes: hostRoutes.filter(({ targetIndex }) => targetIndex === undefined),
+    ...(names && {
+      names: { ...names, services: names.services.filter(({ frontend }) => !frontend) },
+    }),
+  };
 }
 
 /** An older proxy supports one service per route, and might otherwise pick the standby. */

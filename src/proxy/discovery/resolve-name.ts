@@ -129,10 +129,10 @@ class NameLookup {
     return isClusterName ? none : undefined;
   }
 
-  /** All pods share a network, so a pod finds other namespaces only through its search list. */
+  /** All pods share a network, on which no alias may capture a pod's unqualified names. */
   #inOtherNamespaces(name: string, full: string | undefined): LookupResult | undefined {
-    if (this.#client?.isSandboxed) return undefined;
-    return this.#pass(name, full, "all") ?? this.#frontend(...splitLast(name, "."));
+    const unqualified = this.#client?.isSandboxed ? undefined : this.#pass(name, full, "all");
+    return unqualified ?? this.#frontend(...splitLast(name, "."));
   }
 
   /** Resolves `[PREFIX.]FRONTEND`. */

@@ -49,7 +49,7 @@ const seeds = Array.from(
   (_, i) => firstSeed + i,
 );
 const someSeeds = seeds.slice(0, seeds.length / 4);
-const steps = 200;
+const steps = 220;
 
 /** Drops undefined fields, which equal absent ones. */
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
@@ -68,6 +68,7 @@ t.test("incremental planning equals full planning after random changes", async (
     "expects",
     "removedNodes",
     "httpsPortHolder",
+    "targets",
   ]);
   for (const seed of seeds) {
     for (const { inputs, table, label } of planRandomChanges(seed, steps)) {

@@ -27,6 +27,12 @@ import { planTable, type RoutingInputs } from "../../../src/proxy/index.ts";
 import { nothingPlanned, replanRoutes } from "../../../src/proxy/route-planner.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { times } from "../../features/autoscale/services.ts";
+import {
+  deleteFrontend,
+  podsOf,
+  putFrontend,
+  webPort,
+} from "../../model/state/objects/frontend-builders.ts";
 import { reportEntry, taskStatus } from "../../model/state/reports.ts";
 
 const nodes = ["n1", "n2", "n3", "n4"].map(nodeId);
@@ -76,7 +82,12 @@ class RandomCluster {
 
   /** Makes a change, and returns its name. */
   change(): string {
-    const changes = this.#pick(this.#workloadChanges, this.#workloadChanges, this.#clusterChanges);
+    const changes = this.#pick(
+      this.#workloadChanges,
+      this.#workloadChanges,
+      this.#clusterChanges,
+      this.#maybe(this.#podChanges) ?? this.#workloadChanges,
+    );
     const [name, run] = this.#pick(...Object.entries(changes));
     run(this.#pick(...nodes));
     return name;
@@ -98,6 +109,51 @@ class RandomCluster {
             desired === "running" ? { stop: [{ id, reason: "test" }] } : { forget: [id] },
           ),
         );
+    },
+  };
+
+  readonly #podChanges: Record<string, (node: NodeId) => void> = {
+    deployPods: () => {
+      const [name, app] = [this.#pick("p", "q"), this.#maybe("y") ?? "x"];
+      const pods = podsOf(app, {
+        subdomain: this.#maybe("a"),
+        ports: [{ name: "http", protocol: "tcp", port: this.#pick(80, 81) }],
+        ...this.#maybe({ naming: { kind: "fixed", name } }),
+      });
+      const spec = serviceSpec({
+        namespace: "shop",
+        name,
+        labels: { app: this.#pick("x", "y") },
+        mode: { kind: "replicated", replicas: 3 },
+        ...pods,
+      });
+      this.#apply(
+        { kind: "raise_rules", rules: 7 },
+        { kind: "put_services", specs: [spec], nowMs: 1 },
+      );
+    },
+    changeFrontend: () => {
+      const { state } = this.inputs;
+      const name = this.#pick("a", "b");
+      const put = putFrontend(state, name, {
+        selector: this.#maybe({ "apps.kubernetes.io/pod-index": "0" }) ?? {
+          app: this.#maybe("y") ?? "x",
+        },
+        ports: [
+          {
+            ...webPort,
+            protocol: this.#maybe("udp") ?? "tcp",
+            target: this.#pick<number | string>(80, 81, "http"),
+            nodePort: this.#pick(undefined, 0),
+            publication: this.#maybe("requested"),
+          },
+        ],
+        isHeadless: this.#maybe(true),
+        includesUnready: this.#maybe(true),
+        isSticky: this.#maybe(true),
+        locality: this.#maybe("zone"),
+      });
+      this.#apply(this.#maybe(deleteFrontend(state, name)) ?? put);
     },
   };
 

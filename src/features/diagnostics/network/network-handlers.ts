@@ -18,6 +18,7 @@ import {
   serviceKey,
   splitServiceKey,
 } from "../../../lib/index.ts";
+import { parseFrontendKey } from "../../../model/state/frontends/frontend.ts";
 import { discoveryMinVersion, membersBelowVersion } from "../../../model/state/index.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import {
@@ -110,7 +111,9 @@ export function findInDirectory(
 function networkView({ directory, service }: DirectoryMatch): NetworkView {
   const { key, address, networks, allow, places } = service;
   const { namespace, name } = splitServiceKey(key);
-  const others = directory.listServices().filter((each) => each !== service && !each.isRemoved);
+  const others = directory
+    .listServices()
+    .filter((each) => each !== service && !each.isRemoved && !each.frontend);
   const own = [name, `${name}.${namespace}`, `${name}.${namespace}.${serviceZone}`];
   // A service name takes precedence over an alias.
   const resolvesToService = (each: string) => {
@@ -119,9 +122,9 @@ function networkView({ directory, service }: DirectoryMatch): NetworkView {
   };
   return {
     address,
-    names: [...new Set([...own, ...networks.flatMap(({ aliases }) => aliases)])].filter(
-      resolvesToService,
-    ),
+    names: [...new Set([...own, ...networks.flatMap(({ aliases }) => aliases)])]
+      .filter(resolvesToService)
+      .concat(listFrontendNames(directory, service)),
     networks: networks.map((each) => ({ name: each.name, aliases: [...each.aliases] })),
     isInternal: service.isInternal === true && networks.length > 0,
     allow: allow === undefined ? null : [...allow],
@@ -130,4 +133,14 @@ function networkView({ directory, service }: DirectoryMatch): NetworkView {
     otherNames: { ...service.externals, ...service.links },
     places: places.map((slot) => ({ name: `${name}.${slot.name}`, address: slot.address })),
   };
+}
+
+/** Pods are known by the names of the frontends that select them. */
+function listFrontendNames(
+  directory: ServiceDirectory,
+  { tasks }: DiscoveryService,
+): readonly string[] {
+  return [...new Set(tasks.flatMap(({ address }) => directory.listFrontendsOf(address)))]
+    .flatMap(({ key }) => parseFrontendKey(key) ?? [])
+    .flatMap(({ name, namespace }) => [name, `${name}.${namespace}.${serviceZone}`]);
 }

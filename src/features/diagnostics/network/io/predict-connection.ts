@@ -5,6 +5,7 @@ import type { ReachTarget } from "../../../../api/contract/index.ts";
 import { formatListeningPorts } from "../../../../api/views/task-network.ts";
 import { findClosestMatch } from "../../../../lib/did-you-mean.ts";
 import { type NodeId, splitServiceKey } from "../../../../lib/index.ts";
+import { frontendKey, parseFrontendKey } from "../../../../model/state/frontends/frontend.ts";
 import {
   type ClusterState,
   ipv4ToNumber,
@@ -28,6 +29,7 @@ import {
   serviceZone,
 } from "../../../../proxy/discovery/index.ts";
 import { joinTruncated } from "./discovery-status.ts";
+import { findFrontendObstacle } from "./explain-frontend.ts";
 
 /** Part of the JSON output: never rename these codes. */
 type Cause =
@@ -92,6 +94,8 @@ export function predictConnection(query: ConnectionQuery): ConnectionPrediction 
   }
   if (isIpv4Literal(host)) return predictAddress(query, host);
   const found = resolveDnsName(directory, from, host);
+  if (found.kind === "alias" && found.target?.kind === "addresses")
+    return predictAddress(query, found.target.addresses[0] ?? "");
   if (found.kind === "alias") return predictExternal(query, found.name);
   if (found.kind === "addresses") {
     const [address] = found.addresses;
@@ -106,9 +110,20 @@ export function predictConnection(query: ConnectionQuery): ConnectionPrediction 
   const hidden = found.hidden ?? findHiddenService(query);
   if (hidden !== undefined) return noCommonNetworkVerdict(from, hidden);
   const labels = host.toLowerCase().replace(/\.$/, "");
+  const obstacle = findHeadlessObstacle(query, labels);
+  if (obstacle !== undefined) return obstacle;
   const isClusterName =
     !labels.includes(".") || /\.(\d+|svc)$/.test(labels) || labels.endsWith(serviceZone);
   return isClusterName ? unknownNameVerdict(query) : predictExternal(query, host);
+}
+
+/** The name of a headless frontend exists only while it has a ready pod. */
+function findHeadlessObstacle(query: ConnectionQuery, host: string) {
+  const { directory, from, target } = query;
+  const [name = "", namespace = splitServiceKey(from.key).namespace] = host.split(".");
+  const entry = directory.table.services.get(frontendKey(namespace, name));
+  if (!entry?.frontend?.isHeadless || findPolicyDenial(from, entry)) return undefined;
+  return findFrontendObstacle(query, entry, target);
 }
 
 export function isIpv4Literal(host: string): boolean {
@@ -135,13 +150,13 @@ export function unknownNameVerdict({
   target: { host },
 }: ConnectionQuery): ReachabilityVerdict {
   const known = directory.listServices().flatMap((service) => {
-    const { namespace, name } = splitServiceKey(service.key);
+    const { namespace, name } = parseFrontendKey(service.key) ?? splitServiceKey(service.key);
     const own = [
       name,
       `${name}.${namespace}`,
       ...service.places.map((slot) => `${name}.${slot.name}`),
     ];
-    return service.isRemoved
+    return service.isRemoved || service.isSandboxed
       ? []
       : commonNetworks(from, service).flatMap(({ aliases }) => [...own, ...aliases]);
   });
@@ -167,7 +182,9 @@ function noCommonNetworkVerdict(from: DiscoveryService, to: DiscoveryService): R
   return {
     cause: "no_common_network",
     message: `The services share no network: ${on(from)}; ${on(to)}.`,
-    remedy: `Add the same network to \`networks\` of both${isSameNamespace ? "" : ", with `external: true` in both files"}.`,
+    remedy: [from, to].some(({ isSandboxed, frontend }) => isSandboxed ?? frontend)
+      ? "Add the network `kubernetes` to the Compose service, with `external: true`."
+      : `Add the same network to \`networks\` of both${isSameNamespace ? "" : ", with `external: true` in both files"}.`,
   };
 }
 
@@ -205,7 +222,13 @@ function predictAddress(query: ConnectionQuery, address: string): ConnectionPred
   const port = target.port ?? listEligibleTasks(entry).flatMap((task) => task[target.protocol])[0];
   const barrier = findPolicyDenial(from, to);
   if (barrier === undefined)
-    return predictWakeUp(query, to) ?? { port, ...predictTasks(query, entry, port) };
+    return (
+      predictWakeUp(query, to) ?? {
+        port,
+        ...(findFrontendObstacle(query, to, { ...target, port }) ??
+          predictTasks(query, entry, port)),
+      }
+    );
   if (barrier === "no_common_network") return { port, ...noCommonNetworkVerdict(from, to) };
   const { namespace, name } = splitServiceKey(from.key);
   return {

@@ -12,6 +12,7 @@ import {
   taskName,
   tasksOf,
 } from "../../../../model/state/index.ts";
+import { targetPortOf } from "../../../../proxy/discovery/index.ts";
 import { findInDirectory } from "../network-handlers.ts";
 import {
   type DestinationReport,
@@ -165,11 +166,17 @@ function probeDestinations(
   { tasks = [] }: ConnectionPrediction,
   target: ReachTarget,
 ): Promise<readonly DestinationReport[]> {
-  const byNode = [...new Map(tasks.map(({ nodeId, id }) => [nodeId, id]))].slice(0, maxProbedNodes);
+  const byNode = [...new Map(tasks.map((task) => [task.nodeId, task]))].slice(0, maxProbedNodes);
   return Promise.all(
-    byNode.map(async ([node, task]) => ({
-      node,
-      ...(await probeNode(node, { kind: "listener", task, target }, signal)),
-    })),
+    byNode.map(async ([node, task]) => {
+      const own = {
+        ...target,
+        port: target.port && targetPortOf(task, target.protocol, target.port),
+      };
+      return {
+        node,
+        ...(await probeNode(node, { kind: "listener", task: task.id, target: own }, signal)),
+      };
+    }),
   );
 }
