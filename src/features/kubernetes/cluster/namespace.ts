@@ -15,6 +15,7 @@ import { escapeName, nameOf } from "../object.ts";
 import type { RequestContext, Resource } from "../resource.ts";
 import { notFound, objectError } from "../status.ts";
 import { formatTime } from "../time.ts";
+import { clusterCreatedAtMs } from "./facts.ts";
 
 const builtIn = ["default", "kube-public", "kube-system"];
 const nameLabel = "kubernetes.io/metadata.name";
@@ -26,10 +27,9 @@ const composeServices = groupIndex(
 
 /** Every namespace, with the time of its creation. */
 export function listNamespaces(state: ClusterState): ReadonlyMap<string, number> {
-  const clusterCreatedAtMs = state.nodes.values().next().value?.admittedAtMs ?? 0;
   const times = new Map<string, number>();
   for (const name of [...builtIn, ...namespacesWithObjects(state)])
-    times.set(name, clusterCreatedAtMs);
+    times.set(name, clusterCreatedAtMs({ state }));
   for (const [name, [oldest]] of composeServices(state.services))
     if (oldest && !builtIn.includes(name)) times.set(name, oldest.createdAtMs);
   for (const each of recordsOf(state, "namespace").values()) times.set(each.name, each.createdAtMs);

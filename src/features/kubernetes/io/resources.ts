@@ -3,11 +3,16 @@ import { namespaceResource } from "../cluster/namespace.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
 import { resourceQuotaResource } from "../cluster/resource-quota.ts";
 import type { Resource } from "../resource.ts";
+import { endpointSliceResource, endpointsResource } from "../services/endpoints.ts";
+import { serviceResource } from "../services/service.ts";
 import type { KubernetesDeps } from "./deps.ts";
 
 /** All kinds, in the order of `kubectl get all`. A group's first version is the preferred one. */
 export function createResources(_deps: KubernetesDeps): readonly Resource[] {
   return [
+    serviceResource,
+    endpointsResource,
+    endpointSliceResource,
     namespaceResource,
     resourceQuotaResource,
     serviceAccountResource,

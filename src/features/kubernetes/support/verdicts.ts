@@ -1,11 +1,13 @@
 import { accessVerdicts } from "./access.ts";
 import { clusterVerdicts } from "./cluster.ts";
 import { sandboxVerdicts } from "./sandbox.ts";
+import { serviceVerdicts } from "./services.ts";
 import type { Verdicts } from "./verdict.ts";
 
 /** The verdicts of all areas. */
 export const verdicts: Verdicts = {
   ...accessVerdicts,
+  ...serviceVerdicts,
   ...clusterVerdicts,
   ...sandboxVerdicts,
 };

@@ -1,0 +1,148 @@
+// Validates a Service on its own. Compiling it checks its address and ports against the cluster.
+
+import type { IService } from "kubernetes-models/v1/Service";
+import type { IServiceSpec } from "kubernetes-models/v1/ServiceSpec";
+import { nodePortRange } from "../../../model/state/frontends/frontend-ports.ts";
+import { ipv4ToNumber } from "../../../model/state/index.ts";
+import type { Findings } from "../findings.ts";
+import { checkLabels, checkName, checkPort } from "../names.ts";
+import type { WriteContext } from "../resource.ts";
+import { conditionalFields, hasNodePorts } from "./service-defaults.ts";
+
+const maxAffinitySeconds = 86_400;
+
+const choices = [
+  ["type", ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"]],
+  ["sessionAffinity", ["ClientIP", "None"]],
+  ["externalTrafficPolicy", ["Cluster", "Local"]],
+  ["internalTrafficPolicy", ["Cluster", "Local"]],
+  ["ipFamilyPolicy", ["PreferDualStack", "RequireDualStack", "SingleStack"]],
+  ["trafficDistribution", ["PreferClose", "PreferSameZone", "PreferSameNode"]],
+] as const;
+
+export function validateService(
+  { spec = {}, metadata }: IService,
+  { findings, previous }: WriteContext<IService>,
+): void {
+  for (const [field, supported] of choices) findings.oneOf(`spec.${field}`, spec[field], supported);
+  checkLabels(findings, "spec.selector", spec.selector);
+  checkConditionalFields(findings, spec);
+  checkPorts(findings, spec);
+  checkNodePorts(findings, spec);
+  if (spec.type === "ExternalName")
+    checkName(findings, "spec.externalName", spec.externalName?.replace(/\.$/, ""), "dnsSubdomain");
+  else {
+    checkAddress(findings, spec, previous?.spec?.clusterIP);
+    checkFamilies(findings, spec);
+  }
+  const seconds = spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 1;
+  if (seconds < 1 || seconds > maxAffinitySeconds)
+    findings.invalid(
+      "spec.sessionAffinityConfig.clientIP.timeoutSeconds",
+      seconds,
+      `use 1 to ${maxAffinitySeconds}`,
+    );
+  if (spec.type === "LoadBalancer") checkRestrictions(findings, spec, metadata?.annotations);
+}
+
+function checkConditionalFields(findings: Findings, spec: IServiceSpec): void {
+  const detail = `it does not apply to this ${spec.type} Service. Remove it`;
+  for (const [field, applies] of conditionalFields) {
+    if (applies(spec) || spec[field] === undefined) continue;
+    if (field === "externalTrafficPolicy" || field === "healthCheckNodePort")
+      findings.invalid(`spec.${field}`, spec[field], detail);
+    else findings.forbidden(`spec.${field}`, detail);
+  }
+  // Kubernetes capitalizes this path.
+  if (spec.type !== "LoadBalancer" && spec.loadBalancerSourceRanges?.length)
+    findings.forbidden("spec.LoadBalancerSourceRanges", detail);
+}
+
+function checkPorts(findings: Findings, { ports = [], type, clusterIP }: IServiceSpec): void {
+  if (ports.length === 0 && type !== "ExternalName" && clusterIP !== "None")
+    findings.required("spec.ports");
+  const [names, numbers] = [new Set<string | undefined>(), new Set<string>()];
+  for (const [i, { name, port, protocol, targetPort, appProtocol }] of ports.entries()) {
+    const path = `spec.ports[${i}]`;
+    if (name || ports.length > 1) checkName(findings, `${path}.name`, name, "dnsLabel");
+    if (name && names.has(name)) findings.duplicate(`${path}.name`, name);
+    if (numbers.has(`${port}/${protocol}`)) findings.duplicate(path, `${port}/${protocol}`);
+    names.add(name);
+    numbers.add(`${port}/${protocol}`);
+    checkPort(findings, `${path}.port`, port);
+    checkPort(findings, `${path}.targetPort`, targetPort);
+    findings.oneOf(`${path}.protocol`, protocol, ["SCTP", "TCP", "UDP"]);
+    if (appProtocol !== undefined)
+      checkName(findings, `${path}.appProtocol`, appProtocol, "labelKey");
+  }
+}
+
+function checkNodePorts(findings: Findings, spec: IServiceSpec): void {
+  const { first, last } = nodePortRange;
+  const seen = new Set<string>();
+  for (const [i, { nodePort, protocol }] of (spec.ports ?? []).entries()) {
+    if (!nodePort) continue;
+    const path = `spec.ports[${i}].nodePort`;
+    if (!hasNodePorts(spec)) findings.forbidden(path, "it needs the type NodePort or LoadBalancer");
+    else if (nodePort < first || nodePort > last)
+      findings.invalid(path, nodePort, `use a port from ${first} to ${last}`);
+    else if (seen.has(`${nodePort}/${protocol}`))
+      findings.invalid(path, nodePort, "another port of this Service has it. Choose another");
+    seen.add(`${nodePort}/${protocol}`);
+  }
+}
+
+function checkAddress(findings: Findings, spec: IServiceSpec, current: string | undefined): void {
+  const { clusterIP, clusterIPs = [] } = spec;
+  const refuse = (detail: string) => findings.invalid("spec.clusterIPs[0]", clusterIP, detail);
+  if (clusterIPs[0] !== clusterIP || clusterIPs.length > 1)
+    findings.invalid("spec.clusterIPs", clusterIPs, "list only the value of spec.clusterIP");
+  else if (current !== undefined && clusterIP !== current)
+    refuse(`it is ${current}, and cannot change. Delete the Service, and create it again`);
+  else if (clusterIP === "None") {
+    if (hasNodePorts(spec)) refuse("a headless Service needs the type ClusterIP");
+  } else if (clusterIP && Number.isNaN(ipv4ToNumber(clusterIP)))
+    refuse(`use an IPv4 address or "None"`);
+}
+
+function checkFamilies(
+  findings: Findings,
+  { ipFamilies = [], ipFamilyPolicy, clusterIP, selector }: IServiceSpec,
+): void {
+  // Such a Service has no address of either family, and Kubernetes exports it with both.
+  if (clusterIP === "None" && selector === undefined) return;
+  const detail = "the service network has only IPv4";
+  if (ipFamilyPolicy === "RequireDualStack")
+    findings.invalid("spec.ipFamilyPolicy", ipFamilyPolicy, `${detail}. Use PreferDualStack`);
+  for (const [i, family] of ipFamilies.entries()) {
+    if (family !== "IPv4")
+      findings.invalid(`spec.ipFamilies[${i}]`, family, `${detail}. Remove it`);
+  }
+}
+
+/** Cloud providers' annotations for a private load balancer, as `KEY=VALUE`. */
+const privatePattern =
+  /(?:(?:load-?balancer-internal|internal-load-balancer)=(?!false$).+|load-?balancer-(?:scheme|type|address-type)=(?:internal|intranet))$/i;
+
+/** A published port is open to everyone, so a request to limit its clients would not hold. */
+function checkRestrictions(
+  findings: Findings,
+  { loadBalancerSourceRanges = [] }: IServiceSpec,
+  annotations: Readonly<Record<string, string>> = {},
+): void {
+  const detail =
+    "Skein publishes the ports to all clients that can reach a node. Use the type ClusterIP, or remove this and limit them in your firewall";
+  const isLimited = (ranges: readonly string[]) =>
+    ranges.some(Boolean) && !ranges.some((range) => range.trim() === "0.0.0.0/0");
+  if (isLimited(loadBalancerSourceRanges))
+    findings.forbidden("spec.loadBalancerSourceRanges", detail);
+  for (const [key, value] of Object.entries(annotations)) {
+    const path = `metadata.annotations[${key}]`;
+    const limits = key.endsWith("/load-balancer-source-ranges")
+      ? isLimited(value.split(","))
+      : privatePattern.test(`${key}=${value}`);
+    if (limits) findings.forbidden(path, detail);
+    else if (/load-?balancer|metallb/i.test(key))
+      findings.warn(path, "it has no effect, since the nodes' own proxies are the load balancer");
+  }
+}
