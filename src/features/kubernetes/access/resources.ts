@@ -1,11 +1,13 @@
 // ServiceAccounts, roles and their bindings.
 
+import type { IRole } from "kubernetes-models/rbac.authorization.k8s.io/v1/Role";
 import type { IRoleBinding } from "kubernetes-models/rbac.authorization.k8s.io/v1/RoleBinding";
 import type { IServiceAccount } from "kubernetes-models/v1/ServiceAccount";
 import { deriveUuid } from "../../../lib/text-hash.ts";
 import { listNamespaces } from "../cluster/namespace.ts";
 import type { Resource, StoredKind } from "../resource.ts";
 import { formatTime } from "../time.ts";
+import { setBindingDefaults, validateBinding, validateRole } from "./validate-rbac.ts";
 
 const rbac = { group: "rbac.authorization.k8s.io", version: "v1" };
 
@@ -39,12 +41,15 @@ export const serviceAccountResource: Resource<IServiceAccount> = {
   },
 };
 
-const role = { nameRule: "pathSegment" } as const;
+const role: StoredKind<IRole> = { nameRule: "pathSegment", validate: validateRole };
 
 const binding: StoredKind<IRoleBinding> = {
   nameRule: "pathSegment",
-  validate: (_, { findings }) =>
-    findings.warn("roleRef", "grants nothing: pods cannot use the API"),
+  setDefaults: setBindingDefaults,
+  validate(object, context) {
+    validateBinding(object, context);
+    context.findings.warn("roleRef", "grants nothing: pods cannot use the API");
+  },
 };
 
 export const rbacResources: readonly Resource[] = [
