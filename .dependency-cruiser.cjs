@@ -496,6 +496,7 @@ const mayImport = {
     "cli/backup",
     "cli/upgrade",
     "cli/hints",
+    "features/kubernetes",
     "features/secrets",
     "features/images",
     "features/services",

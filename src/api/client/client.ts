@@ -24,6 +24,8 @@ export interface ApiTransport {
     readonly path: string;
     /** JSON text, or the bytes of a blob. */
     readonly body: string | Bytes | undefined;
+    /** The media type of a text body, if it is not plain JSON. */
+    readonly contentType?: string;
     readonly signal: AbortSignal;
     /** Limits the request to the viewer role, whatever the connection allows. */
     readonly isAsViewer?: boolean;
@@ -38,6 +40,8 @@ export interface ApiTransport {
 export type TransportResponse = {
   readonly status: number;
   readonly lines: AsyncIterable<string>;
+  /** The `Warning` headers. */
+  readonly warnings?: readonly string[] | undefined;
   /** Absent if the transport supports only text. */
   readonly bytes?: AsyncIterable<Uint8Array>;
 };

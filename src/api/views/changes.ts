@@ -67,7 +67,9 @@ export function findOrphanedServices(
   const keys = new Set(submitted.map(serviceKeyOf));
   return [...services.values()]
     .map(({ spec }) => spec)
-    .filter((spec) => namespaces.has(spec.namespace) && !keys.has(serviceKeyOf(spec)))
+    .filter(
+      (spec) => !spec.owner && namespaces.has(spec.namespace) && !keys.has(serviceKeyOf(spec)),
+    )
     .filter(
       (spec) => spec.isStopped !== true && (spec.schedule !== undefined || !isJobMode(spec.mode)),
     )

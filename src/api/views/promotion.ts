@@ -26,6 +26,10 @@ export function buildPromotedSpec(
   { namespace, isWhole }: PromotionOptions,
 ): ServiceSpec {
   const { isStopped: _stopped, network: _network, autoscale: _autoscale, ...spec } = source.spec;
+  if (spec.owner !== undefined) {
+    const message = `Cannot promote ${spec.name}: it is a Kubernetes ${spec.owner.kind}. Apply its manifest in the other namespace.`;
+    throw new ApiError("invalid", message);
+  }
   if (spec.namespace === namespace) {
     throw new ApiError(
       "invalid",

@@ -38,7 +38,9 @@ function parseWaitTimeout(text: string): number {
 
 function addUp(program: Command): void {
   clientAction(
-    addManifestFlags(program.command("up").description("deploy the services of a Compose file"))
+    addManifestFlags(
+      program.command("up").description("deploy a Compose file or Kubernetes manifests"),
+    )
       .argument("[SERVICE...]", "only these and their dependencies")
       .option("-d, --detach", "return when it is accepted")
       .option("--wait", "wait until all services run, even with -d")

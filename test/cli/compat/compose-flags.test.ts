@@ -105,7 +105,7 @@ t.test("up with names submits them and their dependencies, and removes nothing",
 });
 
 t.test("up recognizes a Kubernetes manifest", async (t) => {
-  await t.rejects(upWith({ file: ["pod.yaml"] }), /pod.yaml is written for Kubernetes/);
+  await t.rejects(upWith({ file: ["pod.yaml"] }), /pod.yaml:1: this Pod needs a metadata.name/);
 });
 
 t.test("up recreates only named services, and a service of any profile is no orphan", async (t) => {

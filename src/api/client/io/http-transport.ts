@@ -190,7 +190,15 @@ function agentOptions({ createConnection, agent = false }: RequestOptions): Requ
 export async function sendHttpRequest(
   request: typeof http.request,
   connection: RequestOptions,
-  { method, path, body, isAsViewer, signal, onSent }: Parameters<ApiTransport["send"]>[0],
+  {
+    method,
+    path,
+    body,
+    contentType,
+    isAsViewer,
+    signal,
+    onSent,
+  }: Parameters<ApiTransport["send"]>[0],
   {
     where,
     describe,
@@ -202,7 +210,7 @@ export async function sendHttpRequest(
     "user-agent": "skein",
     ...(isAsViewer && { [roleHeader]: "viewer" }),
     ...(typeof body === "string" && {
-      "content-type": "application/json",
+      "content-type": contentType ?? "application/json",
       "content-length": Buffer.byteLength(body),
     }),
     // A daemon that hung up after an early refusal would break the sending before that is read.
@@ -222,7 +230,8 @@ export async function sendHttpRequest(
   else outgoing.end(body);
   const response = await promise;
   const bytes = readResponseBytes(response, { where, signal });
-  return { status: response.statusCode ?? 0, bytes, lines: splitResponseLines(bytes) };
+  const warnings = response.headersDistinct["warning"];
+  return { status: response.statusCode ?? 0, warnings, bytes, lines: splitResponseLines(bytes) };
 }
 
 /** Upgrades an HTTP connection to a bidirectional exec stream, which the caller then owns. */

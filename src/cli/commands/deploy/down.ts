@@ -1,10 +1,12 @@
 // Implements `skein down`, which removes a project's services and optionally their volumes.
 
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
 import { oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { suggestDeployedName } from "../../project/deployed-name-hint.ts";
+import { expandDirectories, isKubernetesManifest } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
@@ -60,13 +62,30 @@ export async function down(
     return await showNotDeployed(session, [{ namespace: wholeNamespace }]);
   if (wholeNamespace !== undefined && !options.volumes)
     return await removeNamespace(session, wholeNamespace, options);
-  const {
-    specs,
-    present,
-    orphans = [],
-  } = wholeNamespace === undefined
-    ? await findFileTargets(session, options, names)
-    : await findNamespaceTargets(session, wholeNamespace);
+  if (wholeNamespace !== undefined)
+    return await remove(
+      session,
+      options,
+      await findNamespaceTargets(session, wholeNamespace),
+      wholeNamespace,
+    );
+  // A file deployed with --allow-ignored must also be removable.
+  const flags = { profile: ["*"], ...expandDirectories(session, options), allowIgnored: true };
+  const files = { ...(await loadManifestFiles(session, flags)), services: names };
+  if (files.files.some(isKubernetesManifest))
+    return await (await import("./kubernetes.ts")).downKubernetes(session, options, {
+      ...files,
+      names,
+    });
+  await remove(session, options, await findFileTargets(session, flags, files, names));
+}
+
+async function remove(
+  session: Session,
+  options: DownOptions,
+  { specs, present, orphans = [] }: RemovalTargets,
+  wholeNamespace?: string,
+): Promise<void> {
   const volumes = options.volumes
     ? await (await import("../../project/project-volumes.ts")).selectVolumesToDelete(
         session,
@@ -126,12 +145,10 @@ async function showNotDeployed(
 async function findFileTargets(
   session: Session,
   options: DownOptions,
+  files: ParseManifestOptions,
   names: readonly string[],
 ): Promise<RemovalTargets> {
-  // A file deployed with --allow-ignored must also be removable.
-  const flags = { profile: ["*"], ...options, allowIgnored: true };
-  const files = { ...(await loadManifestFiles(session, flags)), services: names };
-  const manifest = readManifest(session, flags, files);
+  const manifest = readManifest(session, options, files);
   const specs = selectServices(manifest, names);
   const { otherFolder } = await announceDeployTarget(session, files, manifest);
   const query = { namespace: manifest.namespace };
@@ -144,7 +161,9 @@ async function findFileTargets(
       .map(({ namespace, name }) => `${namespace}/${name}`);
     warnOfOrphans(session, files, others, otherFolder);
   }
-  const described = all.filter(({ name }) => specs.some((each) => each.name === name));
+  const described = all.filter(
+    ({ name, spec }) => !spec.owner && specs.some((each) => each.name === name),
+  );
   return { specs, present: [...described, ...orphans], orphans };
 }
 

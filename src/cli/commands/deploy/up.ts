@@ -8,6 +8,7 @@ import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
 import { describeAddresses, formatPortWarnings } from "../../output/format-addresses.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
+import { expandDirectories, isKubernetesManifest } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
@@ -52,7 +53,15 @@ export async function up(
   options: UpOptions,
   names: readonly string[] = [],
 ): Promise<void> {
-  const files = { ...(await loadManifestFiles(session, options)), services: names };
+  const files = {
+    ...(await loadManifestFiles(session, expandDirectories(session, options))),
+    services: names,
+  };
+  if (files.files.some(isKubernetesManifest))
+    return await (await import("./kubernetes.ts")).upKubernetes(session, options, {
+      ...files,
+      names,
+    });
   const manifest = applyScaleFlags(readManifest(session, options, files), options.scale ?? []);
   const { namespace } = manifest;
   const named = selectServices(manifest, names);

@@ -65,7 +65,7 @@ function checkDelete(object: INamespace, { view }: RequestContext): void {
       "Conflict",
       namespaceResource,
       name,
-      `has Compose services. To remove it with them: skein ns rm ${namespace}`,
+      `has Compose services. Remove them first. See: skein ls -n ${namespace}`,
     );
 }
 

@@ -6,7 +6,10 @@ import { findLimitViolation } from "../../../compose/load/yaml-limits.ts";
 import { StatusError } from "../status.ts";
 import { checkKey, isObject, type JsonObject, parseJson, SizeBudget } from "./json.ts";
 
-export function parseYaml(text: string): unknown {
+/** The options place the text for error messages. */
+export function parseYaml(text: string, { subject = "the body", firstLine = 1 } = {}): unknown {
+  const invalid = (problem: string) =>
+    new StatusError("BadRequest", `${subject} is not valid YAML: ${problem}`);
   try {
     // Clients label JSON as YAML, and the JSON parser is a hundred times faster.
     if (text.startsWith("{")) return parseJson(text);
@@ -27,9 +30,9 @@ export function parseYaml(text: string): unknown {
   const [error] = errors;
   if (error) {
     const problem = error.code.toLowerCase().replaceAll("_", " ");
-    throw invalid(`${problem} in line ${lineCounter.linePos(error.pos[0]).line}`);
+    throw invalid(`${problem} in line ${lineCounter.linePos(error.pos[0]).line + firstLine - 1}`);
   }
-  const value = toJson(contents);
+  const value = toJson(contents, invalid);
   new SizeBudget().charge(value);
   return value;
 }
@@ -44,7 +47,7 @@ function keepJsonTags(tags: Tags): Tags {
 }
 
 /** Expands aliases and `<<` keys in linear time. */
-function toJson(root: unknown): unknown {
+function toJson(root: unknown, invalid: (problem: string) => Error): unknown {
   const anchors = new Map<string, unknown>();
   const expansions = new SizeBudget();
 
@@ -81,8 +84,4 @@ function toJson(root: unknown): unknown {
   }
 
   return convert(root);
-}
-
-function invalid(problem: string): StatusError {
-  return new StatusError("BadRequest", `the body is not valid YAML: ${problem}`);
 }

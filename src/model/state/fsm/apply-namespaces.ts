@@ -1,6 +1,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { objectsInNamespace } from "../objects/stored-object.ts";
 import { withoutServices } from "./apply-services.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
@@ -16,6 +17,11 @@ export function removeNamespace(
       "not_found",
       `Namespace ${namespace} is empty or does not exist. See: skein ns ls`,
     );
+  }
+  if (objectsInNamespace(state, namespace).size > 0) {
+    // Its claims and Secrets could not be kept, as this command promises for data.
+    const message = `Namespace ${namespace} has Kubernetes objects. Remove services by name or file, or delete it all: kubectl delete namespace ${namespace}`;
+    return rejected(state, "conflict", message);
   }
   for (const key of keys) {
     const changed = checkExpectedVersion(state, key, expected);

@@ -28,7 +28,7 @@ export function listDeclaredServices(files: ParseManifestOptions): ReadonlySet<s
     : new Set(parsed.manifest.services.map(({ name }) => name));
 }
 
-/** False for a one-off job, such as `skein run` creates. */
-export function isManifestService({ schedule, mode }: ServiceSpec): boolean {
-  return schedule !== undefined || !isJobMode(mode);
+/** False for a one-off job, such as `skein run` creates, and for a Kubernetes workload. */
+export function isManifestService({ schedule, mode, owner }: ServiceSpec): boolean {
+  return owner === undefined && (schedule !== undefined || !isJobMode(mode));
 }

@@ -1,0 +1,211 @@
+// Implements `skein up` and `skein down` for Kubernetes manifests.
+
+import { describeCluster } from "../../../api/client/check-cluster.ts";
+import type { ServiceView } from "../../../api/contract/index.ts";
+import { ApiError } from "../../../api/contract/problem.ts";
+import { type ManifestObject, readObjects } from "../../../features/kubernetes/client/manifests.ts";
+import { type Located, ObjectClient } from "../../../features/kubernetes/client/object-client.ts";
+import { type KubeObject, nameOf, namespaceOf } from "../../../features/kubernetes/object.ts";
+import { sameValue } from "../../../model/state/same-value.ts";
+import { describeAddresses } from "../../output/format-addresses.ts";
+import { followRollout } from "../../rollout/follow.ts";
+import { CliError } from "../../session/cli-error.ts";
+import type { YesFlag } from "../../session/confirm.ts";
+import { confirmDestructive } from "../../session/confirm-destructive.ts";
+import { type Session, show } from "../../session/session.ts";
+import { withWaitTimeout } from "../../session/wait-timeout.ts";
+import { waitUntilGone } from "./wait-until-gone.ts";
+
+type Options = YesFlag & {
+  readonly dryRun?: boolean;
+  readonly detach?: boolean;
+  readonly wait?: boolean;
+  readonly waitTimeout?: number;
+  readonly volumes?: boolean;
+  readonly ifDeployed?: boolean;
+};
+
+type Input = {
+  readonly files: Parameters<typeof readObjects>[0];
+  readonly names: readonly string[];
+};
+type Item = Located & ManifestObject;
+
+const composeOnlyFlags = [
+  "scale",
+  "forceRecreate",
+  "removeOrphans",
+  "takeOver",
+  "shareStorage",
+  "inPlace",
+  "sync",
+  "build",
+  "pull",
+  "profile",
+  "envFile",
+];
+const dataKinds = ["PersistentVolumeClaim", "PersistentVolume"];
+const pastTense = { create: "created", update: "updated", none: "unchanged" } as const;
+
+/** Checks all objects by a dry run, applies them, and waits for their workloads. */
+export async function upKubernetes(
+  session: Session,
+  options: Options,
+  input: Input,
+): Promise<void> {
+  const { api, items, status } = await locateAll(session, options, input);
+  const missing = await findMissingNamespaces(api, items);
+  // An object can be checked only in a namespace that exists.
+  if (!options.dryRun) for (const namespace of missing.values()) await api.apply(namespace);
+  else if (missing.size > 0)
+    session.note(
+      `warning: objects in new namespaces are not checked: ${[...missing.keys()].join(", ")}\n`,
+    );
+  const plan = await forEach(items, async (item) => {
+    const isNew = item.object.kind === "Namespace" && missing.has(nameOf(item.object));
+    const isUnchecked = options.dryRun && missing.has(namespaceOf(item.object));
+    const action = isUnchecked ? "create" : await planItem(session, api, item);
+    return { ...item, action: isNew ? "create" : action } as const;
+  });
+  await forEach(plan, async ({ action, ...item }) => {
+    if (!options.dryRun) await api.apply(item);
+    const verb = options.dryRun && action !== "none" ? `would ${action}` : pastTense[action];
+    if (session.output !== "json") session.print(`${verb} ${describe(item)}\n`);
+  });
+  const isWaiting = !options.dryRun && (!options.detach || options.wait);
+  const services = isWaiting
+    ? await withWaitTimeout(session, options.waitTimeout ?? 0, (limited) =>
+        awaitWorkloads(limited, items),
+      )
+    : [];
+  const objects = plan.map(({ object, action }) => ({ ...identify(object), action }));
+  show(session, { objects, services }, () =>
+    isWaiting ? describeAddresses(services, status) : "",
+  );
+}
+
+/** Deletes the objects, except namespaces, which may hold others, and claims without `--volumes`. */
+export async function downKubernetes(
+  session: Session,
+  options: Options,
+  input: Input,
+): Promise<void> {
+  const { api, items } = await locateAll(session, options, input);
+  const present = (
+    await forEach(items, async (item) => ((await api.find(item.path)) ? [item] : []))
+  ).flat();
+  const { kept = [], removed = [] } = Object.groupBy(
+    present.toReversed(),
+    ({ object: { kind } }) =>
+      kind === "Namespace" || (dataKinds.includes(kind) && !options.volumes) ? "kept" : "removed",
+  );
+  if (removed.length === 0 && !options.ifDeployed)
+    throw new CliError("not_found", "These manifests have nothing left to remove. See: skein ls");
+  await confirmDestructive(session, options, "removes", () => removed.map(describe));
+  const services = await findWorkloads(session, removed);
+  await forEach(removed, (item) => api.delete(item));
+  for (const { namespace, name } of services)
+    await waitUntilGone(session, { namespace, service: name });
+  const lines = [
+    ...removed.map((item) => `removed ${describe(item)}\n`),
+    ...kept.map((item) => `kept ${describe(item)}\n`),
+  ];
+  const list = (group: readonly Item[]) => group.map(({ object }) => identify(object));
+  show(session, { removed: list(removed), kept: list(kept) }, () => lines.join(""));
+  if (options.volumes)
+    session.note(
+      "the data of a claim stays unless its reclaim policy is Delete. See: skein volume ls\n",
+    );
+}
+
+async function locateAll(session: Session, options: Options, { files, names }: Input) {
+  const { client, signal, namespace } = session;
+  const flag = composeOnlyFlags.find((name) => Reflect.get(options, name));
+  const unusable = flag ? `--${flag.replace(/[A-Z]/, "-$&").toLowerCase()}` : names[0];
+  if (unusable !== undefined)
+    throw new CliError(
+      "usage",
+      `Kubernetes manifests are taken whole and as they are. Leave out ${unusable}`,
+    );
+  const objects = readObjects(files);
+  const status = await client.call("status", { signal });
+  if (session.output === "table")
+    session.note(`Kubernetes manifests for ${describeCluster(status)}\n`);
+  const api = new ObjectClient(client.transport, signal);
+  const items = await forEach(objects, async (each) => ({
+    ...each,
+    ...(await api.locate(each.object, namespace)),
+  }));
+  return { api, items, status };
+}
+
+/** Visits all objects, and then reports every refusal with its place in the files. */
+async function forEach<T extends ManifestObject, Result>(
+  items: readonly T[],
+  visit: (item: T) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  const refusals: ApiError[] = [];
+  for (const item of items) {
+    try {
+      results.push(await visit(item));
+    } catch (error) {
+      if (!(error instanceof ApiError) || ["no_quorum", "unauthorized"].includes(error.code))
+        throw error;
+      refusals.push(new ApiError(error.code, `${item.place}: ${error.message}`));
+    }
+  }
+  if (refusals[0] === undefined) return results;
+  throw new ApiError(refusals[0].code, refusals.map(({ message }) => message).join("\n"));
+}
+
+async function findMissingNamespaces(api: ObjectClient, items: readonly Item[]) {
+  const missing = new Map<string, Located>();
+  for (const name of new Set(items.flatMap(({ object }) => namespaceOf(object) || []))) {
+    const namespace = await api.locate({ apiVersion: "v1", kind: "Namespace", metadata: { name } });
+    if ((await api.find(namespace.path)) === undefined) missing.set(name, namespace);
+  }
+  return missing;
+}
+
+async function planItem({ note }: Session, api: ObjectClient, item: Item) {
+  const live = await api.find(item.path);
+  const { object, warnings } = await api.apply(item, { isDryRun: true });
+  for (const warning of warnings) note(`warning: ${item.place}: ${describe(item)}: ${warning}\n`);
+  if (live === undefined) return "create";
+  const content = ({ metadata, ...rest }: KubeObject) => [
+    { ...rest, status: undefined },
+    { ...metadata, resourceVersion: undefined, managedFields: undefined },
+  ];
+  return sameValue(content(live), content(object)) ? "none" : "update";
+}
+
+async function findWorkloads({ client, signal }: Session, items: readonly Item[]) {
+  const wanted = new Set(items.map(describe));
+  const services = await client.call("listServices", { signal });
+  return services.filter(
+    ({ namespace, spec: { owner } }) =>
+      owner && wanted.has(`${owner.kind} ${namespace}/${owner.name}`),
+  );
+}
+
+async function awaitWorkloads(session: Session, items: readonly Item[]): Promise<ServiceView[]> {
+  const running: ServiceView[] = [];
+  for (const [namespace, services] of Map.groupBy(
+    await findWorkloads(session, items),
+    (each) => each.namespace,
+  )) {
+    const names = new Set(services.map(({ name }) => name));
+    running.push(...(await followRollout(session, names, { namespace, isUpdate: true })));
+  }
+  return running;
+}
+
+function identify(object: KubeObject) {
+  return { kind: object.kind, namespace: namespaceOf(object) || null, name: nameOf(object) };
+}
+
+function describe({ object }: Located): string {
+  const { kind, namespace, name } = identify(object);
+  return namespace ? `${kind} ${namespace}/${name}` : `${kind} ${name}`;
+}
