@@ -7,6 +7,7 @@ import { floodsBench } from "./bench/floods.ts";
 import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
+import { kubernetesBench } from "./bench/kubernetes.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
 import { hostTicks } from "./bench/processes.ts";
 import { proxyBench } from "./bench/proxy.ts";
@@ -28,6 +29,7 @@ const benches: readonly Bench[] = [
   gossipBench,
   idleBench,
   imagesBench,
+  kubernetesBench,
   watchBench,
   discoveryBench,
   orchestrateBench,

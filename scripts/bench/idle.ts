@@ -204,7 +204,7 @@ async function runTasks(
   });
 }
 
-async function until(
+export async function until(
   what: string,
   signal: AbortSignal,
   test: () => Promise<boolean>,
@@ -227,7 +227,7 @@ type Usage = {
   readonly proxyMib: number;
 };
 
-function readUsage(node: DemoNode): Usage {
+export function readUsage(node: DemoNode): Usage {
   const proxy = findProxyPid(node);
   if (node.pid === undefined || proxy === undefined) {
     throw new UnableToRun(`The daemon ${node.name} or its proxy has exited.`);
