@@ -9,7 +9,9 @@ const root = new URL("../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");
 const pages = readdirSync(new URL("docs/how-to", root)).map((name) => read(`docs/how-to/${name}`));
 
-for (const name of readdirSync(new URL("examples", root))) {
+for (const name of readdirSync(new URL("examples", root)).filter((each) =>
+  each.endsWith(".yaml"),
+)) {
   t.test(`a guide shows examples/${name} verbatim, and it parses without notices`, async (t) => {
     const text = read(`examples/${name}`);
     const page = pages.find((each) => each.includes(`(../../examples/${name})`));

@@ -1,10 +1,12 @@
 // Docker nodes, and real Kubernetes clients on a host outside the cluster.
 
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Test } from "tap";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
+import { buildImage } from "../images/build.ts";
 import {
   type CommandResult,
   collect,
@@ -69,6 +71,18 @@ export class KubeCluster {
   /** Runs the CLI on the first target, and returns its output. Throws if it fails. */
   async skein(...args: readonly string[]): Promise<string> {
     return outputOf(args, await this.hosts.skein(this.targets[0] ?? 1, ...args));
+  }
+
+  /** Builds an image of `test/e2e/images/`, and gives it to the first node only. */
+  async loadImage(image: string, name = image): Promise<void> {
+    buildImage(image, this.directory);
+    const archive = join(this.directory, "image.tar");
+    execFileSync("docker", ["save", "--output", archive, image]);
+    for (const args of [
+      ["load", "--input", archive],
+      ["tag", image, name],
+    ])
+      outputOf(args, await this.hosts.execAsync(1, ["docker", ...args]));
   }
 
   nextContext(): string {
