@@ -2,7 +2,9 @@ import { rbacResources, serviceAccountResource } from "../access/resources.ts";
 import { namespaceResource } from "../cluster/namespace.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
 import { resourceQuotaResource } from "../cluster/resource-quota.ts";
+import { networkPolicyResource } from "../policies/network-policy.ts";
 import type { Resource } from "../resource.ts";
+import { routeResources } from "../routes/resources.ts";
 import { endpointSliceResource, endpointsResource } from "../services/endpoints.ts";
 import { serviceResource } from "../services/service.ts";
 import type { KubernetesDeps } from "./deps.ts";
@@ -16,6 +18,8 @@ export function createResources(_deps: KubernetesDeps): readonly Resource[] {
     namespaceResource,
     resourceQuotaResource,
     serviceAccountResource,
+    ...routeResources,
+    networkPolicyResource,
     ...rbacResources,
     ...refusedResources,
   ];

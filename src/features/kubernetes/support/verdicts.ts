@@ -1,5 +1,7 @@
 import { accessVerdicts } from "./access.ts";
 import { clusterVerdicts } from "./cluster.ts";
+import { policyVerdicts } from "./policies.ts";
+import { routeVerdicts } from "./routes.ts";
 import { sandboxVerdicts } from "./sandbox.ts";
 import { serviceVerdicts } from "./services.ts";
 import type { Verdicts } from "./verdict.ts";
@@ -9,5 +11,7 @@ export const verdicts: Verdicts = {
   ...accessVerdicts,
   ...serviceVerdicts,
   ...clusterVerdicts,
+  ...policyVerdicts,
+  ...routeVerdicts,
   ...sandboxVerdicts,
 };

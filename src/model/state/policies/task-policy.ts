@@ -69,11 +69,13 @@ function mergeLimits(state: ClusterState, namespace: string, labels: Labels): Li
     const lists = selecting
       .map(({ record }) => record[direction])
       .filter((rules) => rules !== undefined);
-    const rules = lists.flat();
-    if (lists.length > 0 && rules.every(({ peers, ports }) => peers ?? ports))
-      limits[direction] = rules;
+    if (lists.length > 0 && lists.every(limitsTraffic)) limits[direction] = lists.flat();
   }
   return limits;
+}
+
+export function limitsTraffic(rules: Limits[Direction]): boolean {
+  return rules?.every(({ peers, ports }) => peers ?? ports) ?? false;
 }
 
 export function isIsolated(limits: Limits | undefined): boolean {

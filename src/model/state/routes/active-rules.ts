@@ -4,7 +4,7 @@ import type { ServiceKey } from "../../../lib/index.ts";
 import { groupIndex } from "../../../lib/map-index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
 import type { IngressRule } from "../../spec/index.ts";
-import { anyHost, hostRouteName } from "../../spec/network/ingress-patterns.ts";
+import { hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import { frontendKey } from "../frontends/frontend.ts";
 import {
@@ -79,12 +79,10 @@ function resolveRules(state: ClusterState, route: ObjectWith<"route">): readonly
     .sort((a, b) => b.host.replace("*", "").length - a.host.replace("*", "").length);
   return record.rules.flatMap((rule) => {
     const hosts = new Set(listeners.flatMap(({ host }) => intersectHosts(rule.host, host) ?? []));
-    return [...hosts].flatMap((host) => {
+    return [...hosts].map((host) => {
       const serving = listeners.filter((each) => intersectHosts(host, each.host) === host);
-      const secure = host === anyHost ? undefined : serving.find((each) => each.tls);
+      const secure = serving.find((each) => each.tls);
       const redirects = serving.every((each) => each.tls);
-      // A certificate needs a host name, and a rule for HTTPS only must not be served without it.
-      if (redirects && secure === undefined) return [];
       const tls = secure && { ...secure.tls, redirects };
       return { ...rule, host, object, ...resolveTls(tls, secure?.parent.namespace ?? namespace) };
     });

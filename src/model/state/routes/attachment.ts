@@ -34,8 +34,12 @@ export function attachRoute(
   const labels = namespaceLabels(state, namespace);
   const allowed = named.filter(({ namespaces }) => matchesSelector(namespaces, labels));
   if (allowed.length === 0) return { listeners: [], refusal: "namespace" };
-  const listeners = allowed.filter(({ host }) =>
-    record.rules.some((rule) => intersectHosts(rule.host, host) !== undefined),
+  const listeners = allowed.filter(({ host, tls }) =>
+    record.rules.some((rule) => {
+      const common = intersectHosts(rule.host, host);
+      // A certificate needs a host name.
+      return common !== undefined && !(tls && common === anyHost);
+    }),
   );
   return listeners.length > 0 ? { listeners } : { listeners, refusal: "host" };
 }

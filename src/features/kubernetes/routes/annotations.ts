@@ -1,0 +1,131 @@
+// Translates the annotations of ingress controllers to the proxy's options.
+
+import { parseBytes } from "../../../lib/units.ts";
+import type { ProxyOptions } from "../../../model/spec/network/ingress-spec.ts";
+import type { Findings } from "../findings.ts";
+import { checkOptions } from "./route-support.ts";
+
+export type IngressSettings = ProxyOptions & {
+  /** May refer to a group of the path's regular expression. */
+  readonly rewriteTarget?: string;
+  readonly appRoot?: string;
+  readonly usesTls?: boolean;
+  readonly redirectsToHttps?: boolean;
+};
+
+/** Returns the settings, or why the value is refused. */
+type Translation = (value: string) => IngressSettings | string;
+
+const plainBackends =
+  "the proxy sends plain HTTP or HTTP/2 to pods. Use their plain port, or a Service of type LoadBalancer";
+const rate = (requests: number, perMs: number) =>
+  requests === 0 ? {} : { rateLimit: { requests, perMs, burst: 5 * requests } };
+
+/** By annotation, without `.ingress.kubernetes.io`. */
+const translations: Readonly<Record<string, Translation>> = {
+  "kubernetes.io/ingress.class": () => ({}),
+  "kubernetes.io/ingress.allow-http": (value) =>
+    value === "false" ? { redirectsToHttps: true } : {},
+  "nginx/rewrite-target": (rewriteTarget) => ({ rewriteTarget }),
+  "nginx/use-regex": () => ({}),
+  "nginx/app-root": (appRoot) => ({ appRoot }),
+  "nginx/ssl-redirect": (value) => ({ redirectsToHttps: value === "true" }),
+  "nginx/force-ssl-redirect": (value) =>
+    value === "true" ? { usesTls: true, redirectsToHttps: true } : {},
+  "nginx/permanent-redirect": (to) => ({ redirect: { ...parseRedirect(to), isPermanent: true } }),
+  "nginx/temporal-redirect": (to) => ({ redirect: parseRedirect(to) }),
+  "nginx/proxy-body-size": (value) =>
+    parseBytes(value) === 0 ? {} : { maxBodyBytes: parseBytes(value) ?? -1 },
+  "nginx/proxy-read-timeout": (value) => {
+    const timeoutMs = 1_000 * Number(value.replace(/s$/, ""));
+    return timeoutMs === 0 ? {} : { timeoutMs, idleTimeoutMs: timeoutMs };
+  },
+  "nginx/limit-rps": (value) => rate(Number(value), 1_000),
+  "nginx/limit-rpm": (value) => rate(Number(value), 60_000),
+  "nginx/affinity": (value) => (value === "cookie" ? { isSticky: true } : {}),
+  "nginx/upstream-vhost": (value) =>
+    value.includes("$")
+      ? "variables are not expanded. Write the host name"
+      : { requestHeaders: [{ name: "Host", value }] },
+  "nginx/x-forwarded-prefix": (value) => ({
+    requestHeaders: [{ name: "X-Forwarded-Prefix", value }],
+  }),
+  "nginx/backend-protocol": (value) => {
+    if (/^grpc$/i.test(value)) return { isH2c: true };
+    return /^(?:auto_)?http$/i.test(value) ? {} : plainBackends;
+  },
+  "nginx/ssl-passthrough": (value) => (value === "true" ? plainBackends : {}),
+  "nginx/canary": (value) =>
+    value === "true" ? "an Ingress cannot share a path. Use an HTTPRoute with weights" : {},
+  "traefik/router.tls": (value) => (value === "true" ? { usesTls: true } : {}),
+  "traefik/router.tls.certresolver": () => ({ usesTls: true }),
+  "traefik/router.entrypoints": (value) => {
+    const names = value.split(",").map((name) => name.trim());
+    const isSecure = (name: string) => name === "websecure" || name === "https";
+    if (names.every(isSecure)) return { usesTls: true, redirectsToHttps: true };
+    if (names.some(isSecure)) return { usesTls: true, redirectsToHttps: false };
+    return names.includes("web") || names.includes("http") ? {} : unenforced;
+  },
+  "alb/scheme": (value) => (value === "internal" ? unenforced : {}),
+};
+
+const controllerKey =
+  /^kubernetes\.io\/(?:ingress|tls-acme)|^[^/]*(?:ingress|nginx|traefik|haproxy|konghq|contour|apisix|cert-?manager|external-dns|gke\.io)[^/]*\//;
+/** Names of annotations that restrict access, or can hold configuration that does. */
+const protection =
+  /auth|(?:white|black|allow|deny|block)-?list|source-range|cidrs|security|middleware|plugin|snippet|owasp|waf|jwt|tls\.options|client-ca|allowed|\/polic(?:y|ies)$/;
+const disabled = /^(?:false|off|none|0\.0\.0\.0\/0(?:, ?::\/0)?)$/;
+const unenforced =
+  "Skein's proxy would not enforce this, and would serve the route to everyone. Protect the application itself, or put a proxy pod in front of it, and remove the annotation";
+
+export function translateAnnotations(
+  findings: Findings,
+  annotations: Readonly<Record<string, string>> = {},
+): IngressSettings {
+  let all: IngressSettings = {};
+  // In this order, `force-ssl-redirect` overrides `ssl-redirect`.
+  for (const key of Object.keys(annotations).sort().reverse()) {
+    const value = annotations[key]?.trim();
+    if (!value || !controllerKey.test(key)) continue;
+    const settings = translate(findings, key, value);
+    const requestHeaders = [all, settings].flatMap((each) => each.requestHeaders ?? []);
+    all = { ...all, ...settings, ...(requestHeaders.length > 0 && { requestHeaders }) };
+  }
+  return all;
+}
+
+function translate(findings: Findings, key: string, value: string): IngressSettings {
+  const at = `metadata.annotations[${key}]`;
+  const name = key
+    .replace(/^ingress\.kubernetes\.io/, "nginx")
+    .replace(".ingress.kubernetes.io", "");
+  const isProtection = protection.test(name) && !disabled.test(value);
+  const result = translations[name]?.(value) ?? (isProtection ? unenforced : undefined);
+  if (typeof result === "object") {
+    checkOptions(findings, at, value, selectOptions(result));
+    return result;
+  }
+  if (result !== undefined) findings.forbidden(at, result);
+  else if (/cert-?manager|tls-acme/.test(key))
+    findings.warn(
+      at,
+      "has no effect: Skein's own issuer certifies the hosts of spec.tls while their Secret is missing",
+    );
+  else findings.warn(at, "has no effect: Skein's proxy serves this Ingress");
+  return {};
+}
+
+export function selectOptions({
+  rewriteTarget: _target,
+  appRoot: _root,
+  usesTls: _tls,
+  redirectsToHttps: _redirects,
+  ...options
+}: IngressSettings): ProxyOptions {
+  return options;
+}
+
+function parseRedirect(url: string): NonNullable<ProxyOptions["redirect"]> {
+  const to = url.replace(/\$request_uri$/, "");
+  return to === url ? { to, dropsPath: true } : { to };
+}

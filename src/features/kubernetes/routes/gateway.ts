@@ -1,0 +1,204 @@
+// The kinds Gateway and GatewayClass. Every gateway stands for the proxy.
+
+import type { IGateway } from "@kubernetes-models/gateway-api/gateway.networking.k8s.io/v1/Gateway";
+import type { IGatewayClass } from "@kubernetes-models/gateway-api/gateway.networking.k8s.io/v1/GatewayClass";
+import { anyHost } from "../../../model/spec/network/ingress-patterns.ts";
+import { recordsOf, type StoredObject } from "../../../model/state/objects/stored-object.ts";
+import { attachRoute } from "../../../model/state/routes/attachment.ts";
+import type { GatewayListener } from "../../../model/state/routes/route-record.ts";
+import { listNodeAddresses } from "../cluster/facts.ts";
+import { ageColumn, nameColumn } from "../columns.ts";
+import type { Findings } from "../findings.ts";
+import { checkName, checkPort } from "../names.ts";
+import { namespaceOf } from "../object.ts";
+import type { Resource, View } from "../resource.ts";
+import { checkSelector, toSelector } from "../selectors.ts";
+import { builtInClass, checkController, controllerName } from "./classes.ts";
+import { buildCondition } from "./conditions.ts";
+import { checkHost } from "./route-support.ts";
+
+type Listener = IGateway["spec"]["listeners"][number];
+
+export const gatewayApi = { group: "gateway.networking.k8s.io", version: "v1" };
+const maxListeners = 64;
+
+export const gateways: Resource<IGateway> = {
+  ...gatewayApi,
+  kind: "Gateway",
+  plural: "gateways",
+  shortNames: ["gtw"],
+  isNamespaced: true,
+  columns: [
+    nameColumn,
+    { name: "Class", cell: ({ spec }) => spec.gatewayClassName },
+    { name: "Address", cell: ({ status }) => status?.addresses?.[0]?.value ?? "" },
+    { name: "Programmed", cell: () => "True" },
+    ageColumn,
+  ],
+  stored: {
+    hasGeneration: true,
+    setDefaults({ spec }) {
+      for (const listener of spec.listeners ?? []) {
+        const { allowedRoutes, tls } = listener;
+        listener.allowedRoutes = {
+          ...allowedRoutes,
+          namespaces: { from: "Same", ...allowedRoutes?.namespaces },
+        };
+        if (tls) tls.mode ??= "Terminate";
+        if (tls?.certificateRefs)
+          tls.certificateRefs = tls.certificateRefs.map((each) => ({
+            group: "",
+            kind: "Secret",
+            ...each,
+          }));
+      }
+    },
+    validate(gateway, { findings }) {
+      const { gatewayClassName, listeners = [] } = gateway.spec;
+      if (!gatewayClassName) findings.required("spec.gatewayClassName");
+      if (listeners.length === 0 || listeners.length > maxListeners)
+        findings.invalid("spec.listeners", listeners.length, `list 1 to ${maxListeners} listeners`);
+      for (const [i, listener] of listeners.slice(0, maxListeners).entries()) {
+        const at = `spec.listeners[${i}]`;
+        if (listeners.findIndex(({ name }) => name === listener.name) < i)
+          findings.duplicate(at, listener.name);
+        checkListener(findings, at, listener);
+        checkCertificates(findings, `${at}.tls`, listener, namespaceOf(gateway));
+      }
+    },
+    compile: (gateway) => ({
+      record: {
+        type: "gateway",
+        listeners: gateway.spec.listeners.flatMap(
+          (each) => compileListener(each, namespaceOf(gateway)) ?? [],
+        ),
+      },
+    }),
+    present: presentGateway,
+    inputs: (_stored, { state }) => [
+      state.nodes,
+      recordsOf(state, "route"),
+      recordsOf(state, "namespace"),
+    ],
+  },
+};
+
+function checkListener(findings: Findings, at: string, listener: Listener): void {
+  const { name, hostname, port, protocol = "", allowedRoutes } = listener;
+  checkName(findings, `${at}.name`, name, "dnsSubdomain");
+  checkHost(findings, `${at}.hostname`, hostname);
+  checkPort(findings, `${at}.port`, port);
+  if (protocol !== "HTTP" && protocol !== "HTTPS")
+    findings.forbidden(
+      `${at}.protocol`,
+      `a Gateway serves HTTP and HTTPS, not "${protocol}". Use a Service of type LoadBalancer`,
+    );
+  else if (port !== (protocol === "HTTP" ? 80 : 443))
+    findings.warn(
+      `${at}.port`,
+      `port ${port} is not opened: the routes are served on the ${protocol} port of every node`,
+    );
+  const { from, selector } = allowedRoutes?.namespaces ?? {};
+  findings.oneOf(`${at}.allowedRoutes.namespaces.from`, from, ["All", "Selector", "Same"]);
+  if (from === "Selector" && !selector)
+    findings.required(`${at}.allowedRoutes.namespaces.selector`);
+  checkSelector(findings, `${at}.allowedRoutes.namespaces.selector`, selector);
+}
+
+function checkCertificates(
+  findings: Findings,
+  at: string,
+  { protocol, tls }: Listener,
+  own: string,
+): void {
+  if (tls && protocol === "HTTP")
+    findings.forbidden(at, "an HTTP listener has no TLS. Use the protocol HTTPS");
+  findings.oneOf(`${at}.mode`, tls?.mode, ["Terminate"]);
+  for (const [i, { group, kind, name, namespace = own }] of (
+    tls?.certificateRefs ?? []
+  ).entries()) {
+    const path = `${at}.certificateRefs[${i}]`;
+    checkName(findings, `${path}.name`, name, "dnsSubdomain");
+    if ((group && group !== "core") || kind !== "Secret" || namespace !== own)
+      findings.forbidden(
+        path,
+        `only a Secret in the namespace ${own} can be used. Copy the certificate there`,
+      );
+    if (i > 0)
+      findings.warn(path, "only the first certificate is used. Add a listener for each host name");
+  }
+}
+
+function compileListener(listener: Listener, namespace: string): GatewayListener | undefined {
+  const { name, port, hostname: host = anyHost, protocol, tls, allowedRoutes = {} } = listener;
+  const { kinds = [], namespaces: { from, selector = {} } = {} } = allowedRoutes;
+  if (kinds.length > 0 && !kinds.some(({ kind }) => kind === "HTTPRoute")) return undefined;
+  const same = { matchLabels: { "kubernetes.io/metadata.name": namespace } };
+  const namespaces = from === "All" ? [] : toSelector(from === "Selector" ? selector : same);
+  const secret = tls?.certificateRefs?.[0]?.name;
+  return {
+    name,
+    port,
+    host,
+    namespaces,
+    ...(protocol === "HTTPS" && { tls: secret ? { secret } : {} }),
+  };
+}
+
+function presentGateway(gateway: IGateway, stored: StoredObject, view: View): IGateway {
+  const attachments = [...recordsOf(view.state, "route").values()].map((route) =>
+    (route.record.parents ?? [])
+      .filter(({ namespace, name }) => namespace === stored.namespace && name === stored.name)
+      .flatMap((parent) =>
+        attachRoute(view.state, route, parent).listeners.map(({ name }) => name),
+      ),
+  );
+  const conditions = ["Accepted", "Programmed"].map((type) => buildCondition(gateway, type));
+  const listeners = gateway.spec.listeners.map(({ name }) => ({
+    name,
+    attachedRoutes: attachments.filter((names) => names.includes(name)).length,
+    supportedKinds: [{ group: gatewayApi.group, kind: "HTTPRoute" }],
+    conditions: [...conditions, buildCondition(gateway, "ResolvedRefs")],
+  }));
+  const addresses = listNodeAddresses(view).map(({ ip, hostname = "" }) =>
+    ip ? { type: "IPAddress", value: ip } : { type: "Hostname", value: hostname },
+  );
+  return { ...gateway, status: { addresses, conditions, listeners } };
+}
+
+export const gatewayClasses: Resource<IGatewayClass> = {
+  ...gatewayApi,
+  kind: "GatewayClass",
+  plural: "gatewayclasses",
+  shortNames: ["gc"],
+  isNamespaced: false,
+  columns: [
+    nameColumn,
+    { name: "Controller", cell: ({ spec }) => spec.controllerName },
+    { name: "Accepted", cell: () => "True" },
+    ageColumn,
+  ],
+  stored: {
+    hasGeneration: true,
+    validate: ({ spec }, { findings, previous }) =>
+      checkController(
+        findings,
+        "spec.controllerName",
+        spec.controllerName,
+        previous?.spec.controllerName,
+      ),
+    present: presentClass,
+  },
+  derived: builtInClass("GatewayClass", (metadata) =>
+    presentClass({
+      apiVersion: "gateway.networking.k8s.io/v1",
+      kind: "GatewayClass",
+      metadata,
+      spec: { controllerName },
+    }),
+  ),
+};
+
+function presentClass(object: IGatewayClass): IGatewayClass {
+  return { ...object, status: { conditions: [buildCondition(object, "Accepted")] } };
+}

@@ -1,0 +1,119 @@
+// The kinds Ingress and IngressClass. The proxy serves every class.
+
+import type { IIngress } from "kubernetes-models/networking.k8s.io/v1/Ingress";
+import type { IIngressBackend } from "kubernetes-models/networking.k8s.io/v1/IngressBackend";
+import type { IIngressClass } from "kubernetes-models/networking.k8s.io/v1/IngressClass";
+import type { IIngressRule } from "kubernetes-models/networking.k8s.io/v1/IngressRule";
+import { listNodeAddresses } from "../cluster/facts.ts";
+import { ageColumn, nameColumn } from "../columns.ts";
+import type { Findings } from "../findings.ts";
+import { checkName, checkPort } from "../names.ts";
+import type { Resource } from "../resource.ts";
+import { builtInClass, checkController, controllerName } from "./classes.ts";
+import { compileIngress } from "./compile-ingress.ts";
+import { checkHost, checkLiteralPath } from "./route-support.ts";
+
+const api = { group: "networking.k8s.io", version: "v1" };
+
+export const ingresses: Resource<IIngress> = {
+  ...api,
+  kind: "Ingress",
+  plural: "ingresses",
+  shortNames: ["ing"],
+  isNamespaced: true,
+  columns: [
+    nameColumn,
+    { name: "Class", cell: ({ spec }) => spec?.ingressClassName ?? "<none>" },
+    {
+      name: "Hosts",
+      cell: ({ spec }) => spec?.rules?.flatMap(({ host }) => host || []).join(",") || "*",
+    },
+    {
+      name: "Address",
+      cell: ({ status }) =>
+        (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname }) => ip ?? hostname).join(","),
+    },
+    { name: "Ports", cell: ({ spec }) => (spec?.tls?.length ? "80, 443" : "80") },
+    ageColumn,
+  ],
+  stored: {
+    hasGeneration: true,
+    validate: (ingress, { findings }) => validateIngress(findings, ingress),
+    compile: (ingress, context) => ({ record: compileIngress(ingress, context) }),
+    present: (ingress, _stored, view) => ({
+      ...ingress,
+      status: { loadBalancer: { ingress: listNodeAddresses(view) } },
+    }),
+    inputs: (_stored, { state }) => [state.nodes],
+  },
+};
+
+function validateIngress(findings: Findings, { spec = {} }: IIngress): void {
+  const { rules = [], tls = [], defaultBackend, ingressClassName } = spec;
+  if (rules.length === 0 && defaultBackend === undefined)
+    findings.invalid("spec", spec.rules, "set rules or defaultBackend");
+  if (defaultBackend) checkBackend(findings, "spec.defaultBackend", defaultBackend);
+  for (const [i, rule] of rules.entries()) checkRule(findings, `spec.rules[${i}]`, rule);
+  for (const [i, { hosts = [], secretName }] of tls.entries()) {
+    for (const [j, host] of hosts.entries())
+      checkHost(findings, `spec.tls[${i}].hosts[${j}]`, host);
+    if (secretName) checkName(findings, `spec.tls[${i}].secretName`, secretName, "dnsSubdomain");
+  }
+  if (ingressClassName !== undefined)
+    checkName(findings, "spec.ingressClassName", ingressClassName, "dnsSubdomain");
+}
+
+function checkRule(findings: Findings, rule: string, { host, http }: IIngressRule): void {
+  checkHost(findings, `${rule}.host`, host);
+  if (http && !http.paths?.length) findings.required(`${rule}.http.paths`);
+  for (const [i, { path = "", pathType, backend }] of (http?.paths ?? []).entries()) {
+    const at = `${rule}.http.paths[${i}]`;
+    if (pathType === undefined) findings.required(`${at}.pathType`, "use Prefix or Exact");
+    findings.oneOf(`${at}.pathType`, pathType, ["Exact", "ImplementationSpecific", "Prefix"]);
+    if (pathType === "Exact" || pathType === "Prefix" || /^[^/]/.test(path))
+      checkLiteralPath(findings, `${at}.path`, path);
+    checkBackend(findings, `${at}.backend`, backend);
+  }
+}
+
+function checkBackend(
+  findings: Findings,
+  at: string,
+  { service, resource }: IIngressBackend = {},
+): void {
+  if (!service === !resource) findings.invalid(at, "", "set either service or resource");
+  if (service === undefined || resource) return;
+  checkName(findings, `${at}.service.name`, service.name || undefined, "serviceName");
+  const { name, number } = service.port ?? {};
+  if (name && number) findings.invalid(at, "", "set either the port's name or its number");
+  else if (name || number)
+    checkPort(findings, `${at}.service.port.${name ? "name" : "number"}`, name || number);
+  else findings.required(at, "set the port's name or number");
+}
+
+export const ingressClasses: Resource<IIngressClass> = {
+  ...api,
+  kind: "IngressClass",
+  plural: "ingressclasses",
+  isNamespaced: false,
+  columns: [
+    nameColumn,
+    { name: "Controller", cell: ({ spec }) => spec?.controller ?? "" },
+    { name: "Parameters", cell: ({ spec }) => spec?.parameters?.name ?? "<none>" },
+    ageColumn,
+  ],
+  stored: {
+    hasGeneration: true,
+    setDefaults({ spec }) {
+      if (spec?.parameters) spec.parameters.scope ??= "Cluster";
+    },
+    validate: ({ spec }, { findings, previous }) =>
+      checkController(findings, "spec.controller", spec?.controller, previous?.spec?.controller),
+  },
+  derived: builtInClass("IngressClass", (metadata) => ({
+    apiVersion: "networking.k8s.io/v1",
+    kind: "IngressClass",
+    metadata,
+    spec: { controller: controllerName },
+  })),
+};
