@@ -88,6 +88,8 @@ const minDrainMs = 10_000;
  * period, which states how long the containers need to finish their work.
  */
 export function drainTimeMs(template: TaskTemplate): number {
+  // A pod's grace period may be days, and its peers stay connected until it gets the stop signal.
+  if (template.sandbox) return minDrainMs;
   const gracePeriods = containersOf(template).map((each) => each.template.stopGracePeriodMs);
   return Math.max(minDrainMs, ...gracePeriods);
 }

@@ -85,6 +85,18 @@ const script: Script = {
   ],
   put_object: () => [
     { object: objectFields(staging), record: { type: "namespace" }, basedOn: 0, nowMs },
+    {
+      object: objectFields({ kind: "Service", namespace: staging.name, name: "web" }),
+      record: {
+        type: "frontend",
+        selector: { app: "web" },
+        ports: [
+          { protocol: "tcp", port: 88, target: "http", nodePort: 0, publication: "requested" },
+        ],
+      },
+      basedOn: 0,
+      nowMs,
+    },
   ],
   delete_object: (state) => [
     { object: staging, basedOn: findObject(state, staging)?.version ?? 0, nowMs },

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import t from "tap";
 import { Cell, nodeId, seededRandom, taskId } from "../../../src/lib/index.ts";
+import { drainTimeMs } from "../../../src/model/spec/index.ts";
 import { authorizeConnection } from "../../../src/proxy/discovery/authorize-connection.ts";
 import {
   type ConnectionRoute,
@@ -174,4 +175,8 @@ t.test(
 t.test("a proxy of release 0.2 gets no frontends", async (t) => {
   const { names } = downgradePlan(4, planRoutes(webOn("n1").inputs()));
   t.notOk(defined(names).services.some(({ frontend }) => frontend));
+});
+
+t.test("a long grace period does not prolong the drain of a pod", async (t) => {
+  t.equal(drainTimeMs({ ...podsOf("db").template, stopGracePeriodMs: 86_400_000 }), 10_000);
 });

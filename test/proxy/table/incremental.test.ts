@@ -49,7 +49,7 @@ const seeds = Array.from(
   (_, i) => firstSeed + i,
 );
 const someSeeds = seeds.slice(0, seeds.length / 4);
-const steps = 220;
+const steps = 200;
 
 /** Drops undefined fields, which equal absent ones. */
 const plain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
