@@ -2,6 +2,7 @@
 
 import { abortOnDispose, selectChanges, startController } from "../lib/index.ts";
 import { templatesByService } from "../model/state/index.ts";
+import { valueSetsInBlobs } from "../model/state/secrets/value-sets.ts";
 import { ContentService } from "../transport/blobs/index.ts";
 import { openFileBlobStore } from "../transport/blobs/io/file-store.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
@@ -37,7 +38,12 @@ export async function startBlobs(
   };
   startController({
     watch: [
-      selectChanges(state, (now) => [templatesByService(now), now.values, now.nodes]),
+      selectChanges(state, (now) => [
+        templatesByService(now),
+        now.values,
+        valueSetsInBlobs(now),
+        now.nodes,
+      ]),
       selectChanges(raft.status, (status) => [status.voters.includes(self)]),
     ],
     reconcile,

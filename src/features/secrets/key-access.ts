@@ -9,6 +9,8 @@ import {
   templateOf,
   templateValueReferences,
 } from "../../model/state/index.ts";
+import { activeRules } from "../../model/state/routes/active-rules.ts";
+import { findValueSet, pullSecretsOf, setsReadBy } from "../../model/state/secrets/value-sets.ts";
 
 /** Whether a container of the task may still be started. */
 export function mayStartContainers(task: Task | undefined): boolean {
@@ -17,7 +19,11 @@ export function mayStartContainers(task: Task | undefined): boolean {
 
 /** Returns the sealed data keys of all envelopes that a node may open without being a voter. */
 export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<string> {
-  const keys = new Set<string>();
+  const keys = new Set<string>(
+    listNeededSets(state, node).flatMap(
+      (name) => findValueSet(state, name)?.record.sealedKey ?? [],
+    ),
+  );
   for (const task of tasksOnNode(state, node)) {
     if (!mayStartContainers(task)) continue;
     const spec = state.services.get(task.service)?.spec;
@@ -38,4 +44,23 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
   }
   if (state.https?.tickets) keys.add(state.https.tickets.key.key);
   return keys;
+}
+
+function listNeededSets(state: ClusterState, node: NodeId) {
+  if (state.objects === undefined) return [];
+  const ofPods = tasksOnNode(state, node)
+    .filter(mayStartContainers)
+    .flatMap((task) => {
+      const spec = state.services.get(task.service)?.spec;
+      const template = templateOf(state, task);
+      if (spec === undefined || template?.sandbox === undefined) return [];
+      const logins = [template, spec.template].flatMap((each) =>
+        pullSecretsOf(state, spec.namespace, each),
+      );
+      return [...setsReadBy(spec.namespace, template), ...logins];
+    });
+  return [
+    ...ofPods,
+    ...[...activeRules(state).values()].flatMap(({ tlsSecret }) => tlsSecret ?? []),
+  ];
 }

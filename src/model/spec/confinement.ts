@@ -126,6 +126,15 @@ const probeRules: FieldRules<ProbeSpec> = {
   ...allow("successThreshold", "failureThreshold"),
 };
 
+/** A value set is always looked up in the service's own namespace. */
+const inputRules = {
+  name: "allowed",
+  source: {
+    set: allow("kind", "name", "isOptional"),
+    ...allow("kind", "text", "key", "path", "of", "divisor", "audience"),
+  },
+} as const;
+
 const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof PodContainer>> = {
   image: "owned",
   hostname: "owned",
@@ -154,6 +163,12 @@ const containerRules: FieldRules<Pick<TaskTemplate, keyof TaskTemplate & keyof P
     postStart: actionRules,
     preStop: actionRules,
     ...allow("isSidecar", "requiresNonRoot", "group", "closesStdin"),
+  },
+  variables: inputRules,
+  // The node keeps file names and subpaths inside the directory.
+  projections: {
+    files: { ...inputRules, mode: "allowed" },
+    ...allow("target", "subpath", "expandsSubpath"),
   },
   limits: amounts,
   reservations: amounts,
@@ -222,6 +237,7 @@ export const specRules: FieldRules<ServiceSpec> = {
       ipc: () => "`hostIPC`",
       pid: (mode) => mode === "host" && "`hostPID`",
       ...allow("fsGroup", "checksRootGroupOnly"),
+      ...allow("serviceAccount", "mountsToken", "pullSecrets", "hasServiceLinks"),
       scheduling: schedulingRules,
       naming: allow("kind", "name", "prefix", "first"),
       ports: allow("name", "port", "protocol"),

@@ -6,6 +6,7 @@ import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
 import { batchSpec } from "./pods/batch-spec.ts";
+import { containerInputFields } from "./pods/input-spec.ts";
 import { lifecycleSpec } from "./pods/lifecycle-spec.ts";
 import { podMountFields, podMountKinds } from "./pods/mount-spec.ts";
 import { podUpdateSpec } from "./pods/pod-update-spec.ts";
@@ -298,6 +299,7 @@ const containerFields = {
   postStart: optionalHooks,
   preStop: optionalHooks,
   lifecycle: lifecycleSpec.optional(),
+  ...containerInputFields,
   restart: z.strictObject({
     condition: z.enum(["none", "on-failure", "any"]),
     delayMs: natural,

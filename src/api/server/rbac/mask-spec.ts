@@ -5,6 +5,7 @@ import type {
   ServiceSpec,
   TaskTemplate,
 } from "../../../model/spec/index.ts";
+import type { InputEntry } from "../../../model/spec/pods/input-spec.ts";
 import type { ActionSpec, LifecycleSpec } from "../../../model/spec/pods/lifecycle-spec.ts";
 
 /** Masks the free-form fields of a service spec for viewers, who see keys but no values. */
@@ -41,6 +42,7 @@ function maskContainer<Some extends Container>(container: Some): Some {
   return {
     ...container,
     environment: maskValues(container.environment),
+    ...(container.variables && { variables: container.variables.map(maskVariable) }),
     labels: maskValues(container.labels),
     ...(command && { command: [mask] }),
     ...(entrypoint && { entrypoint: [mask] }),
@@ -61,6 +63,10 @@ function maskContainer<Some extends Container>(container: Some): Some {
       },
     }),
   };
+}
+
+function maskVariable({ name, source }: InputEntry): InputEntry {
+  return { name, source: source.kind === "text" ? { ...source, text: mask } : source };
 }
 
 type Probe = NonNullable<Container["healthCheck"]>["test"];

@@ -21,6 +21,8 @@ export function createTemplatePrestart(
     const facts = taskTemplateContext(state, request.taskId, platform);
     if (spec === undefined || facts === undefined)
       throw new Error("The task's service was removed. No action is needed.");
+    // A pod's text stays as it was written.
+    if (spec.template.sandbox) return request;
     const filled = expandTaskTemplate(request.template, () => facts);
     return { ...request, template: substituteClusterAddresses(state, spec, filled) };
   };

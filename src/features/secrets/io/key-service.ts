@@ -5,6 +5,7 @@ import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import { messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
 import { type Envelope, nodeName, storedValueKey } from "../../../model/state/index.ts";
+import type { ObjectName } from "../../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { serveUnary, type UnaryClient, unaryProtocol } from "../../../transport/index.ts";
 import {
@@ -14,8 +15,10 @@ import {
   SecretsError,
   sealedKinds,
 } from "../index.ts";
+import { findSecretObject } from "../sealed-name.ts";
 import { openEnvelope, resealKey, sealEnvelope } from "./envelope.ts";
 import type { GrantedKeys } from "./granted-keys.ts";
+import type { Reader } from "./reader-access.ts";
 
 const requestSchema = z.object({
   value: z.object({ kind: z.enum(sealedKinds), name: z.string().max(400) }),
@@ -25,6 +28,8 @@ const requestSchema = z.object({
   index: z.number(),
   /** If set, requests a comparison with this envelope instead of the key. */
   other: z.object({ key: z.string().max(256), box: z.string() }).optional(),
+  /** The bearer token of the client that reads a Secret through the caller. */
+  proof: z.string().max(4_096).optional(),
 });
 
 /** Returns the key sealed for the caller or, given `other`, whether the plaintexts are equal. */
@@ -46,11 +51,13 @@ type KeyServiceOptions = Pick<NodeContext, "state" | "network" | "clock"> & {
   readonly clusterPublicKey: Uint8Array;
   /** Returns undefined unless this node holds the cluster key. */
   readonly clusterSeed: () => Uint8Array | undefined;
+  readonly mayRead?: (reader: Reader, secret: ObjectName) => boolean;
 };
 
 /**
  * Any node can seal a secret for the cluster key. A voter reseals its data key for another node
- * only if the voter's own state shows a task there that needs it.
+ * only if the voter's own state shows a task there that needs it, or if that node passes on the
+ * token of a client that may read it.
  */
 export class KeyService {
   readonly #options: KeyServiceOptions;
@@ -82,6 +89,21 @@ export class KeyService {
     // Voters cache the key too, since they may be demoted before they next need it.
     if (known === undefined) grants.add(key, { key: own, index }, options);
     return plain;
+  }
+
+  /** Opens a Secret for an API client. A client of the local socket has no proof to show a voter. */
+  async openForClient(
+    value: SealedName,
+    { key, box }: Envelope,
+    { proof, signal }: Abortable & { readonly proof?: string | undefined },
+  ): Promise<Uint8Array> {
+    const { grants, ownSeed, state, clusterSeed } = this.#options;
+    const known = grants.get(key);
+    if (clusterSeed() !== undefined || (known ?? proof) === undefined)
+      return this.openAsVoter(value, { key, box });
+    const request = { value, key, index: state.get().index, proof };
+    const own = known ?? z.string().parse(await this.#queryVoters(request, { signal }));
+    return openEnvelope(value, { key: own, box }, ownSeed);
   }
 
   /** Whether the envelope can be opened without a voter. */
@@ -135,8 +157,8 @@ export class KeyService {
     throw new SecretsError("forbidden", `This node does not have the cluster key. ${remedy}`);
   }
 
-  #handle(from: NodeId, { value, key, other }: KeyRequest): string | boolean {
-    const { network, publicKeyOf } = this.#options;
+  #handle(from: NodeId, { value, key, other, proof }: KeyRequest): string | boolean {
+    const { network, publicKeyOf, mayRead } = this.#options;
     const state = this.#options.state.get();
     const seed = this.#clusterSeed();
     const envelope = findShareableEnvelopes(state, value).find((each) => each.key === key);
@@ -152,7 +174,14 @@ export class KeyService {
         openEnvelope(value, other, seed),
       );
     }
-    if (from !== network.self && !keysNeededOn(state, from).has(key)) {
+    if (proof !== undefined) {
+      const secret = findSecretObject(state, value);
+      if (!secret || !mayRead?.({ proof, node: from }, secret))
+        throw new SecretsError(
+          "forbidden",
+          "The client's token may not read it. Ask an admin for another token.",
+        );
+    } else if (from !== network.self && !keysNeededOn(state, from).has(key)) {
       throw new SecretsError(
         "forbidden",
         `No task on ${nodeName(state, from)} uses it. A task that was just placed there retries automatically.`,

@@ -16,10 +16,12 @@ import {
   taskTemplateContext,
   type ValueReference,
 } from "../../../model/state/index.ts";
+import { valueSetsInBlobs } from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
 import { sharedMemoryPath } from "../../../node/paths.ts";
 import { clusterKeySeed } from "../../../transport/io/pki/cluster-key.ts";
+import { createNodeSigner } from "../../../transport/io/pki/node-signer.ts";
 import {
   mayStartContainers,
   renderSecretFiles,
@@ -30,7 +32,9 @@ import {
 import { GrantedKeys } from "./granted-keys.ts";
 import { KeyService } from "./key-service.ts";
 import { isInMemory, MemoryFiles } from "./memory-files.ts";
+import { mayReadSecret } from "./reader-access.ts";
 import { secretHandlers } from "./secret-handlers.ts";
+import { ValueSetStore } from "./value-set-store.ts";
 
 /** A burst of state changes triggers a single cleanup. */
 const coalesceMs = 100;
@@ -48,6 +52,11 @@ export function startSecrets(context: NodeContext) {
     [...(state.get().values?.values() ?? [])]
       .flatMap(({ versions }) => versions)
       .flatMap(({ body }) => (body?.kind === "piece" ? body : [])),
+  );
+  content.addRoots(() =>
+    [...valueSetsInBlobs(state.get()).values()].flatMap(({ record }) =>
+      typeof record.content === "string" ? [] : record.content,
+    ),
   );
 
   /** Returns the plaintext of a secret, config or credential that a task on this node needs. */
@@ -104,11 +113,21 @@ export function startSecrets(context: NodeContext) {
     content,
     now: () => clock.now(),
   });
-  return { open, prestart, handlers, keyService };
+  return {
+    open,
+    prestart,
+    handlers,
+    keyService,
+    valueSets: new ValueSetStore(keyService, content),
+  };
 }
 
 function startKeyService(context: NodeContext, grants: GrantedKeys) {
   const { network, raft, trust } = context;
+  const verifier = {
+    signer: createNodeSigner(context.identity),
+    now: (id: string) => context.tokenClock.now(id),
+  };
   return new KeyService({
     network,
     clock: context.clock,
@@ -122,6 +141,8 @@ function startKeyService(context: NodeContext, grants: GrantedKeys) {
       return publicKey.raw;
     },
     clusterPublicKey: Buffer.from(context.credentials.clusterPublicKey, "base64url"),
+    mayRead: (reader, secret) =>
+      mayReadSecret({ ...verifier, state: context.state.get() }, reader, secret),
     clusterSeed: () => {
       const key = trust.clusterKey.get();
       return key && clusterKeySeed(key);

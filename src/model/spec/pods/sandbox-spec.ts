@@ -1,6 +1,7 @@
 // The pod-level settings of a task that runs in a sandbox.
 
 import { z } from "zod";
+import { sandboxInputFields } from "./input-spec.ts";
 import { sandboxRuntimeFields } from "./lifecycle-spec.ts";
 import { schedulingSpec } from "./scheduling-spec.ts";
 
@@ -31,6 +32,7 @@ export const sandboxSpec = z.strictObject({
   /** The headless frontend under which the host name resolves. */
   subdomain: text.optional(),
   ...sandboxRuntimeFields,
+  ...sandboxInputFields,
   /** The group that gets access to the files of the pod's volumes. */
   fsGroup: z.int().nonnegative().optional(),
   /** Applies `fsGroup` to a volume only if its root directory lacks it. */

@@ -1,6 +1,8 @@
 import type { CommandOf } from "../apply-result.ts";
 import { rulesOf } from "../objects/rules-by-type.ts";
 import { describeObject, findObject } from "../objects/stored-object.ts";
+import { admitValueSetChange } from "../secrets/value-set-rules.ts";
+import { findValueSet } from "../secrets/value-sets.ts";
 import { checkNamespace, type Denial, forbidden } from "./policies.ts";
 import type { Tenant } from "./tenant.ts";
 
@@ -21,6 +23,7 @@ export function admitObject(
     if (isNamespace && command.object.owners.length > 0) return adminOnly("it has an owner");
     return command.record && rulesOf(command.record).admit(tenant, object, command.record);
   }
+  if (findValueSet(tenant.state, object)) return admitValueSetChange(tenant, object);
   const removesQuota = isNamespace
     ? tenant.state.quotas.has(object.name)
     : findObject(tenant.state, object)?.record?.type === "quota";

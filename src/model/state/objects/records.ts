@@ -1,10 +1,12 @@
 // The native records that API objects compile to. Planners read these, and never an object's body.
 
 import { z } from "zod";
+import { accountRecordSchemas } from "../accounts/account-records.ts";
 import { frontendRecordSchema } from "../frontends/frontend-record.ts";
 import { policyRecordSchema } from "../policies/policy-record.ts";
 import { gatewayRecordSchema, routeRecordSchema } from "../routes/route-record.ts";
 import { schedulingRecordSchemas } from "../scheduling/scheduling-records.ts";
+import { valueSetRecordSchema } from "../secrets/value-set-record.ts";
 
 const limit = z.int().nonnegative().optional();
 
@@ -17,6 +19,8 @@ export const objectRecordSchema = z.discriminatedUnion("type", [
   /** A namespace that exists even while it is empty. Its labels are the object's. */
   z.object({ type: z.literal("namespace") }),
   quotaRecordSchema,
+  valueSetRecordSchema,
+  ...accountRecordSchemas,
   ...schedulingRecordSchemas,
   frontendRecordSchema,
   routeRecordSchema,

@@ -3,6 +3,7 @@ import { policyRules } from "../policies/policy-rules.ts";
 import { gatewayRules, routeRules } from "../routes/route-rules.ts";
 import { priorityRules } from "../scheduling/priority-rules.ts";
 import { scalingRules } from "../scheduling/scaling-rules.ts";
+import { admitValueSetChange } from "../secrets/value-set-rules.ts";
 import { namespaceRules, quotaRules } from "./namespace-rules.ts";
 import type { RecordRules } from "./record-rules.ts";
 import type { ObjectRecord, RecordType } from "./records.ts";
@@ -10,6 +11,10 @@ import type { ObjectRecord, RecordType } from "./records.ts";
 const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
   namespace: namespaceRules,
   quota: quotaRules,
+  values: { admit: admitValueSetChange },
+  account: { admit: () => undefined },
+  role: { admit: () => undefined },
+  binding: { admit: () => undefined },
   budget: { admit: () => undefined },
   scaling: scalingRules,
   priority: priorityRules,
