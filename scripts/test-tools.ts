@@ -27,6 +27,7 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     curl: "/usr/bin/curl",
     openssl: "/usr/bin/openssl",
     tmux: "/usr/bin/tmux",
+    "qemu-user": "/usr/bin/qemu-aarch64",
     python3: "/usr/bin/python3",
   },
   long: {

@@ -155,7 +155,7 @@ function isGone(input: ReportInput, { id }: Task, containers: readonly Container
 function buildSandboxedStatus(input: ReportInput, pod: Pod): TaskStatus | undefined {
   const { task, listed } = pod;
   const record = input.records.get(task.id);
-  const { phase, health, upSinceMs, containers, summary } = reportPod(
+  const { phase, health, isInStartGrace, upSinceMs, containers, summary } = reportPod(
     pod,
     record,
     input.probeStateOf,
@@ -172,6 +172,7 @@ function buildSandboxedStatus(input: ReportInput, pod: Pod): TaskStatus | undefi
     ...buildInactiveStatus(input, task, summary, phase),
     ...common,
     health,
+    ...(isInStartGrace && { isInStartGrace }),
     ...(sandbox && { endpoints: sandbox.endpoints, hostPorts: sandbox.hostPorts }),
     ...(pause && { ...failureFields(pause), isPaused: true }),
     ...(phase === "running" && { sinceMs: upSinceMs }),

@@ -300,9 +300,10 @@ function formatOomKill(kill: {
       : `${formatContainerSubject(container)} ran out of memory and was killed (exit code ${exitCode}).`;
   if (template === undefined) return summary;
   const { memoryBytes } = template.limits;
+  const key = template.lifecycle === undefined ? "deploy.resources" : "resources";
   if (memoryBytes === undefined)
-    return `${summary} It has no memory limit, so its node ran out. Set deploy.resources for the services on that node.`;
-  return `${summary} Its limit is ${formatBytes(memoryBytes)}; to raise it, set deploy.resources.limits.memory.`;
+    return `${summary} It has no memory limit, so its node ran out. Set ${key} for the services on that node.`;
+  return `${summary} Its limit is ${formatBytes(memoryBytes)}; to raise it, set ${key}.limits.memory.`;
 }
 
 function formatThrottling(template: TaskTemplate | undefined, percent: number): string {

@@ -208,6 +208,9 @@ export type SandboxOptions = Abortable & {
   readonly hosts: string;
 };
 
+/** `containerId` selects one of a pod's containers. */
+export type AttachOptions = Abortable & { readonly containerId?: string };
+
 export type RemoveOptions = {
   /** Removes the container only if it has exited or never started. */
   readonly onlyIfStopped?: boolean;
@@ -305,7 +308,7 @@ export interface ContainerRuntime extends AsyncDisposable {
    * Attaches to the main process of a task's container. With `startsAttached`, the container need
    * not exist yet: its start waits for this call, which resolves when it starts.
    */
-  attach(taskId: TaskId, options: Abortable): Promise<ContainerSession>;
+  attach(taskId: TaskId, options: AttachOptions): Promise<ContainerSession>;
   /** Streams the container's logs until it exits, it is removed or the signal aborts. */
   logs(containerId: string, options: ContainerLogOptions): AsyncIterable<ContainerLogLine>;
   /**

@@ -16,7 +16,7 @@ export async function resolveUser(
   if (!requiresNonRoot && group === undefined) return template;
   const user = (template.user ?? (await readImageUser())).split(":")[0] || "0";
   // The image can map any name to root.
-  if (requiresNonRoot && !/^0*[1-9]\d{0,9}$/.test(user)) {
+  if (requiresNonRoot && !(/^\d+$/.test(user) && Number(user) > 0 && Number(user) < 2 ** 31)) {
     const problem =
       user === "0" ? "would run as root" : `has the user "${user}", which may be root`;
     const summary = `The container sets runAsNonRoot, but ${problem}`;

@@ -67,9 +67,11 @@ export function observePod(input: NodePlanInput, pod: Pod, before: TaskRecord): 
     record: observeContainer(input, pod, member, isOver),
   }));
   const outcome = isOver ? undefined : findOutcome(observed, deadlineOf(pod), input.now);
-  const members = isOver || outcome ? observed : alignWithSandbox(observed);
+  // Again, so that the exits in this listing count as no restarts.
+  if (outcome !== undefined) return observePod(input, pod, { ...before, ...outcome });
+  const members = isOver ? observed : alignWithSandbox(observed);
   const containers = new Map(members.map(({ name, record }) => [name, record]));
-  return { ...before, ...outcome, containers };
+  return { ...before, containers };
 }
 
 /** If the sandbox was removed while no daemon ran, the next one must not reuse its number. */

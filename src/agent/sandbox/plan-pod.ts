@@ -24,6 +24,14 @@ export function planSandboxedPod(input: NodePlanInput, pod: Pod): TaskPlan {
   if (input.busy.has(task.id)) return { record };
   const members = listMembers(template, record);
   const running = members.filter((each) => each.record.running !== undefined);
+  // An earlier run may have been started again with the engine's own tools.
+  const strays = pod.listed
+    .filter(
+      ({ id, state }) =>
+        state.kind === "running" && !running.some((each) => each.record.running?.id === id),
+    )
+    .map(({ id }) => ({ id, name: "", template: { ...template, lifecycle: {} } }));
+  if (strays.length > 0) return { record, action: { ...buildStop(pod, []), containers: strays } };
   const isFencedOff = input.isFencedOff?.(task) === true;
   if (task.desired === "stopped") return planRemoval(input, pod, record, running);
   // The containers are kept for their logs.

@@ -19,6 +19,8 @@ const maxMessageLength = 500;
 export type PodReport = {
   readonly phase: TaskPhase;
   readonly health: TaskHealth;
+  /** It is unhealthy only because a container has not become ready yet. */
+  readonly isInStartGrace: boolean;
   /** When the last container started or became ready. */
   readonly upSinceMs: number;
   readonly containers: readonly ContainerStatus[];
@@ -42,6 +44,13 @@ export function reportPod(
     if (member.record.running) return describeRunning(member, member.record.running, probes[i]);
     if (member.record.final || (isOver && member.record.exits.length > 0))
       return describeEnded(member);
+    // The sandbox is hidden, so the first container shows why it cannot start.
+    const { failure, startFailures } = sandbox;
+    if (i === 0 && startFailures > 0)
+      return describeWaiting(
+        { ...member, record: { ...member.record, failure, startFailures } },
+        false,
+      );
     return describeWaiting(member, hasInit && i >= unblocked);
   });
   const phase = findPhase(members, isOver, record?.final);
@@ -65,6 +74,9 @@ export function reportPod(
   return {
     phase,
     health: phase === "running" ? health : "none",
+    isInStartGrace:
+      worst === "unhealthy" &&
+      !probes.some((each) => each?.stop ?? (each?.isFailing && each.readySinceMs !== undefined)),
     upSinceMs: Math.max(...upTimes),
     containers,
     summary: { ...emptyTaskRecord, ...problem, history },
@@ -110,8 +122,7 @@ function describeRunning(
   const stopCause = record.stopCause ?? probe?.stop?.cause;
   const isReady = role !== "init" && probe?.stage === "ready" && stopCause === undefined;
   const isChecked = template.lifecycle?.readiness ?? template.lifecycle?.startup;
-  const hasFailed = probe?.stop ?? (probe?.failure && probe.readySinceMs);
-  const unready = hasFailed === undefined ? "starting" : "unhealthy";
+  const unready = probe?.stop || probe?.isFailing ? "unhealthy" : "starting";
   const health = isReady || role === "init" ? (isChecked ? "healthy" : "none") : unready;
   const lifecycle = {
     ...describeHistory(record.run, record.exits[0], stopCause ?? probe?.failure),

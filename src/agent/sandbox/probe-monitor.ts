@@ -26,6 +26,8 @@ export type ProbeState = {
   readonly readySinceMs?: number;
   /** Why it is not ready. */
   readonly failure?: TaskFailure | undefined;
+  /** Its readiness probe has reached the failure threshold. */
+  readonly isFailing?: boolean;
   /** Set once the container has to be stopped. */
   readonly stop?: { readonly cause: TaskFailure; readonly graceMs?: number | undefined };
 };
@@ -140,9 +142,11 @@ class Prober {
 
   async #followReadiness(probe: ProbeSpec): Promise<void> {
     for await (const { failure, isDecisive } of this.#poll("readiness", probe)) {
-      if (this.state.stage === "ready") {
-        if (failure && isDecisive) this.#update({ stage: "started", failure });
-      } else if (failure) this.#explain(failure);
+      const { stage, isFailing } = this.state;
+      if (failure && isDecisive && !isFailing)
+        this.#update({ stage: "started", failure, isFailing: true });
+      else if (stage === "ready") continue;
+      else if (failure) this.#explain(failure);
       else if (isDecisive) await this.#advance();
     }
   }
@@ -187,6 +191,7 @@ class Prober {
     this.#update({
       stage,
       failure: undefined,
+      isFailing: false,
       ...(stage === "ready" && { readySinceMs: clock.now() }),
     });
   }

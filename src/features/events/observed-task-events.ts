@@ -58,6 +58,10 @@ function diffStatus(
   // The restart count also reveals a container that started and exited between two checks.
   const restarts = current.restarts - (previous?.restarts ?? (isAdopted ? current.restarts : 0));
   if (restarts > 0 && previous !== undefined) events.push(restartEvent(previous, current));
+  // A container in a sandbox waits without restarting. Each cause is recorded once.
+  const isWaiting = current.startFailures && current.containers?.[0]?.lifecycle;
+  if (isWaiting && restarts === 0 && current.message !== previous?.message)
+    events.push(["StartFailed", current.message, reportedFailure(current)]);
   const isNewContainer = previous?.phase !== "running" || restarts > 0;
   if (current.phase === "running" && isNewContainer && !isAdopted) {
     // A container that was removed while the daemon was down leaves no record of why.

@@ -21,6 +21,8 @@ export type TaskLogOptions = {
   readonly match?: string | undefined;
   /** A container of a pod. Defaults to the main one. */
   readonly container?: string | undefined;
+  /** Reads the container that holds the run before the current one. */
+  readonly previous?: boolean | undefined;
   readonly signal: AbortSignal;
 };
 
@@ -50,6 +52,7 @@ export const logHandlers: Handlers<"logs", Deps> = {
     },
     handle: ({ query, within, signal }, deps) => {
       const { namespace, object, follow, tail, since, until, match, container } = query;
+      const previous = query.previous === "true";
       const state = deps.state.get();
       const named = splitCommaList(object).map(parseTarget);
       for (const each of named) {
@@ -65,7 +68,8 @@ export const logHandlers: Handlers<"logs", Deps> = {
             ? isInNamespace(task)
             : named.some((each) => matchesTarget(each, task, now)),
         {
-          follow: follow === "true" && until === undefined,
+          follow: follow === "true" && until === undefined && !previous,
+          ...(previous && { previous }),
           tail,
           sinceMs: parseOptionalTime(since),
           untilMs: parseOptionalTime(until),

@@ -6,6 +6,7 @@ import {
   type ContainerLogLine,
   containerLabels,
 } from "../../agent/runtime/index.ts";
+import { isSandbox } from "../../agent/runtime/sandbox.ts";
 import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import {
@@ -19,6 +20,7 @@ import {
 import {
   type ClusterState,
   nodeName,
+  statusOf,
   type Task,
   taskName,
   templateOf,
@@ -42,6 +44,7 @@ const requestSchema = z.object({
   sinceMs: z.number().optional(),
   container: z.string().max(63).optional(),
   match: z.string().max(maxMatchLength).optional(),
+  previous: z.boolean().optional(),
   untilMs: z.number().optional(),
   /** The caller understands a failure frame. Release 0.2 neither sets nor reads this. */
   acceptsFailure: z.boolean().optional(),
@@ -76,7 +79,7 @@ class UnreadableLogError extends Error {}
 
 type TaskLogsOptions = Pick<
   NodeContext,
-  "self" | "state" | "network" | "clock" | "logger" | "runtime"
+  "self" | "state" | "observations" | "network" | "clock" | "logger" | "runtime"
 >;
 
 /** The exponential backoff for reopening a stream. */
@@ -202,18 +205,38 @@ export class TaskLogs {
   }
 
   async *#readLocal(id: TaskId, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
-    const { runtime } = this.#options;
-    const { follow, tail, sinceMs = 0, signal } = options;
-    const all = await runtime.list({ signal });
+    const all = await this.#options.runtime.list({ signal: options.signal });
     const container = this.#pickContainer(
-      all.filter((each) => each.taskId === id),
+      all.filter((each) => each.taskId === id && !isSandbox(each)),
       id,
       options.container,
     );
     if (container === undefined) return;
+    yield* options.previous
+      ? this.#readPrevious(container, { ...options, follow: false })
+      : this.#readLines(container.id, options);
+  }
+
+  /** In a sandbox each run has its own container. Elsewhere a restart continues the same log. */
+  async *#readPrevious(
+    { id, taskId, labels }: Container,
+    options: TaskLogOptions,
+  ): AsyncIterable<ContainerLogLine> {
+    const task = this.#options.state.get().tasks.get(taskId);
+    const { containers = [] } = (task && statusOf(this.#options.observations.get(), task)) ?? {};
+    const lifecycle = containers.find(
+      ({ name }) => name === labels[containerLabels.container],
+    )?.lifecycle;
+    const previousId = lifecycle === undefined ? id : lifecycle.lastExit?.containerId;
+    if (previousId) yield* this.#readLines(previousId, options);
+  }
+
+  async *#readLines(containerId: string, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
+    const { runtime } = this.#options;
+    const { follow, tail, sinceMs = 0, signal } = options;
     const lines = isSearch(options)
-      ? searchLog((reading) => runtime.logs(container.id, { ...reading, signal }), options)
-      : runtime.logs(container.id, { follow, signal, ...(tail === undefined ? {} : { tail }) });
+      ? searchLog((reading) => runtime.logs(containerId, { ...reading, signal }), options)
+      : runtime.logs(containerId, { follow, signal, ...(tail === undefined ? {} : { tail }) });
     for await (const line of lines) {
       if (line.timeMs >= sinceMs) yield line;
     }
@@ -256,6 +279,7 @@ function toRequest(task: Task, options: TaskLogOptions): LogRequest {
     taskId: task.id,
     follow,
     acceptsFailure: true,
+    ...(options.previous && { previous: true }),
     ...(tail === undefined ? {} : { tail }),
     ...(sinceMs === undefined ? {} : { sinceMs }),
     ...(container === undefined ? {} : { container }),

@@ -5,6 +5,7 @@ import { TaskLogs } from "../../../src/features/logs/task-logs.ts";
 import { Cell, nodeId, silentLogger, type TaskId, taskId } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import type { ClusterState, Task } from "../../../src/model/state/index.ts";
+import { noObservations } from "../../../src/model/state/index.ts";
 import { createMemoryNetwork, PeerCodec } from "../../../src/transport/index.ts";
 import { clusterOf, task, template } from "../../builders.ts";
 
@@ -18,7 +19,15 @@ function startNode({
   const runtime = new MemoryRuntime({ host, nodeId: self, clusterId: "c1" });
   const network = hub.join(self);
   const state = new Cell<ClusterState>(clusterOf("n1"));
-  const logs = new TaskLogs({ self, network, runtime, state, clock, logger });
+  const logs = new TaskLogs({
+    observations: new Cell(noObservations),
+    self,
+    network,
+    runtime,
+    state,
+    clock,
+    logger,
+  });
   /** Runs the next container of a task, which prints these lines. */
   const run = async (id: TaskId, restarts: number, ...lines: readonly string[]) => {
     const labels = { [containerLabels.taskId]: id, [containerLabels.restarts]: String(restarts) };

@@ -42,6 +42,8 @@ export const routes = {
       tail: z.coerce.number().int().min(0).max(100_000).optional(),
       /** A container of a pod. Default: the main container. */
       container: z.string().max(63).optional(),
+      /** In a Kubernetes pod, reads the run before the last restart. Disables `follow`. */
+      previous: z.enum(["true", "false"]).optional(),
     }),
     response: logEntrySchema,
     stream: true,

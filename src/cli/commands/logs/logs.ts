@@ -20,6 +20,7 @@ type LogsOptions = {
   readonly grep?: string;
   readonly tail?: string;
   readonly container?: string;
+  readonly previous?: boolean;
   readonly allContainers?: boolean;
 };
 
@@ -41,7 +42,7 @@ export async function logs(
   const { since, container } = options;
   const search = parseSearch(options, session.now());
   // As in Docker, --until in the past disables --follow.
-  const follow = options.follow === true && search.until === undefined;
+  const follow = options.follow === true && search.until === undefined && !options.previous;
   const tail = parseTail(options);
   if (container !== undefined && texts.length !== 1) {
     throw new CliError("usage", "-c selects a container of one service: name exactly one service");
@@ -59,6 +60,7 @@ export async function logs(
     ...(namespace === undefined ? {} : { namespace }),
     ...(sinceMs === undefined ? {} : { since: new Date(sinceMs).toISOString() }),
     ...search,
+    ...(options.previous && { previous: "true" as const }),
     ...(tail === undefined ? {} : { tail }),
   } as const;
   const streams = sources.map(async function* ({ object, sidecar }): AsyncIterable<Line> {

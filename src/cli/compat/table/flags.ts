@@ -156,11 +156,6 @@ export const flagAliases: readonly FlagAliases[] = [
       same("--since-time=TIME", "--since TIME"),
       same("--prefix|--job|--no-task-ids", ""),
       same("--raw", "--no-log-prefix"),
-      near(
-        "--previous",
-        "",
-        "A restarted container keeps its earlier output. For removed tasks, as after a rollback, `events` shows the last output.",
-      ),
       near("--stderr|--stdout", "--json", "In JSON each line names its stream."),
       near("--details", "", "Lines carry no labels and no variables."),
     ],

@@ -3,6 +3,7 @@ import {
   type ContainerSession,
   containerLabels,
 } from "../../../agent/runtime/index.ts";
+import { isSandbox } from "../../../agent/runtime/sandbox.ts";
 import type { ExecSessionRequest } from "../../../api/contract/exec/index.ts";
 import { ApiError } from "../../../api/contract/index.ts";
 import { codeOf, messageOf, raceAbort, splitServiceKey } from "../../../lib/index.ts";
@@ -23,15 +24,20 @@ export async function openLocalSession(
   { task, request }: { readonly task: Task; readonly request: ExecSessionRequest },
   signal: AbortSignal,
 ): Promise<ContainerSession> {
-  if (request.kind === "attach") return await attach(deps, task, signal);
   const { runtime, state, self } = deps;
+  const isSandboxed = templateOf(state.get(), task)?.sandbox !== undefined;
+  if (request.kind === "attach" && !isSandboxed) return await attach(deps, task, signal);
   const name = taskName(state.get(), task);
   const node = nodeName(state.get(), self);
   const containers = (await runtime.list({ signal })).filter((each) => each.taskId === task.id);
-  const container = findNewestContainer(
-    containers,
-    request.container ?? listContainerNames(task, state.get())[0],
-  );
+  // A pod's ports stay reachable while its main container is down.
+  const sandbox = containers.find((each) => isSandbox(each) && each.state.kind === "running");
+  const container =
+    (request.kind === "connect" && sandbox) ||
+    findNewestContainer(
+      containers.filter((each) => !isSandbox(each)),
+      request.container ?? listContainerNames(task, state.get())[0],
+    );
   if ("path" in request) {
     if (runtime.files === undefined) {
       const message = `Task ${name} is a plain process, which uses the file system of its host ${node}. Copy files with scp, or through exec.`;
@@ -50,6 +56,8 @@ export async function openLocalSession(
     const message = `Task ${name} has no running container on node ${node}. See: skein ps`;
     throw new ApiError("conflict", message);
   }
+  if (request.kind === "attach")
+    return await runtime.attach(task.id, { containerId: container.id, signal });
   if (request.kind === "connect") {
     const { openPortSession } = await import("./port-session.ts");
     return await openPortSession({ name, main: container, containers }, request.port, { signal });

@@ -3,7 +3,13 @@
 import type { TaskTemplate } from "../../../model/spec/service-spec.ts";
 import type { Part, PodContext } from "./pod-context.ts";
 
-export function compileSandbox({ spec }: PodContext): Part<TaskTemplate> {
+export function compileSandbox({ spec, path, findings, view }: PodContext): Part<TaskTemplate> {
+  const nodes = [...view.state.nodes.keys()].map((id) => view.observations.reports.get(id));
+  if (nodes.length > 0 && nodes.every((report) => report?.runtime === "process")) {
+    const detail =
+      "pods need a container engine, and no node has one. Install Docker or Podman on a node, and restart its daemon";
+    findings.forbidden(`${path}.containers`, detail);
+  }
   const { hostNetwork, hostIPC, hostPID, shareProcessNamespace, activeDeadlineSeconds } = spec;
   const sysctls = spec.securityContext?.sysctls?.map(({ name, value = "" }) => [
     withDotSeparators(name),

@@ -14,6 +14,7 @@ import type { RegistryLogin } from "../../../../model/spec/images/registry-login
 import { AttachRegistry } from "../../attach-registry.ts";
 import { containerLabels } from "../../container-labels.ts";
 import type {
+  AttachOptions,
   Container,
   ContainerLogLine,
   ContainerLogOptions,
@@ -293,21 +294,22 @@ class DockerRuntime implements ContainerRuntime {
     return await openDockerExec(this.#engine, containerId, request, { signal });
   }
 
-  async attach(taskId: TaskId, { signal }: Abortable): Promise<ContainerSession> {
+  async attach(taskId: TaskId, { containerId, signal }: AttachOptions): Promise<ContainerSession> {
     // Listing first is safe: a container that waits for its client cannot start in between.
     const container = (await this.list({ signal })).find((each) => each.taskId === taskId);
-    if (container === undefined || container.state.kind === "created") {
+    const id = containerId ?? (container?.state.kind === "created" ? undefined : container?.id);
+    if (id === undefined) {
       return await this.#attachRegistry.waitForContainer(taskId, { signal });
     }
     // The listing may be stale: an exit is reported to its waiters before its event is sent.
-    const inspected = await this.#containers.inspect(container.id, { signal });
+    const inspected = await this.#containers.inspect(id, { signal });
     if (inspected?.container.state.kind !== "running") {
       throw new RuntimeError(
         "invalid_request",
         `Cannot attach to task ${taskId}: its container has exited. Read its logs instead.`,
       );
     }
-    return await attachToDocker(this.#engine, container.id, {
+    return await attachToDocker(this.#engine, id, {
       tty: inspected.tty,
       signal,
     });

@@ -1,0 +1,44 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import t from "tap";
+import { buildPauseExecutable } from "../../../src/agent/runtime/io/docker/sandbox/pause-executable.ts";
+
+const sigchld = 1n << 16n;
+
+for (const [architecture, nodeName, emulator] of [
+  ["amd64", "x64", "qemu-x86_64"],
+  ["arm64", "arm64", "qemu-aarch64"],
+] as const) {
+  const launcher = process.arch === nodeName ? "env" : emulator;
+  const skip = spawnSync(launcher, ["--version"]).error !== undefined && "needs qemu-user";
+  t.test(
+    `pause for ${architecture} ignores SIGCHLD, and exits on SIGTERM and SIGINT`,
+    { skip },
+    async (t) => {
+      const file = join(t.testdir(), "pause");
+      writeFileSync(file, buildPauseExecutable(architecture) ?? "", { mode: 0o755 });
+      for (const signal of ["SIGTERM", "SIGINT"] as const) {
+        const child = spawn(launcher, [file]);
+        t.teardown(() => void child.kill("SIGKILL"));
+        const waitForState = async (state: string) => {
+          for (; ; await setTimeout(5)) {
+            const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
+            const ignored = BigInt(`0x${/SigIgn:\t(\w+)/.exec(status)?.[1]}`);
+            if (ignored & sigchld && status.includes(`State:\t${state}`)) return;
+          }
+        };
+        await waitForState("S");
+        // This interrupts its wait, as `docker pause` does.
+        child.kill("SIGSTOP");
+        await waitForState("T");
+        child.kill("SIGCONT");
+        await waitForState("S");
+        child.kill(signal);
+        t.same(await once(child, "exit"), [0, null]);
+      }
+    },
+  );
+}
