@@ -65,6 +65,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
   const kubernetes = startKubernetes(context, {
     facts,
     recordAudit: audit.note,
+    pinImage,
     readLogs: logs.readLogs,
     openExec,
   });

@@ -151,7 +151,7 @@ export function pendingFields(
   };
 }
 
-function desiredCount({ state, observations }: ClusterFacts, service: Service): number {
+export function desiredCount({ state, observations }: ClusterFacts, service: Service): number {
   const { spec } = service;
   if (spec.isStopped === true) return 0;
   if (spec.mode.kind === "replicated") return desiredReplicas(service);

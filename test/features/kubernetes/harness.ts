@@ -112,6 +112,7 @@ export class KubeHarness implements AsyncDisposable {
         observations: this.#observations.get(),
         log: { ...log, hasQuorum: this.hasQuorum },
         pending: toPendingReasons(cluster.lastPlan.explanations),
+        nowMs: cluster.now,
       }),
       raft: {
         barrier: async () => {
@@ -122,6 +123,7 @@ export class KubeHarness implements AsyncDisposable {
       },
       submit: async (command, { author = "" }) => this.#commit(command, parseAuthorToken(author)),
       recordAudit: (record) => void this.audit.push(record),
+      pinImage: async () => undefined,
       readLogs: async function* ({ id }) {
         yield { stream: "stdout", timeMs: cluster.now, text: `output of ${id}` };
       },

@@ -2,6 +2,7 @@ import type { RecordAudit } from "../../../api/server/audit.ts";
 import type { OpenExecSession } from "../../../api/server/io/exec-endpoint.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
+import type { PinImage } from "../../images/pin-images.ts";
 import type { ReadLogs } from "../streams/logs.ts";
 
 /** What the Kubernetes API takes from the node and from other features. */
@@ -12,6 +13,7 @@ export type KubernetesDeps = FactsSource &
   > & {
     readonly raft: Pick<NodeContext["raft"], "barrier">;
     readonly recordAudit: RecordAudit;
+    readonly pinImage: PinImage;
     readonly readLogs: ReadLogs;
     readonly openExec: OpenExecSession;
   };

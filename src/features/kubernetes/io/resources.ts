@@ -7,11 +7,13 @@ import type { Resource } from "../resource.ts";
 import { routeResources } from "../routes/resources.ts";
 import { endpointSliceResource, endpointsResource } from "../services/endpoints.ts";
 import { serviceResource } from "../services/service.ts";
+import { workloadResources } from "../workloads/resources.ts";
 import type { KubernetesDeps } from "./deps.ts";
 
 /** All kinds, in the order of `kubectl get all`. A group's first version is the preferred one. */
-export function createResources(_deps: KubernetesDeps): readonly Resource[] {
+export function createResources(deps: KubernetesDeps): readonly Resource[] {
   return [
+    ...workloadResources(deps),
     serviceResource,
     endpointsResource,
     endpointSliceResource,

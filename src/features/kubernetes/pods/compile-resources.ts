@@ -3,6 +3,9 @@ import type { PodContainer } from "../../../model/spec/index.ts";
 import { parseQuantity } from "../quantity.ts";
 import { mergeParts, type Part, type PodContext } from "./pod-context.ts";
 
+/** Docker refuses a lower limit or reservation. */
+const minMemoryBytes = 6 * 2 ** 20;
+
 const gpuDrivers = new Map([
   ["nvidia.com/gpu", "nvidia"],
   ["amd.com/gpu", "amd"],
@@ -34,7 +37,8 @@ export function compileResources(
 }
 
 function toAmounts({ cpu, memory }: Record<string, string | number>) {
-  return { cpuMillis: toCount(cpu, 1_000), memoryBytes: toCount(memory) };
+  const bytes = toCount(memory);
+  return { cpuMillis: toCount(cpu, 1_000), memoryBytes: bytes && Math.max(bytes, minMemoryBytes) };
 }
 
 /** Rounds up, ignoring floating-point error. Zero is the same as unset. */

@@ -1,11 +1,13 @@
 // Maps between tasks and the Pods as which they appear.
 
 import type { IPod } from "kubernetes-models/v1/Pod";
-import { splitServiceKey, taskId } from "../../../lib/index.ts";
+import { splitServiceKey } from "../../../lib/index.ts";
+import { groupIndex } from "../../../lib/map-index.ts";
 import { deriveUuid } from "../../../lib/text-hash.ts";
 import { containersOf } from "../../../model/spec/index.ts";
-import { type Task, templateOf } from "../../../model/state/index.ts";
+import { type Task, tasksOf, templateOf } from "../../../model/state/index.ts";
 import { podIdentity } from "../../../model/state/objects/pod-identity.ts";
+import { objectsWithUid, type StoredObject } from "../../../model/state/objects/stored-object.ts";
 import type { PodIdentity } from "../../../model/state/task.ts";
 import { escapeName, namespaceOf } from "../object.ts";
 import type { View } from "../resource.ts";
@@ -15,16 +17,26 @@ type WithState = Pick<View, "state">;
 /** Selects the pods of a Compose service. Its value is the service's escaped name. */
 export const serviceLabel = "skein/service";
 
-/** Holds the id of a Pod's task. It is added on reading, and never stored. */
-export const taskAnnotation = "skein/task";
+const newestFirst = (a: Task, b: Task) => (b.createdAtIndex ?? 0) - (a.createdAtIndex ?? 0);
+const tasksByPodUid = groupIndex(
+  (task: Task) => [task.pod?.uid ?? deriveUuid(task.id)],
+  newestFirst,
+);
 
 /** Undefined for a Pod that has no node yet. */
 export function findPodTask({ state }: WithState, pod: IPod): Task | undefined {
-  const id = pod.metadata?.annotations?.[taskAnnotation];
-  const task = id ? state.tasks.get(taskId(id)) : undefined;
-  if (task === undefined) return undefined;
-  const { namespace, uid } = podOfTask({ state }, task);
-  return namespace === namespaceOf(pod) && uid === pod.metadata?.uid ? task : undefined;
+  const uid = pod.metadata?.uid ?? "";
+  const [stored] = objectsWithUid(state, uid).values();
+  if (stored !== undefined) return findBarePodTask({ state }, stored);
+  return tasksByPodUid(state.tasks)
+    .get(uid)
+    ?.find((task) => podOfTask({ state }, task).namespace === namespaceOf(pod));
+}
+
+/** Ignores stopped tasks, which may belong to an earlier Pod of the same name. */
+export function findBarePodTask({ state }: WithState, { service }: StoredObject): Task | undefined {
+  const tasks = service ? tasksOf(state, service) : [];
+  return tasks.filter(({ desired }) => desired === "running").sort(newestFirst)[0];
 }
 
 export function podOfTask(

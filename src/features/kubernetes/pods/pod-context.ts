@@ -31,6 +31,10 @@ export function mergeParts<T extends object>(base: T, parts: readonly NoInfer<Pa
   return parts.reduce<unknown>(merge, base) as T;
 }
 
+export function withoutUndefined<T extends object>(value: T): T {
+  return merge(undefined, value) as T;
+}
+
 function merge(base: unknown, part: unknown): unknown {
   if (Array.isArray(part)) return Array.isArray(base) ? [...base, ...part] : part;
   if (typeof part !== "object" || part === null) return part;

@@ -5,9 +5,11 @@ import { routeVerdicts } from "./routes.ts";
 import { sandboxVerdicts } from "./sandbox.ts";
 import { serviceVerdicts } from "./services.ts";
 import type { Verdicts } from "./verdict.ts";
+import { workloadVerdicts } from "./workloads.ts";
 
 /** The verdicts of all areas. */
 export const verdicts: Verdicts = {
+  ...workloadVerdicts,
   ...accessVerdicts,
   ...serviceVerdicts,
   ...clusterVerdicts,

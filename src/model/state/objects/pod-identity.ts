@@ -9,6 +9,11 @@ import type { PodIdentity, Task } from "../task.ts";
 const maxNameLength = 63;
 const suffixLength = 7;
 
+export const jobUidLabel = "batch.kubernetes.io/controller-uid";
+export const completionIndexLabel = "batch.kubernetes.io/job-completion-index";
+
+type Named = { readonly name: string; readonly uid: string };
+
 /** Undefined for a task without a sandbox. It stays known after the task's service is removed. */
 export function podIdentity(state: ClusterState, task: Task): PodIdentity | undefined {
   if (task.held !== undefined) return task.pod;
@@ -20,7 +25,7 @@ export function podIdentity(state: ClusterState, task: Task): PodIdentity | unde
 export function identifyPod(
   spec: ServiceSpec,
   { naming, labels }: SandboxSpec,
-  { id, slot }: { readonly id: string; readonly slot: number },
+  { id, slot, run = 0 }: { readonly id: string; readonly slot: number; readonly run?: number },
 ): PodIdentity {
   const uid = deriveUuid(id);
   switch (naming.kind) {
@@ -36,8 +41,31 @@ export function identifyPod(
       return { name, uid, labels: { ...labels, ...own } };
     }
     case "generated": {
-      const prefix = naming.prefix.slice(0, maxNameLength - suffixLength - 1);
-      return { name: `${prefix}-${id.slice(0, suffixLength)}`, uid, labels };
+      const job = spec.schedule && spec.owner && identifyRun(spec.owner, run);
+      const index = spec.batch?.isIndexed && `${slot - 1}`;
+      const suffix = `${index ? `-${index}` : ""}-${id.slice(0, suffixLength)}`;
+      const prefix = (job?.name ?? naming.prefix).slice(0, maxNameLength - suffix.length);
+      const name = prefix.replace(/\.$/, "") + suffix;
+      if (!job && !index) return { name, uid, labels };
+      const own = { ...(job && jobLabels(job)), ...(index && { [completionIndexLabel]: index }) };
+      return { name, uid, labels: { ...labels, ...own } };
     }
   }
+}
+
+/** The Job as which a run of a scheduled job appears. The padding makes the names sort by age. */
+export function identifyRun({ name, uid }: Named, run: number): Named {
+  return {
+    name: `${name.slice(0, 54)}-${`${run}`.padStart(8, "0")}`,
+    uid: deriveUuid(`${uid}/${run}`),
+  };
+}
+
+export function jobLabels({ name, uid }: Named): PodIdentity["labels"] {
+  return {
+    [jobUidLabel]: uid,
+    "batch.kubernetes.io/job-name": name,
+    "controller-uid": uid,
+    "job-name": name,
+  };
 }

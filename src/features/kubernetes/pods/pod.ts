@@ -1,0 +1,144 @@
+// The kind Pod. A stored ("bare") Pod is a service with one replica, or a job that runs once.
+
+import type { IContainer } from "kubernetes-models/v1/Container";
+import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
+import { toPodUpdate } from "../../../model/spec/pods/pod-update.ts";
+import type { StoredObject } from "../../../model/state/objects/stored-object.ts";
+import { nameOf } from "../object.ts";
+import type { Resource, View, WriteContext } from "../resource.ts";
+import { compileService, findService, type ServicePlan } from "../workloads/compile-service.ts";
+import type { ImagePinner } from "../workloads/image-pinner.ts";
+import { redactWorkload } from "../workloads/redact.ts";
+import { lastAppliedAnnotation } from "../workloads/revisions.ts";
+import { findChangedFields } from "../workloads/validate-workload.ts";
+import { podTemplateOf } from "../workloads/workload.ts";
+import { withBarePodDefaults } from "./bare-pod-defaults.ts";
+import { derivedPods, type Pod } from "./derived-pods.ts";
+import { findBarePodTask } from "./find-task.ts";
+import { podColumns } from "./pod-columns.ts";
+import { setPodDefaults } from "./pod-defaults.ts";
+import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
+import { validatePodSpec } from "./validate-pod.ts";
+
+export function podResource(images: ImagePinner): Resource<Pod> {
+  return {
+    group: "",
+    version: "v1",
+    kind: "Pod",
+    plural: "pods",
+    shortNames: ["po"],
+    isNamespaced: true,
+    isInAll: true,
+    columns: podColumns,
+    selectableFields: [
+      "spec.nodeName",
+      "spec.restartPolicy",
+      "spec.schedulerName",
+      "spec.serviceAccountName",
+      "spec.hostNetwork",
+      "status.phase",
+      "status.podIP",
+      "status.nominatedNodeName",
+    ],
+    stored: {
+      hasGeneration: true,
+      setDefaults(pod) {
+        setPodDefaults(pod.spec);
+        pod.spec = withBarePodDefaults(pod.spec);
+      },
+      prepare({ spec }, { previous }) {
+        if (previous?.spec.nodeName) spec.nodeName ??= previous.spec.nodeName;
+      },
+      validate,
+      compile: (pod, context) => compile(pod, context, images),
+      present,
+      inputs(stored, view) {
+        const task = findBarePodTask(view, stored);
+        const observed = task
+          ? Object.values(observeTask(view, task))
+          : [findPending(view, stored)?.message];
+        return [findService(view, stored), ...observed];
+      },
+    },
+    derived: derivedPods,
+    redact: redactWorkload,
+  };
+}
+
+function validate({ spec }: Pod, { findings, previous }: WriteContext<Pod>): void {
+  validatePodSpec(findings, "spec", spec);
+  const changed = findChangedFields(immutablePart(spec), previous && immutablePart(previous.spec));
+  if (changed.length > 0)
+    findings.forbidden(
+      "spec",
+      `this change to ${changed.join(" and ")} needs a new Pod. Delete the Pod and create it again`,
+    );
+}
+
+/** A new image replaces the pod, which one that runs only once cannot have. */
+function immutablePart({ tolerations: _mutable, ...spec }: IPodSpec): IPodSpec {
+  if (spec.restartPolicy !== "Always") return spec;
+  const withoutImages = (containers: IContainer[] = []) =>
+    containers.map((each) => ({ ...each, image: "" }));
+  return {
+    ...spec,
+    containers: withoutImages(spec.containers),
+    initContainers: withoutImages(spec.initContainers),
+  };
+}
+
+/** Metadata and tolerations stay outside the template, so that editing them restarts nothing. */
+async function compile(pod: Pod, context: WriteContext<Pod>, images: ImagePinner) {
+  const current = findService(context.view, context.stored);
+  const { tolerations, nodeName: shownNode, ...rest } = pod.spec;
+  // The node that the scheduler chose is shown, but the pod is not tied to it.
+  const nodeName = current ? podTemplateOf(current).spec?.nodeName : shownNode;
+  const spec = { ...rest, ...(nodeName && { nodeName }) };
+  const own = tolerations && { tolerations };
+  const source = {
+    template: { spec },
+    path: "spec",
+    plan: () => plan({ ...pod, spec: { ...spec, ...own } }),
+  };
+  return {
+    service: await compileService(pod, source, context, images),
+    document: { ...pod, spec: { containers: [], ...own } },
+  };
+}
+
+function plan(pod: Pod): ServicePlan {
+  const { spec, metadata: { labels = {} } = {} } = pod;
+  const { [lastAppliedAnnotation]: _applied, ...annotations } = pod.metadata?.annotations ?? {};
+  const runOnce = spec.restartPolicy !== "Always" && {
+    mode: { kind: "replicated-job", completions: 1, parallelism: 1, retries: 0 } as const,
+    batch: spec.restartPolicy === "Never" ? { backoffLimit: 0 } : {},
+  };
+  return {
+    settings: {
+      labels,
+      mode: { kind: "replicated", replicas: 1 },
+      update: toPodUpdate({ kind: "recreate" }),
+      ...runOnce,
+    },
+    naming: { kind: "fixed", name: nameOf(pod) },
+    template: { metadata: { labels, annotations }, spec },
+  };
+}
+
+function present(document: Pod, stored: StoredObject, view: View): Pod {
+  const service = findService(view, stored);
+  const spec = { ...document.spec, ...(service && podTemplateOf(service).spec) };
+  const task = findBarePodTask(view, stored);
+  const { spec: shown, status } = task
+    ? placedPod(spec, task, view)
+    : pendingPod(spec, findPending(view, stored), stored.createdAtMs);
+  // A run can end without a result, and outlives its task if the node is removed.
+  const outcome = service?.runs?.at(-1)?.state;
+  if (outcome === "succeeded") status.phase = "Succeeded";
+  if (outcome === "failed") status.phase = "Failed";
+  return { ...document, spec: shown, status };
+}
+
+function findPending({ pending }: View, { service }: StoredObject) {
+  return service && pending.get(service)?.[0];
+}

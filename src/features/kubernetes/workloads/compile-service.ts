@@ -1,0 +1,111 @@
+// Compiles a workload or bare Pod to its service.
+
+import type { IPodTemplateSpec } from "kubernetes-models/v1/PodTemplateSpec";
+import { serviceKey } from "../../../lib/index.ts";
+import { hashText } from "../../../lib/text-hash.ts";
+import type { Labels } from "../../../model/spec/pods/label-selector.ts";
+import type { PodCount } from "../../../model/spec/pods/pod-update-spec.ts";
+import type { SandboxSpec } from "../../../model/spec/pods/sandbox-spec.ts";
+import { type ServiceSpec, submittedServiceSchema } from "../../../model/spec/service-spec.ts";
+import { type ClusterState, type Service, sameValue } from "../../../model/state/index.ts";
+import type { StoredObject } from "../../../model/state/objects/stored-object.ts";
+import { validateServiceName } from "../../../model/state/validate-names.ts";
+import { type KubeObject, nameOf, namespaceOf } from "../object.ts";
+import { compilePod, withPodSettings } from "../pods/compile-pod.ts";
+import { mergeParts, type PodContext, withoutUndefined } from "../pods/pod-context.ts";
+import type { View, WriteContext } from "../resource.ts";
+import type { ImagePinner } from "./image-pinner.ts";
+import { newRevisionHash, podTemplateOf } from "./workload.ts";
+
+/** What a kind decides about its service. */
+export type ServicePlan = {
+  readonly settings: Pick<ServiceSpec, "mode" | "update"> & Partial<ServiceSpec>;
+  readonly naming: SandboxSpec["naming"];
+  /** The pod template with what the kind adds. A change to those additions starts no rollout. */
+  readonly template: IPodTemplateSpec;
+};
+
+type PodSource = {
+  readonly template: IPodTemplateSpec;
+  /** The field path of the pod spec. */
+  readonly path: string;
+  /** `hash` names the template, if it turns out to be new. */
+  plan(hash: string): ServicePlan;
+};
+
+export function withPodLabels(template: IPodTemplateSpec, labels: Labels): IPodTemplateSpec {
+  return mergeParts(template, [{ metadata: { labels } }]);
+}
+
+export function toPodCount(share: number | string = 0): PodCount {
+  return typeof share === "number"
+    ? { value: share }
+    : { value: Number.parseInt(share, 10), isPercent: true };
+}
+
+export function findService(
+  { state }: View,
+  stored: StoredObject | undefined,
+): Service | undefined {
+  return stored?.service && state.services.get(stored.service);
+}
+
+export async function compileService(
+  owner: KubeObject,
+  { template: source, path, plan }: PodSource,
+  context: WriteContext<KubeObject>,
+  images: ImagePinner,
+): Promise<ServiceSpec> {
+  const { view, stored, findings } = context;
+  const current = findService(view, stored);
+  const namespace = namespaceOf(owner);
+  const uid = owner.metadata?.uid ?? "";
+  const hash = newRevisionHash(uid, (current?.revision ?? 0) + 1);
+  const { settings, naming, template } = plan(hash);
+  const { metadata = {}, spec = { containers: [] } } = template;
+  const { labels = {}, annotations = {} } = metadata;
+  const pod: PodContext = { spec, path, labels, annotations, namespace, owner, findings, view };
+  const known = current && findCompiled(current, source, naming);
+  const base: ServiceSpec = {
+    namespace,
+    name: current?.spec.name ?? chooseServiceName(view.state, owner),
+    owner: { kind: owner.kind, name: nameOf(owner), uid },
+    labels: {},
+    template: known ?? compilePod(pod, { source: JSON.stringify(source), naming }),
+    ports: [],
+    ingress: [],
+    placement: { constraints: [] },
+    ...withoutUndefined(settings),
+  };
+  const service = withPodSettings(base, pod);
+  if (findings.errors.length > 0) return service;
+  for (const issue of submittedServiceSchema.safeParse(service).error?.issues ?? [])
+    findings.forbidden(
+      path,
+      `the resulting service's ${issue.path.join(".")} is invalid: ${issue.message}`,
+    );
+  return known || findings.errors.length > 0 ? service : await images.pin(service, context);
+}
+
+/**
+ * Finds the newest revision with this pod template. Reusing it means that a new version of the
+ * compiler rolls nothing, and that undoing a rollout restores the same images.
+ */
+function findCompiled(service: Service, source: IPodTemplateSpec, naming: ServicePlan["naming"]) {
+  return [...service.templates]
+    .sort(([a], [b]) => b - a)
+    .map(([, template]) => template)
+    .filter(({ sandbox }) => naming.kind === "generated" || sameValue(sandbox?.naming, naming))
+    .find((template) => sameValue(podTemplateOf(service, template), source));
+}
+
+/** Objects of different kinds may share a name, and theirs may be longer than a service's. */
+function chooseServiceName({ services }: ClusterState, object: KubeObject): string {
+  const name = nameOf(object);
+  const isUsable = (each: string) =>
+    validateServiceName(each) === undefined && !services.has(serviceKey(namespaceOf(object), each));
+  return (
+    [name, `${name}-${object.kind.toLowerCase()}`].find(isUsable) ??
+    `${name.slice(0, 54)}-${hashText(`${object.kind}/${name}`, 8)}`
+  );
+}
