@@ -2,7 +2,7 @@
 
 import type { IScale } from "kubernetes-models/autoscaling/v1/Scale";
 import type { KubeObject } from "../object.ts";
-import { trackUpdate } from "../patch/managed-fields.ts";
+import { readManagers, trackUpdate, type Writer } from "../patch/managed-fields.ts";
 import { formatSelector, type KubeSelector } from "../selectors.ts";
 import { notFound } from "../status.ts";
 import { formatTime } from "../time.ts";
@@ -34,18 +34,25 @@ export async function updateScale(operation: Operation): Promise<Reply> {
     checkPreconditions(operation, entry, scale.metadata);
     const transaction = new Transaction(operation, view);
     const { status: _status, ...before }: Scalable = entry.object;
-    const after: Scalable = structuredClone({ ...before, spec: { ...before.spec, replicas } });
     const [manager, time] = [fieldManagerOf(operation), formatTime(transaction.nowMs)];
-    const object = trackUpdate({
-      type: resource,
-      before,
-      after,
-      manager,
-      time,
-      subresource: "scale",
-    });
+    const { metadata = {} } = trackScale({ type: resource, manager, time }, before, replicas);
+    const object = structuredClone({ ...before, metadata, spec: { ...before.spec, replicas } });
     return jsonReply(toScale(await saveObject(operation, transaction, object, entry)));
   });
+}
+
+/**
+ * As in Kubernetes, scaling to 0 leaves the count without a manager, and scaling again does not
+ * give it one. So stopping and starting a workload does not make the next apply conflict.
+ */
+function trackScale(writer: Writer, before: Scalable, replicas: number): KubeObject {
+  const { replicas: current, ...spec } = before.spec ?? {};
+  const isOwned = readManagers(before)?.some(
+    ({ fieldsV1 }) => fieldsV1?.["f:spec"]?.["f:replicas"],
+  );
+  if (!isOwned || replicas === current) return before;
+  const after: Scalable = { ...before, spec: { ...spec, ...(replicas > 0 && { replicas }) } };
+  return trackUpdate({ ...writer, before, after, subresource: "scale" });
 }
 
 function toScale({ kind, metadata, spec, status }: Scalable): IScale {

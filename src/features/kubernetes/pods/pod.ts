@@ -70,7 +70,7 @@ function validate({ spec }: Pod, { findings, previous }: WriteContext<Pod>): voi
   const changed = findChangedFields(immutablePart(spec), previous && immutablePart(previous.spec));
   if (changed.length > 0)
     findings.forbidden(
-      "spec",
+      spec.containers?.length === previous?.spec.containers.length ? "spec" : "spec.containers",
       `this change to ${changed.join(" and ")} needs a new Pod. Delete the Pod and create it again`,
     );
 }

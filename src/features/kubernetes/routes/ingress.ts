@@ -56,7 +56,8 @@ function validateIngress(findings: Findings, { spec = {} }: IIngress): void {
   for (const [i, rule] of rules.entries()) checkRule(findings, `spec.rules[${i}]`, rule);
   for (const [i, { hosts = [], secretName }] of tls.entries()) {
     for (const [j, host] of hosts.entries())
-      checkHost(findings, `spec.tls[${i}].hosts[${j}]`, host);
+      if (host) checkHost(findings, `spec.tls[${i}].hosts[${j}]`, host);
+      else findings.invalid(`spec.tls[${i}].hosts[${j}]`, host, "name a host, or remove the item");
     if (secretName) checkName(findings, `spec.tls[${i}].secretName`, secretName, "dnsSubdomain");
   }
   if (ingressClassName !== undefined)

@@ -86,8 +86,7 @@ function checkNodePorts(findings: Findings, spec: IServiceSpec): void {
     if (!hasNodePorts(spec)) findings.forbidden(path, "it needs the type NodePort or LoadBalancer");
     else if (nodePort < first || nodePort > last)
       findings.invalid(path, nodePort, `use a port from ${first} to ${last}`);
-    else if (seen.has(`${nodePort}/${protocol}`))
-      findings.invalid(path, nodePort, "another port of this Service has it. Choose another");
+    else if (seen.has(`${nodePort}/${protocol}`)) findings.duplicate(path, nodePort);
     seen.add(`${nodePort}/${protocol}`);
   }
 }

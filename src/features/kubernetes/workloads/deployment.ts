@@ -44,6 +44,12 @@ export const deploymentKind: WorkloadKind<Deployment> = {
     selectorColumn,
   ],
   stored: {
+    // The annotation is derived, so an update that lacks it changes nothing.
+    prepare({ metadata = {} }, { previous }) {
+      const revision = previous?.metadata?.annotations?.[revisionAnnotation];
+      if (revision)
+        metadata.annotations = { ...metadata.annotations, [revisionAnnotation]: revision };
+    },
     setDefaults({ spec }) {
       spec.replicas ??= 1;
       spec.revisionHistoryLimit ??= 10;

@@ -23,7 +23,9 @@ export function checkTemplate(
 /** Checks that a workload selects its own pods. */
 export function checkOwnSelector(findings: Findings, { selector, template }: Templated): void {
   const labels = template?.metadata?.labels;
+  const known = findings.errors.length;
   checkSelector(findings, "spec.selector", selector);
+  if (findings.errors.length > known) return;
   if (selector === undefined) findings.required("spec.selector");
   else if (toSelector(selector).length === 0)
     findings.invalid("spec.selector", selector, "name at least one label of the template");

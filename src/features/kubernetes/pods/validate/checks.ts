@@ -46,7 +46,7 @@ export function checkUnique(
   value: string,
   seen: Set<string>,
 ): void {
-  if (seen.has(value)) findings.duplicate(path, value);
+  if (value && seen.has(value)) findings.duplicate(path, value);
   seen.add(value);
 }
 
