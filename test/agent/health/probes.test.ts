@@ -1,8 +1,13 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { createServer as createH2Server } from "node:http2";
+import { createServer as createTlsServer } from "node:https";
 import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
+import { buffer } from "node:stream/consumers";
 import t, { type Test } from "tap";
 import { networkProbes } from "../../../src/agent/io/probes.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+import { makeAuthority } from "../../proxy/fixtures/certificates.ts";
 
 async function listen(t: Test, server: Server): Promise<number> {
   server.listen(0, "127.0.0.1");
@@ -73,4 +78,45 @@ t.test("http sends the given Host header, and names it when the server rejects i
     kind: "failed",
     message: /status 400\..*Host header was localhost/,
   });
+});
+
+t.test("https accepts any certificate, and sends a pod's headers", async (t) => {
+  const server = createTlsServer(await (await makeAuthority()).issue(nodeId("n1")), (_, response) =>
+    response.end(),
+  );
+  const received = once(server, "request");
+  const headers = [{ name: "Host", value: "shop.test" }];
+  const target = { address, port: await listen(t, server), path: "/", host: address, headers };
+  t.same(await networkProbes.http({ ...target, isTls: true }, new AbortController()), {
+    kind: "passed",
+  });
+  t.match((await received)[0].headers, { host: "shop.test", "user-agent": /^kube-probe/ });
+});
+
+t.test("grpc passes only if the named service is serving", async (t) => {
+  const abort = new AbortController();
+  const long = "a".repeat(200);
+  const statuses = new Map([
+    ["00000000020a00", "01"],
+    [`00000000cb0ac801${"61".repeat(200)}`, "01"],
+    ["00000000030a0161", "02"],
+  ]);
+  const server = createH2Server(async (request, response) => {
+    const body = await buffer(request);
+    if (body.includes("hangs")) return abort.abort();
+    const status = statuses.get(body.toString("hex"));
+    if (status === undefined) return void response.writeHead(200, { "grpc-status": "5" }).end();
+    response.addTrailers({ "grpc-status": "0" });
+    response.end(Buffer.from(`000000000208${status}`, "hex"));
+  });
+  const port = await listen(t, server);
+  const check = (service: string, options = abort) =>
+    networkProbes.grpc?.({ address, port, service }, options);
+  for (const service of ["", long]) t.same(await check(service), { kind: "passed" });
+  t.match(await check("a"), { message: "not serving" });
+  t.match(await check("unknown"), { message: "status is 5" });
+  t.match(await check("hangs"), { message: "aborted" });
+  server.close();
+  await once(server, "close");
+  t.match(await check("", new AbortController()), { message: "ECONNREFUSED" });
 });

@@ -17,7 +17,6 @@ function pod(name: string, spec: object) {
 }
 
 const server = pod("server", {
-  nodeName: "m1",
   hostname: "db",
   subdomain: "peers",
   hostAliases: [{ ip: "192.0.2.7", hostnames: ["legacy"] }],
@@ -44,7 +43,6 @@ const server = pod("server", {
 });
 
 const client = pod("client", {
-  nodeName: "m2",
   shareProcessNamespace: true,
   securityContext: {
     runAsUser: 1000,
@@ -60,7 +58,11 @@ const client = pod("client", {
         capabilities: { drop: ["ALL"] },
       },
     }),
-    container("reader", "read line; echo got $line", { stdin: true }),
+    container("reader", "read line; echo got $line", {
+      stdin: true,
+      // The same host port keeps the two pods on different nodes.
+      ports: [{ containerPort: 1, hostPort: 8099 }],
+    }),
   ],
 });
 
@@ -84,7 +86,7 @@ t.test(
     const findIds = (name: string) =>
       hosts
         .docker(
-          1,
+          node,
           "ps",
           "-q",
           "-f",
@@ -97,7 +99,11 @@ t.test(
     await cluster.apply(server, client);
     await waitFor("server", ready, "True");
     await waitFor("client", ready, "True");
-    const { podIP } = (await cluster.get("pod server")).status;
+    const {
+      status: { podIP },
+      spec: { nodeName },
+    } = await cluster.get("pod server");
+    const node = Number(nodeName.slice(1));
     const waitUntilServed = () =>
       watch.until("the client reads one line from the init container", timeoutMs, async () => {
         return (await cluster.sh("client", `wget -qO- ${podIP}:8080 || true`)) === podIP;
@@ -117,7 +123,11 @@ t.test(
         /^search default.svc.cluster.local svc.cluster.local cluster.local example.test$/m,
       );
       t.match(files, /^options ndots:5 timeout:3$/m);
-      t.equal(await cluster.sh("client", `wget -qO- ${hosts.address(1)}:8099`), podIP, "host port");
+      t.equal(
+        await cluster.sh("client", `wget -qO- ${hosts.address(node)}:8099`),
+        podIP,
+        "host port",
+      );
     });
 
     await test("the security context applies, and the sandbox reaps orphans", async (t) => {
@@ -162,26 +172,26 @@ t.test(
 
     await test("a pod survives its daemon, its sandbox, its image and its engine", async (t) => {
       const before = findIds("web");
-      await hosts.signalDaemon(1, "SIGKILL");
-      hosts.startDaemon(1);
-      await watch.until("the daemon is back", timeoutMs, () => watch.seesAllReady(1));
+      await hosts.signalDaemon(node, "SIGKILL");
+      hosts.startDaemon(node);
+      await watch.until("the daemon is back", timeoutMs, () => watch.seesAllReady(node));
       await waitUntilServed();
       t.equal(findIds("web"), before);
       // Podman would remove the containers with their image.
       if (selectedEngine !== "podman")
-        t.equal(hosts.docker(1, "rmi", "-f", "skein-pause:1").status, 0);
-      hosts.docker(1, "kill", findIds("POD"));
+        t.equal(hosts.docker(node, "rmi", "-f", "skein-pause:1").status, 0);
+      hosts.docker(node, "kill", findIds("POD"));
       await waitFor("server", `${web}.restartCount`, 2);
       await waitUntilServed();
       // Podman's containers do not end with its service.
       if (selectedEngine === "podman") return;
-      await hosts.restartEngine(1);
+      await hosts.restartEngine(node);
       await waitFor("server", `${web}.restartCount`, 3);
       await waitUntilServed();
     });
 
     await test("pods end or wait with their reason, and keep their logs", async (t) => {
-      const onHost = { nodeName: "m2", hostNetwork: true, hostPID: true, hostIPC: true };
+      const onHost = { hostNetwork: true, hostPID: true, hostIPC: true };
       const sidecar = container("side", 'trap "cat /bye; exit" TERM; sleep 9999 & wait', {
         restartPolicy: "Always",
         lifecycle: { preStop: { exec: { command: ["sh", "-c", "echo bye > /bye"] } } },
@@ -204,7 +214,7 @@ t.test(
       );
       await waitFor("done", "initContainerStatuses[0].state.terminated.exitCode", 0);
       await waitFor("done", "phase", "Succeeded");
-      t.equal(await cluster.kubectl("logs done"), "m2");
+      t.match(await cluster.kubectl("logs done"), /^m[12]$/);
       t.equal(await cluster.kubectl("logs done -c side"), "bye");
       await waitFor(
         "root",
