@@ -47,7 +47,8 @@ function toExecStream(webSocket: WebSocket): ExecStream {
     async *frames() {
       for await (const [message] of messages) yield message as Buffer;
     },
-    close: async () => webSocket.close(),
+    // kubectl treats any status but "normal closure" as an error.
+    close: async () => webSocket.close(1000),
     abort: () => webSocket.terminate(),
   };
 }
