@@ -77,7 +77,7 @@ t.test(
       t.test(name, { timeout: 300_000 }, body);
     const waitFor = async (name: string, path: string, value: string | number) => {
       const condition = `--for=jsonpath={.status.${path}}=${value}`;
-      await cluster.kubectl(`wait pod/${name} --timeout=90s`, condition).catch(async (cause) => {
+      await cluster.kubectl(`wait pod/${name} --timeout=60s`, condition).catch(async (cause) => {
         throw new Error(JSON.stringify((await cluster.get(`pod ${name}`)).status), { cause });
       });
     };
@@ -192,7 +192,7 @@ t.test(
 
     await test("pods end or wait with their reason, and keep their logs", async (t) => {
       const onHost = { hostNetwork: true, hostPID: true, hostIPC: true };
-      const sidecar = container("side", 'trap "cat /bye; exit" TERM; sleep 9999 & wait', {
+      const sidecar = container("side", 'trap "cat /bye; exit 0" TERM; sleep 9999 & wait', {
         restartPolicy: "Always",
         lifecycle: { preStop: { exec: { command: ["sh", "-c", "echo bye > /bye"] } } },
       });

@@ -19,7 +19,7 @@ export function maskValues(texts: Texts): Record<string, string> {
 
 export function maskSpecValues(spec: ServiceSpec): ServiceSpec {
   const { extensions: _own, containerExtensions: _others, template, network, ...rest } = spec;
-  const { pod } = template;
+  const { pod, sandbox } = template;
   const attachments = network?.attachments?.map((attachment) => ({
     ...attachment,
     ...(attachment.labels && { labels: maskValues(attachment.labels) }),
@@ -29,6 +29,9 @@ export function maskSpecValues(spec: ServiceSpec): ServiceSpec {
     labels: maskValues(spec.labels),
     template: {
       ...maskContainer(template),
+      ...(sandbox && {
+        sandbox: { ...sandbox, source: mask, annotations: maskValues(sandbox.annotations) },
+      }),
       ...(pod && { pod: { ...pod, others: pod.others.map(maskContainer) } }),
     },
     ingress: spec.ingress.map(maskIngressRule),
