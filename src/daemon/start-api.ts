@@ -63,6 +63,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
   ]);
   const debugging = startDebugging(context, handlers);
   const kubernetes = startKubernetes(context, {
+    ...started.forKubernetes,
     facts,
     recordAudit: audit.note,
     pinImage,

@@ -9,6 +9,8 @@ import { startFirewall } from "../features/firewall/io/start-firewall.ts";
 import { startImages } from "../features/images/io/start-images.ts";
 import { startRegistries } from "../features/images/io/start-registries.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-sampling.ts";
+import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
+import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
@@ -33,7 +35,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const { explanations, pending } = await startScheduler(context);
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
-  const { images, volumes, workload } = startWorkloadFeatures(context, events);
+  const { images, volumes, workload, forKubernetes } = startWorkloadFeatures(context, events);
   const agent = await startNodeAgent(context, {
     gate,
     prestart: workload.prestart,
@@ -74,6 +76,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
     pinImage: images.pin,
+    forKubernetes,
     metrics,
     explainScaling,
   };
@@ -87,6 +90,12 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
   const volumes = startVolumes(context, events, fileSync.beforeFilling);
   const registries = startRegistries(context, secrets.open);
   const images = startImages(context, registries);
+  const apiCertificate = openApiCertificate(context);
+  const values = {
+    valueSets: secrets.valueSets,
+    readApiAuthority: async () => (await apiCertificate()).ca,
+  };
+  const binding = combineFeatures([{ prestart: volumes.claimStorage }]);
   // Prestart hooks run in this order.
   const workload = combineFeatures([
     { prestart: createTemplatePrestart(context) },
@@ -100,8 +109,8 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
     certificates,
     registries,
     // Last, so that a task that cannot start here binds no storage to this node.
-    { prestart: volumes.claimStorage },
+    startPodInputs(context, values, binding.prestart),
     { handlers: bindHandlers(blobHandlers, context.content) },
   ]);
-  return { images, volumes, workload };
+  return { images, volumes, workload, forKubernetes: { ...values, apiCertificate } };
 }

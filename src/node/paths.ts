@@ -55,6 +55,11 @@ export function sharedMemoryPath(nodeId: string): string {
   return `/dev/shm/skein-${nodeId}`;
 }
 
+/** The projected files of pods. Not in /run, where most hosts do not let scripts be executed. */
+export function podFilesPath(nodeId: string): string {
+  return `${sharedMemoryPath(nodeId)}-pods`;
+}
+
 export function resolveNodePaths(dataDirectory: string): Paths {
   const run = dataDirectory === systemDataDirectory ? "/run/skein" : dataDirectory;
   const remoteApiSocket = join(run, "skein-remote.sock");

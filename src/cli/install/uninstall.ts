@@ -9,7 +9,12 @@ import { systemClock as clock } from "../../lib/io/system.ts";
 import { isInRange, parseCidr } from "../../model/state/index.ts";
 import { isRemoved, markRemoved } from "../../node/identity/removal.ts";
 import type { Paths } from "../../node/paths.ts";
-import { resolveNodePaths, sharedMemoryPath, systemDataDirectory } from "../../node/paths.ts";
+import {
+  podFilesPath,
+  resolveNodePaths,
+  sharedMemoryPath,
+  systemDataDirectory,
+} from "../../node/paths.ts";
 import { readSettings, type Settings } from "../../node/settings.ts";
 import { formatTableRemoval } from "../../proxy/discovery/index.ts";
 import { unrouteRange } from "../../proxy/discovery/io/local-range.ts";
@@ -210,7 +215,8 @@ function planCleanup(
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
     // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");
-    await rm(sharedMemoryPath(nodeId), { recursive: true, force: true });
+    for (const path of [sharedMemoryPath(nodeId), podFilesPath(nodeId)])
+      await rm(path, { recursive: true, force: true });
     await clearNetwork(paths);
   };
   return [

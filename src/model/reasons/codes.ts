@@ -17,6 +17,8 @@ export const failureCodes = {
   awaiting_ports: "The container does not listen on the ports of the task it replaces yet.",
   image_unavailable: "The image cannot be pulled or copied from another node.",
   command_not_found: "The command or entrypoint is not an executable file.",
+  config_unavailable:
+    "A ConfigMap, Secret, key or ServiceAccount of the pod is missing or unusable.",
   runs_as_root: "The container must not run as root, but its user is root or not numeric.",
   deadline_exceeded: "The pod was stopped because it ran longer than its deadline.",
   port_in_use: "A host port is taken.",

@@ -41,6 +41,7 @@ import { TokenAccess } from "../../../src/node/pki/token-access.ts";
 import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
 import { toPendingReasons } from "../../../src/node/start-scheduler.ts";
 import { FakeCluster, type FakeClusterOptions } from "../../scheduler/fake-cluster.ts";
+import { createValueSetNodes } from "../secrets/value-set-nodes.ts";
 
 /** A parsed response or manifest. Tests reach into it freely. */
 export type Document = ReturnType<typeof JSON.parse>;
@@ -78,6 +79,9 @@ export class KubeHarness implements AsyncDisposable {
   readonly deps: KubernetesDeps;
   readonly resources: readonly Resource[];
   readonly audit: AuditRecord[] = [];
+  /** Holds the blobs and cached keys of the nodes. */
+  readonly directory = mkdtempSync(join(tmpdir(), "skein-kube-"));
+  readonly valueSetNode;
   hasQuorum = true;
   /** Plain HTTP without authentication, as for `kubectl --server`. */
   url = "";
@@ -102,6 +106,12 @@ export class KubeHarness implements AsyncDisposable {
       voters: [self],
       learners: [],
     };
+    this.#stack.defer(() => rmSync(this.directory, { recursive: true, force: true }));
+    const { directory } = this;
+    this.valueSetNode = createValueSetNodes(this.#state, self, {
+      directory,
+      signal: abortOnDispose(this.#stack),
+    });
     this.deps = {
       state: this.#state,
       observations: this.#observations,
@@ -122,6 +132,12 @@ export class KubeHarness implements AsyncDisposable {
         },
       },
       submit: async (command, { author = "" }) => this.#commit(command, parseAuthorToken(author)),
+      valueSets: {
+        write: async (...args) => (await this.valueSetNode()).sets.write(...args),
+        open: async (...args) => (await this.valueSetNode()).sets.open(...args),
+        read: async (...args) => (await this.valueSetNode()).sets.read(...args),
+      },
+      readApiAuthority: async () => "the certificate",
       recordAudit: (record) => void this.audit.push(record),
       pinImage: async () => undefined,
       readLogs: async function* ({ id }) {

@@ -4,9 +4,11 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import type { PinImage } from "../../images/pin-images.ts";
 import type { ReadLogs } from "../streams/logs.ts";
+import type { ValueDeps } from "../values/config-map.ts";
 
 /** What the Kubernetes API takes from the node and from other features. */
 export type KubernetesDeps = FactsSource &
+  ValueDeps &
   Pick<
     NodeContext,
     "state" | "observations" | "submit" | "clock" | "random" | "logger" | "signal"

@@ -1,4 +1,5 @@
-import { rbacResources, serviceAccountResource } from "../access/resources.ts";
+import { rbacResources } from "../access/rbac.ts";
+import { serviceAccountResource } from "../access/service-account.ts";
 import { namespaceResource } from "../cluster/namespace.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
 import { resourceQuotaResource } from "../cluster/resource-quota.ts";
@@ -7,6 +8,8 @@ import type { Resource } from "../resource.ts";
 import { routeResources } from "../routes/resources.ts";
 import { endpointSliceResource, endpointsResource } from "../services/endpoints.ts";
 import { serviceResource } from "../services/service.ts";
+import { createConfigMapResource } from "../values/config-map.ts";
+import { createSecretResource } from "../values/secret.ts";
 import { workloadResources } from "../workloads/resources.ts";
 import type { KubernetesDeps } from "./deps.ts";
 
@@ -19,6 +22,8 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     endpointSliceResource,
     namespaceResource,
     resourceQuotaResource,
+    createConfigMapResource(deps),
+    createSecretResource(deps.valueSets),
     serviceAccountResource,
     ...routeResources,
     networkPolicyResource,

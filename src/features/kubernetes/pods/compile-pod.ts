@@ -9,6 +9,7 @@ import { compilePorts } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
 import { compileSandbox } from "./compile-sandbox.ts";
 import { compileSecurity } from "./compile-security.ts";
+import { compileAccount, compileValues } from "./compile-values.ts";
 import { mergeParts, type PodContext } from "./pod-context.ts";
 
 const restartConditions = { Always: "any", OnFailure: "on-failure", Never: "none" } as const;
@@ -36,6 +37,7 @@ export function compilePod(
   return mergeParts<TaskTemplate>({ ...main, pod: { main: name, others }, sandbox }, [
     { sandbox: { hostname: spec.hostname || undefined, subdomain: spec.subdomain || undefined } },
     compilePorts(pod),
+    compileAccount(pod),
     compileSandbox(pod),
   ]);
 }
@@ -76,6 +78,7 @@ function compileContainer(
       engine: stdin || tty ? { openStdin: stdin, tty } : undefined,
     },
     compileResources(container, path, pod),
+    compileValues(container, path, pod),
     compileLifecycle(container, path, pod),
     compileSecurity(container, pod),
   ]);

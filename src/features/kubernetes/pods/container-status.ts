@@ -27,6 +27,7 @@ const waitReasons = {
 const startFailureReasons: Partial<Record<FailureCode, string>> = {
   image_unavailable: "ErrImagePull",
   command_not_found: "RunContainerError",
+  config_unavailable: "CreateContainerConfigError",
   runs_as_root: "CreateContainerConfigError",
   hook_failed: "PostStartHookError",
 };

@@ -4,6 +4,7 @@ import { policyVerdicts } from "./policies.ts";
 import { routeVerdicts } from "./routes.ts";
 import { sandboxVerdicts } from "./sandbox.ts";
 import { serviceVerdicts } from "./services.ts";
+import { valueVerdicts } from "./values.ts";
 import type { Verdicts } from "./verdict.ts";
 import { workloadVerdicts } from "./workloads.ts";
 
@@ -11,6 +12,7 @@ import { workloadVerdicts } from "./workloads.ts";
 export const verdicts: Verdicts = {
   ...workloadVerdicts,
   ...accessVerdicts,
+  ...valueVerdicts,
   ...serviceVerdicts,
   ...clusterVerdicts,
   ...policyVerdicts,

@@ -40,13 +40,24 @@ export class MemoryFiles {
     this.#tasks = new Set(this.#isPrivate() ? readdirSync(root).map(taskId) : []);
   }
 
+  /** The tasks that have a directory. */
+  get tasks(): ReadonlySet<TaskId> {
+    return this.#tasks;
+  }
+
+  makeDirectory(task: TaskId): string {
+    this.#makeRoot();
+    this.#tasks.add(task);
+    mkdirSync(join(this.#root, task), { recursive: true, mode: 0o700 });
+    return join(this.#root, task);
+  }
+
   /**
    * Writes the files and returns their paths by target. The paths are stable across container
    * restarts.
    */
   write(task: TaskId, container: string, files: readonly SecretFile[]): Map<string, string> {
-    this.#makeRoot();
-    this.#tasks.add(task);
+    this.makeDirectory(task);
     const paths = new Map<string, string>();
     for (const [index, file] of files.entries()) {
       const directory = `${encodeURIComponent(container)}-${index}`;
@@ -91,7 +102,10 @@ export class MemoryFiles {
   }
 }
 
-function setOwner(path: string, { target, mode, uid, gid }: SecretFile): void {
+export function setOwner(
+  path: string,
+  { target, mode, uid, gid }: Omit<SecretFile, "bytes">,
+): void {
   try {
     chownSync(path, uid, gid);
   } catch (cause) {

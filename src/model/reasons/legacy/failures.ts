@@ -32,6 +32,7 @@ const rules: readonly Rule[] = [
     parseUnhealthyStop,
   ],
   [/^The pod ran longer than /, () => ({ reason: "deadline_exceeded", details: {} })],
+  containerExitRule("config_unavailable", "waits for its configuration"),
   containerExitRule("runs_as_root", "must not run as root"),
   [/^Stopped here: /, () => ({ reason: "fenced", details: {} })],
   [

@@ -46,6 +46,8 @@ export function formatFailure({ reason, details, output }: Omit<TaskFailure, "me
       return `The image ${details.image ?? "of the task"} cannot be pulled: ${summary}`;
     case "command_not_found":
       return `The command ${mask} is not an executable file.`;
+    case "config_unavailable":
+      return `${subject} waits for its configuration: ${summary}`;
     case "runs_as_root":
       return `${subject} must not run as root, but its user may be root.`;
     case "deadline_exceeded":

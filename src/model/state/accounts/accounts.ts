@@ -18,6 +18,9 @@ export type AccessRequest = {
   readonly name: string;
 };
 
+/** Exists in every namespace. Each node fills it with the CA certificate of its own API. */
+export const apiAuthoritySet = { kind: "ConfigMap", name: "kube-root-ca.crt" } as const;
+
 const verbs = ["get", "list", "watch"];
 const viewRules: AccessRule[] = [
   {

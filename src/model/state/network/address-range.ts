@@ -7,6 +7,7 @@ export const defaultAddressRange = "198.18.0.0/15";
 export const reservedAddresses = 256;
 
 const apiOffset = 254;
+export const apiPort = 443;
 
 /** The address of `kubernetes.default`, at which pods reach the API of their own node. */
 export function apiAddress(range: string): string {

@@ -90,6 +90,54 @@ export async function createNodeCertificate(options: {
   return certificate.toString("pem");
 }
 
+/**
+ * Creates a server certificate, and a CA that can sign no other because its key is discarded. Both
+ * have the key identifiers that strict clients, such as Python's, require.
+ */
+export async function createServerChain(server: {
+  readonly names: readonly string[];
+  readonly address: string;
+}) {
+  const generate = () => webcrypto.subtle.generateKey(signing, true, ["sign", "verify"]);
+  const [caKeys, keys] = [await generate(), await generate()];
+  const issuer = "CN=Skein node CA";
+  const issue = async (
+    subject: string,
+    publicKey: webcrypto.CryptoKey,
+    extensions: x509.Extension[],
+  ) => {
+    const certificate = await x509.X509CertificateGenerator.create({
+      serialNumber: randomSerial(),
+      subject,
+      issuer,
+      notBefore,
+      notAfter: noExpiry,
+      publicKey,
+      signingKey: caKeys.privateKey,
+      signingAlgorithm: signing,
+      extensions: [
+        ...extensions,
+        await x509.SubjectKeyIdentifierExtension.create(publicKey),
+        await x509.AuthorityKeyIdentifierExtension.create(caKeys.publicKey),
+      ],
+    });
+    return `${certificate.toString("pem")}\n`;
+  };
+  const ca = await issue(issuer, caKeys.publicKey, [
+    new x509.BasicConstraintsExtension(true, 0, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
+  ]);
+  const cert = await issue(`CN=${server.names[0]}`, keys.publicKey, [
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+    new x509.SubjectAlternativeNameExtension([
+      ...server.names.map((value) => ({ type: "dns", value }) as const),
+      { type: "ip", value: server.address },
+    ]),
+  ]);
+  return { ca, cert, key: await exportPem(keys.privateKey) };
+}
+
 async function exportPem(key: webcrypto.CryptoKey): Promise<string> {
   const der = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", key));
   return createPrivateKey({ key: der, format: "der", type: "pkcs8" })

@@ -1,0 +1,232 @@
+// Gives the containers of this node's pods their variables and files, and keeps the files current.
+
+import { hash } from "node:crypto";
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import {
+  type ContainerRequest,
+  type ContainerRuntime,
+  containerLabels,
+  type RuntimeInfo,
+} from "../../../agent/runtime/index.ts";
+import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
+import { type Abortable, CodedError, messageOf, type TaskId } from "../../../lib/index.ts";
+import { labelForContainers } from "../../../lib/io/selinux.ts";
+import { containersOf, type MountSpec, type TaskTemplate } from "../../../model/spec/index.ts";
+import type { ProjectionSpec, SetReference } from "../../../model/spec/pods/input-spec.ts";
+import { apiAuthoritySet } from "../../../model/state/accounts/accounts.ts";
+import { findValueSet, setsOfEntries } from "../../../model/state/secrets/value-sets.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { PrestartHook } from "../../../node/feature.ts";
+import { signPodToken } from "../../../node/pki/pod-tokens.ts";
+import type { NodeSigner } from "../../../transport/node-signer.ts";
+import { mayStartContainers } from "../../secrets/index.ts";
+import { MemoryFiles } from "../../secrets/io/memory-files.ts";
+import type { ValueSets } from "../../secrets/value-sets.ts";
+import { Environment } from "../environment.ts";
+import { findPodFacts, listImplicitVariables } from "../pod-facts.ts";
+import { listNested, listProjections, resolveFiles, toRelativePath } from "../projections.ts";
+import type { InputContext } from "../resolve-inputs.ts";
+import { addMountPoint, findCurrentFiles, swapFiles } from "./projected-directory.ts";
+
+export type PodInputsDeps = Pick<NodeContext, "state" | "logger"> & {
+  readonly runtime: Pick<ContainerRuntime, "info" | "list">;
+  readonly valueSets: Pick<ValueSets, "open">;
+  readonly signer: NodeSigner;
+  readonly readApiAuthority: () => Promise<string>;
+  /** On a tmpfs. */
+  readonly directory: string;
+};
+
+type Pod = InputContext & { readonly task: TaskId; readonly engine: RuntimeInfo };
+type Container = Pod & { readonly name: string; readonly template: TaskTemplate };
+
+export class PodInputs {
+  readonly #deps: PodInputsDeps;
+  readonly #memory: MemoryFiles;
+  readonly #digestKey: Uint8Array;
+  /** By task and directory: the versions of the sources that were last written. */
+  readonly #written = new Map<TaskId, Map<string, string>>();
+  #engine: RuntimeInfo | undefined;
+
+  constructor(deps: PodInputsDeps) {
+    this.#deps = deps;
+    this.#memory = new MemoryFiles(deps.directory);
+    // Private to this node, and the same after a restart.
+    this.#digestKey = deps.signer.sign(Buffer.from("skein projected files"));
+  }
+
+  /** `bindVolumes` needs the environment for its subpaths, and its mounts may lie inside ours. */
+  async prepare(
+    planned: ContainerRequest,
+    bindVolumes: PrestartHook,
+    options: Abortable,
+  ): Promise<ContainerRequest> {
+    const pod = await this.#findPod(planned.taskId, planned.pod?.address, options);
+    if (pod === undefined)
+      throw new Error("The task was stopped while it was starting. No action is needed.");
+    const state = this.#deps.state.get();
+    const projections = listProjections(state, pod.pod, planned.template);
+    const environment = new Environment([
+      ...listImplicitVariables(state, pod.pod),
+      ...Object.entries(planned.template.environment),
+    ]);
+    await environment.add(pod, planned.template.variables ?? []);
+    const resolved = { ...planned.template, environment: Object.fromEntries(environment.values) };
+    const request = await bindVolumes({ ...planned, template: resolved }, options);
+    const container = {
+      ...pod,
+      name: request.labels[containerLabels.container] ?? "",
+      template: request.template,
+    };
+    const mounts = await this.#mount(container, projections, environment);
+    const expand = (argv?: readonly string[]) => argv?.map((each) => environment.expand(each));
+    const { entrypoint, command } = request.template;
+    return {
+      ...request,
+      template: {
+        ...request.template,
+        mounts,
+        entrypoint: expand(entrypoint),
+        command: expand(command),
+      },
+    };
+  }
+
+  /** Rewrites the directories whose sources have changed. One failure does not hold up the rest. */
+  async refresh(options: Abortable): Promise<void> {
+    const failures: unknown[] = [];
+    for (const task of this.#memory.tasks) {
+      const pod = await this.#findPod(task, undefined, options);
+      const containers = pod
+        ? containersOf(pod.pod.template).map((each) => ({ ...pod, ...each }))
+        : [];
+      for (const container of containers) {
+        const live = (container.template.projections ?? []).filter(
+          (each) => !each.subpath && findCurrentFiles(this.#pathOf(container, each.target)),
+        );
+        for (const projection of live)
+          await this.#write(container, projection).catch((error: unknown) => failures.push(error));
+      }
+    }
+    // A missing source needs no retry, since its return is a change.
+    const failure = failures.find(
+      (each) => !(each instanceof CodedError && each.reason === "config_unavailable"),
+    );
+    if (failure !== undefined) throw failure;
+  }
+
+  /** A container needs its directories until it exits. Returns whether any are left for that reason. */
+  async removeEnded(options: Abortable): Promise<boolean> {
+    const { state, runtime } = this.#deps;
+    const ended = new Set(
+      [...this.#memory.tasks].filter((id) => !mayStartContainers(state.get().tasks.get(id))),
+    );
+    if (ended.size === 0) return false;
+    const running = (await runtime.list(options)).filter((each) => each.state.kind === "running");
+    const exited = ended.difference(new Set(running.map(({ taskId }) => taskId)));
+    this.#memory.retain((id) => !exited.has(id));
+    for (const id of exited) this.#written.delete(id);
+    return exited.size < ended.size;
+  }
+
+  async #findPod(
+    task: TaskId,
+    address: string | undefined,
+    options: Abortable,
+  ): Promise<Pod | undefined> {
+    const { state, runtime, signer, valueSets, readApiAuthority } = this.#deps;
+    this.#engine ??= await runtime.info(options);
+    const pod = findPodFacts(state.get(), task, { capacity: this.#engine, address });
+    if (pod === undefined || !mayStartContainers(state.get().tasks.get(task))) return undefined;
+    const { namespace, sandbox } = pod;
+    const opened = new Map<object, ReturnType<ValueSets["open"]>>();
+    const openSet = async ({ kind, name }: SetReference) => {
+      if (kind === apiAuthoritySet.kind && name === apiAuthoritySet.name)
+        return new Map([["ca.crt", Buffer.from(await readApiAuthority())]]);
+      const set = findValueSet(state.get(), { kind, namespace, name });
+      return set && (await opened.getOrInsertComputed(set, () => valueSets.open(set, options)));
+    };
+    const account = { namespace, name: sandbox.serviceAccount ?? "" };
+    return {
+      task,
+      pod,
+      engine: this.#engine,
+      openSet,
+      signToken: (audience) => signPodToken(signer, task, account, audience),
+    };
+  }
+
+  /** Returns all mounts of the container. Inner ones come first, since their type must be known. */
+  async #mount(
+    container: Container,
+    projections: readonly ProjectionSpec[],
+    environment: Environment,
+  ) {
+    const mounts = [...container.template.mounts];
+    if (projections.length > 0) await this.#makeDirectory(container.task);
+    for (const projection of projections.toSorted((a, b) => b.target.length - a.target.length)) {
+      const { target, subpath, expandsSubpath } = projection;
+      const root = this.#pathOf(container, target);
+      let source = root;
+      if (!subpath) addMountPoints(root, target, mounts);
+      // A restart can do with the files of the last run.
+      await this.#write(container, projection).catch((error: unknown) => {
+        if (findCurrentFiles(root) === undefined) throw error;
+      });
+      if (subpath) {
+        const path = toRelativePath(
+          expandsSubpath ? environment.expandPath(subpath) : subpath,
+          target,
+        );
+        source = join(findCurrentFiles(root) ?? root, path);
+        addMountPoint(source, "directory");
+        addMountPoints(source, target, mounts);
+      }
+      mounts.push({ kind: "bind", source, target, readOnly: true });
+    }
+    return mounts;
+  }
+
+  async #write(container: Container, projection: ProjectionSpec): Promise<void> {
+    const { task, pod, template, engine } = container;
+    const path = this.#pathOf(container, projection.target);
+    const sets = setsOfEntries(pod.namespace, projection.files).map(
+      (name) => findValueSet(this.#deps.state.get(), name)?.version,
+    );
+    const version = JSON.stringify([sets, pod.labels, pod.annotations]);
+    if (this.#written.get(task)?.get(path) === version && findCurrentFiles(path)) return;
+    const files = await resolveFiles(container, projection, template);
+    const root = template.engine?.userNamespace === "host" ? undefined : engine.remappedRoot;
+    // The task may have been cleaned up meanwhile.
+    this.#memory.makeDirectory(task);
+    swapFiles(
+      path,
+      files.map((file) => toHostOwner(file, root)),
+      this.#digestKey,
+    );
+    this.#written.getOrInsert(task, new Map()).set(path, version);
+  }
+
+  /** Files inherit its SELinux label. An engine that does not confine containers needs none. */
+  async #makeDirectory(taskId: TaskId): Promise<void> {
+    await labelForContainers([this.#memory.makeDirectory(taskId)]).catch((error: unknown) =>
+      this.#deps.logger.warn(
+        { taskId, error: messageOf(error) },
+        "failed to set SELinux labels on secret files",
+      ),
+    );
+  }
+
+  #pathOf({ task, name }: Container, target: string): string {
+    return join(this.#deps.directory, task, hash("sha256", `${name}\0${target}`).slice(0, 24));
+  }
+}
+
+function addMountPoints(root: string, target: string, mounts: readonly MountSpec[]): void {
+  for (const { mount, path } of listNested(target, mounts)) {
+    const found =
+      mount.kind === "bind" ? statSync(mount.source ?? "", { throwIfNoEntry: false }) : undefined;
+    addMountPoint(join(root, path), found?.isDirectory() === false ? "file" : "directory");
+  }
+}

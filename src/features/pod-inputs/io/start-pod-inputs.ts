@@ -1,0 +1,61 @@
+import { existsSync, rmSync } from "node:fs";
+import { abortOnDispose, selectChanges, startController } from "../../../lib/index.ts";
+import { lazy } from "../../../lib/lazy.ts";
+import { tasksOnNode } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { Feature, PrestartHook } from "../../../node/feature.ts";
+import { podFilesPath } from "../../../node/paths.ts";
+import { createNodeSigner } from "../../../transport/io/pki/node-signer.ts";
+import type { PodInputsDeps } from "./pod-inputs.ts";
+
+const debounceMs = 200;
+const retryMaxMs = 15_000;
+/** How often the containers of a stopping pod are checked. */
+const exitPollMs = 3_000;
+
+/** Returns a prestart hook that wraps `bindVolumes`. The rest is loaded with the node's first pod. */
+export function startPodInputs(
+  context: NodeContext,
+  sources: Pick<PodInputsDeps, "valueSets" | "readApiAuthority">,
+  bindVolumes: PrestartHook,
+) {
+  const { self, state, isSettled, removedBy, clock, logger, resources } = context;
+  const directory = podFilesPath(self);
+  resources.defer(() => {
+    if (removedBy.get() !== undefined) rmSync(directory, { recursive: true, force: true });
+  });
+  const signal = abortOnDispose(resources);
+  const load = lazy(async () => {
+    const { PodInputs } = await import("./pod-inputs.ts");
+    const inputs = new PodInputs({
+      ...context,
+      ...sources,
+      directory,
+      signer: createNodeSigner(context.identity),
+    });
+    const controller = startController({
+      watch: [isSettled, selectChanges(state, (now) => [now.objects, tasksOnNode(now, self)])],
+      reconcile: async (options) => {
+        if (!isSettled.get()) return;
+        if (await inputs.removeEnded(options)) controller.wakeAfter(exitPollMs);
+        await inputs.refresh(options);
+      },
+      delayMs: debounceMs,
+      retryMaxMs,
+      failureMessage: "failed to update the projected files of pods; will retry",
+      clock,
+      logger,
+      signal,
+    });
+    return { inputs, controller };
+  });
+  if (existsSync(directory)) load().catch(context.onFatal);
+  return {
+    prestart: async (request, options) => {
+      if (request.pod === undefined) return await bindVolumes(request, options);
+      const { inputs, controller } = await load();
+      // A source may change, or the task may stop, while its files are written.
+      return await inputs.prepare(request, bindVolumes, options).finally(() => controller.wake());
+    },
+  } satisfies Feature;
+}

@@ -1,0 +1,104 @@
+// Plans the projected directories of a container, and their files.
+
+import type { TaskTemplate } from "../../model/spec/index.ts";
+import type { ProjectionSpec } from "../../model/spec/pods/input-spec.ts";
+import { apiAuthoritySet, findAccount } from "../../model/state/accounts/accounts.ts";
+import type { ClusterState } from "../../model/state/index.ts";
+import type { PodFacts } from "./pod-facts.ts";
+import { type InputContext, inputError, resolveEntry } from "./resolve-inputs.ts";
+
+export type ProjectedFile = {
+  readonly path: string;
+  readonly content: string | Uint8Array;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+};
+
+/** The files are in the node's memory, and a spec can repeat one value many times. */
+const maxDirectoryBytes = 16 * 2 ** 20;
+
+const tokenProjection: ProjectionSpec = {
+  target: "/var/run/secrets/kubernetes.io/serviceaccount",
+  files: [
+    { name: "token", mode: 0o644, source: { kind: "token" } },
+    { name: "namespace", mode: 0o644, source: { kind: "field", path: "metadata.namespace" } },
+    { name: "", mode: 0o644, source: { kind: "all", set: apiAuthoritySet } },
+  ],
+};
+
+/** The container's own projections, and then that of its service account. */
+export function listProjections(
+  state: ClusterState,
+  { namespace, sandbox }: PodFacts,
+  { projections = [], mounts }: TaskTemplate,
+): readonly ProjectionSpec[] {
+  const { serviceAccount: name, mountsToken } = sandbox;
+  const isTaken = [...projections, ...mounts].some(
+    ({ target }) => unalias(target) === unalias(tokenProjection.target),
+  );
+  if (name === undefined || mountsToken === false || isTaken) return projections;
+  const account = findAccount(state, { namespace, name });
+  if (account === undefined)
+    throw inputError(
+      `The ServiceAccount ${namespace}/${name} does not exist`,
+      "create it, or change serviceAccountName",
+    );
+  return (mountsToken ?? account.mountsToken ?? true)
+    ? [...projections, tokenProjection]
+    : projections;
+}
+
+/** Owners are as the container sees them. */
+export async function resolveFiles(
+  context: InputContext,
+  { target, files }: ProjectionSpec,
+  { user = "" }: TaskTemplate,
+): Promise<readonly ProjectedFile[]> {
+  const { fsGroup } = context.pod.sandbox;
+  const byPath = new Map<string, ProjectedFile>();
+  let bytes = 0;
+  for (const entry of files) {
+    const mode = fsGroup === undefined ? entry.mode : entry.mode | 0o440;
+    const uid = (entry.source.kind === "token" && Number.parseInt(user, 10)) || 0;
+    for (const [name, content] of await resolveEntry(context, entry)) {
+      const path = toRelativePath(name, target);
+      byPath.set(path, { path, content, mode, uid, gid: fsGroup ?? 0 });
+      bytes += content.length;
+    }
+    if (bytes > maxDirectoryBytes)
+      throw inputError(
+        `The files at ${target} exceed ${maxDirectoryBytes / 2 ** 20} MiB`,
+        "put large data into an image or a claim",
+      );
+  }
+  return [...byPath.values()];
+}
+
+/** Normalizes a path inside the directory at `target`, where names that start with `..` are reserved. */
+export function toRelativePath(path: string, target: string): string {
+  const names = path.split("/").filter((name) => name !== "" && name !== ".");
+  if (!names.includes("..") && !names[0]?.startsWith("..")) return names.join("/");
+  throw inputError(`A path in the volume at ${target} has ".."`, "use a path inside the volume");
+}
+
+/** The mounts that lie directly in the one at `target`, with their relative paths. */
+export function listNested<Mount extends { readonly target: string }>(
+  target: string,
+  mounts: readonly Mount[],
+) {
+  const isInside = (inner: string, outer: string) =>
+    unalias(inner).startsWith(`${unalias(outer)}/`);
+  const inside = mounts.filter((each) => isInside(each.target, target));
+  return inside
+    .filter((each) => !inside.some((other) => isInside(each.target, other.target)))
+    .map((mount) => ({
+      mount,
+      path: toRelativePath(unalias(mount.target).slice(unalias(target).length), target),
+    }));
+}
+
+/** In most images, /var/run is a link to /run. */
+function unalias(path: string): string {
+  return path.replace(/^\/var\/run\//, "/run/");
+}
