@@ -159,6 +159,8 @@ export function rescheduleFailedStart(draft: PlanDraft, task: Task): boolean {
   const { startFailures = 0, phase } = status ?? {};
   const isDue = startFailures >= startsBeforeMove || (phase === "failed" && startFailures > 0);
   if (!isDue || service === undefined || isTiedToNodes(service)) return false;
+  // A pod waits where it is for its image, values and volumes.
+  if (service.spec.template.sandbox !== undefined) return false;
   if (!hasOtherEligibleNode(view, service, task) || !isNodeFault(view, service, task)) return false;
   const name = view.node(task.nodeId)?.node.name ?? task.nodeId;
   draft.stop(task, notStartedReason(name, reportedFailure(status)));
@@ -208,6 +210,7 @@ function hasOtherEligibleNode(
       each.node.id !== nodeId &&
       each.status === "alive" &&
       each.node.eligibility === "active" &&
+      (!each.node.isCordoned || isTiedToNodes(service)) &&
       findUnmetConstraint(service.spec, each) === undefined,
   );
 }
@@ -231,5 +234,6 @@ function failedAtMs(view: SchedulerView, task: Task): number {
 
 /** A task that must never restart is not replaced either, so that its failure stays visible. */
 function isReplaceable(view: SchedulerView, task: Task): boolean {
-  return templateOf(view.stateFor(task.service), task)?.restart.condition !== "none";
+  const template = templateOf(view.stateFor(task.service), task);
+  return template?.restart.condition !== "none" && template?.sandbox?.naming.kind !== "fixed";
 }

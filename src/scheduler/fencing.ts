@@ -1,8 +1,12 @@
 // The scheduler's side of failover: waiting out fencing leases, and keeping originals for
 // `keep-original`.
 
+import { splitServiceKey } from "../lib/index.ts";
 import { leaseMs } from "../model/spec/index.ts";
+import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import type { Service, Task } from "../model/state/index.ts";
+import { identifyPod, podIdentity } from "../model/state/objects/pod-identity.ts";
+import { stoppedTasks } from "../model/state/task-indexes.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import type { LeavingCause, SlotState } from "./slots.ts";
 
@@ -52,4 +56,32 @@ export function findLostOriginal(
     .runningTasks(key)
     .filter((task) => task.slot === slot && draft.view.isLost(task))
     .find((task) => mayReturn(service, task, "lost"));
+}
+
+/** The name that every pod of a slot has. Undefined if each has its own. */
+export function stableName(spec: Service["spec"], slot: number): string | undefined {
+  const { sandbox } = spec.template;
+  return sandbox && hasStableNames(spec)
+    ? identifyPod(spec, sandbox, { id: "", slot }).name
+    : undefined;
+}
+
+/**
+ * Finds a stopped pod that has a slot's name and may still run, even one of a removed service. Only
+ * its node's confirmation, the node's removal or a forced deletion frees the name.
+ */
+export function findNamesake(
+  draft: PlanDraft,
+  { spec }: Service,
+  slot: SlotState,
+): Task | undefined {
+  const name = stableName(spec, slot.slot);
+  if (name === undefined) return undefined;
+  const { view } = draft;
+  return [...draft.stoppedTasks(slot.service), ...stoppedTasks(view.state).values()].find(
+    (task) =>
+      splitServiceKey(task.service).namespace === spec.namespace &&
+      !view.hasEnded(task) &&
+      podIdentity(view.state, task)?.name === name,
+  );
 }

@@ -2,6 +2,7 @@
 
 import type { ServiceKey, TaskId } from "../lib/index.ts";
 import { reservationOf, type TaskTemplate } from "../model/spec/index.ts";
+import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import {
   activeRolloutSpec,
   getsTraffic,
@@ -14,12 +15,13 @@ import { findUnmetDependency } from "./dependencies.ts";
 import {
   explainBackoff,
   explainDependency,
+  explainUnconfirmedStop,
   explainUnplaceable,
   explainWaitingForStop,
   type PlacementRefusal,
 } from "./explain/pending.ts";
 import { countPlacementFailures, isFailing, recentFailures, retryAtMs } from "./failures.ts";
-import { findLostOriginal, isFenced, mayRunUnobserved } from "./fencing.ts";
+import { findLostOriginal, findNamesake, isFenced, mayRunUnobserved } from "./fencing.ts";
 import { awaitsImage } from "./image-prefetch.ts";
 import { fitsWhenEmpty, storageRefusals } from "./placement/feasibility.ts";
 import { type Placement, placeTask } from "./placement/placement.ts";
@@ -61,7 +63,8 @@ function findStoppingPredecessor(
 
 /**
  * Creates a task in an empty slot, unless it is backing off or its predecessor is still stopping.
- * Returns whether the task was created or will be shortly.
+ * A surge pod is created the same way, beside the slot's leaving one. Returns whether the task was
+ * created or will be shortly.
  */
 export function fillSlot(
   draft: PlanDraft,
@@ -71,9 +74,12 @@ export function fillSlot(
 ): boolean {
   // A node that is down gets its global tasks when it returns.
   if (slotState.only !== undefined && !draft.view.isAlive(slotState.only)) return false;
-  const before = findStoppingPredecessor(draft, service, slotState);
+  const namesake = findNamesake(draft, service, slotState);
+  const before = namesake ?? findStoppingPredecessor(draft, service, slotState);
   if (before !== undefined) {
-    draft.explain(explainWaitingForStop(slotState, draft.view.nodeNameOf(before)));
+    const isUnconfirmed = namesake !== undefined && draft.view.isDown(namesake.nodeId);
+    const explain = isUnconfirmed ? explainUnconfirmedStop : explainWaitingForStop;
+    draft.explain(explain(slotState, draft.view.nodeNameOf(before)));
     return true;
   }
   const target = chooseRevisionForEmptySlot(draft, slotState.service, service);
@@ -95,7 +101,9 @@ export function fillSlot(
     failed === undefined
       ? "Fills an empty slot of the service."
       : `Replaces the task that failed on ${draft.view.nodeNameOf(failed)}.`;
-  createTask(draft, slotState, placement, target, reason);
+  const [outdated] = slotState.leaving;
+  const why = outdated ? describeReplacement(draft, outdated) : reason;
+  createTask(draft, slotState, placement, target, why, outdated?.task.id);
   return true;
 }
 
@@ -151,7 +159,10 @@ export function replaceSlotTask(
   const movesWriter =
     (first.cause === "drain" || first.cause === "constraint") &&
     exclusiveStorage(service, target.template, slotState.slot).some(({ isRoaming }) => !isRoaming);
-  if (placement.kind === "placed" && (isFenced(service) || movesWriter)) {
+  if (
+    placement.kind === "placed" &&
+    (isFenced(service) || movesWriter || hasStableNames(service.spec))
+  ) {
     for (const { task, cause } of slotState.leaving) draft.stop(task, fencedReason(cause));
     return true;
   }

@@ -234,7 +234,7 @@ export class PlanDraft {
   setRollout(
     service: ServiceKey,
     state: RolloutState,
-    more: Pick<RolloutChange, "cause" | "promoted" | "forgivenRestarts"> = {},
+    more: Pick<RolloutChange, "cause" | "promoted" | "progress" | "forgivenRestarts"> = {},
   ): void {
     this.#rollouts.push({ service, state, ...more, atMs: this.view.now });
     this.#touch(service);

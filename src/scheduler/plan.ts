@@ -20,9 +20,10 @@ import { planJob } from "./jobs/job.ts";
 import { probeOf } from "./placement/storage-search.ts";
 import { PlanDraft, type UpdateTasks } from "./plan-draft.ts";
 import { pruneStoppedTasks } from "./prune-tasks.ts";
-import { stopExcessReplicas, stopMisplacedGlobals, vacantSlots } from "./replicas.ts";
+import { prepareSlots } from "./replicas.ts";
 import { planBlueGreen } from "./rollout/blue-green.ts";
 import { evaluateCanary } from "./rollout/canary.ts";
+import { planPods } from "./rollout/pod-rollout.ts";
 import { evaluateRollout, reconcileSlots } from "./rollout/rollout.ts";
 import {
   defaultSchedulerSettings,
@@ -31,7 +32,6 @@ import {
   SchedulerView,
   type SchedulerViewInput,
 } from "./scheduler-view.ts";
-import { globalSlots, occupiedSlots, type SlotState } from "./slots.ts";
 import { lockedReason } from "./stop-reasons.ts";
 
 export type PlanInput = Pick<SchedulerViewInput, "assumesAcks"> & {
@@ -86,12 +86,10 @@ export function plan(input: PlanInput): Plan {
  * Higher priorities come first, so that no task is placed only to be preempted. Removed services
  * come last.
  */
-export function planningOrder({
-  services,
-}: ClusterState): (a: ServiceKey, b: ServiceKey) => number {
+export function planningOrder(state: ClusterState): (a: ServiceKey, b: ServiceKey) => number {
   const rank = (key: ServiceKey) => {
-    const service = services.get(key);
-    return service === undefined ? Number.MIN_SAFE_INTEGER : priorityOf(service);
+    const service = state.services.get(key);
+    return service === undefined ? Number.MIN_SAFE_INTEGER : priorityOf(service, state);
   };
   return (a, b) => rank(b) - rank(a) || compareText(a, b);
 }
@@ -117,6 +115,10 @@ function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): 
     return;
   }
   stopFailedTasks(draft, key);
+  if (service.spec.update.pods !== undefined) {
+    planPods(draft, key, service);
+    return;
+  }
   if (evaluateRollout(draft, key, service)) return;
   evaluateCanary(draft, key, service);
   const reconcile = (target: Service) =>
@@ -124,17 +126,6 @@ function reconcileService(draft: PlanDraft, key: ServiceKey, service: Service): 
   const { strategy } = activeRolloutSpec(service);
   if (strategy?.kind !== "blue-green") reconcile(service);
   else planBlueGreen(draft, key, { service, keepMs: strategy.keepMs }, reconcile);
-}
-
-function prepareSlots(draft: PlanDraft, key: ServiceKey, service: Service): readonly SlotState[] {
-  if (service.spec.mode.kind === "global") {
-    const slots = globalSlots(draft, key, service);
-    stopMisplacedGlobals(draft, key, slots);
-    return slots;
-  }
-  stopExcessReplicas(draft, key, service);
-  const occupied = occupiedSlots(draft, key, service);
-  return [...occupied, ...vacantSlots(draft, key, service, occupied)];
 }
 
 /** Stops tasks whose volumes are locked. Job tasks are left to finish instead. */

@@ -11,6 +11,7 @@ import {
 } from "../model/state/index.ts";
 import { maxRetainedFailures, recentFailures } from "./failures.ts";
 import type { PlanDraft } from "./plan-draft.ts";
+import { isRestorable } from "./rollout/pod-slots.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
 import { findLastVolumeHolder } from "./rollout/update-order.ts";
 import { isUpToDate } from "./scheduler-view.ts";
@@ -36,8 +37,9 @@ export function pruneStoppedTasks(
   const ended = draft
     .tasksOf(key)
     .filter((task) => task.desired === "stopped" && draft.view.hasEnded(task));
-  // A job has no rollout: each run has its own revision.
-  const hasRollout = service !== undefined && !isJobMode(service.spec.mode);
+  // A job has no rollout: each run has its own revision. That of pods records its progress.
+  const hasRollout =
+    service !== undefined && !isJobMode(service.spec.mode) && !service.spec.update.pods;
   const marker = !hasRollout ? undefined : findRolloutMarker(draft, key, service, ended);
   for (const task of ended) {
     if (draft.isFull) return;
@@ -52,7 +54,16 @@ function isNeeded(draft: PlanDraft, service: Service, task: Task): boolean {
     isRecentFailure(draft, service, task) ||
     explainsEmptySlot(draft, service, task) ||
     keepsSlot(draft, service, task) ||
+    awaitsRestore(draft, service, task) ||
     locatesAnonymousVolumes(draft, service, task)
+  );
+}
+
+/** Until its slot has another pod, only a disrupted one shows that the slot was not updated yet. */
+function awaitsRestore(draft: PlanDraft, service: Service, task: Task): boolean {
+  return (
+    isRestorable(service, task) &&
+    !draft.runningTasks(task.service).some(({ slot }) => slot === task.slot)
   );
 }
 

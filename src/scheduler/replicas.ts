@@ -12,16 +12,33 @@ import {
 import { mayRunUnobserved } from "./fencing.ts";
 import { pinningVolumes } from "./placement/shared-volumes.ts";
 import { countByNode, type PlanDraft } from "./plan-draft.ts";
+import { isRestorable } from "./rollout/pod-slots.ts";
 import { isStable } from "./rollout/rollout.ts";
-import { occupiedSlots, type SlotState } from "./slots.ts";
+import { emptySlot, globalSlots, occupiedSlots, type SlotState, tasksAt } from "./slots.ts";
 import { wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
+
+/** Stops the tasks that a service has no slot for, and returns all of its slots. */
+export function prepareSlots(
+  draft: PlanDraft,
+  key: ServiceKey,
+  service: Service,
+): readonly SlotState[] {
+  if (service.spec.mode.kind === "global") {
+    const slots = globalSlots(draft, key, service);
+    stopMisplacedGlobals(draft, key, slots);
+    return slots;
+  }
+  stopExcessReplicas(draft, key, service);
+  const occupied = occupiedSlots(draft, key, service);
+  return [...occupied, ...vacantSlots(draft, key, service, occupied)];
+}
 
 /**
  * Stops excess replicas. It prefers, in order: those not serving, those not yet stable, those whose
  * slot number does not matter, those due for replacement, the newest, and those with the most
  * siblings on their node.
  */
-export function stopExcessReplicas(draft: PlanDraft, key: ServiceKey, service: Service): void {
+function stopExcessReplicas(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const desired = desiredReplicas(service);
   const occupied = occupiedSlots(draft, key, service);
   if (occupied.length <= desired) return;
@@ -38,7 +55,7 @@ export function stopExcessReplicas(draft: PlanDraft, key: ServiceKey, service: S
 }
 
 /** Stops a global service's tasks on nodes that are no longer eligible. */
-export function stopMisplacedGlobals(
+function stopMisplacedGlobals(
   draft: PlanDraft,
   key: ServiceKey,
   desired: readonly SlotState[],
@@ -51,7 +68,7 @@ export function stopMisplacedGlobals(
 }
 
 /** The empty slots of a replicated service, in the order in which to fill them. */
-export function vacantSlots(
+function vacantSlots(
   draft: PlanDraft,
   key: ServiceKey,
   service: Service,
@@ -75,12 +92,13 @@ export function vacantSlots(
   withData.forEach(offer);
   for (const task of reserving) offer(task.slot);
   for (let slot = 1; slots.length < missing; slot += 1) offer(slot);
-  return slots.map((slot) => ({ service: key, slot, only: undefined, staying: [], leaving: [] }));
+  return slots.map((slot) => emptySlot(key, slot));
 }
 
 function reservesSlot(draft: PlanDraft, service: Service, task: Task): boolean {
   if (task.desired === "running") return false;
   if (wasStoppedAsFailed(task)) return task.revision === service.revision;
+  if (isRestorable(service, task)) return true;
   if (wasStoppedFirst(task) || wasStoppedForLock(task)) return true;
   return (
     activeRolloutSpec(service).order === "stop-first" &&
@@ -135,8 +153,4 @@ function retentionScore(draft: PlanDraft, service: Service, slot: SlotState): nu
   const stable = serving.filter((task) => isStable(draft, service, task));
   if (stable.length === 0) return serving.length === 0 ? 0 : 1;
   return slot.staying.some((task) => stable.includes(task)) ? 3 : 2;
-}
-
-function tasksAt({ staying, leaving }: SlotState): readonly Task[] {
-  return [...staying, ...leaving.map(({ task }) => task)];
 }

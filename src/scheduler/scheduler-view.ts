@@ -3,6 +3,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { countIndex, filterIndex } from "../lib/map-index.ts";
 import { fenceNoticeMs, PortClaims } from "../model/spec/index.ts";
+import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import {
   areRevisionsEquivalent,
   type ClusterNode,
@@ -20,6 +21,8 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../model/state/index.ts";
+import { recordsOf } from "../model/state/objects/stored-object.ts";
+import { findPriority } from "../model/state/scheduling/priority-classes.ts";
 import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
 import { ReadSet } from "./read-set.ts";
 import { type NodeTraits, type SchedulingReport, traitsOf } from "./scheduling-report.ts";
@@ -224,11 +227,19 @@ export class SchedulerView {
 
   /** The lowest priority of any service. A service at this priority cannot preempt. */
   get lowestPriority(): number {
-    return Math.min(...priorities(this.state.services).keys());
+    const classes = recordsOf(this.state, "priority")
+      .values()
+      .map(({ record }) => record.value);
+    return Math.min(...priorities(this.state.services).keys(), ...classes);
   }
 
   isAlive(nodeId: NodeId): boolean {
     return this.node(nodeId)?.status === "alive";
+  }
+
+  /** Whether a node or its engine has been down for longer than the default failover delay. */
+  isDown(nodeId: NodeId): boolean {
+    return this.hasPassed(this.node(nodeId)?.lostAtMs ?? Infinity);
   }
 
   /** Whether the task's node has been down long enough for the task to be replaced. */
@@ -244,7 +255,10 @@ export class SchedulerView {
   lostAtMs(task: Task): number | undefined {
     const node = this.node(task.nodeId);
     if (node?.lostAtMs === undefined) return undefined;
-    const failover = this.service(task.service)?.spec.failover;
+    const spec = this.service(task.service)?.spec;
+    // Only the operator can tell that such a pod is gone, and not just unreachable.
+    if (spec && hasStableNames(spec)) return undefined;
+    const failover = spec?.failover;
     // A node without its engine cannot enforce the lease, so only the engine can confirm the stop.
     if (failover?.isFenced === true && node.status === "alive") return undefined;
     if (failover?.afterMs === undefined) return node.lostAtMs;
@@ -417,8 +431,12 @@ function summarizeRouting(view: SchedulerView): Routing {
   return { index, awaited };
 }
 
-export function priorityOf(service: Service | undefined): number {
-  return service?.spec.placement.priority ?? 0;
+/** Without `state`, stored priority classes are ignored. */
+export function priorityOf(
+  service: Service | undefined,
+  state: Pick<ClusterState, "objects"> = {},
+): number {
+  return (service && findPriority(state, service.spec)?.value) ?? 0;
 }
 
 const priorities = countIndex((service: Service) => [priorityOf(service)]);

@@ -35,6 +35,7 @@ export function areReportsEquivalent(
 export type NodeTraits = Readonly<ReturnType<typeof traitsOf>>;
 
 export function traitsOf(report: NodeReport) {
-  const { platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading } = report;
-  return { platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading };
+  const { runtime, platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading } =
+    report;
+  return { runtime, platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading };
 }

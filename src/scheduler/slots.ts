@@ -26,6 +26,14 @@ export type SlotState = {
   readonly leaving: readonly { readonly task: Task; readonly cause: LeavingCause }[];
 };
 
+export function tasksAt({ staying, leaving }: SlotState): readonly Task[] {
+  return [...staying, ...leaving.map(({ task }) => task)];
+}
+
+export function emptySlot(service: ServiceKey, slot: number): SlotState {
+  return { service, slot, only: undefined, staying: [], leaving: [] };
+}
+
 /** The slots of a replicated service that have a task that should run, in order. */
 export function occupiedSlots(
   draft: PlanDraft,
@@ -118,6 +126,8 @@ function evictionCause(
 ): LeavingCause | undefined {
   const node = view.node(task.nodeId);
   if (node?.node.eligibility === "drain") return "drain";
+  // A pod's rules apply only when it is placed.
+  if (spec.template.sandbox !== undefined) return undefined;
   return node !== undefined && findUnmetConstraint(spec, node) !== undefined
     ? "constraint"
     : undefined;

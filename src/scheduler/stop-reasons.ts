@@ -80,3 +80,9 @@ export function wasPreempted(task: Task): boolean {
 export function wasNotStarted(task: Task): boolean {
   return stopCodeOf(task) === "not_started";
 }
+
+/** Whether a task was stopped although neither it nor its service called for that. */
+export function wasDisrupted(task: Task): boolean {
+  const code = stopCodeOf(task);
+  return code === "deleted" || code === "evicted" || code === "displaced" || code === "preempted";
+}

@@ -11,6 +11,7 @@ import {
   isJobMode,
   type TaskTemplate,
 } from "../../model/spec/index.ts";
+import { isExemptFromUpdate } from "../../model/spec/pods/pod-update.ts";
 import {
   areRevisionsEquivalent,
   type ClusterNode,
@@ -133,6 +134,8 @@ function createUpdatedTest(
   const isCurrent = (task: Task) =>
     areRevisionsEquivalent(service, task.revision, service.revision);
   if (isJobMode(service.spec.mode)) return isCurrent;
+  if (service.spec.update.pods !== undefined)
+    return (task) => isCurrent(task) || isExemptFromUpdate(service.spec, task.slot);
   const replaced = new Set(desired.filter(isCurrent).map(({ replaces }) => replaces));
   return (task) => {
     const node = state.nodes.get(task.nodeId);

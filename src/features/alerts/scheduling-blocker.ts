@@ -42,8 +42,11 @@ const filterOrder: readonly RefusalCode[] = [
   "constraint",
   "not_alive",
   "draining",
+  "cordoned",
+  "priority_class",
   "engine_silent",
   "max_replicas_per_node",
+  "pod_topology",
   "equipment",
   "insufficient_cpu",
   "insufficient_memory",
@@ -148,6 +151,20 @@ function describeBlocker(
         remedy: `resume ${first.nodeName}${orAnother || ", or copy the volume to another node, adding one if needed"}`,
         actions: [resumeNodeAction(first.nodeName)],
       };
+    case "cordoned":
+      return {
+        cause: only(`${byCount(count, "is", "are")} cordoned`),
+        remedy: `uncordon ${first.nodeName}${orAnother}`,
+      };
+    case "priority_class":
+      return { cause: first.message, remedy: "create it, or remove priorityClassName" };
+    case "pod_topology":
+      return {
+        cause: `no node meets the pod's affinity and spread rules (${first.nodeName}: ${first.message})`,
+        remedy: "relax the rules, run fewer replicas, raise maxUnavailable, or add a node",
+        // The pod that is in the way may be stopping.
+        isTransient: true,
+      };
     case "engine_silent":
       return {
         cause: only(`${byCount(count, "has", "have")} an unresponsive container engine`),
@@ -231,6 +248,14 @@ function describeUnmetConstraints(
       isTransient: true,
     };
   }
+  if (spec.template.sandbox !== undefined) {
+    const { nodeName, message } = nearest.find((each) => each.message !== "") ?? first;
+    return {
+      cause: `no node meets the pod's requirements${message && ` (${nodeName}: ${message})`}`,
+      remedy:
+        "change its nodeSelector or node affinity, or label or add a node with a container engine",
+    };
+  }
   const unsatisfiable = constraints.find(
     (each) => !nearest.some(({ node }) => meets(node, [each])),
   );
@@ -274,7 +299,7 @@ function describeShortage(
   const text = what === "cpuMillis" ? formatCpus : formatBytes;
   const needed = reservationOf(service.spec.template)[what] ?? 0;
   const needs = `${byCount(tasks, "it", "each")} reserves ${text(needed)}${what === "memoryBytes" ? " of memory" : ""}`;
-  const less = "reserve less in deploy.resources.reservations";
+  const less = `reserve less in ${service.spec.owner ? "resources.requests" : "deploy.resources.reservations"}`;
   const volumeClause = volume === undefined ? "" : `, which holds ${describeData(volume)}`;
   if (best === undefined) {
     const max = Math.max(...nearest.map(({ tooSmall }) => tooSmall?.capacity[what] ?? 0));

@@ -1,7 +1,8 @@
 // The parts that all Kubernetes objects have in common.
 
 import type { IPod } from "kubernetes-models/v1/Pod";
-import { hashText } from "../../lib/text-hash.ts";
+
+export { escapeName, kubeNodeName } from "../../model/spec/pods/escape-name.ts";
 
 export type ObjectMeta = NonNullable<IPod["metadata"]>;
 
@@ -25,20 +26,6 @@ export function nameOf({ metadata }: KubeObject): string {
 /** Empty for a cluster-scoped object. */
 export function namespaceOf({ metadata }: KubeObject): string {
   return metadata?.namespace ?? "";
-}
-
-/** The name under which a native namespace or service appears. A DNS label stays as it is. */
-export function escapeName(name: string): string {
-  if (/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) return name;
-  const legal = name.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
-  return `${legal.slice(0, 54).replaceAll(/^-|-$/g, "") || "x"}-${hashText(name, 8)}`;
-}
-
-/** The name under which a node appears. Unlike other names, it may contain dots. */
-export function kubeNodeName(name: string): string {
-  const isSubdomain =
-    name.length <= 253 && name.split(".").every((part) => escapeName(part) === part);
-  return isSubdomain ? name : escapeName(name);
 }
 
 /** Returns a copy with some metadata replaced. */

@@ -1,28 +1,40 @@
 // Evaluates placement constraints against a node's attributes.
 
 import type { ServiceSpec } from "../spec/index.ts";
-import type { ClusterNode } from "./cluster-state.ts";
-import type { NodeReport } from "./observations.ts";
+import { matchesSelector } from "../spec/pods/label-selector.ts";
+import { isPlatformLabel, type KnownNode, selectableLabels } from "./scheduling/node-labels.ts";
 
-type Constraint = ServiceSpec["placement"]["constraints"][number];
-
-/** A node's replicated record and its latest report. */
-type KnownNode = {
-  readonly node: ClusterNode;
-  readonly report: Pick<NodeReport, "platform"> | undefined;
-};
+/** One of a service's constraints, or one requirement of a pod's node selector. */
+type Constraint = { readonly key: string; readonly operator: string; readonly value: string };
 
 /**
  * Returns the first placement constraint that a node does not meet, if any. Platform constraints
  * pass until the node has reported.
  */
 export function findUnmetConstraint(spec: ServiceSpec, node: KnownNode): Constraint | undefined {
-  return spec.placement.constraints.find(({ key, operator, value }) => {
+  const unmet = spec.placement.constraints.find(({ key, operator, value }) => {
     if (key.startsWith("node.platform.") && node.report === undefined) return false;
     const actual = getNodeAttribute(node, key);
     if (operator === "in") return !value.split(",").some((each) => equalsIgnoreCase(each, actual));
     return equalsIgnoreCase(value, actual) !== (operator === "==");
   });
+  return unmet ?? findUnmetPodRequirement(spec, node);
+}
+
+/** If a node matches none of the pod's selectors, returns what it lacks for the first. */
+function findUnmetPodRequirement({ template }: ServiceSpec, node: KnownNode) {
+  if (template.sandbox === undefined) return undefined;
+  // A plain process has no network namespace to share.
+  if (node.report?.runtime === "process")
+    return { key: "node.runtime", operator: "!=", value: "process" };
+  const unmet = (template.sandbox.scheduling?.nodes ?? []).map((selector) =>
+    selector
+      .filter(({ key }) => node.report !== undefined || !isPlatformLabel(key))
+      .find((requirement) => !matchesSelector([requirement], selectableLabels(node))),
+  );
+  const [first] = unmet;
+  if (first === undefined || unmet.includes(undefined)) return undefined;
+  return { key: first.key, operator: first.operator, value: first.values.join(",") };
 }
 
 /** Constraint values are case-insensitive, as in Swarm. */
@@ -35,9 +47,10 @@ export function describeUnmetConstraint(
   { key, operator, value }: Constraint,
   node: KnownNode,
 ): string {
-  const actual = getNodeAttribute(node, key);
+  const actual =
+    getNodeAttribute(node, key) ?? new Map(Object.entries(selectableLabels(node))).get(key);
   const detail = actual === undefined ? "it is not set" : `it is ${actual}`;
-  return `constraint ${key} ${operator} ${value} is not met (${detail})`;
+  return `constraint ${key} ${operator}${value && ` ${value}`} is not met (${detail})`;
 }
 
 /** Returns a node's value for the key of a constraint or spread preference. */
@@ -55,6 +68,8 @@ export function getNodeAttribute({ node, report }: KnownNode, key: string): stri
       return report?.platform.os;
     case "node.platform.arch":
       return report?.platform.arch;
+    case "node.runtime":
+      return report?.runtime;
     default:
       return undefined;
   }

@@ -21,7 +21,7 @@ export function imagesToPrefetch(
   const before = templateOf(state, task);
   if (service === undefined || before === undefined || task.desired === "stopped") return [];
   const { mode, template } = service.spec;
-  if (isJobMode(mode) || service.rollout === "paused") return [];
+  if (isJobMode(mode) || template.sandbox || service.rollout === "paused") return [];
   const stopsFirst =
     activeRolloutSpec(service).order === "stop-first" ||
     status?.holdsVolumes === true ||

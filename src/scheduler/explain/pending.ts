@@ -11,7 +11,10 @@ import { compareText } from "../../model/state/index.ts";
 export type RefusalCode =
   | "not_alive"
   | "draining"
+  | "cordoned"
   | "constraint"
+  | "priority_class"
+  | "pod_topology"
   | "no_report"
   | "engine_silent"
   | "max_replicas_per_node"
@@ -147,6 +150,13 @@ export function explainWaitingForStop(replica: Replica, nodeName: string): Pendi
   return buildPending(replica, "awaiting_stop", predicate, { node: nodeName });
 }
 
+/** Explains that a pod with a stable name is not replaced while its node is down. */
+export function explainUnconfirmedStop(replica: Replica, nodeName: string): PendingReplica {
+  const pending = explainWaitingForStop(replica, nodeName);
+  const remedy = `${nodeName} is down and cannot confirm that. Bring it back or, if it is switched off, remove it or delete the pod by force.`;
+  return { ...pending, message: `${pending.message} ${remedy}` };
+}
+
 export function explainAwaitedImage(
   replica: Replica,
   { image, nodeName }: { readonly image: string; readonly nodeName: string },
@@ -194,7 +204,9 @@ export function suggestPlacementRemedy(refusals: readonly PlacementRefusal[]): s
     return dataNode === undefined ? "" : suggestDataNodeRemedy(dataNode);
   }
   const least = findSmallestShortfall(refusals);
-  const others = "adding a node that fits";
+  if (refusals.some(({ code }) => code === "priority_class")) return "creating the priority class";
+  const cordoned = refusals.toSorted(byName).find(({ code }) => code === "cordoned");
+  const others = `${cordoned ? `uncordoning ${cordoned.nodeName}, or ` : ""}adding a node that fits`;
   return least === undefined
     ? (suggestLargerNode(refusals) ?? others)
     : `${suggestFreeing(least)}, or ${others}`;
@@ -246,6 +258,7 @@ function suggestDataNodeRemedy(refusal: PlacementRefusal): string {
   if (missing !== undefined) return suggestFreeing(refusal);
   if (code === "not_alive") return `bringing back ${nodeName}, which has the data`;
   if (code === "draining") return `resuming ${nodeName}, which has the data`;
+  if (code === "cordoned") return `uncordoning ${nodeName}, which has the data`;
   return "";
 }
 

@@ -110,7 +110,7 @@ export function isSchedulable(
     leaving: new Set<never>(),
   };
   // It could preempt other services.
-  if (priorityOf(service) > view.lowestPriority) return fitsWhenEmpty(view, request);
+  if (priorityOf(service, input.state) > view.lowestPriority) return fitsWhenEmpty(view, request);
   const usages = new NodeUsages(view);
   const needs = permanentRequirements(view, usages, request);
   return view.nodesInOrder.some(

@@ -50,6 +50,13 @@ const serviceFields: readonly Field<Service>[] = [
     set: (service, atMs) => ({ ...service, revisions: changeLast(service.revisions, { atMs }) }),
   },
   {
+    get: (service) => service.spec.batch && service.runs?.at(-1)?.startedAtMs,
+    set: (service, startedAtMs) => ({
+      ...service,
+      runs: changeLast(service.runs, { startedAtMs }),
+    }),
+  },
+  {
     get: (service) => service.runs?.at(-1)?.endedAtMs,
     set: (service, endedAtMs) => ({ ...service, runs: changeLast(service.runs, { endedAtMs }) }),
   },

@@ -34,7 +34,8 @@ function startRevision(
   service: Service,
   runs: readonly JobRun[],
 ): readonly JobRun[] {
-  const { revision } = service;
+  const { revision, spec } = service;
+  if (spec.batch && (runs.length > 0 || spec.batch.isSuspended)) return runs;
   if (runs.some((run) => run.revision === revision)) return runs;
   const message = `The job was changed (revision ${revision}).`;
   const ended = runs.map((run) => markReplaced(draft, key, run, message));
@@ -47,7 +48,7 @@ function startScheduled(
   service: Service,
   runs: readonly JobRun[],
 ): readonly JobRun[] {
-  const { schedule } = service.spec;
+  const { schedule, batch } = service.spec;
   const { view } = draft;
   if (schedule === undefined || schedule.isSuspended) return runs;
   const parsed = parseCron(schedule.cron);
@@ -59,7 +60,7 @@ function startScheduled(
   const next = nextDueMs(parsed.cron, schedule.timezone, Math.max(now, afterMs));
   if (next !== undefined) draft.wakeAt(next);
   const due = lastDueMs(parsed.cron, schedule.timezone, { afterMs, untilMs: now });
-  if (due === undefined) return runs;
+  if (due === undefined || now - due.dueMs > (batch?.startingDeadlineMs ?? Infinity)) return runs;
   const missed = due.count - 1;
   const run: JobRun = {
     ...nextRun(runs, service),
@@ -72,6 +73,8 @@ function startScheduled(
     return [...runs, startRun(draft, key, run)];
   }
   if (schedule.overlap === "forbid") {
+    // The due time stays open, so the run starts late.
+    if (batch !== undefined) return runs;
     const message = `Run ${active.number} was still going on.`;
     const skipped: JobRun = { ...run, state: "skipped", endedAtMs: now, message };
     return [...runs, startRun(draft, key, skipped)];

@@ -3,6 +3,8 @@
 import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { encodeRunFailure } from "../../model/reasons/legacy/state.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
+import { type BatchSpec } from "../../model/spec/pods/batch-spec.ts";
+import { hasStableNames } from "../../model/spec/pods/pod-update.ts";
 import {
   countResults,
   findUnmetConstraint,
@@ -11,12 +13,15 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
+import { type RunFailureCause } from "../../model/state/job-run.ts";
 import { explainBackoff, explainUnplaceable } from "../explain/pending.ts";
 import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
 import { preempt } from "../placement/preemption.ts";
 import { countByNode, type PlanDraft } from "../plan-draft.ts";
+import { atRevision } from "../rollout/pod-slots.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
+import { deleteExpiredRuns, findExceededLimit } from "./batch.ts";
 import { startDueRuns } from "./job-schedule.ts";
 
 type JobMode = Extract<ServiceSpec["mode"], { readonly kind: "replicated-job" | "global-job" }>;
@@ -40,29 +45,43 @@ type OpenSlot = {
 const keptRuns = 5;
 /** How long a `removedAtEnd` job is kept after it finishes. */
 const keptAfterEndMs = 10_000;
-const initialBackoffMs = 1_000;
-const maxBackoffMs = 60_000;
+const retryDelays = { initialMs: 1_000, maxMs: 60_000 };
+/** Manifests choose their backoff limits for the delays of Kubernetes. */
+const podRetryDelays = { initialMs: 10_000, maxMs: 360_000 };
 
 /**
  * Advances a job: records results, starts due runs, retries failures, and ends a run when all its
  * slots have succeeded or one is out of retries.
  */
 export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mode: JobMode): void {
+  const { batch, schedule, removedAtEnd } = service.spec;
   recordResults(draft, key);
+  // A batch run's counts include these results only once they are committed.
+  if (batch && draft.changedServices.has(key)) return;
   const runs = startDueRuns(draft, key, service);
   for (const run of runs) {
     if (draft.isFull) return;
-    if (run.state === "active") advanceRun(draft, { key, service, mode, run });
+    if (run.state !== "active") continue;
+    const input = { key, service, mode, run };
+    if (batch) advanceBatchRun(draft, input, batch);
+    else advanceRun(draft, input);
   }
-  dropOldRuns(draft, key, runs);
-  if (service.spec.removedAtEnd) removeEnded(draft, key, runs);
+  dropOldRuns(draft, key, runs, batch ? Infinity : keptRuns);
+  const ttlMs = removedAtEnd ? keptAfterEndMs : batch?.ttlMs;
+  if (batch && schedule) deleteExpiredRuns(draft, key, batch, runs);
+  else if (ttlMs !== undefined) removeEnded(draft, key, runs, ttlMs);
 }
 
 /** Removes a finished job after a delay, so that clients can still read its result. */
-function removeEnded(draft: PlanDraft, key: ServiceKey, runs: readonly JobRun[]): void {
+function removeEnded(
+  draft: PlanDraft,
+  key: ServiceKey,
+  runs: readonly JobRun[],
+  ttlMs: number,
+): void {
   const last = runs.at(-1);
   if (last === undefined || runs.some(({ state }) => state === "active")) return;
-  const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + keptAfterEndMs;
+  const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + ttlMs;
   if (!draft.view.hasPassed(removeAtMs)) draft.wakeAt(removeAtMs);
   else draft.remove(key);
 }
@@ -85,7 +104,9 @@ function recordResult(draft: PlanDraft, task: Task): void {
   } else if (node === undefined) {
     draft.forget(task);
   } else if (node.node.eligibility === "drain" && !view.isLost(task)) {
-    draft.stop(task, "Its node is draining.");
+    // A bare pod cannot run again elsewhere, so the drain waits for it.
+    const spec = view.service(task.service)?.spec;
+    if (!spec || !hasStableNames(spec)) draft.stop(task, "Its node is draining.");
   } else {
     const lostAtMs = view.lostAtMs(task);
     if (lostAtMs !== undefined) draft.wakeAt(lostAtMs);
@@ -98,6 +119,30 @@ type RunInput = {
   readonly mode: JobMode;
   readonly run: JobRun;
 };
+
+function advanceBatchRun(draft: PlanDraft, input: RunInput, batch: BatchSpec): void {
+  const { key, service, mode, run } = input;
+  const active = draft.activeTasks(key).filter((task) => task.run === run.number);
+  const succeeded = new Set(run.attempts?.succeededSlots);
+  const isQueueEmpty = batch.isWorkQueue === true && succeeded.size > 0;
+  const isDone = isQueueEmpty
+    ? active.every((task) => draft.view.isLost(task))
+    : listSlots(draft, input).every(({ slot }) => succeeded.has(slot));
+  const exceeded = findExceededLimit(draft, key, batch, run);
+  if (isDone) endRun(draft, input, "succeeded", "");
+  else if (exceeded) endRun(draft, input, "failed", exceeded.message, exceeded.cause);
+  else if (batch.isSuspended) for (const task of active) draft.stop(task, "The job is suspended.");
+  else if (!isQueueEmpty) {
+    // The only run of an unscheduled job follows the edits to it.
+    const revision = service.spec.schedule ? run.revision : service.revision;
+    advanceRun(draft, {
+      key,
+      service: atRevision(service, revision),
+      mode: { ...mode, retries: Infinity },
+      run: { ...run, revision },
+    });
+  }
+}
 
 function advanceRun(draft: PlanDraft, input: RunInput): void {
   const { key, service, mode, run } = input;
@@ -113,12 +158,13 @@ function advanceRun(draft: PlanDraft, input: RunInput): void {
   );
   const slots = listSlots(draft, input);
   const open: OpenSlot[] = [];
+  const succeeded = new Set(run.attempts?.succeededSlots);
   let busy = 0;
   for (const jobSlot of slots) {
     const attempts = tasks.get(jobSlot.only ?? jobSlot.slot) ?? [];
     const done = attempts.find(({ result }) => result?.outcome === "succeeded");
     const { working, lost } = stopDuplicates(draft, attempts, done);
-    if (done !== undefined) continue;
+    if (done !== undefined || succeeded.has(jobSlot.slot)) continue;
     const failures = attempts.filter(({ result }) => result?.outcome === "failed");
     if (working !== undefined || failures.some((task) => isTerminating(draft, task))) busy += 1;
     else if (failures.length > mode.retries) {
@@ -134,7 +180,8 @@ function advanceRun(draft: PlanDraft, input: RunInput): void {
   let started = 0;
   for (const jobSlot of open) {
     if (busy + started >= limit || draft.isFull) return;
-    if (startAttempt(draft, input, template, jobSlot)) started += 1;
+    // In a batch job a waiting slot counts too, or fresh slots would bypass the backoff.
+    if (startAttempt(draft, input, template, jobSlot) || service.spec.batch) started += 1;
   }
 }
 
@@ -168,7 +215,8 @@ function stopDuplicates(
 
 function listSlots(draft: PlanDraft, { key, service, mode, run }: RunInput): readonly JobSlot[] {
   if (mode.kind === "replicated-job") {
-    return Array.from({ length: mode.completions }, (_, i) => ({ slot: i + 1, only: undefined }));
+    const length = service.spec.batch?.isWorkQueue ? mode.parallelism : mode.completions;
+    return Array.from({ length }, (_, i) => ({ slot: i + 1, only: undefined }));
   }
   // A briefly unreachable node may still be running its task. A lost node is skipped.
   const working = new Set(
@@ -250,12 +298,9 @@ function describeAttempt(
     : `Retry in run ${run}: attempt ${failures.length} failed on ${view.nodeNameOf(last)}.`;
 }
 
-/** 1 s, 2 s, 4 s … after the last failure, but no sooner than the restart policy's delay. */
+/** The delay doubles with each failure, and is no shorter than the restart policy's delay. */
 function retryAt(template: TaskTemplate, failures: readonly Task[], now: number): number {
-  const delayMs = backoffMs(failures.length - 1, {
-    initialMs: initialBackoffMs,
-    maxMs: maxBackoffMs,
-  });
+  const delayMs = backoffMs(failures.length - 1, template.sandbox ? podRetryDelays : retryDelays);
   // A node whose clock is ahead must not extend the backoff.
   const failedAtMs = Math.min(now, Math.max(...failures.map(({ result }) => result?.atMs ?? 0)));
   return failedAtMs + Math.max(delayMs, template.restart.delayMs);
@@ -266,10 +311,19 @@ function endRun(
   { key, run }: RunInput,
   state: "succeeded" | "failed",
   message: string,
+  cause?: RunFailureCause,
 ): void {
   const { number } = run;
   const counts = countResults(run, draft.runningTasks(key));
-  draft.changeRun(key, { kind: "end", number, state, atMs: draft.view.now, message, counts });
+  draft.changeRun(key, {
+    kind: "end",
+    number,
+    state,
+    atMs: draft.view.now,
+    message,
+    counts,
+    ...(cause && { cause }),
+  });
   for (const task of draft.activeTasks(key)) {
     if (task.run === run.number) draft.stop(task, `Run ${run.number} of the job has ${state}.`);
   }
@@ -282,14 +336,21 @@ function describeRunFailure({ slot, only }: JobSlot, failures: readonly Task[]):
 }
 
 /** Stops active tasks of finished runs, and discards the tasks and logs of old runs. */
-function dropOldRuns(draft: PlanDraft, key: ServiceKey, runs: readonly JobRun[]): void {
+function dropOldRuns(
+  draft: PlanDraft,
+  key: ServiceKey,
+  runs: readonly JobRun[],
+  limit: number,
+): void {
+  const deleted = new Set(runs.flatMap(({ isDeleted, number }) => (isDeleted ? number : [])));
   const withTasks = runs.filter(({ state }) => state !== "active" && state !== "skipped");
-  const kept = new Set(withTasks.slice(-keptRuns).map(({ number }) => number));
+  const kept = new Set(withTasks.slice(-limit).map(({ number }) => number));
   const active = new Set(runs.flatMap(({ state, number }) => (state === "active" ? number : [])));
   for (const task of draft.runningTasks(key)) {
     if (draft.isFull) return;
     if (task.run === undefined || active.has(task.run)) continue;
-    if (isActive(task)) draft.stop(task, `Run ${task.run} of the job is over.`);
+    if (deleted.has(task.run)) draft.stop(task, "The run was deleted.");
+    else if (isActive(task)) draft.stop(task, `Run ${task.run} of the job is over.`);
     else if (!kept.has(task.run)) draft.stop(task, `The last ${keptRuns} runs are kept.`);
   }
 }

@@ -1,6 +1,6 @@
 import { type NodeId, pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
-import { formatPortClaim, isLoopback, reservationOf } from "../../model/spec/index.ts";
+import { formatPortClaim, isLoopback, reservationOf, runsPerNode } from "../../model/spec/index.ts";
 import {
   describeUnmetConstraint,
   findPortHolders,
@@ -9,12 +9,14 @@ import {
   type NodeReport,
   staticHostPorts,
 } from "../../model/state/index.ts";
+import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
 import type { PlacementRefusal, RefusalCode } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import type { NodeTraits } from "../scheduling-report.ts";
 import { checkDevices, type DeviceRequirements, deviceRequirements } from "./devices.ts";
 import type { NodeUsage, NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
+import { topologyRefusals } from "./pod-topology.ts";
 import { locateMounts, storageConstraints } from "./storage-constraints.ts";
 import type { StorageConstraint } from "./storage-search.ts";
 
@@ -47,6 +49,9 @@ export function checkFeasibility(
   if (node.eligibility !== "active") return refuse("draining", "the node is draining");
   const unmet = findUnmetConstraint(request.service.spec, candidate);
   if (unmet !== undefined) return refuse("constraint", describeUnmetConstraint(unmet, candidate));
+  if (node.isCordoned && !needs.ignoresCordon) return refuse("cordoned", "the node is cordoned");
+  if (needs.missingClass !== undefined)
+    return refuse("priority_class", `the priority class ${needs.missingClass} does not exist`);
   if (report === undefined)
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
@@ -66,6 +71,8 @@ export function checkFeasibility(
       `it has ${pluralize(siblings, "replica")} and the limit is ${limit}`,
     );
   }
+  const brokenRule = needs.topology[node.id];
+  if (brokenRule !== undefined) return refuse("pod_topology", brokenRule);
   const usage = usages.of(node.id);
   // Check devices before the shortages that trigger preemption, which would not help here.
   const lacking = checkDevices(needs.devices, report.equipment, usage.resources);
@@ -93,6 +100,7 @@ export function fitsWhenEmpty(
   return nodesInOrder.some((candidate) => {
     const { node, report } = candidate;
     if (only !== undefined && node.id !== only) return false;
+    if (only === undefined && node.isCordoned) return false;
     if (findUnmetConstraint(service.spec, candidate) !== undefined) return false;
     if (report === undefined) return true;
     if (checkDevices(devices, report.equipment) !== undefined) return false;
@@ -114,6 +122,7 @@ export function storageRefusals(
     request.only === undefined ? locateMounts(view, usages, { ...request, spec }) : [];
   const hasAll = (candidate: NodeInfo) =>
     volumes.every(({ nodes }) => nodes.includes(candidate.node.id)) &&
+    (request.only !== undefined || !candidate.node.isCordoned) &&
     findUnmetConstraint(spec, candidate) === undefined;
   if (view.nodesInOrder.some(hasAll)) return [];
   const needs = { ...taskRequirements(view, usages, request), volumes };
@@ -127,6 +136,10 @@ export type TaskRequirements = {
   readonly volumes: readonly StorageConstraint[];
   readonly ports: readonly string[];
   readonly devices: DeviceRequirements;
+  readonly ignoresCordon: boolean;
+  /** The priority class that the pod names, if it does not exist. */
+  readonly missingClass: string | undefined;
+  readonly topology: ReturnType<typeof topologyRefusals>;
 };
 
 export function taskRequirements(
@@ -134,7 +147,12 @@ export function taskRequirements(
   usages: NodeUsages,
   request: PlacementRequest,
 ): TaskRequirements {
+  const { spec } = request.service;
+  const { toleratesCordon = false, priorityClass } = request.template.sandbox?.scheduling ?? {};
   return {
+    ignoresCordon: toleratesCordon || runsPerNode(spec.mode),
+    missingClass: findPriority(view.state, spec) ? undefined : priorityClass,
+    topology: topologyRefusals(view, usages, request),
     volumes: storageConstraints(view, usages, request),
     ports: staticHostPorts(request.template),
     devices: deviceRequirements(request.template),

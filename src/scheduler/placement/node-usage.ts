@@ -44,6 +44,7 @@ export class NodeUsages {
   /** The nodes that this plan has changed or measured. */
   readonly #usages = new Map<NodeId, NodeUsage>();
   readonly #added = new Set<TaskId>();
+  readonly #planned = new Map<ServiceKey, Task[]>();
   /** By storage name, then by the slot of its location. */
   readonly #claimants = new Map<string, Map<number, NodeId>>();
   readonly #writers = new Map<string, readonly Task[]>();
@@ -136,10 +137,16 @@ export class NodeUsages {
     }
   }
 
+  /** The tasks of a service that this plan has added. */
+  plannedTasks(service: ServiceKey): readonly Task[] {
+    return this.#planned.get(service) ?? [];
+  }
+
   /** Reserves resources for a task that is not committed yet. */
   add(task: Task, held: HeldResources): void {
     if (this.#added.has(task.id)) return;
     this.#added.add(task.id);
+    this.#planned.getOrInsert(task.service, []).push(task);
     this.#usages.set(task.nodeId, withTask(this.of(task.nodeId), task, held));
   }
 }

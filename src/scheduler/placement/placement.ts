@@ -9,6 +9,7 @@ import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import { checkFeasibility, type TaskRequirements, taskRequirements } from "./feasibility.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
+import { topologyRanker } from "./pod-topology.ts";
 import { pathAffinity } from "./shared-paths.ts";
 import { distanceFromProject, sharerConflicts, unreportedPaths } from "./storage-affinity.ts";
 
@@ -27,7 +28,7 @@ type Ranked = { readonly node: NodeInfo; readonly rank: readonly number[] };
 /**
  * Chooses the node for one replica. Feasible nodes are ranked by, in order:
  * 1. whether the services that share its volumes can follow;
- * 2. its recent failures there;
+ * 2. its recent failures there, then a pod's preferred affinity and spread;
  * 3. its predecessor's node;
  * 4. its host paths, and the services that share them;
  * 5. the volumes of its project;
@@ -168,7 +169,9 @@ function createRanker(
   const conflicts = sharerConflicts(view, usages, request);
   const { preferences = [], strategy } = service.spec.placement;
   const spreadCounts = preferences.map(({ spread }) => countByAttribute(view, siblings, spread));
-  const isPlain = preferences.length === 0 && strategy === undefined;
+  const isPlain =
+    preferences.length === 0 && strategy === undefined && !request.template.sandbox?.scheduling;
+  const podPreferences = topologyRanker(view, usages, request);
   return (candidate) => {
     const { id } = candidate.node;
     const usage = usages.of(id);
@@ -200,6 +203,7 @@ function createRanker(
     return [
       conflicts(candidate),
       failed,
+      ...podPreferences(candidate),
       notPreferred,
       missingPaths(candidate),
       -affinity(candidate),

@@ -8,6 +8,7 @@ import {
   taskResources,
   templateResources,
 } from "../../model/state/index.ts";
+import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
 import { explainPreempting, type PlacementRefusal } from "../explain/pending.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { type NodeInfo, priorityOf } from "../scheduler-view.ts";
@@ -32,8 +33,8 @@ export function preempt(
   refusals: readonly PlacementRefusal[],
 ): boolean {
   const { service, template, slot } = request;
-  const priority = priorityOf(service);
-  if (priority <= draft.view.lowestPriority) return false;
+  const { value: priority = 0, preempts } = findPriority(draft.view.state, service.spec) ?? {};
+  if (!preempts || priority <= draft.view.lowestPriority) return false;
   if (unresolvable.has(refusals)) return false;
   let best: Preemption | undefined;
   for (const { nodeId, code, tooSmall } of refusals) {
@@ -101,12 +102,12 @@ function planPreemption(
   const candidates: PreemptionCandidate[] = [];
   let stoppingCpu = 0;
   let stoppingMemory = 0;
-  const priority = priorityOf(request.service);
+  const priority = priorityOf(request.service, view.state);
   for (const task of draft.tasksOnNode(nodeId)) {
     if (!holdsResources(task, view)) continue;
     const { cpuMillis = 0, memoryBytes = 0 } = taskResources(view.state, task);
     const holdsNeededPort = holders.has(task.id);
-    const taskPriority = priorityOf(view.service(task.service));
+    const taskPriority = priorityOf(view.service(task.service), view.state);
     if (task.desired === "stopped") {
       stoppingCpu += cpuMillis;
       stoppingMemory += memoryBytes;

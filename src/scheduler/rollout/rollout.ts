@@ -153,7 +153,7 @@ export function wasStoppedForUpdate({ view }: PlanDraft, service: Service, task:
  * revisions count as staying. The new one wins only if it is stable, so that a briefly running
  * crash loop cannot displace a serving task.
  */
-function stopRedundantTasks(
+export function stopRedundantTasks(
   draft: PlanDraft,
   service: Service,
   slotState: SlotState,

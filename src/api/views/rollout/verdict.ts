@@ -72,7 +72,8 @@ export function rolloutVerdict(
   );
 }
 
-function checkHalt({ rollout, pauseCause }: ServiceView): RolloutVerdict | undefined {
+function checkHalt({ rollout, pauseCause, spec }: ServiceView): RolloutVerdict | undefined {
+  if (spec.update.pods?.isPaused || spec.batch?.isSuspended) return { reason: "Paused" };
   if (rollout === "rolled_back") return { reason: "RolledBack" };
   if (rollout === "normal" || pauseCause === "canary") return undefined;
   return { reason: pauseCause === "asked" ? "Paused" : "UpdateFailed" };
@@ -92,13 +93,13 @@ function checkReplicas(
 }
 
 function checkRun(
-  { job, revision }: ServiceView,
+  { job, revision, spec }: ServiceView,
   number: number | undefined,
 ): RolloutVerdict | undefined {
   // Deploying a scheduled job does not wait for its next run.
   if (job?.schedule && number === undefined) return { reason: "Complete" };
   const run = job?.runs.findLast((each) =>
-    number === undefined ? each.revision === revision : each.number === number,
+    number === undefined ? spec.batch || each.revision === revision : each.number === number,
   );
   if (run === undefined || run.state === "active") return undefined;
   return run.state === "failed" ? { reason: "JobFailed", run } : { reason: "Complete" };
@@ -117,7 +118,7 @@ function checkDependencies(
 }
 
 function checkPending(
-  { job, stopping }: ServiceView,
+  { job, stopping, spec }: ServiceView,
   slots: readonly PendingSlot[],
 ): RolloutVerdict | undefined {
   // A task that still drains its requests is about to free capacity.
@@ -125,8 +126,10 @@ function checkPending(
   const has = (cause: PendingSlot["cause"]) => slots.some((slot) => slot.cause === cause);
   // A job has its own retry limit, and its run reports the failure.
   if (job === null && has("backing_off")) return { reason: "BackingOff" };
+  // An ordinal that waits for a lower one is part of a normal start.
   const pending = slots.filter(
-    ({ cause }) => cause === "unplaceable" || cause === "waiting_for_dependency",
+    ({ cause }) =>
+      cause === "unplaceable" || (cause === "waiting_for_dependency" && !spec.update.pods),
   );
   if (pending.length === 0) return undefined;
   return { reason: has("unplaceable") ? "Unschedulable" : "WaitingForDependency", pending };
@@ -154,6 +157,7 @@ function checkStall(service: ServiceView, stall: RolloutStall): RolloutVerdict |
 }
 
 function progressDeadlineMs({ spec }: ServiceView, tasks: readonly TaskView[]): number {
+  if (spec.update.pods) return spec.update.pods.progressDeadlineMs ?? pullDeadlineMs;
   if (tasks.some(isPulling)) return pullDeadlineMs;
   const isChecked =
     spec.template.healthCheck !== undefined || tasks.some(({ health }) => health !== "none");

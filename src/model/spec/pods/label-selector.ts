@@ -37,3 +37,9 @@ function meetsRequirement({ key, operator, values }: LabelSelector[number], labe
       return value !== "" && Number(value) < Number(values[0]);
   }
 }
+
+/** `app In web,api and tier Exists`, for messages. */
+export function formatLabelSelector(selector: LabelSelector): string {
+  const terms = selector.map(({ key, operator, values }) => `${key} ${operator} ${values}`.trim());
+  return terms.join(" and ") || "any labels";
+}

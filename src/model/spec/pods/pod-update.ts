@@ -33,3 +33,8 @@ export function rolloutLimits({ update: { pods }, mode }: ServiceSpec, desired: 
 export function hasStableNames({ template: { sandbox } }: ServiceSpec): boolean {
   return sandbox !== undefined && sandbox.naming.kind !== "generated";
 }
+
+/** Whether a rollout is meant to leave a slot's outdated pod running. */
+export function isExemptFromUpdate({ update: { pods } }: ServiceSpec, slot: number): boolean {
+  return pods?.kind === "on-delete" || slot <= (pods?.partition ?? 0);
+}

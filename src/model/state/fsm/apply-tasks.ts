@@ -1,6 +1,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
 import { runsPerNode } from "../../spec/index.ts";
+import { hasStableNames } from "../../spec/pods/pod-update.ts";
 import {
   type ApplyResult,
   accepted,
@@ -121,7 +122,10 @@ function checkNewTask(
       other.revision === task.revision &&
       other.id !== task.replaces &&
       state.nodes.get(other.nodeId)?.eligibility !== "drain";
-    if (isDuplicate) return `Slot ${task.slot} of ${task.service} already has a task.`;
+    const hasNamesake =
+      hasStableNames(service.spec) && other.desired === "running" && !other.result;
+    if (isDuplicate || hasNamesake)
+      return `Slot ${task.slot} of ${task.service} already has a task.`;
   }
   return undefined;
 }

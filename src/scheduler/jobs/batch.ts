@@ -1,0 +1,63 @@
+// The limits of batch jobs: when a run fails, and how long finished runs are kept.
+
+import type { ServiceKey } from "../../lib/index.ts";
+import { reportedFailure } from "../../model/reasons/failure.ts";
+import { encodeStoredFailure } from "../../model/reasons/legacy/state.ts";
+import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
+import type { JobRun, RunFailureCause } from "../../model/state/job-run.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+
+const maxDetailLength = 1_000;
+
+export function findExceededLimit(
+  draft: PlanDraft,
+  key: ServiceKey,
+  { backoffLimit = Infinity, deadlineMs, isSuspended }: BatchSpec,
+  run: JobRun,
+): { readonly cause: RunFailureCause; readonly message: string } | undefined {
+  const { view } = draft;
+  const tasks = draft.runningTasks(key).filter((task) => task.run === run.number);
+  // Sidecars restart under any policy, which counts only if the other containers may too.
+  const restartsInPlace =
+    view.service(key)?.templates.get(run.revision)?.restart.condition !== "none";
+  const statuses = tasks.flatMap(
+    (task) => (!task.result && restartsInPlace && view.status(task)) || [],
+  );
+  const restarts = statuses.reduce(
+    (sum, each) => sum + each.restarts - (each.interruptions ?? 0),
+    0,
+  );
+  if ((run.attempts?.failed ?? 0) > backoffLimit || restarts >= Math.max(1, backoffLimit)) {
+    const details = [
+      ...tasks.map(({ result }) => result?.outcome === "failed" && result.message),
+      ...statuses.map((status) => encodeStoredFailure(reportedFailure(status))),
+    ];
+    const detail = details.findLast(Boolean) || "its pods failed or were deleted";
+    const message = `The run reached its backoff limit of ${backoffLimit}: ${detail.slice(0, maxDetailLength)}`;
+    return { cause: "backoff_limit", message };
+  }
+  if (deadlineMs === undefined || isSuspended) return undefined;
+  draft.wakeAt(run.startedAtMs + deadlineMs);
+  if (!view.hasPassed(run.startedAtMs + deadlineMs)) return undefined;
+  return {
+    cause: "deadline",
+    message: `The run exceeded its deadline of ${deadlineMs / 1_000} s.`,
+  };
+}
+
+/** Deletes the finished runs of a schedule that are beyond its history or their time to live. */
+export function deleteExpiredRuns(
+  draft: PlanDraft,
+  key: ServiceKey,
+  { history, ttlMs }: BatchSpec,
+  runs: readonly JobRun[],
+): void {
+  const room = { succeeded: 3, failed: 1, replaced: 0, skipped: 0, ...history };
+  for (const { state, number, isDeleted, endedAtMs = 0 } of runs.toReversed()) {
+    if (state === "active" || isDeleted) continue;
+    room[state] -= 1;
+    if (room[state] < 0 || (ttlMs !== undefined && draft.view.hasPassed(endedAtMs + ttlMs)))
+      draft.changeRun(key, { kind: "delete", number });
+    else if (ttlMs !== undefined) draft.wakeAt(endedAtMs + ttlMs);
+  }
+}

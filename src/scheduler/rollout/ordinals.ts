@@ -1,0 +1,111 @@
+// Plans pods with stable names: their slots have no gaps, fill upwards, and are emptied and updated
+// downwards.
+
+import { pluralize, type ServiceKey } from "../../lib/index.ts";
+import { rolloutLimits } from "../../model/spec/pods/pod-update.ts";
+import { desiredReplicas, type Service, sameValue } from "../../model/state/index.ts";
+import { explainDependency, explainUnconfirmedStop } from "../explain/pending.ts";
+import { stableName } from "../fencing.ts";
+import type { PlanDraft } from "../plan-draft.ts";
+import { emptySlot, occupiedSlots, type SlotState, tasksAt } from "../slots.ts";
+import {
+  atRevision,
+  hasCompletedRevision,
+  isAvailable,
+  keepFilled,
+  outdatedPod,
+  stopForUpdate,
+} from "./pod-slots.ts";
+
+export function planOrdinals(
+  draft: PlanDraft,
+  key: ServiceKey,
+  service: Service,
+): readonly SlotState[] {
+  // A new first ordinal gives the names to other slots.
+  for (const task of draft.runningTasks(key))
+    if (!hasCurrentNaming(service, task.revision)) stopForUpdate(draft, service, task);
+  const occupied = new Map(occupiedSlots(draft, key, service).map((each) => [each.slot, each]));
+  const slots = Array.from(
+    { length: desiredReplicas(service) },
+    (_, i) => occupied.get(i + 1) ?? emptySlot(key, i + 1),
+  );
+  fillUpwards(draft, service, slots);
+  const isScalingDown = scaleDown(draft, key, service, slots);
+  if (service.spec.update.pods?.kind !== "on-delete")
+    updateDownwards(draft, service, slots, isScalingDown);
+  return slots;
+}
+
+function hasCurrentNaming({ templates, spec }: Service, revision: number): boolean {
+  return sameValue(templates.get(revision)?.sandbox?.naming, spec.template.sandbox?.naming);
+}
+
+function fillUpwards(draft: PlanDraft, service: Service, slots: readonly SlotState[]): void {
+  const { view } = draft;
+  const { spec, completedRevision = 1 } = service;
+  const { isOrdered, partition = 0 } = spec.update.pods ?? {};
+  const blocker =
+    isOrdered && slots.some((slot) => tasksAt(slot).length === 0)
+      ? slots.find((slot) => !isAvailable(draft, service, slot))
+      : undefined;
+  for (const slot of slots) {
+    const [pod] = tasksAt(slot);
+    if (pod && view.isDown(pod.nodeId)) {
+      draft.explain(explainUnconfirmedStop(slot, view.nodeNameOf(pod)));
+    } else if (blocker === undefined || slot.slot <= blocker.slot) {
+      const isHeld = slot.slot <= partition && hasCurrentNaming(service, completedRevision);
+      keepFilled(draft, isHeld ? atRevision(service, completedRevision) : service, slot, slots);
+    } else if (pod === undefined) {
+      const text = `the pod ${stableName(spec, blocker.slot)} to be ready`;
+      draft.explain(explainDependency(slot, { text, details: {} }));
+    }
+  }
+}
+
+/** Returns whether an ordered scale-down is still in progress. */
+function scaleDown(
+  draft: PlanDraft,
+  key: ServiceKey,
+  service: Service,
+  slots: readonly SlotState[],
+): boolean {
+  const isOrdered = service.spec.update.pods?.isOrdered === true;
+  const excess = draft
+    .tasksOf(key)
+    .filter(({ slot, held }) => slot > slots.length && held === undefined)
+    .filter((task) => task.desired === "running" || !draft.view.hasEnded(task));
+  if (excess.length === 0) return false;
+  if (isOrdered && !slots.every((slot) => isAvailable(draft, service, slot))) return true;
+  for (const task of isOrdered ? excess.slice(-1) : excess.reverse()) {
+    if (task.desired === "running" && !draft.isFull)
+      draft.stop(task, `Scaled down to ${pluralize(slots.length, "replica")}.`);
+  }
+  return isOrdered;
+}
+
+function updateDownwards(
+  draft: PlanDraft,
+  service: Service,
+  slots: readonly SlotState[],
+  isScalingDown: boolean,
+): void {
+  const { isOrdered, partition = 0 } = service.spec.update.pods ?? {};
+  const { maxUnavailable } = rolloutLimits(service.spec, slots.length);
+  const due = slots.slice(partition).flatMap((slot) => outdatedPod(slot) ?? []);
+  if (due.length === 0) return;
+  const isSettled = (slot: SlotState) =>
+    slot.leaving.every(({ cause }) => cause === "revision") && isAvailable(draft, service, slot);
+  const down = new Set(slots.filter((slot) => !isSettled(slot)).map(({ slot }) => slot));
+  let isBlocked = isScalingDown;
+  for (const pod of due.reverse()) {
+    if (draft.isFull) return;
+    const counts = (slot: number) => (isOrdered ? slot !== pod.slot : slot > pod.slot);
+    isBlocked ||= [...down].filter(counts).length >= maxUnavailable;
+    // The pod of a superseded rollout may never become ready, and must not block its own fix.
+    const isStuck = !draft.view.isReady(pod) && !hasCompletedRevision(service, pod);
+    if (isBlocked && !(isStuck && draft.view.isAlive(pod.nodeId))) continue;
+    stopForUpdate(draft, service, pod);
+    down.add(pod.slot);
+  }
+}
