@@ -1,6 +1,8 @@
 // The registry of simulations, with their planted bugs and statistics.
 
+import { runObjectSimulation } from "./cluster/objects.ts";
 import { plantedClusterBugs } from "./cluster/planted-bugs.ts";
+import { plantedObjectBugs } from "./cluster/planted-object-bugs.ts";
 import { runClusterSimulation } from "./cluster/world.ts";
 import { plantedGossipBugs } from "./gossip/planted-bugs.ts";
 import { runGossipWorld } from "./gossip/world.ts";
@@ -124,6 +126,23 @@ const cluster: Simulation = {
   },
 };
 
+const objectWorlds = new MutatedWorlds<typeof import("./cluster/objects.ts")>({
+  url: new URL("./cluster/objects.ts", import.meta.url),
+  bugs: plantedObjectBugs,
+  reloaded: /\/(src|sim)\/.*\.ts$/,
+});
+
+const objects: Simulation = {
+  name: "objects",
+  summary: "whole nodes with Kubernetes objects and sandboxed pods",
+  bugs: plantedObjectBugs,
+  prepare: (bug) => objectWorlds.load(bug),
+  run: async ({ bug, ...options }) => {
+    const world = bug === undefined ? { runObjectSimulation } : await objectWorlds.load(bug);
+    return await world.runObjectSimulation(options);
+  },
+};
+
 type RunnerWorldModule = typeof import("./runner/world.ts");
 const runnerWorlds = new MutatedWorlds<RunnerWorldModule>({
   url: new URL("./runner/world.ts", import.meta.url),
@@ -170,7 +189,7 @@ const storage: Simulation = {
   },
 };
 
-export const simulations: readonly Simulation[] = [raft, gossip, cluster, runner, storage];
+export const simulations: readonly Simulation[] = [raft, gossip, cluster, objects, runner, storage];
 
 export function findByName<Value extends { readonly name: string }>(
   values: readonly Value[],

@@ -133,7 +133,7 @@ class CapacityView {
  * Compares applied indexes, and states without their index. A leader's no-op entry changes nothing,
  * but a node that restored a snapshot including it has its state at that index.
  */
-function checkReplication({ hosts, committed, leader }: SimCluster): string | undefined {
+export function checkReplication({ hosts, committed, leader }: SimCluster): string | undefined {
   if (leader === undefined) return "there is no leader";
   const daemons = hosts.filter(({ state }) => state === "running").map(({ daemon }) => daemon);
   const applied = daemons.map((daemon) => daemon?.raft.status.get().appliedIndex ?? 0);
@@ -213,7 +213,7 @@ function checkJob(view: CapacityView, key: ServiceKey, service: Service): string
 }
 
 /** Finds a container whose task should not run. */
-function findStrayContainer({ hosts, committed }: SimCluster): string | undefined {
+export function findStrayContainer({ hosts, committed }: SimCluster): string | undefined {
   for (const host of hosts) {
     if (host.engine.isGone) continue;
     for (const container of host.engine.running()) {

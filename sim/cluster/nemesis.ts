@@ -1,15 +1,18 @@
 import { type Random, randomBelow } from "../../src/lib/index.ts";
-import type { ClusterChecker } from "./checker.ts";
 import type { SimCluster } from "./cluster.ts";
 import { noEngineFaults, taskOf } from "./engine.ts";
 import type { SimHost } from "./host.ts";
+import type { ServingTracker } from "./serving-tracker.ts";
 import type { ClusterSwarmConfig, Fault } from "./swarm.ts";
+
+/** Where the faults are noted that excuse a checker's findings. */
+type FaultLog = { readonly state: { hasClockJumped: boolean }; readonly serving: ServingTracker };
 
 /** Injects random faults until `end` heals the cluster. */
 export class ClusterNemesis {
   faultCount = 0;
   readonly #cluster: SimCluster;
-  readonly #checker: ClusterChecker;
+  readonly #checker: FaultLog;
   readonly #swarm: ClusterSwarmConfig;
   readonly #random: Random;
   readonly #trace: (text: () => string) => void;
@@ -17,7 +20,7 @@ export class ClusterNemesis {
 
   constructor(options: {
     readonly cluster: SimCluster;
-    readonly checker: ClusterChecker;
+    readonly checker: FaultLog;
     readonly swarm: ClusterSwarmConfig;
     readonly random: Random;
     readonly trace: (text: () => string) => void;

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import t from "tap";
 import { plantedClusterBugs } from "../../sim/cluster/planted-bugs.ts";
+import { plantedObjectBugs } from "../../sim/cluster/planted-object-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
@@ -10,6 +11,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
   for (const { name, file, find } of [
     ...plantedGossipBugs,
     ...plantedClusterBugs,
+    ...plantedObjectBugs,
     ...plantedRunnerBugs,
     ...plantedStorageBugs,
   ]) {

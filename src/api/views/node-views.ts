@@ -69,6 +69,7 @@ function nodeView(
     runtime: report === undefined ? "" : formatRuntime(report.runtime, report.runtimeVersion),
     platform: report === undefined ? "" : `${report.platform.os}/${report.platform.arch}`,
     admittedAt: formatIsoTime(node.admittedAtMs),
+    ...(node.isCordoned && { isCordoned: true }),
     ...(report?.isUpgrading && { isUpgrading: true }),
   };
 }

@@ -54,4 +54,18 @@ export function addNodeCommands(program: Command): void {
     node.command("resume").description("schedule tasks on a drained node again").argument("<NODE>"),
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );
+  clientAction(
+    node
+      .command("cordon")
+      .description("schedule no new tasks on a node, and keep its current ones")
+      .argument("<NODE>"),
+    async (session, [name]) => (await load.node()).cordonNode(session, String(name)),
+  );
+  clientAction(
+    node
+      .command("uncordon")
+      .description("schedule tasks on a cordoned or drained node again")
+      .argument("<NODE>"),
+    async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
+  );
 }

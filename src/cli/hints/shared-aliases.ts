@@ -12,7 +12,6 @@ export const contextNote =
   "A context is created in one step, from hosts, a token and an optional namespace.";
 export const joinTokenNote =
   "A node joins with a token, which is printed with the command to run there.";
-export const cordonNote = "A node that accepts no new tasks also moves its current ones away.";
 export const wholeServiceNote = "Tasks are not controlled individually, only as a whole service.";
 
 export const attachAlias = near(

@@ -345,7 +345,7 @@ function detectFailedRun(
 ): AlertCandidate[] {
   const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
   // The client of a one-off command gets the result directly.
-  if (run?.state !== "failed" || service.spec.removedAtEnd) return [];
+  if (run?.state !== "failed" || run.isDeleted || service.spec.removedAtEnd) return [];
   if (
     !isJobMode(service.spec.mode) ||
     !areRevisionsEquivalent(service, run.revision, service.revision)
@@ -355,6 +355,7 @@ function detectFailedRun(
   const failure = reported && describeOnce(context, reported, service.spec.template);
   const cause = failure ? `its last attempt ${failure.predicate(1)}` : toClause(run.message);
   const hasNoOutput = failure?.startError !== undefined;
+  const runsOnce = service.spec.batch !== undefined && service.spec.schedule === undefined;
   return [
     {
       ...serviceSubject(key, "job_failed"),
@@ -362,10 +363,12 @@ function detectFailedRun(
       tasks: 0,
       sinceMs: run.endedAtMs,
       cause: `Run ${run.number} of the job failed: ${cause}.`,
-      remedy: "Fix the cause, and run the job again.",
+      remedy: runsOnce
+        ? "Fix the cause, delete the job, and apply its manifest again."
+        : "Fix the cause, and run the job again.",
       actions: [
         hasNoOutput ? whyAction(key) : logsAction(key),
-        commandAction("Run again", `skein job run ${key}`, key),
+        ...(runsOnce ? [] : [commandAction("Run again", `skein job run ${key}`, key)]),
       ],
     },
   ];

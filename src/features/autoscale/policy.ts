@@ -1,7 +1,8 @@
 // Computes how many replicas a load requires under a service's autoscaling policy.
 
-import { type AutoscaleSpec, containersOf, type TaskTemplate } from "../../model/spec/index.ts";
+import type { AutoscaleSpec, TaskTemplate } from "../../model/spec/index.ts";
 import { clampActiveReplicas } from "../../model/state/index.ts";
+import { cpuBaseMillisOf } from "../../model/state/scaling.ts";
 
 /**
  * Total load of all replicas. Unlike a per-replica value, it stays valid when their count changes.
@@ -26,15 +27,7 @@ export function resolveScalingPolicy(
   autoscale: AutoscaleSpec,
   template: TaskTemplate,
 ): ScalingPolicy {
-  const declaredMillis = containersOf(template)
-    .filter(({ role }) => role !== "init")
-    .map(
-      ({ template: { reservations, limits } }) => reservations.cpuMillis ?? limits.cpuMillis ?? 0,
-    );
-  return {
-    ...autoscale,
-    cpuBaseMillis: declaredMillis.reduce((sum, each) => sum + each, 0) || 1_000,
-  };
+  return { ...autoscale, cpuBaseMillis: cpuBaseMillisOf(template) };
 }
 
 /** Returns the fractional replica count that meets the target exactly, ignoring `min` and `max`. */

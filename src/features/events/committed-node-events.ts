@@ -45,6 +45,13 @@ function diffNode(before: ClusterState, after: ClusterState, node: ClusterNode):
         : { reason: "NodeResumed", ...subject, message: "It accepts tasks again." },
     );
   }
+  if (previous.isCordoned !== node.isCordoned) {
+    drafts.push(
+      node.isCordoned
+        ? { reason: "NodeCordoned", ...subject, message: "It accepts no new tasks." }
+        : { reason: "NodeUncordoned", ...subject, message: "It is no longer cordoned." },
+    );
+  }
   if (previous.address !== node.address || previous.name !== node.name) {
     const message = `${previous.name} at ${previous.address} is now ${node.name} at ${node.address}.`;
     drafts.push({ reason: "NodeChanged", ...subject, message });

@@ -111,6 +111,10 @@ function rolloutEvents(
     const message = `The canary of revision ${promotedRevision} was promoted; the rollout continues.`;
     drafts.push({ reason: "CanaryProven", ...subject, message });
   }
+  if (service.progress?.state === "stalled" && !sameValue(service.progress, previous.progress)) {
+    const message = `The rollout of revision ${revision} has passed its progress deadline.`;
+    drafts.push({ reason: "RolloutStalled", ...subject, message });
+  }
   if (rollout === previous.rollout && pauseCause === previous.pauseCause) return drafts;
   if (rollout === "normal" && previous.rollout === "paused" && revision === previous.revision) {
     drafts.push({

@@ -28,6 +28,10 @@ export const eventReasons = {
     "A rollout was paused because new tasks failed.",
     "Fix the cause and deploy again, or run `skein rollback`.",
   ),
+  RolloutStalled: warning(
+    "A Deployment's rollout has passed its progress deadline. It continues to wait.",
+    "Fix the cause and deploy again, or run `skein rollback`.",
+  ),
   RolloutHalted: normal("A user paused a rollout."),
   RolloutResumed: normal("A paused rollout was resumed."),
   CanaryProven: normal("The canary was promoted, and the rollout continues."),
@@ -127,6 +131,8 @@ export const eventReasons = {
   NodeLabelled: normal("The labels of a node changed."),
   NodeDraining: normal("A node accepts no new tasks, and its tasks are moving to other nodes."),
   NodeDrained: normal("A draining node has no running tasks left."),
+  NodeCordoned: normal("A node keeps its tasks, but accepts no new ones."),
+  NodeUncordoned: normal("A node's cordon was lifted."),
   NodeResumed: normal("A drained node accepts tasks again."),
   NodeRemoved: normal("A node was removed from the cluster."),
   NodeSuspect: warning(

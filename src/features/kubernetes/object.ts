@@ -32,3 +32,6 @@ export function namespaceOf({ metadata }: KubeObject): string {
 export function withMetadata<T extends KubeObject>(object: T, metadata: ObjectMeta): T {
   return { ...object, metadata: { ...object.metadata, ...metadata } };
 }
+
+/** The Kubernetes version that the server and the nodes report. */
+export const gitVersion = "v1.34.0+skein";

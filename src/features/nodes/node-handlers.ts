@@ -18,6 +18,7 @@ import {
   neededVolumesOn,
   storageLeftOn,
 } from "../../model/state/index.ts";
+import { schedulabilityCommands } from "../../model/state/scheduling/schedulability.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { findRemovableNode } from "./removable-node.ts";
@@ -53,10 +54,8 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
     handle: async (request, deps) => {
       const { facts, submit } = deps;
       const node = findNode(facts(), request.params.node);
-      const { eligibility } = request.body;
-      if (node.eligibility !== eligibility) {
-        await commit(submit, { kind: "set_eligibility", nodeId: node.id, eligibility }, request);
-      }
+      for (const command of schedulabilityCommands(node, request.body.eligibility))
+        await commit(submit, command, request);
       return await describeNode(deps, node.id, request);
     },
   },

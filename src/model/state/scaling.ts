@@ -1,6 +1,11 @@
 // Derives a service's replica count from its spec and its last autoscaling decision.
 
-import type { AutoscaleSpec, ServiceSpec } from "../spec/index.ts";
+import {
+  type AutoscaleSpec,
+  containersOf,
+  type ServiceSpec,
+  type TaskTemplate,
+} from "../spec/index.ts";
 import type { ScalingDecision, Service } from "./cluster-state.ts";
 
 /** The desired replica count of a replicated service, ignoring `isStopped`. 0 for other modes. */
@@ -61,4 +66,14 @@ export function carryOverReplicas(before: Service, next: Service): Service {
     index: next.version,
     reason: "The service was changed.",
   });
+}
+
+/** The millicores per replica that correspond to a `cpuPercent` of 100. */
+export function cpuBaseMillisOf(template: TaskTemplate): number {
+  const declaredMillis = containersOf(template)
+    .filter(({ role }) => role !== "init")
+    .map(
+      ({ template: { reservations, limits } }) => reservations.cpuMillis ?? limits.cpuMillis ?? 0,
+    );
+  return declaredMillis.reduce((sum, each) => sum + each, 0) || 1_000;
 }

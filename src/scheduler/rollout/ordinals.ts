@@ -3,7 +3,7 @@
 
 import { pluralize, type ServiceKey } from "../../lib/index.ts";
 import { rolloutLimits } from "../../model/spec/pods/pod-update.ts";
-import { desiredReplicas, type Service, sameValue } from "../../model/state/index.ts";
+import { desiredReplicas, type Service, sameValue, type Task } from "../../model/state/index.ts";
 import { explainDependency, explainUnconfirmedStop } from "../explain/pending.ts";
 import { stableName } from "../fencing.ts";
 import type { PlanDraft } from "../plan-draft.ts";
@@ -102,10 +102,19 @@ function updateDownwards(
     if (draft.isFull) return;
     const counts = (slot: number) => (isOrdered ? slot !== pod.slot : slot > pod.slot);
     isBlocked ||= [...down].filter(counts).length >= maxUnavailable;
-    // The pod of a superseded rollout may never become ready, and must not block its own fix.
-    const isStuck = !draft.view.isReady(pod) && !hasCompletedRevision(service, pod);
-    if (isBlocked && !(isStuck && draft.view.isAlive(pod.nodeId))) continue;
+    if (isBlocked && !isStuck(draft, service, pod)) continue;
     stopForUpdate(draft, service, pod);
     down.add(pod.slot);
   }
+}
+
+/**
+ * Whether an outdated pod may never become ready, and would block its own fix: its revision never
+ * completed, or an ordered start got no further than it.
+ */
+function isStuck(draft: PlanDraft, service: Service, pod: Task): boolean {
+  if (draft.view.isReady(pod) || !draft.view.isAlive(pod.nodeId)) return false;
+  return (
+    !hasCompletedRevision(service, pod) || draft.tasksOf(pod.service).at(-1)?.slot === pod.slot
+  );
 }

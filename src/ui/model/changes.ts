@@ -69,9 +69,13 @@ export function withSuggestedReplicas(change: UiChange, mirror: Mirror): UiChang
   return { ...change, replicas: own?.replicas ?? change.replicas };
 }
 
-export function listNodeChanges({ name: node, eligibility }: LiveNode): readonly UiChange[] {
+export function listNodeChanges({
+  name: node,
+  eligibility,
+  isCordoned,
+}: LiveNode): readonly UiChange[] {
   return [
-    { kind: eligibility === "drain" ? "resume_node" : "drain", node },
+    { kind: eligibility === "drain" || isCordoned ? "resume_node" : "drain", node },
     { kind: "remove_node", node },
   ];
 }

@@ -265,7 +265,10 @@ export function describeNodeState(node: LiveNode, mirror: Mirror): Phrase {
   if (status !== "ready") return { text: status, tone: "warning" };
   if (eligibility === "active") {
     const [worst] = mirror.alertsOf(`node/${node.name}`);
-    return worst === undefined ? { text: "ready", tone: "plain" } : toAlertLabel(worst);
+    if (worst !== undefined) return toAlertLabel(worst);
+    return node.isCordoned
+      ? { text: "cordoned", tone: "warning" }
+      : { text: "ready", tone: "plain" };
   }
   const text = tasks === 0 ? "drained" : `draining, ${pluralize(tasks, "task")} left`;
   return { text, tone: "warning" };

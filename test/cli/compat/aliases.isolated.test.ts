@@ -136,7 +136,7 @@ t.test("an exact alias runs the same command as the native syntax", async (t) =>
     "scale --replicas 3 deployment.apps/web": "scale web=3",
     "rollout undo deploy/web --to-revision=2": "rollback --unless-undone web --to 2",
     "rollout restart shop/web": "restart shop/web",
-    "node uncordon n2": "node resume n2",
+    "uncordon n2": "node uncordon n2",
     "service rm jobs/mail": "rm jobs/mail",
     "describe pod web.1": "inspect web.1",
     "node update --label-add a=1 --label-add b=2 n1": "node label n1 a=1 b=2",

@@ -1,6 +1,8 @@
 // `FakeCluster` compares each incremental pass with a full one. This drives it with random changes.
 
 import t from "tap";
+import { disruptionArea } from "../../../sim/cluster/pod-disruptions.ts";
+import { workloadArea } from "../../../sim/cluster/pod-workloads.ts";
 import {
   nodeId,
   type Random,
@@ -39,11 +41,13 @@ const shapes = [
 class Scenario {
   readonly cluster: FakeCluster;
   readonly #random: Random;
+  readonly #hasPods: boolean;
   #leaderAheadMs = 0;
   #hasImages = true;
 
   constructor(seed: number) {
     this.#random = seededRandom(seed);
+    this.#hasPods = seed % 2 === 0;
     this.cluster = new FakeCluster(nodes, {
       seed,
       behaviourOf: (image) => behaviours.find((each) => image.startsWith(each)) ?? "serves",
@@ -57,10 +61,18 @@ class Scenario {
   step(): void {
     if (this.#oneIn(3))
       this.#pick([...this.#serviceChanges(), ...this.#nodeChanges(), ...this.#otherChanges()])();
+    if (this.#hasPods && this.#oneIn(4)) this.#changeObjects();
     // Like a rejected command, the plan has no effect.
     if (this.#oneIn(6)) this.cluster.propose();
     else this.cluster.plan();
     if (this.#oneIn(2)) this.cluster.advance(this.#pick([0, 300, 1_000, 1_000, 4_000, 40_000]));
+  }
+
+  #changeObjects(): void {
+    const { state, observations, now: nowMs } = this.cluster;
+    const area = this.#pick([workloadArea, disruptionArea]);
+    for (const command of area.draw({ state, observations, nowMs, random: this.#random }))
+      this.#submit(command);
   }
 
   #serviceChanges() {

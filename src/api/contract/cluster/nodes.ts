@@ -37,6 +37,8 @@ export const nodeViewSchema = z.object({
   admittedAt: time,
   /** Set if the daemon last reported that it is verifying another version. */
   isUpgrading: z.boolean().optional(),
+  /** It keeps its tasks, but gets no new ones except those of global services. */
+  isCordoned: z.boolean().optional(),
 });
 
 export const nodeTaskSchema = z.object({
@@ -145,9 +147,9 @@ export const routes = {
   setEligibility: {
     method: "POST",
     path: "/v1/nodes/:node/eligibility",
-    summary: "Drain a node or make it schedulable again",
+    summary: "Drain or cordon a node, or make it schedulable again",
     params: nodeParams,
-    body: z.strictObject({ eligibility: z.enum(["active", "drain"]) }),
+    body: z.strictObject({ eligibility: z.enum(["active", "drain", "cordon"]) }),
     response: nodeDetailSchema,
   },
   labelNode: {

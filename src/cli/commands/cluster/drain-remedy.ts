@@ -18,7 +18,7 @@ export async function suggestDrainRemedy(
   if (volumeList === undefined) return `${pinnedTaskNote} See: skein volume ls\n`;
   const services = await client.call("listServices", { query: {}, signal });
   const nodes = (await client.call("listNodes", { signal }))
-    .filter(({ status, eligibility }) => status === "ready" && eligibility === "active")
+    .filter((node) => node.status === "ready" && node.eligibility === "active" && !node.isCordoned)
     .sort((a, b) => a.tasks - b.tasks)
     .map((each) => each.name);
   const moves = volumes.map((volume) => {

@@ -73,8 +73,9 @@ function formatNode(node: NodeDetail, nowMs: number): string {
   return `${formatDetails(rows, 11)}\n${formatTasks(node)}`;
 }
 
-function formatState({ status, eligibility }: NodeDetail): string {
-  return eligibility === "drain" ? `${status}, drained: accepts no tasks` : status;
+function formatState({ status, eligibility, isCordoned }: NodeDetail): string {
+  if (eligibility === "drain") return `${status}, drained: accepts no tasks`;
+  return isCordoned ? `${status}, cordoned: accepts no new tasks` : status;
 }
 
 function formatLastSeen({ status, lastSeenAt }: NodeDetail, nowMs: number): string {
@@ -249,6 +250,16 @@ function formatProgress({ name, taskList }: NodeDetail): string {
   const some = names.slice(0, 5).join(", ");
   const more = names.length > 5 ? ` and ${names.length - 5} more` : "";
   return `${name}: ${pluralize(taskList.length, "task")} left: ${some}${more}`;
+}
+
+/** `skein node cordon NAME` */
+export async function cordonNode(session: Session, name: string): Promise<void> {
+  const node = await session.client.call("setEligibility", {
+    params: { node: name },
+    body: { eligibility: "cordon" },
+    signal: session.signal,
+  });
+  show(session, node, (view) => `${view.name} keeps its tasks and accepts no new ones\n`);
 }
 
 /** `skein node resume NAME` */

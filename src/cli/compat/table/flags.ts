@@ -290,7 +290,7 @@ export const flagAliases: readonly FlagAliases[] = [
       same("--timeout=TIME", "--wait TIME"),
     ],
   },
-  { commands: ["node drain", "node resume"], aliases: [same("--yes", "")] },
+  { commands: ["node drain", "node resume", "node uncordon"], aliases: [same("--yes", "")] },
   {
     commands: ["node drain"],
     aliases: [

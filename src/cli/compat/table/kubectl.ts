@@ -4,7 +4,6 @@ import { type AliasTable, near, none, same } from "../../hints/alias.ts";
 import {
   attachAlias,
   contextNote,
-  cordonNote,
   editFileNote,
   rolloutWaitNote,
   wholeServiceNote,
@@ -127,8 +126,8 @@ export const kubectl: AliasTable = {
     ),
     near("delete SERVICE", "rm SERVICE", "Removing a service also removes its containers."),
     same("drain NODE", "node drain NODE"),
-    same("[node] uncordon NODE", "node resume NODE"),
-    near("[node] cordon NODE", "node drain NODE", cordonNote),
+    same("uncordon NODE", "node uncordon NODE"),
+    same("cordon NODE", "node cordon NODE"),
     same(`label ${nodes} NODE LABEL...`, "node label NODE LABEL..."),
     none(
       "taint [ARGS...]",

@@ -1,7 +1,7 @@
 // Compatibility aliases for Nomad commands.
 
 import { type AliasTable, near, none, same } from "../../hints/alias.ts";
-import { cordonNote, joinTokenNote, wholeServiceNote } from "../../hints/shared-aliases.ts";
+import { joinTokenNote, wholeServiceNote } from "../../hints/shared-aliases.ts";
 
 const noHcl = "Services are described in a Compose file, not in HCL.";
 
@@ -65,7 +65,7 @@ export const nomad: AliasTable = {
     same("node drain --enable NODE", "node drain NODE"),
     same("node drain --disable NODE", "node resume NODE"),
     same("node eligibility --enable NODE", "node resume NODE"),
-    near("node eligibility --disable NODE", "node drain NODE", cordonNote),
+    same("node eligibility --disable NODE", "node cordon NODE"),
     same("server members", "node ls"),
     near("[server] join [ARGS...]", "token create", joinTokenNote),
     same("namespace list|ls", "ns ls"),

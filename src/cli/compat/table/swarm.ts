@@ -1,7 +1,7 @@
 // Compatibility aliases for Docker Swarm commands.
 
 import { type AliasTable, near, none, same } from "../../hints/alias.ts";
-import { cordonNote, editFileNote, joinTokenNote } from "../../hints/shared-aliases.ts";
+import { editFileNote, joinTokenNote } from "../../hints/shared-aliases.ts";
 
 const noManagers = "There are no managers: the cluster chooses which nodes vote.";
 
@@ -40,7 +40,7 @@ export const swarm: AliasTable = {
     same("node rm|remove NODE...", "node rm NODE..."),
     same("node update --availability=drain NODE", "node drain NODE"),
     same("node update --availability=active NODE", "node resume NODE"),
-    near("node update --availability=pause NODE", "node drain NODE", cordonNote),
+    same("node update --availability=pause NODE", "node cordon NODE"),
     same("node update --label-add=LABEL NODE", "node label NODE LABEL..."),
     same("node update --label-rm=KEY NODE", "node label NODE KEY-"),
     near("node update --role=ROLE NODE", "voters", noManagers),

@@ -1,7 +1,7 @@
 // The documents that describe the API: version, groups, resources and OpenAPI.
 
 import { hashText } from "../../../lib/text-hash.ts";
-import { apiVersionOf, type GroupVersionKind } from "../object.ts";
+import { apiVersionOf, type GroupVersionKind, gitVersion } from "../object.ts";
 import type { Resource } from "../resource.ts";
 import { openApiDocument } from "../schema/openapi.ts";
 import { type Endpoint, endpointsOf } from "./endpoints.ts";
@@ -37,7 +37,7 @@ export function createDiscovery(resources: readonly Resource[]) {
       return jsonReply({
         major: "1",
         minor: "34",
-        gitVersion: "v1.34.0+skein",
+        gitVersion,
         gitCommit: "",
         gitTreeState: "",
         buildDate: "",

@@ -1,6 +1,6 @@
 // Translates native errors.
 
-import { isProblemCode, type ProblemCode } from "../../../api/contract/problem.ts";
+import { hasReason, isProblemCode, type ProblemCode } from "../../../api/contract/problem.ts";
 import { codeOf, messageOf } from "../../../lib/index.ts";
 import { StatusError, type StatusReason } from "../status.ts";
 
@@ -24,6 +24,10 @@ const reasons: Readonly<Record<ProblemCode, StatusReason>> = {
 
 export function toStatusError(error: unknown): StatusError {
   if (error instanceof StatusError) return error;
+  if (hasReason(error, "disruption_budget")) {
+    const causes = [{ reason: "DisruptionBudget", message: error.message }];
+    return new StatusError("TooManyRequests", error.message, { causes });
+  }
   const code = codeOf(error);
   return new StatusError(isProblemCode(code) ? reasons[code] : "InternalError", messageOf(error));
 }

@@ -6,6 +6,10 @@ import { resourceQuotaResource } from "../cluster/resource-quota.ts";
 import { networkPolicyResource } from "../policies/network-policy.ts";
 import type { Resource } from "../resource.ts";
 import { routeResources } from "../routes/resources.ts";
+import { autoscalerResource, autoscalerV1Resource } from "../scheduling/autoscaler.ts";
+import { disruptionBudgetResource } from "../scheduling/disruption-budget.ts";
+import { nodeResource } from "../scheduling/node.ts";
+import { priorityClassResource } from "../scheduling/priority-class.ts";
 import { endpointSliceResource, endpointsResource } from "../services/endpoints.ts";
 import { serviceResource } from "../services/service.ts";
 import { createConfigMapResource } from "../values/config-map.ts";
@@ -20,6 +24,11 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     serviceResource,
     endpointsResource,
     endpointSliceResource,
+    autoscalerResource,
+    autoscalerV1Resource,
+    disruptionBudgetResource,
+    priorityClassResource,
+    nodeResource,
     namespaceResource,
     resourceQuotaResource,
     createConfigMapResource(deps),

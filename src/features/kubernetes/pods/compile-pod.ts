@@ -5,6 +5,7 @@ import { maxPodContainers } from "../../../model/spec/limits.ts";
 import type { SandboxSpec } from "../../../model/spec/pods/sandbox-spec.ts";
 import type { PodContainer, ServiceSpec, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { compileLifecycle } from "./compile-lifecycle.ts";
+import { compilePlacement } from "./compile-placement.ts";
 import { compilePorts } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
 import { compileSandbox } from "./compile-sandbox.ts";
@@ -36,6 +37,7 @@ export function compilePod(
   const sandbox = { ...identity, labels, annotations, ports: [] };
   return mergeParts<TaskTemplate>({ ...main, pod: { main: name, others }, sandbox }, [
     { sandbox: { hostname: spec.hostname || undefined, subdomain: spec.subdomain || undefined } },
+    compilePlacement(pod),
     compilePorts(pod),
     compileAccount(pod),
     compileSandbox(pod),

@@ -6,6 +6,7 @@ import { toPodUpdate } from "../../../model/spec/pods/pod-update.ts";
 import type { StoredObject } from "../../../model/state/objects/stored-object.ts";
 import { nameOf } from "../object.ts";
 import type { Resource, View, WriteContext } from "../resource.ts";
+import { evictionAction } from "../scheduling/disruption-budget.ts";
 import { compileService, findService, type ServicePlan } from "../workloads/compile-service.ts";
 import type { ImagePinner } from "../workloads/image-pinner.ts";
 import { redactWorkload } from "../workloads/redact.ts";
@@ -30,6 +31,7 @@ export function podResource(images: ImagePinner): Resource<Pod> {
     isNamespaced: true,
     isInAll: true,
     columns: podColumns,
+    actions: { eviction: evictionAction },
     selectableFields: [
       "spec.nodeName",
       "spec.restartPolicy",

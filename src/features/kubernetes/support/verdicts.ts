@@ -3,6 +3,7 @@ import { clusterVerdicts } from "./cluster.ts";
 import { policyVerdicts } from "./policies.ts";
 import { routeVerdicts } from "./routes.ts";
 import { sandboxVerdicts } from "./sandbox.ts";
+import { schedulingVerdicts } from "./scheduling.ts";
 import { serviceVerdicts } from "./services.ts";
 import { valueVerdicts } from "./values.ts";
 import type { Verdicts } from "./verdict.ts";
@@ -15,6 +16,7 @@ export const verdicts: Verdicts = {
   ...valueVerdicts,
   ...serviceVerdicts,
   ...clusterVerdicts,
+  ...schedulingVerdicts,
   ...policyVerdicts,
   ...routeVerdicts,
   ...sandboxVerdicts,

@@ -1,7 +1,7 @@
 // Copies scaling rules into the services that they target, whichever of the two is stored first.
 
 import { withEntry } from "../../../lib/persistent-map.ts";
-import { reservationOf, type ServiceSpec } from "../../spec/index.ts";
+import type { ServiceSpec } from "../../spec/index.ts";
 import { maxCpuPercent } from "../../spec/limits.ts";
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
@@ -9,7 +9,7 @@ import type { RecordRules } from "../objects/record-rules.ts";
 import { findObject, type ObjectWith, recordsOf } from "../objects/stored-object.ts";
 import { checkQuotas } from "../quota.ts";
 import { sameValue } from "../same-value.ts";
-import { desiredReplicas } from "../scaling.ts";
+import { cpuBaseMillisOf, desiredReplicas } from "../scaling.ts";
 
 type Rule = ObjectWith<"scaling">;
 
@@ -40,7 +40,7 @@ export function withScalingRule(state: ClusterState, spec: ServiceSpec): Service
   const { autoscale, cpuMillis } = findScalingRule(state, spec)?.record ?? {};
   if (autoscale === undefined) return fixed;
   if (cpuMillis === undefined) return { ...fixed, autoscale };
-  const percent = Math.round((100 * cpuMillis) / (reservationOf(spec.template).cpuMillis ?? 1_000));
+  const percent = Math.round((100 * cpuMillis) / cpuBaseMillisOf(spec.template));
   const cpuPercent = Math.min(Math.max(1, percent), maxCpuPercent);
   return { ...fixed, autoscale: { ...autoscale, cpuPercent } };
 }

@@ -1,0 +1,17 @@
+import type { ClusterNode } from "../cluster-state.ts";
+import type { Command } from "../fsm/command.ts";
+
+/** The commands that drain or cordon a node, or that end both. Empty if it is already so. */
+export function schedulabilityCommands(
+  { id: nodeId, eligibility, isCordoned }: ClusterNode,
+  wanted: ClusterNode["eligibility"] | "cordon",
+): readonly Command[] {
+  if (wanted === "cordon")
+    return isCordoned ? [] : [{ kind: "cordon_node", nodeId, isCordoned: true }];
+  const commands: Command[] = [];
+  if (wanted !== eligibility)
+    commands.push({ kind: "set_eligibility", nodeId, eligibility: wanted });
+  if (wanted === "active" && isCordoned)
+    commands.push({ kind: "cordon_node", nodeId, isCordoned: false });
+  return commands;
+}
