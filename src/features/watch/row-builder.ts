@@ -132,6 +132,7 @@ function nodeRow(view: NodeView): LiveNode {
   return {
     ...pick(view, ["id", "name", "status", "eligibility", "role", "tasks"]),
     ...pick(view, ["address", "labels", "version"]),
+    ...(view.isCordoned && { isCordoned: true }),
     cpu: pick(view.cpu, ["capacityMillis", "reservedMillis"]),
     memory: pick(view.memory, ["capacityBytes", "reservedBytes"]),
   };

@@ -164,7 +164,9 @@ function advanceRun(draft: PlanDraft, input: RunInput): void {
     const attempts = tasks.get(jobSlot.only ?? jobSlot.slot) ?? [];
     const done = attempts.find(({ result }) => result?.outcome === "succeeded");
     const { working, lost } = stopDuplicates(draft, attempts, done);
-    if (done !== undefined || succeeded.has(jobSlot.slot)) continue;
+    if (done !== undefined) continue;
+    // The pod that completed it may have been deleted.
+    if (succeeded.has(jobSlot.slot)) continue;
     const failures = attempts.filter(({ result }) => result?.outcome === "failed");
     if (working !== undefined || failures.some((task) => isTerminating(draft, task))) busy += 1;
     else if (failures.length > mode.retries) {

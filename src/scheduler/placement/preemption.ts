@@ -34,8 +34,8 @@ export function preempt(
 ): boolean {
   const { service, template, slot } = request;
   const { value: priority = 0, preempts } = findPriority(draft.view.state, service.spec) ?? {};
-  if (!preempts || priority <= draft.view.lowestPriority) return false;
-  if (unresolvable.has(refusals)) return false;
+  if (priority <= draft.view.lowestPriority) return false;
+  if (!preempts || unresolvable.has(refusals)) return false;
   let best: Preemption | undefined;
   for (const { nodeId, code, tooSmall } of refusals) {
     if (!isPreemptionUseful(code) || tooSmall !== undefined) continue;

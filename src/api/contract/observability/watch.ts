@@ -87,6 +87,7 @@ export const liveNodeSchema = nodeViewSchema
     name: true,
     status: true,
     eligibility: true,
+    isCordoned: true,
     role: true,
     tasks: true,
     address: true,
