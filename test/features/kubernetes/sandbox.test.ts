@@ -3,7 +3,7 @@ import { resolveUser } from "../../../src/agent/runtime/container-user.ts";
 import { buildDnsSettings } from "../../../src/agent/runtime/io/docker/container-dns.ts";
 import { maskSpecValues } from "../../../src/api/server/rbac/mask-spec.ts";
 import { serviceKey, taskId } from "../../../src/lib/index.ts";
-import { containersOf } from "../../../src/model/spec/index.ts";
+import { containersOf, formatSpecDiff } from "../../../src/model/spec/index.ts";
 import { KubeHarness } from "./harness.ts";
 
 function pod(spec: object, container: object = {}) {
@@ -149,4 +149,17 @@ t.test("a pod is refused only if no node has a container engine", async (t) => {
     });
     t.equal((await kube.tryApply(pod({}))).status, status);
   }
+});
+
+t.test("a probe's command expands literal variables, and diffs show neither", async (t) => {
+  const withPassword = (value: string) =>
+    compile(
+      {},
+      { env: [{ name: "KEY", value }], livenessProbe: { exec: { command: ["$(KEY) $(date)"] } } },
+    );
+  const spec = await withPassword("hunter2");
+  t.same(spec.template.lifecycle?.liveness?.action, { kind: "command", argv: ["hunter2 $(date)"] });
+  const diff = formatSpecDiff(spec, await withPassword("hunter3")).join();
+  t.match(diff, "liveness");
+  t.notMatch(diff, "hunter");
 });

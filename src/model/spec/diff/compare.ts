@@ -37,7 +37,7 @@ function toCanonicalJson(value: unknown): string {
  * histories end up in logs and on screens.
  */
 const privateFields =
-  /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|(?:container \S+ )?(?:environment|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
+  /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|sandbox (?:source|annotations)|(?:container \S+ )?(?:environment|variables|lifecycle (?:\w+ action|post start|pre stop)|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 
 /** `hasValues` also shows values that may be secret, such as variables and commands. */
 export type SpecDiffOptions = { readonly hasValues?: boolean };
