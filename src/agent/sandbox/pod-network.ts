@@ -3,7 +3,7 @@
 import { type Abortable, codeOf, messageOf } from "../../lib/index.ts";
 import type { SandboxSpec } from "../../model/spec/pods/sandbox-spec.ts";
 import { type ClusterState, type Task, taskAddress } from "../../model/state/index.ts";
-import { podIdentity } from "../../model/state/objects/pod-identity.ts";
+import { podHostname, podIdentity } from "../../model/state/objects/pod-identity.ts";
 import type { Container, ContainerRuntime } from "../runtime/index.ts";
 import { clusterSearchDomains, type PodRequest } from "../runtime/sandbox.ts";
 
@@ -33,7 +33,8 @@ export async function preparePodNetwork(
   { signal }: Abortable,
 ): Promise<PodNetwork> {
   const [namespace = ""] = task.service.split("/");
-  const name = spec.hostname ?? podIdentity(state, task)?.name ?? task.id;
+  const identity = podIdentity(state, task);
+  const name = identity ? podHostname(spec, identity) : task.id;
   const short = name.slice(0, maxLabelLength).replace(/[-.]+$/, "");
   const full = spec.subdomain && `${short}.${spec.subdomain}.${clusterSearchDomains(namespace)[0]}`;
   const pod = { namespace, hostname: (spec.isHostnameQualified && full) || short };

@@ -32,6 +32,7 @@ import {
   targetRevisionOf,
   templateHashLabel,
   toOwnerReference,
+  workloadKindOf,
   workloadOf,
 } from "../workloads/workload.ts";
 import type { WithSpec } from "../workloads/workload-resource.ts";
@@ -74,15 +75,12 @@ function* groups(view: View): Iterable<DerivedGroup<Pod>> {
   for (const key of new Set([...tasksByService(state).keys(), ...view.pending.keys()])) {
     const service = state.services.get(key);
     const tasks = listShownTasks(view, service, tasksByService(state).get(key));
+    const ownerKind = service && workloadKindOf(service.spec);
     for (const task of tasks) {
-      const inputs = [
-        ...Object.values(observeTask(view, task)),
-        service?.spec.mode.kind,
-        !service?.spec.schedule,
-      ];
+      const inputs = [ownerKind, ...Object.values(observeTask(view, task))];
       yield { key: task.id, inputs, build: () => [taskToPod(view, task)] };
     }
-    if (service === undefined || service.spec.owner?.kind === "Pod") continue;
+    if (service === undefined || ownerKind === "Pod") continue;
     for (const slot of listPendingSlots(view, service)) {
       if (tasks.some((task) => hasStableName(service, task) && `${task.slot}` === slot.name))
         continue;

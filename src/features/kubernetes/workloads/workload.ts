@@ -21,7 +21,7 @@ type ObjectRef = { readonly kind: string; readonly name: string; readonly uid: s
 export const templateHashLabel = "pod-template-hash";
 export const revisionHashLabel = "controller-revision-hash";
 
-function workloadKindOf({ owner, mode, schedule }: ServiceSpec): string {
+export function workloadKindOf({ owner, mode, schedule }: ServiceSpec): string {
   if (owner !== undefined) return owner.kind;
   if (isJobMode(mode)) return schedule === undefined ? "Job" : "CronJob";
   return mode.kind === "global" ? "DaemonSet" : "Deployment";

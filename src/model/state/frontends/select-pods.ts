@@ -11,7 +11,7 @@ import {
   serviceKeyOf,
   templateOf,
 } from "../cluster-state.ts";
-import { podIdentity } from "../objects/pod-identity.ts";
+import { podHostname, podIdentity } from "../objects/pod-identity.ts";
 import { recordsOf } from "../objects/stored-object.ts";
 import type { PodIdentity, Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -45,8 +45,8 @@ export function resolveTargetPort(
 }
 
 /** The host name that a pod has in a frontend's DNS zone, if it asks for one. */
-export function findPodHostname({ name, sandbox }: SelectedPod, frontend: Frontend) {
-  return sandbox.subdomain === frontend.name ? (sandbox.hostname ?? name) : undefined;
+export function findPodHostname(pod: SelectedPod, frontend: Frontend) {
+  return pod.sandbox.subdomain === frontend.name ? podHostname(pod.sandbox, pod) : undefined;
 }
 
 /** Lists the services of which a frontend may select pods. */

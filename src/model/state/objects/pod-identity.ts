@@ -69,3 +69,8 @@ export function jobLabels({ name, uid }: Named): PodIdentity["labels"] {
     "job-name": name,
   };
 }
+
+/** The pods of an indexed job find each other as `JOB-INDEX`. */
+export function podHostname({ hostname }: SandboxSpec, { name, labels }: PodIdentity): string {
+  return hostname ?? (completionIndexLabel in labels ? name.replace(/-\w+$/, "") : name);
+}

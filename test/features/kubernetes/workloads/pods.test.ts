@@ -46,7 +46,7 @@ for (const [image, phase] of [
   });
 
 t.test(
-  "a deleted Pod is terminating with its logs, and a new one of its name is not ready",
+  "a deleted Pod is terminating and keeps its logs and name until it has exited",
   async (t) => {
     await using api = await KubeHarness.start();
     await api.apply(pod());
@@ -54,9 +54,7 @@ t.test(
     await api.delete("Pod", "web");
     t.same(await rows(api, "Pod", 2, 2), ["Terminating"]);
     t.match((await api.request("GET", `${api.pathOf(pod())}/log`)).body, "output of t0001");
-    await api.apply(pod());
-    t.same(await rows(api, "Pod", 0, 2), ["web 0/1 Pending"]);
-    await api.delete("Pod", "web");
+    t.equal((await api.request("POST", api.pathOf({ kind: "Pod" }), { body: pod() })).status, 409);
     api.run();
     t.same(await api.list("Pod"), []);
   },
