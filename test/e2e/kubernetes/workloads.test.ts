@@ -8,7 +8,7 @@ const image = "skein-test/web:1";
 const timeout = 600_000;
 t.setTimeout(timeout);
 
-t.test("Kubernetes workloads", { skip: kubeClusterUnavailable(), timeout }, async (t) => {
+t.test("Kubernetes workloads", { skip: kubeClusterUnavailable() ?? false, timeout }, async (t) => {
   const cluster = await KubeCluster.start(t, 2);
   const kubectl = cluster.kubectl.bind(cluster);
   const rollOut = (target: string) => kubectl(`rollout status ${target} --timeout=90s`);
@@ -85,7 +85,7 @@ t.test("Kubernetes workloads", { skip: kubeClusterUnavailable(), timeout }, asyn
   });
 
   await scenario("a native service is scaled, restarted and entered as a Deployment", async (t) => {
-    await cluster.skein("service", "create", "--name", "native", image);
+    await cluster.skein("run", "-d", "--restart", "always", "--name", "native", image);
     await kubectl("scale deploy/native --replicas=2");
     await kubectl("rollout restart deploy/native");
     await rollOut("deploy/native");

@@ -54,7 +54,7 @@ export const workloadVerdicts: Verdicts = {
   ...works("CronJobSpec", "schedule", "`@every` is refused"),
 
   ...works("PodSpec", "containers initContainers restartPolicy terminationGracePeriodSeconds"),
-  ...works("PodSpec", "hostname subdomain os enableServiceLinks"),
+  ...works("PodSpec", "hostname subdomain os"),
   ...refused("PodOS", "name", "all nodes run Linux. Use a Linux image", ["linux"]),
   ...refused(
     "PodSpec",
@@ -68,7 +68,6 @@ export const workloadVerdicts: Verdicts = {
   ),
   ...refused("PodSpec", "resources", "limits hold only for containers. Set them on each container"),
   ...warns("PodSpec", "overhead", "only the containers' requests are reserved"),
-  ...warns("PodSpec", "schedulerName", "Skein has one scheduler", ["default-scheduler"]),
   ...warns(
     "PodSpec",
     "readinessGates",

@@ -23,6 +23,7 @@ export function composeWorkloads<T extends Workload>(
   kind: T["kind"],
   renderSpec: (service: Service, selector: KubeSelector) => T["spec"],
   observe: WorkloadKind<T>["observe"],
+  setDefaults?: (object: T) => void,
 ): DerivedKind<T> {
   const documents = new WeakMap<Service, T>();
   const render = (service: Service) => {
@@ -42,6 +43,8 @@ export function composeWorkloads<T extends Workload>(
       metadata,
       spec: renderSpec(service, { matchLabels: labels }),
     };
+    // An edit gets the defaults too, and must not differ by them.
+    setDefaults?.(document as T);
     return document as T;
   };
   return {

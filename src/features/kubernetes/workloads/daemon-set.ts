@@ -45,13 +45,7 @@ export const daemonSetKind: WorkloadKind<DaemonSet> = {
     selectorColumn,
   ],
   stored: {
-    setDefaults({ spec }) {
-      spec.revisionHistoryLimit ??= 10;
-      const strategy = { type: "RollingUpdate" as const, ...spec.updateStrategy };
-      if (strategy.type === "RollingUpdate")
-        strategy.rollingUpdate = { maxUnavailable: 1, maxSurge: 0, ...strategy.rollingUpdate };
-      spec.updateStrategy = strategy;
-    },
+    setDefaults,
     prepare: countTemplateChanges,
     validate({ spec }, { findings, previous }) {
       checkLongRunning(findings, spec);
@@ -64,10 +58,19 @@ export const daemonSetKind: WorkloadKind<DaemonSet> = {
   observe,
   derived: composeWorkloads<DaemonSet>(
     "DaemonSet",
-    (_service, selector) => ({ selector, template: {}, updateStrategy: { type: "RollingUpdate" } }),
+    (_service, selector) => ({ selector, template: {} }),
     observe,
+    setDefaults,
   ),
 };
+
+function setDefaults({ spec }: DaemonSet): void {
+  spec.revisionHistoryLimit ??= 10;
+  const strategy = { type: "RollingUpdate" as const, ...spec.updateStrategy };
+  if (strategy.type === "RollingUpdate")
+    strategy.rollingUpdate = { maxUnavailable: 1, maxSurge: 0, ...strategy.rollingUpdate };
+  spec.updateStrategy = strategy;
+}
 
 function countTemplateChanges(
   { metadata = {}, spec }: DaemonSet,

@@ -50,18 +50,7 @@ export const deploymentKind: WorkloadKind<Deployment> = {
       if (revision)
         metadata.annotations = { ...metadata.annotations, [revisionAnnotation]: revision };
     },
-    setDefaults({ spec }) {
-      spec.replicas ??= 1;
-      spec.revisionHistoryLimit ??= 10;
-      spec.progressDeadlineSeconds ??= 600;
-      spec.strategy = { type: "RollingUpdate", ...spec.strategy };
-      if (spec.strategy.type === "RollingUpdate")
-        spec.strategy.rollingUpdate = {
-          maxUnavailable: "25%",
-          maxSurge: "25%",
-          ...spec.strategy.rollingUpdate,
-        };
-    },
+    setDefaults,
     validate({ spec }, { findings, previous }) {
       const { progressDeadlineSeconds = 0, minReadySeconds = 0 } = spec;
       checkLongRunning(findings, spec);
@@ -90,8 +79,22 @@ export const deploymentKind: WorkloadKind<Deployment> = {
       };
     },
     observe,
+    setDefaults,
   ),
 };
+
+function setDefaults({ spec }: Deployment): void {
+  spec.replicas ??= 1;
+  spec.revisionHistoryLimit ??= 10;
+  spec.progressDeadlineSeconds ??= 600;
+  spec.strategy = { type: "RollingUpdate", ...spec.strategy };
+  if (spec.strategy.type === "RollingUpdate")
+    spec.strategy.rollingUpdate = {
+      maxUnavailable: "25%",
+      maxSurge: "25%",
+      ...spec.strategy.rollingUpdate,
+    };
+}
 
 function checkStrategy(findings: Findings, { strategy = {} }: Deployment["spec"]): void {
   const { type, rollingUpdate } = strategy;
