@@ -1,6 +1,8 @@
 // The deployments, faults and volume commands from which the storage simulation draws its steps.
 
+import { exportObjects, toRestoreCommand } from "../../src/features/services/object-backup.ts";
 import { exportStorageRecords } from "../../src/features/services/storage-backup.ts";
+import { oldestFirst } from "../../src/model/state/claims/claims.ts";
 import {
   type Command,
   locationNodeName,
@@ -8,6 +10,8 @@ import {
   storageMinVersion,
   storageOf,
 } from "../../src/model/state/index.ts";
+import { objectsInNamespace, recordsOf } from "../../src/model/state/objects/stored-object.ts";
+import { deleteObject } from "./claims.ts";
 import type { StorageHost } from "./cluster.ts";
 import { formOf, type Project } from "./project.ts";
 import type { Scenario } from "./scenario.ts";
@@ -59,6 +63,23 @@ export const changes = {
       cluster.commit({ kind: "set_eligibility", nodeId, eligibility });
     context.after(context.pickOne(outagesMs), () => set("active"));
     return set("drain");
+  },
+} satisfies Record<string, Action>;
+
+export const claimChanges = {
+  "claim deletion": (scenario, project) => {
+    const { context, cluster } = scenario;
+    const claim = context.pick(
+      [...recordsOf(cluster.state, "claim", project.namespace).values()].sort(oldestFirst),
+    );
+    if (claim === undefined) return false;
+    deleteObject(scenario, claim);
+    context.after(context.pickOne(outagesMs), () => {
+      for (const object of objectsInNamespace(cluster.state, project.namespace).values())
+        if (object.service) deleteObject(scenario, object);
+      scenario.up(project);
+    });
+    return true;
   },
 } satisfies Record<string, Action>;
 
@@ -116,8 +137,8 @@ export const volumeCommands = {
     const tied = cluster.directories
       .map(({ name }) => name)
       .filter((name) => project.owns(name))
-      .concat(project.volumes);
-    const volume = context.pick(project.volumes);
+      .concat(project.volumesIn(cluster.state));
+    const volume = context.pick(project.volumesIn(cluster.state));
     // Host paths stay behind, and so do volumes from before the cluster that no task has used yet.
     const hasUnused = tied.some((name) =>
       oracle.datasets.findByName(name).some(({ role }) => !role),
@@ -127,8 +148,8 @@ export const volumeCommands = {
       volumes.copy(volume, host, { replace: context.chance(0.7), from, tied });
     return false;
   },
-  import: ({ context, volumes, damaged }, project, host) => {
-    const volume = context.pick(project.volumes);
+  import: ({ context, cluster, volumes, damaged }, project, host) => {
+    const volume = context.pick(project.volumesIn(cluster.state));
     if (volume === undefined) return false;
     damaged.add(project);
     volumes.import(volume, host, context.chance(0.7));
@@ -200,6 +221,7 @@ function retire(scenario: Scenario, host: StorageHost): void {
 function backUp(scenario: Scenario): () => void {
   const { context, cluster, oracle, projects } = scenario;
   const records = exportStorageRecords(cluster.state);
+  const objects = exportObjects(cluster.state).filter(({ spec }) => spec === undefined);
   const known = new Map(
     [...oracle.datasets.all].filter(
       ([, { role, isReleased, directory }]) => role && !isReleased && directory.writes.size > 0,
@@ -214,6 +236,7 @@ function backUp(scenario: Scenario): () => void {
     oracle.slots.clear();
     oracle.datasets.restore(known);
     cluster.commit({ kind: "restore_storage", records } as Command);
+    for (const object of objects) cluster.commit(toRestoreCommand(object));
     for (const project of projects) scenario.up(project);
   };
 }

@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
+import { isSandbox } from "../../src/agent/runtime/sandbox.ts";
 import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
 import type { Bytes } from "../../src/lib/blob-ref.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
@@ -133,7 +134,7 @@ export class StorageDaemon {
     const context = this.#context;
     const scheduler = await startSchedulerLoop(parts);
     this.scheduler = scheduler;
-    const { prestart } = combineFeatures([
+    const { prestart, sandboxPrestart } = combineFeatures([
       volumes,
       { prestart: (request, options) => this.#syncFiles(request, options) },
       { prestart: volumes.claimStorage },
@@ -149,7 +150,10 @@ export class StorageDaemon {
         using _check = this.#options.onPrestart(request);
         this.starting += 1;
         try {
-          return await parts.runtime.run(await prestart(request, options), options);
+          return await parts.runtime.run(
+            await (isSandbox(request) ? sandboxPrestart : prestart)(request, options),
+            options,
+          );
         } catch (error) {
           context.trace.line(() => `${parts.self} refuses ${request.name}: ${messageOf(error)}`);
           if (!options.signal.aborted) context.count("wait: start refused");

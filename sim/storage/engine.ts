@@ -10,6 +10,7 @@ import {
   MemoryRuntime,
   type VolumeStore,
 } from "../../src/agent/runtime/index.ts";
+import { isSandbox } from "../../src/agent/runtime/sandbox.ts";
 import { anonymousLabel } from "../../src/agent/runtime/volume-store.ts";
 import { type Abortable, nodeId } from "../../src/lib/index.ts";
 import { isSharedVolume, type MountSpec } from "../../src/model/spec/index.ts";
@@ -60,9 +61,11 @@ export class StorageEngine {
     });
   }
 
-  /** The mounts of running containers. */
+  /** The mounts of running containers. A sandbox only holds its volumes. */
   get running(): readonly Attachment[] {
-    return this.#all().filter(({ containerId }) => this.#isRunning(containerId));
+    return this.#all().filter(
+      ({ containerId, request }) => this.#isRunning(containerId) && !isSandbox(request),
+    );
   }
 
   /** Like `docker rm -f` of its containers, followed by `docker volume rm` or `rm -r`. */
@@ -102,7 +105,7 @@ export class StorageEngine {
       const directory = this.#resolve(request, mount);
       return { host, containerId, request, mount, directory, startedAtMs: context.now };
     });
-    for (const each of attachments) observer.onMounted(each);
+    if (!isSandbox(request)) for (const each of attachments) observer.onMounted(each);
     this.#attachments.set(containerId, attachments);
     const write = () => {
       for (const { mount, directory } of attachments) {

@@ -4,7 +4,10 @@ import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import { splitStorageNotices } from "../../src/features/services/split-storage.ts";
 import { assert, type NodeId } from "../../src/lib/index.ts";
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
+import { claimsOfTask } from "../../src/model/state/claims/claim-mounts.ts";
+import { volumesWithSource } from "../../src/model/state/claims/claims.ts";
 import { type Command, noObservations, type Task } from "../../src/model/state/index.ts";
+import { objectsWithUid } from "../../src/model/state/objects/stored-object.ts";
 import {
   type ClusterObserver,
   isReachable,
@@ -45,6 +48,10 @@ export class Oracle implements ClusterObserver {
   readonly #context: StorageContext;
   readonly #cluster: () => StorageCluster;
   readonly #mounted = new Set<Directory>();
+  /** By volume: the uid of the claim through which it was first mounted, and its reclaim policy. */
+  readonly #claims = new Map<string, { readonly uid: string; readonly deletesData: boolean }>();
+  /** By task and mount: the uid of the claim that the task was created for. */
+  readonly #claimUids = new Map<string, string>();
   #movedAtMs = 0;
   #deployedAtMs = 0;
   /** Host paths whose sharers are on different nodes, with a warning. */
@@ -103,6 +110,7 @@ export class Oracle implements ClusterObserver {
     );
     this.#mounted.add(directory);
     if (formOf(mount) === "required") return;
+    if (formOf(mount) === "claim") this.#checkClaim(attachment);
     this.#checkExclusion(attachment);
     if (!this.#isDesired(request) && this.datasets.abandoned.has(directory)) return;
     this.#checkContents(attachment);
@@ -114,7 +122,7 @@ export class Oracle implements ClusterObserver {
   onPrestart({ name: host, engine: { disk } }: StorageHost, request: ContainerRequest): Disposable {
     const { mounts } = request.template;
     const isUnfit = (mount: MountSpec) => {
-      if (mount.source === undefined || formOf(mount) === "shared") return false;
+      if (mount.source === undefined || ["shared", "claim"].includes(formOf(mount))) return false;
       const here = disk.find(mount.source);
       if (formOf(mount) === "required") return here === undefined;
       const dataset = this.datasets.all.get(this.#keyOf({ request, mount, host }));
@@ -150,6 +158,10 @@ export class Oracle implements ClusterObserver {
   /** Invariant 5. */
   onDelete(directory: Directory): void {
     const { name, source, host, writes } = directory;
+    if (this.#claims.get(name)?.deletesData && !this.isClaimed(name)) {
+      this.#context.count("volume reclaimed");
+      return;
+    }
     const operations = [...this.operations].filter(
       (each) => [name, source].includes(each.name) && each.host.name === host,
     );
@@ -199,6 +211,39 @@ export class Oracle implements ClusterObserver {
     }
   }
 
+  /** Whether the claim that a volume was mounted through still exists. */
+  isClaimed(volume: string): boolean {
+    return objectsWithUid(this.#cluster().state, this.#claims.get(volume)?.uid ?? "").size > 0;
+  }
+
+  /** Invariant 1: no claim gets the data of an earlier one. */
+  #checkClaim(attachment: Attachment): void {
+    const { request, directory } = attachment;
+    const claim = {
+      uid: this.#keyOf(attachment),
+      deletesData: "RECLAIM" in request.template.environment,
+    };
+    if (this.#claims.getOrInsert(directory.name, claim).uid !== claim.uid)
+      this.#reportViolation(1, `${request.name} gets ${directory.name}, which another claim had`);
+  }
+
+  /** A task of a removed service no longer knows its claims, but still holds them. */
+  #claimUidOf(request: ContainerRequest, { source = "", target }: MountSpec): string {
+    return this.#claimUids.getOrInsertComputed(`${request.taskId}${target}`, () => {
+      const { state } = this.#cluster();
+      const own = claimsOfTask(state, this.#taskOf(request)).find(
+        ({ mount }) => mount.target === target,
+      );
+      return (
+        (
+          own?.claim ??
+          volumesWithSource(state, source)[0]?.record.claim ??
+          this.#claims.get(source)
+        )?.uid ?? source
+      );
+    });
+  }
+
   /** Invariants 1 and 2. */
   #checkContents(attachment: Attachment): void {
     const { request, directory } = attachment;
@@ -207,7 +252,7 @@ export class Oracle implements ClusterObserver {
     const [namespace = ""] = service.split("/");
     const slots = this.slots.get(namespace);
     const isReleased = this.datasets.findByName(directory.name).some((each) => each.isReleased);
-    if (isReleased) this.slots.delete(namespace);
+    if (isReleased || formOf(attachment.mount) === "claim") this.slots.delete(namespace);
     else if (slots?.has(slot) === false && this.#isDesired(request)) {
       this.#reportViolation(1, `${start}, but the current data is that of slots ${[...slots]}`);
     }
@@ -301,7 +346,7 @@ export class Oracle implements ClusterObserver {
   #isClaimedBeforeStart({ mount, request }: Attachment): boolean {
     const isNew = (this.#taskOf(request).createdAtIndex ?? 0) > this.#upgrade.index;
     const forms: readonly MountForm[] = isNew
-      ? ["volume", "external", "synced", "shared", "path"]
+      ? ["volume", "external", "synced", "shared", "path", "claim"]
       : this.#isGlobal(request)
         ? []
         : ["volume", "external", "synced", "shared"];
@@ -313,6 +358,7 @@ export class Oracle implements ClusterObserver {
   }
 
   #keyOf({ request, mount, host }: Pick<Attachment, "request" | "mount" | "host">): string {
+    if (formOf(mount) === "claim") return this.#claimUidOf(request, mount);
     const { service, slot } = this.#taskOf(request);
     const role = this.#splitPaths.has(mount.source ?? "") ? `:${roleOf({ request })}` : "";
     return `${mount.source ?? service}${role}#${this.#isGlobal(request) ? host : slot}`;

@@ -63,9 +63,9 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     section: "invariant 4",
     seeds: 100,
     file: "features/volumes/io/prepare-mounts.ts",
-    find: "const missing: string[] = [];",
+    find: "const missing = new Map<string, MountSpec>();",
     replace:
-      "const missing = []; for (const use of volumes) await prepareVolume(context, local, use, options);",
+      "const missing = new Map(); for (const use of volumes) await prepareVolume(context, local, use, options);",
   },
   {
     name: "prunes a copy that may be the last one",
@@ -82,5 +82,21 @@ export const plantedStorageBugs: readonly PlantedStorageBug[] = [
     file: "features/volumes/export-retention.ts",
     find: "const current = end === -1 ? archives : archives.slice(0, end);",
     replace: "const current = archives;",
+  },
+  {
+    name: "gives a new claim the volume of a deleted one",
+    section: "invariant 1",
+    seeds: 300,
+    file: "model/state/claims/bind-claims.ts",
+    find: "(holder.uid ?? claim.uid) === claim.uid",
+    replace: "true",
+  },
+  {
+    name: "deletes a released volume whatever its policy",
+    section: "invariant 5",
+    seeds: 300,
+    file: "model/state/claims/claims.ts",
+    find: " && record.deletesData === true",
+    replace: "",
   },
 ];

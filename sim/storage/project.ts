@@ -1,6 +1,7 @@
 // Generates the Compose projects of the storage simulation, with every form of mount.
 
 import type { MountSpec, ServiceSpec } from "../../src/model/spec/index.ts";
+import { type ClusterState, storageOf } from "../../src/model/state/index.ts";
 import type { StorageContext } from "./context.ts";
 
 const forms = {
@@ -11,6 +12,7 @@ const forms = {
   synced: { kind: "volume", delivery: { path: "./uploads", pieces: [] } },
   roaming: { kind: "volume", delivery: { path: "./settings", pieces: [], isRoaming: true } },
   path: { kind: "bind" },
+  claim: { kind: "claim" },
   /** A read-only path that Skein must not create. */
   required: { kind: "bind", readOnly: true },
 } satisfies Record<string, Partial<MountSpec>>;
@@ -27,6 +29,10 @@ export class Project {
   readonly namespace: string;
   readonly shape: "single" | "scaled" | "global";
   readonly mounts: MountSpec[] = [];
+  /** It is a set of Kubernetes manifests instead, and mounts only claims. */
+  readonly hasClaims: boolean;
+  /** The reclaim policy of its claims. */
+  readonly deletesData: boolean;
   name = "db";
   replicas = 1;
   version = 1;
@@ -34,7 +40,9 @@ export class Project {
   readonly #context: StorageContext;
   readonly #allowsOverlap: boolean;
 
-  constructor(context: StorageContext, namespace: string) {
+  constructor(context: StorageContext, namespace: string, hasClaims: boolean) {
+    this.hasClaims = hasClaims;
+    this.deletesData = hasClaims && context.chance(0.5);
     this.#context = context;
     this.namespace = namespace;
     this.shape = context.pickOne([
@@ -44,9 +52,9 @@ export class Project {
       "single",
       "scaled",
       "scaled",
-      "global",
+      hasClaims ? "scaled" : "global",
     ]);
-    this.#allowsOverlap = context.chance(0.1);
+    this.#allowsOverlap = !hasClaims && context.chance(0.1);
     if (this.shape === "scaled") this.replicas = context.pickOne([2, 3]);
     do this.addMount();
     while (this.mounts.length < 3 && context.chance(0.4));
@@ -63,7 +71,7 @@ export class Project {
     const special = (["external", "anonymous", "shared", "roaming", "required"] as const).filter(
       (form) => this.shape === "single" && !this.mounts.some((mount) => formOf(mount) === form),
     );
-    const form = this.#context.pickOne([...common, ...special]);
+    const form = this.hasClaims ? "claim" : this.#context.pickOne([...common, ...special]);
     const number = this.mounts.length + 1;
     const source = `${forms[form].kind === "bind" ? "/srv/" : ""}${this.namespace}_${form}${number}`;
     this.#context.count(`mount: ${form}`);
@@ -71,12 +79,20 @@ export class Project {
       readOnly: false,
       ...forms[form],
       ...(form !== "anonymous" && { source }),
+      ...(form === "claim" && this.shape === "scaled" && { isPerSlot: true }),
       target: `/${form}/${number}`,
     });
   }
 
   addSidecar(): void {
-    const shareable: readonly MountForm[] = ["volume", "external", "shared", "synced", "path"];
+    const shareable: readonly MountForm[] = [
+      "volume",
+      "external",
+      "shared",
+      "synced",
+      "path",
+      "claim",
+    ];
     const mount = this.#context.pick(
       this.mounts.filter((each) => shareable.includes(formOf(each))),
     );
@@ -85,7 +101,8 @@ export class Project {
   }
 
   /** The named volumes that are on one node. */
-  get volumes(): readonly string[] {
+  volumesIn(state: ClusterState): readonly string[] {
+    if (this.hasClaims) return [...storageOf(state).keys()].filter((name) => this.owns(name));
     return this.mounts.flatMap(({ kind, source, driver }) =>
       kind === "volume" && source && !driver ? [source] : [],
     );
@@ -134,6 +151,7 @@ export class Project {
         environment: {
           ROLE: role,
           SHAPE: this.shape,
+          ...(this.deletesData && { RECLAIM: "delete" }),
           VERSION: String(this.version),
           ...(this.#allowsOverlap && { OVERLAP: "yes" }),
         },

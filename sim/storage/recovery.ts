@@ -1,6 +1,15 @@
 // The liveness check at the end of a storage simulation run.
 
-import { locationNodeName, serviceKeyOf, storageOf, tasksOf } from "../../src/model/state/index.ts";
+import { awaitsErasure } from "../../src/model/state/claims/claims.ts";
+import {
+  type ClusterState,
+  locationNodeName,
+  serviceKeyOf,
+  storageOf,
+  tasksOf,
+  volumeLocationNodes,
+} from "../../src/model/state/index.ts";
+import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
 import type { StorageHost } from "./cluster.ts";
 import type { Project } from "./project.ts";
 import type { Scenario } from "./scenario.ts";
@@ -18,9 +27,14 @@ export async function recover(scenario: Scenario): Promise<void> {
     scenario.up(project);
   }
   const stuck = () => projects.filter((project) => !isRunning(scenario, project));
-  const isDone = () => stuck().length === 0 && cluster.state.volumeLocks === undefined;
+  const isDone = () =>
+    stuck().length === 0 &&
+    cluster.state.volumeLocks === undefined &&
+    !hasUnerasedData(cluster.state);
   for (let waitedMs = 0; waitedMs < recoverMs; waitedMs += remedyEveryMs) {
     for (const project of stuck()) createPaths(scenario, project);
+    // A claim that was still being deleted could not be created again.
+    for (const project of stuck()) if (project.hasClaims) scenario.up(project);
     if ((await context.time.until(remedyEveryMs, isDone, 1_000)) !== undefined) return;
     for (const project of stuck()) if (damaged.has(project)) applyRemedies(scenario, project);
   }
@@ -28,7 +42,16 @@ export async function recover(scenario: Scenario): Promise<void> {
     .flatMap((project) => listPending(scenario, project))
     .map(({ message }) => message);
   const names = stuck().map((each) => `${each.namespace}${damaged.has(each) ? " (damaged)" : ""}`);
-  throw new Error(`liveness: ${names.join(", ") || "a lock"} is stuck. ${reasons.join(" ")}`);
+  throw new Error(
+    `liveness: ${names.join(", ") || "a lock or a released volume"} is stuck. ${reasons.join(" ")}`,
+  );
+}
+
+function hasUnerasedData(state: ClusterState): boolean {
+  return recordsOf(state, "volume")
+    .values()
+    .filter(awaitsErasure)
+    .some(({ record }) => volumeLocationNodes(state, record.mount.source).size > 0);
 }
 
 function isRunning({ cluster }: Scenario, project: Project): boolean {
@@ -85,7 +108,7 @@ function applyRemedies(scenario: Scenario, project: Project): void {
   const lost = locations.filter((each) => each.lost !== undefined);
   for (const { name, node } of lost) {
     const host = hosts.find((each) => each.name === node);
-    if (host && project.volumes.includes(name) && context.chance(0.5))
+    if (host && project.volumesIn(state).includes(name) && context.chance(0.5))
       volumes.import(name, host, true);
     else volumes.reset(name, node);
   }
@@ -93,7 +116,8 @@ function applyRemedies(scenario: Scenario, project: Project): void {
   // The mounts of a replica are on different nodes, or copies compete. One node gets them all.
   for (const { slot, nodes } of listPending(scenario, project)) {
     const locate = (name?: string) =>
-      locations.find((each) => each.name === name && each.slot === slot)?.node;
+      locations.find((each) => each.name === name && (project.hasClaims || each.slot === slot))
+        ?.node;
     const blockerOn = ({ id }: StorageHost) => nodes.find(({ nodeId }) => nodeId === id)?.volume;
     // Unrecorded files in a host path stay where they are. Each node names only its first blocker.
     const paths = hosts

@@ -1,3 +1,4 @@
+import { applyManifests } from "./claims.ts";
 import { StorageCluster, type StorageHost } from "./cluster.ts";
 import type { StorageContext } from "./context.ts";
 import { Exports } from "./exports.ts";
@@ -18,18 +19,20 @@ export class Scenario {
   /** Restores the last backup. */
   restore: (() => void) | undefined;
 
-  constructor(context: StorageContext, directory: string) {
+  constructor(context: StorageContext, directory: string, hasClaims: boolean) {
     this.context = context;
     this.oracle = new Oracle(context, () => this.cluster);
     this.cluster = new StorageCluster(context, this.oracle, directory);
     this.volumes = new VolumeCommands(context, this.cluster, this.oracle);
     this.projects = context
       .pickOne([["a"], ["a"], ["a", "b"]])
-      .map((name) => new Project(context, name));
+      .map((name) => new Project(context, name, hasClaims));
   }
 
   /** `skein up --remove-orphans` */
-  up({ namespace, specs }: Project): boolean {
+  up(project: Project): boolean {
+    if (project.hasClaims) return applyManifests(this, project);
+    const { namespace, specs } = project;
     const { cluster } = this;
     const remove = [...cluster.state.services]
       .filter(

@@ -116,6 +116,7 @@ export class VolumeCommands {
   }
 
   #isUnused({ name }: Directory): boolean {
+    if (this.#oracle.isClaimed(name)) return false;
     return ![...this.#cluster.state.services].some(
       ([key, { spec }]) =>
         key === name || spec.template.mounts.some(({ source }) => source === name),

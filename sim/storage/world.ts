@@ -2,7 +2,14 @@ import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isUnboundVolume, storageMinVersion } from "../../src/model/state/index.ts";
-import { type Action, changes, faults, seedExistingData, volumeCommands } from "./actions.ts";
+import {
+  type Action,
+  changes,
+  claimChanges,
+  faults,
+  seedExistingData,
+  volumeCommands,
+} from "./actions.ts";
 import { isReachable } from "./cluster.ts";
 import { StorageContext, type StorageRunOptions } from "./context.ts";
 import { formOf } from "./project.ts";
@@ -21,9 +28,10 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
   // Holds the markers of incomplete volumes. Writes are synchronous, so runs stay deterministic.
   using directory = mkdtempDisposableSync(join(tmpdir(), "skein-sim-"));
   const context = new StorageContext(options);
-  const scenario = new Scenario(context, directory.path);
+  const hasClaims = options.seed % 4 === 0;
+  const scenario = new Scenario(context, directory.path, hasClaims);
   const { cluster, oracle, projects } = scenario;
-  const isOld = context.chance(0.2);
+  const isOld = !hasClaims && context.chance(0.2);
   cluster.bootstrap(isOld ? storageMinVersion - 1 : storageMinVersion);
   if (!isOld) oracle.recordUpgrade();
   for (const project of projects) {
@@ -45,7 +53,12 @@ export async function runStorageWorld(options: StorageRunOptions): Promise<Recor
     context.count("upgrade");
   }
   // Swarm testing: omitting some actions makes the others interact more often.
-  const all = Object.entries({ ...changes, ...faults, ...volumeCommands });
+  const all = Object.entries({
+    ...changes,
+    ...faults,
+    ...volumeCommands,
+    ...(hasClaims && claimChanges),
+  });
   const [favorite, rate] = [context.pickOne(["update", "copy"]), context.pickOne([0.2, 0.5])];
   await act(
     scenario,

@@ -250,6 +250,7 @@ export class PlanDraft {
     const known = this.#explanations.get(pending.service);
     if (known === undefined) this.#explanations.set(pending.service, [pending]);
     else known.push(pending);
+    if (pending.retryAtMs !== undefined) this.wakeAt(pending.retryAtMs);
   }
 
   /** Records that an update is waiting for its `delay`. No replica is pending meanwhile. */

@@ -3,6 +3,7 @@
 import type { NodeId, ServiceKey, TaskId } from "../lib/index.ts";
 import { storageStopReason } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
+import { findClaimProblem } from "../model/state/claims/claim-problems.ts";
 import {
   activeRolloutSpec,
   type ClusterState,
@@ -149,11 +150,13 @@ function stopMisplaced(draft: PlanDraft, key: ServiceKey): void {
   for (const task of draft.activeTasks(key)) {
     const node = view.node(task.nodeId);
     if (draft.isFull || node === undefined || !view.status(task)?.startFailures) continue;
-    if (!view.state.storage?.size) return;
-    const isMisplaced = storageOfTask(view.state, task).some((mount) =>
-      locationProblem(view.state, mount, task.nodeId, probeOf(view, node, mount.name)?.shareId),
-    );
-    if (isMisplaced) draft.stop(task, storageStopReason);
+    const isMisplaced =
+      view.state.storage !== undefined &&
+      storageOfTask(view.state, task).some((mount) =>
+        locationProblem(view.state, mount, task.nodeId, probeOf(view, node, mount.name)?.shareId),
+      );
+    if (isMisplaced || findClaimProblem(view.state, task, node))
+      draft.stop(task, storageStopReason);
   }
 }
 

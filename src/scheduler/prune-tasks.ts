@@ -3,6 +3,7 @@
 import type { ServiceKey } from "../lib/index.ts";
 import { hasLeftVolumes, wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import { isJobMode } from "../model/spec/index.ts";
+import { claimsOfTask } from "../model/state/claims/claim-mounts.ts";
 import {
   activeRolloutSpec,
   desiredReplicas,
@@ -43,10 +44,15 @@ export function pruneStoppedTasks(
   const marker = !hasRollout ? undefined : findRolloutMarker(draft, key, service, ended);
   for (const task of ended) {
     if (draft.isFull) return;
-    if (task === marker) continue;
-    if (service !== undefined && isNeeded(draft, service, task)) continue;
-    draft.forget(task);
+    const isKept = task === marker || (service !== undefined && isNeeded(draft, service, task));
+    if (!isKept || holdsDeletedClaim(draft, task)) draft.forget(task);
   }
+}
+
+/** The state machine cannot see that a task has ended, so it keeps the claim until the task is gone. */
+function holdsDeletedClaim({ view }: PlanDraft, task: Task): boolean {
+  if (task.result || claimsOfTask(view.stateFor(task.service), task).length === 0) return false;
+  return claimsOfTask(view.state, task).some(({ claim }) => claim?.deletedAtMs !== undefined);
 }
 
 function isNeeded(draft: PlanDraft, service: Service, task: Task): boolean {

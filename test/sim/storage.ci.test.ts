@@ -21,6 +21,8 @@ const rareEvents = [
   ...Object.keys(volumeCommands).map((name) => `volume ${name}`),
   ...waits.map((name) => `wait: ${name}`),
   "upgrade",
+  "claim deletion",
+  "volume reclaimed",
   "data from before the cluster",
   "split warning",
   "archive rotated",

@@ -183,10 +183,7 @@ export function detectDependencyAlerts(
 ): readonly AlertCandidate[] {
   const { key, service, taskObservations } = subject;
   const waiting = pending.filter(({ cause }) => cause === "waiting_for_dependency");
-  const { dependency: name, condition } = waiting[0]?.details ?? {};
-  if (name === undefined || condition === undefined) return [];
-  const other = serviceKey(service.spec.namespace, name);
-  const blocker = findDependencyBlocker(context, other, broken);
+  const blocker = waiting[0] && explainWait(context, service.spec.namespace, waiting[0], broken);
   if (blocker === undefined) return [];
   const isUpdate = taskObservations.some(({ task }) => shouldRun(task));
   return [
@@ -195,11 +192,30 @@ export function detectDependencyAlerts(
       severity: isUpdate ? "warning" : "broken",
       tasks: waiting.length,
       sinceMs: pendingSinceMs(context, subject),
-      cause: `${isUpdate ? "Its update" : "It"} is waiting for ${name} ${conditionTexts[condition]}, but ${blocker.cause}.`,
+      cause: `${isUpdate ? "Its update" : "It"} is waiting for ${blocker.cause}.`,
       remedy: toSentence(blocker.remedy),
       actions: [whyAction(key), ...(blocker.actions ?? [])],
     },
   ];
+}
+
+/** The cause continues "is waiting for". */
+function explainWait(
+  context: AlertContext,
+  namespace: string,
+  { reason, details }: PendingReplica,
+  broken: ReadonlySet<string>,
+): SchedulingBlocker | undefined {
+  if (reason === "awaiting_claim") {
+    const remedy = `check the PersistentVolumeClaims of namespace ${namespace}`;
+    return { cause: "a claim that is missing, unbound or taken", remedy };
+  }
+  const { dependency: name, condition } = details;
+  if (name === undefined || condition === undefined) return undefined;
+  const blocker = findDependencyBlocker(context, serviceKey(namespace, name), broken);
+  return (
+    blocker && { ...blocker, cause: `${name} ${conditionTexts[condition]}, but ${blocker.cause}` }
+  );
 }
 
 function findDependencyBlocker(

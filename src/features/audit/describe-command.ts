@@ -142,6 +142,7 @@ function describeClusterCommand(
     case "bind_volume":
     case "claim_storage":
     case "mark_storage":
+    case "mark_volume":
     case "reset_storage":
     case "adopt_storage":
     case "alias_storage":

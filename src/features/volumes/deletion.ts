@@ -58,7 +58,7 @@ export function removalRefusal(
   }
   for (const view of views.filter(({ status }) => status === "lost" || status === "left")) {
     const { name, node, status, storage: volume = name } = view;
-    if (status === "lost" && view.services.length > 0) {
+    if (status === "lost" && (view.services.length > 0 || view.heldBy)) {
       return `${formatVolumeUsers(view)} still needs the lost volume ${name} on ${node}. To start empty: skein volume reset ${volume} --node ${node}`;
     }
     const risk = hasNode ? undefined : findLastCopyRisk(view, views);
@@ -88,7 +88,10 @@ export function planProjectDeletion(
   return partition(candidates, ({ name, isOwn, kind, labels }) => {
     const [user] = volumes
       .filter((copy) => copy.name === name)
-      .flatMap((copy) => [...copy.services, ...copy.containers.map((each) => each.name)])
+      .flatMap((copy) => [
+        ...copy.services.concat(copy.heldBy ?? []),
+        ...copy.containers.map((each) => each.name),
+      ])
       .filter((key) => !services.includes(key));
     if (user !== undefined) return `${user} uses it`;
     if (composeLabels.project in labels) return "Compose created it";
@@ -99,9 +102,9 @@ export function planProjectDeletion(
 }
 
 /** Lists a copy's users. Services do not use a leftover copy, but the one on another node. */
-export function formatVolumeUsers({ status, services, containers }: VolumeView): string {
+export function formatVolumeUsers({ status, services, heldBy, containers }: VolumeView): string {
   return [
-    ...(status === "left" ? [] : services),
+    ...(status === "left" ? [] : services.concat(heldBy ?? [])),
     ...containers.map(({ name }) => `container ${name}`),
   ].join(", ");
 }

@@ -94,7 +94,7 @@ export function startStorageControllers(options: Options) {
 }
 
 /** Makes watchers of a source that only fire when one of the selected values has changed. */
-function onChange(source: Watchable, select: () => readonly unknown[]): () => Watchable {
+export function onChange(source: Watchable, select: () => readonly unknown[]): () => Watchable {
   return () => {
     let last = select();
     return filterChanges([source], () => {

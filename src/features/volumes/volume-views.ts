@@ -14,6 +14,7 @@ import {
   runsPerNode,
   storageKind,
 } from "../../model/spec/index.ts";
+import { findVolumeHolder } from "../../model/state/claims/claims.ts";
 import {
   type ClusterState,
   describeLoss,
@@ -54,9 +55,10 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
       each.nodeId === node && (each.lost || (each.hasData && probe && !holdsData(each, probe))),
   );
   const isMounted = users.some((user) => user.isRunning || !user.isOwn);
+  const heldBy = findVolumeHolder(state, name);
   const usage = isMounted
     ? "used"
-    : services.length === 0
+    : services.length === 0 && heldBy === undefined
       ? "unused"
       : wasReset
         ? "left"
@@ -68,6 +70,7 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
     node: nodeName(state, node),
     status: isIncomplete ? "incomplete" : lost ? "lost" : usage,
     ...(isLeft && usage === "unused" && !isIncomplete && { wasLeft: true }),
+    ...(heldBy && { heldBy }),
     ...(isStale && { isOutdated: true }),
     ...(isLeft && findSuccessors(state, node, name)),
     ...(lost && { loss: describeLoss(state, storage, { lost: "missing", ...lost }) }),
@@ -94,10 +97,12 @@ export function lostVolumeViews(state: ClusterState, listed: readonly VolumeView
     for (const location of locations.filter(({ lost }) => lost && kind !== "path")) {
       const node = locationNodeName(state, location);
       for (const name of sourcesOf(storage, location)) {
+        const heldBy = findVolumeHolder(state, name);
         rows.set(`${name} ${node}`, {
           name,
           node,
           status: "lost",
+          ...(heldBy && { heldBy }),
           loss: describeLoss(state, storage, location),
           ...(storage !== name && { storage }),
           kind: "engine",
@@ -134,6 +139,7 @@ function classifyUsage(
   node: NodeId,
   volume: string,
 ): "used" | "kept" | "left" {
+  if (findVolumeHolder(state, volume)) return isOutdated(state, node, volume) ? "left" : "used";
   const storage = recordNameOf(state, volume);
   const isNeededAnywhere = usesOfVolume(state, volume).some(
     ({ spec, mount }) => !pinsToNode(mount) || runsPerNode(spec.mode),

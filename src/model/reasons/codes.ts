@@ -33,6 +33,7 @@ export const pendingCodes = {
   preempting: "Tasks of a lower priority have to stop first.",
   awaiting_stop: "The task it replaces has to stop first.",
   locating_storage: "The nodes have yet to report whether they have its volumes and paths.",
+  awaiting_claim: "A claim that it mounts is missing, unbound, being deleted or in exclusive use.",
   fetching_image: "The node is fetching the image before it stops the old task.",
   image_unavailable: "The node cannot fetch the image, so the old task keeps running.",
   dependency: "A service in `depends_on` has not met its condition.",
@@ -112,5 +113,6 @@ export const pendingCauses = {
   locating_storage: "waiting_for_stop",
   fetching_image: "waiting_for_stop",
   image_unavailable: "waiting_for_dependency",
+  awaiting_claim: "waiting_for_dependency",
   dependency: "waiting_for_dependency",
 } as const;

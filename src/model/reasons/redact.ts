@@ -72,6 +72,7 @@ function publicPendingMessage({ reason, message, details }: PendingReason): stri
     case "preempting":
     case "awaiting_stop":
     case "locating_storage":
+    case "awaiting_claim":
     case "fetching_image":
       return message;
     case "image_unavailable":

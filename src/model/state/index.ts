@@ -250,12 +250,14 @@ export {
 } from "./volumes/storage.ts";
 export {
   allStorageMounts,
+  claimedStorage,
   declaredStorage,
   expandVolumeName,
   isExternalVolume,
   isLocalVolume,
   mayMatchVolume,
   perNodeSlot,
+  replicaStorage,
   type StorageMount,
   slotCount,
   slotsWithData,
@@ -273,6 +275,7 @@ export type {
 export { isUnboundVolume, writesSyncedFiles } from "./volumes/synced-volumes.ts";
 export { volumeSourceTasks } from "./volumes/volume-sources.ts";
 export {
+  definitionsOfVolume,
   holdsReplicaData,
   tasksWithVolumes,
   usesOfVolume,

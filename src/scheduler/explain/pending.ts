@@ -35,7 +35,9 @@ export type PlacementRefusal = {
   /** For `volume_elsewhere`: the volume whose data is on another node. */
   readonly volume?: string;
   /** For `volume_elsewhere`: the refusal is temporary, and waits for this event. */
-  readonly wait?: "locating_storage" | "awaiting_stop";
+  readonly wait?: "locating_storage" | "awaiting_stop" | "awaiting_claim";
+  /** The wall-clock time at which the wait ends by itself. */
+  readonly untilMs?: number;
   /** For `volume_elsewhere`: the operator must choose the data that the task starts on. */
   readonly decision?: "lost" | "ambiguous" | "outdated";
   /** For `constraint`: the bind address of a host port that the node lacks. */
@@ -56,7 +58,7 @@ export type PendingReplica = PendingReason & {
    * - `unplaceable`: no node can take it now. `nodes` has the reason for each.
    * - `backing_off`: it failed recently and is retried at `retryAtMs`.
    * - `waiting_for_stop`: its predecessor must stop first, or its node is not ready for it.
-   * - `waiting_for_dependency`: a dependency is not met, or its image is unavailable.
+   * - `waiting_for_dependency`: a dependency is not met, or its image or claim is unavailable.
    */
   readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
   readonly nodes: readonly PlacementRefusal[];
@@ -96,7 +98,10 @@ export function explainUnplaceable(
   preempted?: string,
 ): PendingReplica {
   const waiting = refusals.find(({ wait }) => wait !== undefined);
-  if (waiting?.wait) return buildPending(replica, waiting.wait, `is waiting: ${waiting.message}.`);
+  if (waiting?.wait) {
+    const pending = buildPending(replica, waiting.wait, `is waiting: ${waiting.message}.`);
+    return { ...pending, ...(waiting.untilMs && { retryAtMs: waiting.untilMs }) };
+  }
   const { nodes, volume } = summaries.getOrInsertComputed(refusals, summarizeRefusals);
   const before = preempted === undefined ? "" : ` ${preempted}`;
   const help = refusals.some(({ decision }) => decision)

@@ -1,13 +1,14 @@
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
 import { type GenericResource, sumResources } from "../../model/spec/index.ts";
+import { type Claim } from "../../model/state/claims/claims.ts";
 import {
   type ClusterState,
-  declaredStorage,
   findLocation,
   type HeldResources,
   isLocalVolume,
   locationSlot,
+  replicaStorage,
   type StorageMount,
   storageOfTask,
   type Task,
@@ -45,9 +46,10 @@ export class NodeUsages {
   readonly #usages = new Map<NodeId, NodeUsage>();
   readonly #added = new Set<TaskId>();
   readonly #planned = new Map<ServiceKey, Task[]>();
-  /** By storage name, then by the slot of its location. */
-  readonly #claimants = new Map<string, Map<number, NodeId>>();
+  /** By storage name, then by the slot of its location or its persistent volume. */
+  readonly #claimants = new Map<string, Map<number | string, NodeId>>();
   readonly #writers = new Map<string, readonly Task[]>();
+  readonly #plannedUsers = new Map<Claim, Task>();
   readonly #plannedNodes = new Map<string, NodeId>();
 
   constructor(view: SchedulerView, committed: ReadonlyMap<NodeId, NodeUsage> = new Map()) {
@@ -76,7 +78,7 @@ export class NodeUsages {
 
   /** The node of a task that is about to claim this storage, so that its sharers go there too. */
   claimantOf(mount: StorageMount): NodeId | undefined {
-    return this.#claimantsOf(mount.name).get(this.#slotOf(mount));
+    return this.#claimantsOf(mount.name).get(this.#locationKey(mount));
   }
 
   /** The tasks that mount some storage writable, as they were before this plan. */
@@ -91,16 +93,16 @@ export class NodeUsages {
     );
   }
 
-  #slotOf(mount: StorageMount): number {
-    return locationSlot(this.#state.storage?.get(mount.name), mount);
+  #locationKey(mount: StorageMount): number | string {
+    return mount.binding?.volume.name ?? locationSlot(this.#state.storage?.get(mount.name), mount);
   }
 
-  #claimantsOf(name: string): Map<number, NodeId> {
+  #claimantsOf(name: string): Map<number | string, NodeId> {
     return this.#claimants.getOrInsertComputed(name, () => this.#findClaimants(name));
   }
 
-  #findClaimants(name: string): Map<number, NodeId> {
-    const claimants = new Map<number, NodeId>();
+  #findClaimants(name: string): Map<number | string, NodeId> {
+    const claimants = new Map<number | string, NodeId>();
     for (const task of this.#state.storage === undefined
       ? []
       : tasksThatMayUse(this.#state, name)) {
@@ -111,7 +113,7 @@ export class NodeUsages {
       for (const mount of storageOfTask(this.#state, task)) {
         const isClaimed = mount.kind === "image" ? holdsVolumes : isClaimedAtStart(mount);
         if (isClaimed && mount.name === name)
-          claimants.getOrInsert(this.#slotOf(mount), task.nodeId);
+          claimants.getOrInsert(this.#locationKey(mount), task.nodeId);
       }
     }
     return claimants;
@@ -128,12 +130,19 @@ export class NodeUsages {
     return this.#plannedNodes.get(key) ?? tasks.at(-1)?.nodeId;
   }
 
-  addVolumes({ service, slot, nodeId }: Task, template: TaskTemplate): void {
+  /** A task of this plan that mounts a claim. */
+  plannedUserOf(claim: Claim): Task | undefined {
+    return this.#plannedUsers.get(claim);
+  }
+
+  addVolumes(task: Task, template: TaskTemplate): void {
+    const { service, slot, nodeId } = task;
     this.#plannedNodes.set(slotKey({ service, slot }), nodeId);
     const spec = this.#state.services.get(service)?.spec;
-    for (const mount of spec ? declaredStorage(spec, template, slot) : []) {
+    for (const mount of spec ? replicaStorage(this.#state, spec, template, slot) : []) {
+      if (mount.binding) this.#plannedUsers.set(mount.binding.claim, task);
       if (isClaimedAtStart(mount))
-        this.#claimantsOf(mount.name).getOrInsert(this.#slotOf(mount), nodeId);
+        this.#claimantsOf(mount.name).getOrInsert(this.#locationKey(mount), nodeId);
     }
   }
 
@@ -175,6 +184,7 @@ function withTask(
 }
 
 function isClaimedAtStart(mount: StorageMount): boolean {
+  if (mount.binding && mount.kind === "path") return mount.isWritten;
   return isLocalVolume(mount) && !mount.isRoaming;
 }
 

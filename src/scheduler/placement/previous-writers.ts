@@ -3,9 +3,13 @@
 import { leaseMs, type TaskTemplate } from "../../model/spec/index.ts";
 import {
   activeRolloutSpec,
+  type ClusterState,
+  claimedStorage,
   declaredStorage,
   fullTaskName,
+  replicaStorage,
   type Service,
+  type StorageMount,
   serviceKeyOf,
   storageMounts,
   storageOf,
@@ -17,13 +21,32 @@ import type { PlacementRequest } from "./placement-request.ts";
 import type { StorageConstraint } from "./storage-search.ts";
 
 /** The storage that a task writes to, unless its file asks for old and new tasks to overlap. */
-export function exclusiveStorage(service: Service, template: TaskTemplate, slot: number) {
+export function exclusiveStorage(
+  state: ClusterState,
+  service: Service,
+  template: TaskTemplate,
+  slot: number,
+) {
   // Start-first is the default with synced folders, so there it does not imply consent to an
   // overlap.
   const mayOverlap = activeRolloutSpec(service).order === "start-first";
-  return declaredStorage(service.spec, template, slot).filter(
+  const declared = declaredStorage(service.spec, template, slot).filter(
     ({ isWritten, kind }) => isWritten && (!mayOverlap || kind === "synced"),
   );
+  return [
+    ...declared,
+    ...claimedStorage(state, service.spec, template, slot).filter(isExclusiveClaim),
+  ];
+}
+
+/**
+ * Only `ReadWriteMany` is consent to an overlap. Otherwise a successor might corrupt the files, or
+ * wait forever for a lock that its predecessor holds.
+ */
+export function isExclusiveClaim({ binding, isWritten }: StorageMount): boolean {
+  const modes = binding?.claim.record.accessModes;
+  if (modes === undefined) return false;
+  return modes.includes("ReadWriteOncePod") || (isWritten && !modes.includes("ReadWriteMany"));
 }
 
 /** Makes a task wait for the writers that it succeeds, whatever their service was called. */
@@ -37,7 +60,7 @@ export function awaitPreviousWriters(
   const anonymous = storageMounts(service.spec, template, slot).filter(
     ({ kind }) => kind === "image",
   );
-  return [...exclusiveStorage(service, template, slot), ...anonymous].flatMap(
+  return [...exclusiveStorage(view.state, service, template, slot), ...anonymous].flatMap(
     ({ name, kind, isShared }) => {
       const writer = usages
         .writersOf(name)
@@ -70,7 +93,7 @@ function isPredecessor(
   if (spec.isStopped || (spec.mode.kind === "replicated" && spec.mode.replicas === 0)) {
     return task.desired === "stopped" || spec.autoscale === undefined;
   }
-  const mounts = declaredStorage(spec, spec.template, task.slot);
+  const mounts = replicaStorage(state, spec, spec.template, task.slot);
   if (mounts.some((mount) => mount.name === name && mount.isWritten)) return false;
   // The task's service no longer writes to the storage. A service that shared it before need not
   // wait.

@@ -1,7 +1,9 @@
 import { groupIndex } from "../../lib/map-index.ts";
 import { runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
+import { servicesThatMayBind } from "../../model/state/claims/claim-mounts.ts";
 import {
   type ClusterState,
+  claimedStorage,
   compareText,
   declaredStorage,
   isLocalVolume,
@@ -47,8 +49,17 @@ export function findStorageSharers(
   ]);
 }
 
-function volumeUsers({ services }: ClusterState, spec: ServiceSpec): readonly Service[] {
-  return pinningVolumes(spec, 1).flatMap(({ name }) => usersByVolume(services).get(name) ?? []);
+function volumeUsers(state: ClusterState, spec: ServiceSpec): readonly Service[] {
+  const localClaims = (user: ServiceSpec) =>
+    claimedStorage(state, user, user.template, 1).filter(({ isShared }) => !isShared);
+  return [
+    ...pinningVolumes(spec, 1).flatMap(({ name }) => usersByVolume(state.services).get(name) ?? []),
+    ...localClaims(spec).flatMap(({ name, binding }) =>
+      servicesThatMayBind(state, name).filter((other) =>
+        localClaims(other.spec).some((each) => each.binding?.claim === binding?.claim),
+      ),
+    ),
+  ];
 }
 
 function localPaths(spec: ServiceSpec) {

@@ -1,6 +1,8 @@
 import type { NodeId } from "../../lib/index.ts";
 import { mountsOf, type ServiceSpec, type TaskTemplate } from "../../model/spec/index.ts";
+import { claimMounts } from "../../model/state/claims/claim-mounts.ts";
 import {
+  claimedStorage,
   describeLoss,
   expandVolumeName,
   findLocation,
@@ -15,6 +17,7 @@ import {
   storageMounts,
 } from "../../model/state/index.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
+import { awaitSoleUse, claimConstraints } from "./claim-constraints.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { awaitPreviousWriters } from "./previous-writers.ts";
@@ -37,6 +40,7 @@ export function storageConstraints(
   const { service, template, slot, only, siblings } = request;
   const exclusions = [
     ...lockConstraints(view, request),
+    ...awaitSoleUse(view, usages, request),
     ...awaitPreviousWriters(view, usages, request),
     ...volumeSourceConstraints(view, request),
   ];
@@ -45,12 +49,18 @@ export function storageConstraints(
       const location = findLocation(view.state, mount, only);
       return location?.lost ? [recordedConstraint(view, mount, [location])] : [];
     });
-    return [...exclusions, ...losses];
+    return [
+      ...exclusions,
+      ...losses,
+      ...locateClaims(view, usages, { ...request, spec: service.spec }),
+    ];
   }
   const own = locateMounts(view, usages, { spec: service.spec, template, slot, siblings });
   if (own.some(({ volume }) => volume !== undefined)) return [...exclusions, ...own];
   // The first user of a volume chooses for all that share it, so it waits for their probes too.
-  const searches = sharerConstraints(view, usages, request).filter(({ wait }) => wait);
+  const searches = sharerConstraints(view, usages, request).filter(
+    ({ wait }) => wait === "locating_storage",
+  );
   return [...exclusions, ...own, ...searches, ...followSharers(view, usages, request, own)];
 }
 
@@ -107,19 +117,39 @@ export function locateMounts(
 ): StorageConstraint[] {
   const { spec, template, slot } = replica;
   const mounts = storageMounts(spec, template, slot);
-  const data = mounts.flatMap((mount) => {
-    const locations = requiredLocations(view.state, mount, (id) => view.node(id)?.report);
-    if (locations.length > 0) return [recordedConstraint(view, mount, locations)];
-    const claimant = usages.claimantOf(mount);
-    if (claimant !== undefined) return [pinToData(view, mount.name, [claimant])];
-    if (mount.kind === "path")
-      return findPath(view, replica, { name: mount.name, mount: mount.spec, data: mount });
-    return mount.kind === "image" || mount.isRoaming ? [] : findVolume(view, replica, mount);
-  });
+  const data = mounts.flatMap((mount) => locateMount(view, usages, replica, mount));
   const system = hostPathsOf(spec, template, slot)
     .filter(({ name }) => !mounts.some((mount) => mount.name === name))
     .flatMap((path) => findPath(view, replica, path));
-  return [...data, ...system];
+  return [...locateClaims(view, usages, replica), ...data, ...system];
+}
+
+function locateClaims(view: SchedulerView, usages: NodeUsages, { spec, template, slot }: Replica) {
+  // A claim has one location, so its data counts wherever the other replicas run.
+  const replica = { spec, template, slot, siblings: new Map() };
+  return [
+    ...claimConstraints(view, claimMounts(view.state, spec, template, slot)),
+    ...claimedStorage(view.state, spec, template, slot).flatMap((mount) =>
+      locateMount(view, usages, replica, mount),
+    ),
+  ];
+}
+
+function locateMount(
+  view: SchedulerView,
+  usages: NodeUsages,
+  replica: Replica,
+  mount: StorageMount,
+): StorageConstraint[] {
+  const locations = requiredLocations(view.state, mount, (id) => view.node(id)?.report);
+  if (locations.length > 0) return [recordedConstraint(view, mount, locations)];
+  const claimant = usages.claimantOf(mount);
+  if (claimant !== undefined) return [pinToData(view, mount.name, [claimant])];
+  if (mount.kind !== "path")
+    return mount.kind === "image" || mount.isRoaming ? [] : findVolume(view, replica, mount);
+  // On nodes outside a volume's affinity, the path holds other data.
+  if (mount.binding?.volume.record.nodes) return [];
+  return findPath(view, replica, { name: mount.name, mount: mount.spec, data: mount });
 }
 
 function recordedConstraint(
@@ -150,6 +180,7 @@ function lockConstraints(
     const sources = mountsOf(template).flatMap(({ kind, source = "" }) =>
       kind === "volume" ? [expandVolumeName(source, service.spec, { slot })] : [],
     );
+    sources.push(...claimedStorage(state, service.spec, template, slot).map(({ name }) => name));
     const volume = volumes.find(
       (name) =>
         name === serviceKeyOf(service.spec) ||

@@ -17,7 +17,10 @@ import type { PlacementRefusal } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 
 /** Restricts a task to the nodes that its storage allows. */
-export type StorageConstraint = Pick<PlacementRefusal, "volume" | "wait" | "decision"> & {
+export type StorageConstraint = Pick<
+  PlacementRefusal,
+  "volume" | "wait" | "untilMs" | "decision"
+> & {
   readonly nodes: readonly NodeId[];
   readonly why: string;
 };
@@ -63,7 +66,9 @@ export function findVolume(
   const free = copies.filter((each) => fits(replica, each) && !replica.siblings.get(each.node.id));
   if (free.length === 0) return isFirst ? [pinToData(view, name, idsOf(copies))] : existing;
   const distinct = new Set(free.map((each) => probeOf(view, each, name)?.shareId ?? each.node.id));
-  const slots = Math.max(...usesOfVolume(state, name).map(({ spec }) => slotCount(spec)));
+  const slots = mount.binding
+    ? 1
+    : Math.max(...usesOfVolume(state, name).map(({ spec }) => slotCount(spec)));
   if (isExternal || !isFirst || distinct.size <= slots) return [pinToData(view, name, idsOf(free))];
   const why = `${formatNodeNames(free)} each have a volume ${name}, and it is not known which is current`;
   return [{ nodes: [], volume: name, why, decision: "ambiguous" }];

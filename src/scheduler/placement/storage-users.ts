@@ -1,6 +1,7 @@
 // Finds the services and tasks that may use some storage, without walking all of them.
 
 import { groupIndex } from "../../lib/map-index.ts";
+import { servicesThatMayBind } from "../../model/state/claims/claim-mounts.ts";
 import {
   type ClusterState,
   compareText,
@@ -39,7 +40,8 @@ const stoppedByStorage = groupIndex(
 /** Includes every service that mounts the storage in some revision and slot, and possibly others. */
 function servicesThatMayUse(state: ClusterState, name: string): readonly Service[] {
   const index = servicesByStorage(state.services);
-  return [...new Set([name, anySlot(name)].flatMap((key) => index.get(key) ?? []))];
+  const direct = [name, anySlot(name)].flatMap((key) => index.get(key) ?? []);
+  return [...new Set([...direct, ...servicesThatMayBind(state, name)])];
 }
 
 /** Includes every task that mounts the storage, and possibly others. The oldest comes first. */

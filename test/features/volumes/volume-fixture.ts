@@ -1,7 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import type { Test } from "tap";
 import { pack } from "tar-stream";
-import { containerLabels } from "../../../src/agent/runtime/index.ts";
+import { containerLabels, MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
 import { Cell, type Clock, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
@@ -57,7 +57,14 @@ export async function createVolumeFixture(
       ...{ self: id, network, content, state, observations, clock, logger: silentLogger },
       isLeader: new Cell(id === "a"),
       isSettled: new Cell(true),
-      runtime: { volumes: engine.store, remove: async () => undefined },
+      runtime: Object.assign(
+        new MemoryRuntime({
+          host: new MemoryHost({ clock }),
+          nodeId: id,
+          clusterId: world.state.clusterId,
+        }),
+        { volumes: engine.store },
+      ),
       catchUp: async () => undefined,
       submit: async (command) => {
         const { outcome } = apply(world.state, world.state.index + 1, command);

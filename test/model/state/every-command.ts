@@ -7,7 +7,7 @@ import {
   maxClusterVersion,
   scalingVersion,
 } from "../../../src/model/state/index.ts";
-import { findObject } from "../../../src/model/state/objects/stored-object.ts";
+import { findObject, recordsOf } from "../../../src/model/state/objects/stored-object.ts";
 import { clusterNode, serviceSpec, task, template } from "../../builders.ts";
 import { objectFields } from "./objects/builders.ts";
 
@@ -94,10 +94,19 @@ const script: Script = {
           { protocol: "tcp", port: 88, target: "http", nodePort: 0, publication: "requested" },
         ],
       },
+      object: objectFields({ kind: "PersistentVolumeClaim", namespace, name: "data" }),
+      record: { type: "claim", bytes: 1, accessModes: ["ReadWriteOnce"] },
       basedOn: 0,
       nowMs,
     },
   ],
+  mark_volume: (state) =>
+    [...recordsOf(state, "volume").values()].map(({ name, uid }) => ({
+      name,
+      uid,
+      nodeId: first,
+      event: "used",
+    })),
   delete_object: (state) => [
     { object: staging, basedOn: findObject(state, staging)?.version ?? 0, nowMs },
   ],

@@ -31,6 +31,8 @@ export const volumeViewSchema = z.object({
   loss: z.string().optional(),
   /** The name of its storage record, if that differs: the service of an anonymous volume. */
   storage: z.string().optional(),
+  /** The object that keeps it, whether or not a service mounts it: `claim shop/data`. */
+  heldBy: z.string().optional(),
   /** It holds a synced folder. */
   isSynced: z.literal(true).optional(),
   /** The backing store: `engine`, `server`, `directory`, `memory`, `device`, `plugin`. */

@@ -15,7 +15,10 @@ export function encodeDocument(document: KubeObject): string {
 
 function decodeDocument(stored: StoredObject): KubeObject {
   const { name, namespace, uid, generation, labels, createdAtMs, deletedAtMs } = stored;
-  const document = JSON.parse(inflateRawSync(Buffer.from(stored.body, "base64")).toString());
+  const document =
+    stored.body === ""
+      ? {}
+      : JSON.parse(inflateRawSync(Buffer.from(stored.body, "base64")).toString());
   return withMetadata(document, {
     name,
     ...(namespace && { namespace }),

@@ -15,6 +15,9 @@ import { serviceResource } from "../services/service.ts";
 import { createConfigMapResource } from "../values/config-map.ts";
 import { createSecretResource } from "../values/secret.ts";
 import { workloadResources } from "../workloads/resources.ts";
+import { claimResource } from "../storage/claim.ts";
+import { persistentVolumeResource } from "../storage/persistent-volume.ts";
+import { storageClassResource } from "../storage/storage-class.ts";
 import type { KubernetesDeps } from "./deps.ts";
 
 /** All kinds, in the order of `kubectl get all`. A group's first version is the preferred one. */
@@ -33,6 +36,9 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     resourceQuotaResource,
     createConfigMapResource(deps),
     createSecretResource(deps.valueSets),
+    claimResource,
+    persistentVolumeResource,
+    storageClassResource,
     serviceAccountResource,
     ...routeResources,
     networkPolicyResource,

@@ -11,6 +11,7 @@ import { compileResources } from "./compile-resources.ts";
 import { compileSandbox } from "./compile-sandbox.ts";
 import { compileSecurity } from "./compile-security.ts";
 import { compileAccount, compileValues } from "./compile-values.ts";
+import { compileFsGroup, compileMounts } from "./compile-storage.ts";
 import { mergeParts, type PodContext } from "./pod-context.ts";
 
 const restartConditions = { Always: "any", OnFailure: "on-failure", Never: "none" } as const;
@@ -38,6 +39,7 @@ export function compilePod(
   return mergeParts<TaskTemplate>({ ...main, pod: { main: name, others }, sandbox }, [
     { sandbox: { hostname: spec.hostname || undefined, subdomain: spec.subdomain || undefined } },
     compilePlacement(pod),
+    compileFsGroup(pod),
     compilePorts(pod),
     compileAccount(pod),
     compileSandbox(pod),
@@ -79,6 +81,7 @@ function compileContainer(
       workingDirectory: container.workingDir || undefined,
       engine: stdin || tty ? { openStdin: stdin, tty } : undefined,
     },
+    compileMounts(container, path, pod),
     compileResources(container, path, pod),
     compileValues(container, path, pod),
     compileLifecycle(container, path, pod),

@@ -6,6 +6,7 @@ import { sandboxVerdicts } from "./sandbox.ts";
 import { schedulingVerdicts } from "./scheduling.ts";
 import { serviceVerdicts } from "./services.ts";
 import { valueVerdicts } from "./values.ts";
+import { storageVerdicts } from "./storage.ts";
 import type { Verdicts } from "./verdict.ts";
 import { workloadVerdicts } from "./workloads.ts";
 
@@ -20,4 +21,5 @@ export const verdicts: Verdicts = {
   ...policyVerdicts,
   ...routeVerdicts,
   ...sandboxVerdicts,
+  ...storageVerdicts,
 };

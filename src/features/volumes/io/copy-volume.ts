@@ -2,6 +2,8 @@ import { ApiError, type VolumeStep, type VolumeView } from "../../../api/contrac
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { networkShareId, runsPerNode } from "../../../model/spec/index.ts";
+import { allowsNode, describeAffinity } from "../../../model/state/claims/claim-problems.ts";
+import { volumesWithSource } from "../../../model/state/claims/claims.ts";
 import {
   type ClusterNode,
   describeUnmetConstraint,
@@ -212,10 +214,15 @@ function checkMovable(
     );
   }
   const known = { node: to, report: observations.get().reports.get(to.id) };
+  const [persistent] = volumesWithSource(state.get(), name);
+  if (persistent && !allowsNode(persistent, known))
+    throw conflict(
+      `Cannot copy ${name} to ${to.name}: ${describeAffinity(persistent)}. Choose another.`,
+    );
   for (const [service, { spec }] of state.get().services) {
     if (!services.includes(service)) continue;
     const mount = uses.find((use) => use.service === service)?.mount;
-    if (runsPerNode(spec.mode) || mount?.source?.includes(".Node.")) {
+    if ((runsPerNode(spec.mode) && !persistent) || mount?.source?.includes(".Node.")) {
       throw conflict(
         `${service} has a separate volume ${name} on each node. See: skein volume export VOLUME FILE`,
       );

@@ -82,7 +82,8 @@ export class LocalVolumes {
         "conflict",
         `${subject} is being ${lock.purpose}. Try again when that has finished.`,
       );
-    const refusal = view.services.length > 0 && removalRefusal([view], { hasNode: true });
+    const refusal =
+      (view.services.length > 0 || view.heldBy) && removalRefusal([view], { hasNode: true });
     if (refusal) throw new ApiError("conflict", refusal);
     await this.erase(name, options);
     await this.markComplete(name);

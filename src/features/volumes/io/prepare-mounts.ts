@@ -1,3 +1,4 @@
+import { stat, writeFile } from "node:fs/promises";
 import type { RuntimeErrorCode } from "../../../agent/runtime/index.ts";
 import { containerLabels } from "../../../agent/runtime/index.ts";
 import { type Abortable, CodedError, messageOf } from "../../../lib/index.ts";
@@ -48,16 +49,21 @@ export function prepareMounts(
     for (const { source } of volumes) refuseIncomplete(local, source);
     const cause = await guard.check(task, options);
     if (cause !== undefined) throw storageRefusal(cause);
-    const missing: string[] = [];
+    const missing = new Map<string, MountSpec>();
     for (const mount of mounts) {
       const source = hostPathOf(mount);
       if (source && (await mustCreatePath(context, local, { source, mount, spec }, options)))
-        missing.push(source);
+        missing.set(source, mount);
+      else if (source) await checkPathType(local, source, mount);
     }
     for (const use of volumes) {
       if (use.mount.delivery === undefined) await prepareVolume(context, local, use, options);
     }
-    for (const path of new Set(missing)) {
+    for (const [path, { pathType }] of missing) {
+      if (pathType === "file") {
+        await writeFile(path, "", { flag: "a", mode: 0o644 });
+        continue;
+      }
       await local.store.makePath(path, options);
       context.recordEvent(
         "DirectoryMade",
@@ -93,7 +99,7 @@ export function claimStorage({ state }: VolumeContext, guard: StorageGuard): Pre
   };
 }
 
-function storageRefusal(cause: string): Error {
+export function storageRefusal(cause: string): Error {
   const summary = `The task was not started: ${cause}`;
   return refusal(`${summary}.`, { summary });
 }
@@ -183,12 +189,27 @@ async function mustCreatePath(
       throw refusal(`${summary} ${remedy}`, { summary, remedy });
     }
   }
-  const isRequired = spec.requiredPaths?.some((source) =>
-    mayMatchVolume(source, mount.source ?? path),
-  );
+  const isRequired =
+    (mount.pathType && !mount.createsSource) ||
+    spec.requiredPaths?.some((source) => mayMatchVolume(source, mount.source ?? path));
   if (mount.kind === "bind" && !isRequired) return true;
   const summary = `The path ${path} does not exist on ${local.node}`;
   const remedy = "Create it, or correct the mount";
+  throw refusal(`${summary}. ${remedy}.`, { summary, remedy, isNodeSpecific: true });
+}
+
+const pathTests = {
+  directory: "isDirectory",
+  file: "isFile",
+  socket: "isSocket",
+  "character device": "isCharacterDevice",
+  "block device": "isBlockDevice",
+} as const;
+
+async function checkPathType(local: LocalVolumes, path: string, { pathType }: MountSpec) {
+  if (pathType === undefined || (await stat(path))[pathTests[pathType]]()) return;
+  const summary = `The path ${path} on ${local.node} is not a ${pathType}`;
+  const remedy = "Correct the path or its type";
   throw refusal(`${summary}. ${remedy}.`, { summary, remedy, isNodeSpecific: true });
 }
 
@@ -211,6 +232,6 @@ async function findPathElsewhere(
   return (await Promise.all(responses)).find(Boolean);
 }
 
-function refusal(message: string, details: FailureDetails): Error {
+export function refusal(message: string, details: FailureDetails): Error {
   return new CodedError<RuntimeErrorCode>("invalid_request", message, { details });
 }

@@ -5,11 +5,16 @@ import { type Abortable, filterChanges, startController } from "../../../lib/ind
 import { volumeOwnership } from "../../../model/state/admission/owners.ts";
 import type { Ownership } from "../../../model/state/admission/resource.ts";
 import { nodeName, usesOfVolume } from "../../../model/state/index.ts";
+import { recordsOf } from "../../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import { type PrestartHook } from "../../../node/feature.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
-import { startStorageControllers } from "../storage-controllers.ts";
+import { Provisioner } from "../provisioner.ts";
+import { onChange, startStorageControllers } from "../storage-controllers.ts";
 import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
 import { LocalVolumes } from "./local-volumes.ts";
+import { PodMounts } from "./pods/pod-mounts.ts";
+import { volumeBackends } from "./pods/volume-backends.ts";
 import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
 import { storageHandlers } from "./storage-handlers.ts";
@@ -98,13 +103,42 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
       offeredPaths: local.offeredPaths,
     }),
   );
+  const provisioner = new Provisioner({ ...deps, ...volumeBackends(deps, local) });
+  const pods = new PodMounts(deps, local, provisioner);
+  const whenSettled = (
+    select: () => readonly unknown[],
+    reconcile: (pass: Abortable) => Promise<void>,
+  ) =>
+    startController({
+      ...common,
+      watch: [isSettled, onChange(state, select)(), onChange(observations, select)()],
+      reconcile: async (pass) => {
+        if (isSettled.get() && runtime.volumes) await reconcile(pass);
+      },
+    });
+  running.use(
+    whenSettled(
+      () => [recordsOf(state.get(), "volume")],
+      (pass) => provisioner.reclaim(pass),
+    ),
+  );
+  const ownTasks = () => observations.get().reports.get(deps.self)?.tasks;
+  running.use(
+    whenSettled(
+      () => pods.listEnded().map(ownTasks),
+      (pass) => pods.removeEnded(pass),
+    ),
+  );
   running.defer(() => shutdown.abort());
+  const prepare = prepareMounts(context, local, guard);
 
   return {
     probes,
     warnings: () => exports.warnings(),
-    prestart: prepareMounts(context, local, guard),
+    prestart: chain(pods.resolveClaims, prepare),
+    sandboxPrestart: chain(pods.holdVolumes, prepare),
     claimStorage: claimStorage(context, guard),
+    bindPaths: pods.bindPaths,
     handlers: {
       ...bindHandlers(volumeHandlers, context),
       ...bindHandlers(storageHandlers, context),
@@ -112,6 +146,10 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     discoverOwners: (options: Abortable) => discoverOwners(context, options),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+function chain(first: PrestartHook, second: PrestartHook): PrestartHook {
+  return async (request, options) => await second(await first(request, options), options);
 }
 
 const ownerLabels = ["skein.namespace", "com.docker.compose.project", "com.docker.stack.namespace"];

@@ -17,7 +17,7 @@ export type VolumeDeps = Pick<
   | "clock"
   | "logger"
 > & {
-  readonly runtime: Pick<ContainerRuntime, "volumes" | "remove">;
+  readonly runtime: Pick<ContainerRuntime, "volumes" | "remove" | "list" | "info">;
   /** Resolves once this node has applied everything committed so far. */
   readonly catchUp: (options: Abortable) => Promise<unknown>;
   /** Records an event about a volume or directory. */

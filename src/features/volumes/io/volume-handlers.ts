@@ -16,11 +16,11 @@ import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
 import {
   type ClusterState,
+  definitionsOfVolume,
   locationNodeName,
   locationsOfVolume,
   recordNameOf,
   storageOf,
-  usesOfVolume,
 } from "../../../model/state/index.ts";
 import { removalRefusal } from "../deletion.ts";
 import { explainUnusedImport, findReplacedNode } from "../import-effect.ts";
@@ -268,7 +268,7 @@ async function* importVolume(
 
 /** Returns the driver and labels that the volume's services expect it to have. */
 function buildDefinition(state: ClusterState, name: string) {
-  const { driver, volumeLabels } = usesOfVolume(state, name)[0]?.mount ?? {};
+  const { driver, volumeLabels } = definitionsOfVolume(state, name)[0] ?? {};
   const storage = recordNameOf(state, name);
   const { kind, namespace } = storageOf(state).get(storage) ?? {};
   const labels = {

@@ -8,6 +8,7 @@ import { timeoutSignal } from "../../../lib/io/system.ts";
 import { isSharedVolume, stopTimeMs } from "../../../model/spec/index.ts";
 import {
   type Command,
+  definitionsOfVolume,
   fullTaskName,
   nodeName,
   recordNameOf,
@@ -15,7 +16,6 @@ import {
   type Task,
   tasksWithVolumes,
   templateOf,
-  usesOfVolume,
   type VolumeLock,
 } from "../../../model/state/index.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
@@ -186,7 +186,7 @@ export function nodesSharing(
   volume: string,
   node: NodeId,
 ): readonly NodeId[] {
-  const isShared = usesOfVolume(state.get(), volume).some(({ mount }) => isSharedVolume(mount));
+  const isShared = definitionsOfVolume(state.get(), volume).some(isSharedVolume);
   return isShared ? [...state.get().nodes.keys()] : [node];
 }
 

@@ -86,10 +86,12 @@ function checkNamespaceOpen(state: ClusterState, { object, basedOn }: CommandOf<
   return rejected(state, "forbidden", message);
 }
 
+export function isOverObjectLimit({ objects = noObjects }: ClusterState): boolean {
+  return objects.size > maxObjects || totalBytes(objects) > maxObjectBytes;
+}
+
 function checkLimits(state: ClusterState, object: StoredObject, previous?: StoredObject) {
-  const { objects = noObjects } = state;
-  const isOverLimit = objects.size > maxObjects || totalBytes(objects) > maxObjectBytes;
-  if (!isOverLimit || sizeOf(object) <= sizeOf(previous)) return accepted(state);
+  if (!isOverObjectLimit(state) || sizeOf(object) <= sizeOf(previous)) return accepted(state);
   const message = `Cannot store ${describeObject(object)}: a cluster holds at most ${maxObjects} objects and ${maxObjectBytes / 2 ** 20} MiB of them. Delete unused ones.`;
   return rejected(state, "quota_exceeded", message);
 }

@@ -20,6 +20,7 @@ import {
   findLocation,
   locationProblem,
   locationSlot,
+  locationVolume,
   storageOf,
 } from "../volumes/storage.ts";
 import {
@@ -113,10 +114,14 @@ export function applyClaim(
   const owner = spec && !isExternalVolume(spec, name) && { namespace: spec.namespace };
   const record = { kind: mount.kind, ...owner, locations: [], ...storageOf(state).get(name) };
   const slot = locationSlot(record, mount);
+  const volume = locationVolume(mount);
   const before =
     findLocation(state, mount, nodeId) ??
     record.locations.find(
-      (each) => each.slot === slot && (each.nodeId === nodeId || mount.kind === "image"),
+      (each) =>
+        each.slot === slot &&
+        each.volume === volume &&
+        (each.nodeId === nodeId || mount.kind === "image"),
     );
   const others = before === undefined ? [] : currentUsers(state, before);
   const users = before?.users.includes(service) ? before.users : [...others, service];
@@ -126,7 +131,15 @@ export function applyClaim(
   const nodeName = state.nodes.get(nodeId)?.name ?? nodeId;
   const location: StorageLocation = staysElsewhere
     ? { ...before, users }
-    : { slot, nodeId, nodeName, users, hasData: hasData || before?.hasData === true, ...details };
+    : {
+        slot,
+        ...(volume && { volume }),
+        nodeId,
+        nodeName,
+        users,
+        hasData: hasData || before?.hasData === true,
+        ...details,
+      };
   const locations =
     before === undefined
       ? [...record.locations, location]

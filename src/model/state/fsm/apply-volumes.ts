@@ -10,7 +10,7 @@ import { moveLegacyLocations, removeLegacyLocations } from "../volumes/legacy-lo
 import { nextGeneration, relocate, withRecords } from "../volumes/storage-changes.ts";
 import { perNodeSlot } from "../volumes/storage-mounts.ts";
 import type { StorageLocation, StorageRecord, VolumeLock } from "../volumes/storage-record.ts";
-import { usesOfVolume } from "../volumes/volume-uses.ts";
+import { definitionsOfVolume, usesOfVolume } from "../volumes/volume-uses.ts";
 
 const maxVolumeLocks = 100;
 
@@ -64,7 +64,7 @@ export function unlockVolumes(
   }
   const changes = lock.volumes
     .filter((name) => recordNameOf(state, name) === name)
-    .filter((name) => usesOfVolume(state, name).every(({ mount }) => pinsToNode(mount)))
+    .filter((name) => definitionsOfVolume(state, name).every(pinsToNode))
     .map((name) => {
       const record = state.storage?.get(name) ?? { kind: "volume", locations: [] };
       // A service whose anonymous volumes were not copied along starts with new ones.

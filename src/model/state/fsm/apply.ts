@@ -8,6 +8,7 @@ import { reconcilePublications } from "../frontends/frontend-rules.ts";
 import { setQuota } from "../quota.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
+import { markVolume, reconcileClaims } from "./apply-claims.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
 import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
@@ -50,7 +51,7 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   const cause = toServiceCommand(command);
   const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
   const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
-  const owned = reconcileOwners(before, cause, reconciled);
+  const owned = reconcileOwners(before, cause, reconcileClaims(before, command, reconciled));
   // A port that was just released may pass to a frontend, which then owns it.
   const published = reconcilePublications(before, owned);
   return published.state === owned.state ? owned : reconcileOwners(owned.state, cause, published);
@@ -100,6 +101,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
     case "alias_storage":
     case "restore_storage":
       return applyStorage(state, command);
+    case "mark_volume":
+      return markVolume(state, command);
     case "put_token":
       return putToken(state, command);
     case "revoke_token":

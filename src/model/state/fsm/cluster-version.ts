@@ -198,7 +198,8 @@ const versionGates: readonly {
   {
     rules: objectsMinVersion,
     name: "A Kubernetes object",
-    appliesTo: ({ kind }) => kind === "put_object" || kind === "delete_object",
+    appliesTo: ({ kind }) =>
+      kind === "put_object" || kind === "delete_object" || kind === "mark_volume",
   },
   {
     rules: objectsMinVersion,

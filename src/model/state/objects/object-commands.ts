@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
+import { nodeIdSchema } from "../fsm/id-schemas.ts";
 import { objectRecordSchema } from "./records.ts";
 
 const text = z.string();
@@ -32,6 +33,14 @@ export const objectCommandSchemas = [
     object: objectName,
     basedOn: z.number(),
     nowMs: z.number(),
+  }),
+  /** A node reports that it is about to use a persistent volume, or has deleted its data. */
+  z.object({
+    kind: z.literal("mark_volume"),
+    name: text,
+    uid: text,
+    nodeId: nodeIdSchema,
+    event: z.enum(["used", "erased"]),
   }),
 ] as const;
 

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { accountRecordSchemas } from "../accounts/account-records.ts";
+import { claimRecordSchemas } from "../claims/claim-records.ts";
 import { frontendRecordSchema } from "../frontends/frontend-record.ts";
 import { policyRecordSchema } from "../policies/policy-record.ts";
 import { gatewayRecordSchema, routeRecordSchema } from "../routes/route-record.ts";
@@ -22,6 +23,7 @@ export const objectRecordSchema = z.discriminatedUnion("type", [
   valueSetRecordSchema,
   ...accountRecordSchemas,
   ...schedulingRecordSchemas,
+  ...claimRecordSchemas,
   frontendRecordSchema,
   routeRecordSchema,
   policyRecordSchema,

@@ -1,3 +1,4 @@
+import { claimRulesByType } from "../claims/claim-rules.ts";
 import { frontendRules } from "../frontends/frontend-rules.ts";
 import { policyRules } from "../policies/policy-rules.ts";
 import { gatewayRules, routeRules } from "../routes/route-rules.ts";
@@ -18,6 +19,7 @@ const rulesByType: { readonly [Type in RecordType]: RecordRules<Type> } = {
   budget: { admit: () => undefined },
   scaling: scalingRules,
   priority: priorityRules,
+  ...claimRulesByType,
   frontend: frontendRules,
   route: routeRules,
   policy: policyRules,

@@ -25,7 +25,7 @@ export type StoredObject = ObjectName & {
   /** The uids of its owners. It is deleted with the last of them. */
   readonly owners: readonly string[];
   readonly hasFinalizers: boolean;
-  /** The rest of the document. Only the Kubernetes API reads it. */
+  /** The rest of the document. Only the Kubernetes API reads it. Empty if the record says all. */
   readonly body: string;
   readonly record?: ObjectRecord;
   /** The service that a workload compiles to. */

@@ -67,7 +67,7 @@ function namesByUrgency(state: ClusterState): readonly string[] {
     .flatMap(({ spec }) => serviceStorageMounts(state, spec))
     .flatMap((mount) => {
       const service = state.services.get(mount.service);
-      if (service === undefined || runsPerNode(service.spec.mode)) return [];
+      if (service === undefined || (runsPerNode(service.spec.mode) && !mount.binding)) return [];
       const { spec, runs, version } = service;
       const isActive = runs?.some((run) => run.state === "active") ?? !spec.isStopped;
       const isLocated = findLocation(state, mount) !== undefined;

@@ -3,6 +3,7 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
 import { networkShareId } from "../../spec/index.ts";
+import { volumesWithSource } from "../claims/claims.ts";
 import { type ClusterNode, type ClusterState } from "../cluster-state.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
@@ -45,7 +46,9 @@ function chooseEvictions(state: ClusterState, storage: StorageRecords): readonly
   const mounted = new Set(allStorageMounts(state).map(({ name }) => name));
   const unused = [...storage].filter(
     ([name, { locations }]) =>
-      !mounted.has(name) && locations.every((each) => currentUsers(state, each).length === 0),
+      !mounted.has(name) &&
+      volumesWithSource(state, name).length === 0 &&
+      locations.every((each) => currentUsers(state, each).length === 0),
   );
   return [...Map.groupBy(unused, ([, { namespace }]) => namespace).values()]
     .sort((a, b) => b.length - a.length)
@@ -55,17 +58,23 @@ function chooseEvictions(state: ClusterState, storage: StorageRecords): readonly
 
 /** The location after its data was put on a node. The node fills in the details again. */
 export function relocate(
-  { slot, users, imageVolumes }: Pick<StorageLocation, "slot" | "users" | "imageVolumes">,
+  {
+    slot,
+    volume,
+    users,
+    imageVolumes,
+  }: Pick<StorageLocation, "slot" | "volume" | "users" | "imageVolumes">,
   { id, name }: ClusterNode,
 ): StorageLocation {
   return {
     slot,
+    ...(volume && { volume }),
     nodeId: id,
     nodeName: name,
     users,
     hasData: true,
     ...(imageVolumes && {
-      imageVolumes: imageVolumes.map(({ identity: _identity, ...volume }) => volume),
+      imageVolumes: imageVolumes.map(({ identity: _identity, ...each }) => each),
     }),
   };
 }

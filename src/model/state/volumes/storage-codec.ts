@@ -40,6 +40,7 @@ export const storageRecordSchema = z.object({
   locations: z.array(
     z.object({
       slot: z.int().nonnegative(),
+      volume: name.optional(),
       nodeId: nodeIdSchema,
       nodeName: name,
       users: z.array(serviceKeySchema),

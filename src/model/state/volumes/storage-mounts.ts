@@ -14,6 +14,8 @@ import {
   type ServiceSpec,
   type TaskTemplate,
 } from "../../spec/index.ts";
+import { claimMounts, claimSpecsOf, toBoundMount } from "../claims/claim-mounts.ts";
+import { type Claim, type PersistentVolume } from "../claims/claims.ts";
 import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
@@ -39,6 +41,8 @@ export type StorageMount = {
   readonly spec?: MountSpec;
   /** For anonymous volumes, the targets at which the template mounts something else. */
   readonly coveredTargets?: readonly string[];
+  /** Set if it is mounted through a claim. All users then share one location. */
+  readonly binding?: { readonly claim: Claim; readonly volume: PersistentVolume };
 };
 
 /** Expands the templates in a volume's name, as far as `task` determines them. */
@@ -94,11 +98,47 @@ export function storageMounts(
   return [...declared, { name: service, kind: "image", service, slot, coveredTargets, ...access }];
 }
 
+/** The storage that a replica mounts through bound claims. */
+export function claimedStorage(
+  state: ClusterState,
+  spec: ServiceSpec,
+  template: TaskTemplate,
+  slot: number,
+): readonly StorageMount[] {
+  return claimMounts(state, spec, template, slot).flatMap(
+    ({ mount, claim, volume }): StorageMount | [] => {
+      if (claim === undefined || volume === undefined) return [];
+      const bound = toBoundMount(mount, volume);
+      return {
+        name: volume.record.mount.source,
+        kind: bound.kind === "bind" ? "path" : "volume",
+        service: serviceKeyOf(spec),
+        slot,
+        isWritten: !bound.readOnly,
+        isShared: isSharedVolume(bound),
+        isRoaming: false,
+        spec: bound,
+        binding: { claim, volume },
+      };
+    },
+  );
+}
+
+/** All storage of a replica. */
+export function replicaStorage(
+  state: ClusterState,
+  spec: ServiceSpec,
+  template: TaskTemplate,
+  slot: number,
+): readonly StorageMount[] {
+  return [...storageMounts(spec, template, slot), ...claimedStorage(state, spec, template, slot)];
+}
+
 export function storageOfTask(state: ClusterState, task: Task): readonly StorageMount[] {
   const spec = state.services.get(task.service)?.spec;
   // A task with `held` belongs to an earlier service of this name.
   const template = task.held === undefined ? templateOf(state, task) : undefined;
-  return spec && template ? storageMounts(spec, template, task.slot) : [];
+  return spec && template ? replicaStorage(state, spec, template, task.slot) : [];
 }
 
 /** The names of the declared storage that a task writes to, also after its service was removed. */
@@ -152,12 +192,13 @@ export function serviceStorageMounts(
   state: ClusterState,
   spec: ServiceSpec,
 ): readonly StorageMount[] {
-  if (storageMounts(spec, spec.template, 1).length === 0) return [];
+  if (storageMounts(spec, spec.template, 1).length + claimSpecsOf(spec.template).length === 0)
+    return [];
   const slots = new Set(Array.from({ length: slotCount(spec) }, (_, i) => i + 1));
   // After scaling down, the remaining slots may be any.
   for (const { slot } of tasksOf(state, serviceKeyOf(spec))) slots.add(slot);
   for (const slot of slotsWithData(state, spec).slice(0, slotCount(spec))) slots.add(slot);
-  return [...slots].flatMap((slot) => storageMounts(spec, spec.template, slot));
+  return [...slots].flatMap((slot) => replicaStorage(state, spec, spec.template, slot));
 }
 
 /** The slots that a service used last, or else those of the other users of its storage; in order. */

@@ -38,6 +38,8 @@ export const lossCauses = ["missing", "node_removed", "restored"] as const;
 /** Where the data of one replica slot is. */
 export type StorageLocation = {
   readonly slot: number;
+  /** For a host path, the persistent volume that it backs. Others may have the path elsewhere. */
+  readonly volume?: string;
   readonly nodeId: NodeId;
   /** For when the node is no longer a member. */
   readonly nodeName: string;

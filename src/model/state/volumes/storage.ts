@@ -18,8 +18,16 @@ export function storageOf(state: ClusterState): StorageRecords {
 }
 
 /** The slot under which a record keeps the location for a mount. */
-export function locationSlot(record: StorageRecord | undefined, { slot }: StorageMount): number {
-  return record?.isSingle && slot !== perNodeSlot ? 1 : slot;
+export function locationSlot(
+  record: StorageRecord | undefined,
+  { slot, binding }: StorageMount,
+): number {
+  return binding || (record?.isSingle && slot !== perNodeSlot) ? 1 : slot;
+}
+
+/** The value of {@link StorageLocation.volume} for a mount. */
+export function locationVolume({ kind, binding }: StorageMount): string | undefined {
+  return kind === "path" ? binding?.volume.name : undefined;
 }
 
 /**
@@ -35,7 +43,8 @@ export function findLocation(
   if (record === undefined || mount.isShared) return undefined;
   const slot = locationSlot(record, mount);
   return record.locations.find((location) => {
-    if (location.slot !== slot) return false;
+    if (location.slot !== slot || location.volume !== locationVolume(mount)) return false;
+    if (mount.binding) return true;
     if (slot === perNodeSlot) return location.nodeId === nodeId;
     if (record.kind === "image") return mayMountAny(mount, location);
     return record.kind !== "path" || record.isSingle || location.users.includes(mount.service);
@@ -65,7 +74,7 @@ export function requiredLocations(
   if (own !== undefined) return [own];
   const spec = state.services.get(mount.service)?.spec;
   const record = storageOf(state).get(mount.name);
-  if (record?.kind !== "path" || spec === undefined || mount.isShared) return [];
+  if (record?.kind !== "path" || spec === undefined || mount.isShared || mount.binding) return [];
   const inSlot = record.locations.filter(({ slot, hasData }) => slot === mount.slot && hasData);
   const allowed = inSlot.filter(({ nodeId, nodeName }) => {
     const node = state.nodes.get(nodeId) ?? { ...removedNode, id: nodeId, name: nodeName };

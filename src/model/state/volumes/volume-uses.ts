@@ -2,15 +2,19 @@
 
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { type MountSpec, mountsOf, type ServiceSpec } from "../../spec/index.ts";
+import { servicesThatMayBind } from "../claims/claim-mounts.ts";
+import { volumesWithSource } from "../claims/claims.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import { inCreationOrder, tasksOnNode } from "../task-indexes.ts";
 import { findLocation, volumeLocationNodes } from "./storage.ts";
 import {
   allStorageMounts,
+  claimedStorage,
   expandVolumeName,
   isLocalVolume,
   mayMatchVolume,
+  serviceStorageMounts,
 } from "./storage-mounts.ts";
 
 export type VolumeUse = {
@@ -23,8 +27,8 @@ export type VolumeUse = {
  * The services that mount a volume now or after a rollback. The current revision's mount takes
  * precedence.
  */
-export function usesOfVolume({ services }: ClusterState, volume: string): readonly VolumeUse[] {
-  return [...services].flatMap(([service, { spec, templates }]) => {
+export function usesOfVolume(state: ClusterState, volume: string): readonly VolumeUse[] {
+  const direct = [...state.services].flatMap(([service, { spec, templates }]) => {
     const mount = [spec.template, ...templates.values()]
       .flatMap(mountsOf)
       .find(
@@ -33,6 +37,21 @@ export function usesOfVolume({ services }: ClusterState, volume: string): readon
       );
     return mount === undefined ? [] : [{ service, spec, mount }];
   });
+  const claimed = servicesThatMayBind(state, volume).flatMap(({ spec }) => {
+    const use = serviceStorageMounts(state, spec).find(
+      ({ name, binding }) => binding && name === volume,
+    );
+    return use?.spec ? { service: use.service, spec, mount: use.spec } : [];
+  });
+  return [...direct, ...claimed];
+}
+
+/** How services and persistent volumes define an engine volume. */
+export function definitionsOfVolume(state: ClusterState, volume: string): readonly MountSpec[] {
+  return [
+    ...volumesWithSource(state, volume).map(({ record }) => ({ ...record.mount, target: "" })),
+    ...usesOfVolume(state, volume).map(({ mount }) => mount),
+  ];
 }
 
 /** Expands a source for the service, leaving a placeholder for the slot. */
@@ -50,7 +69,10 @@ export function volumesOfTask(
   const template = templateOf(state, task);
   if (spec === undefined || template === undefined) return [];
   const identity = { slot: task.slot, taskId: task.id, node: state.nodes.get(task.nodeId) };
-  return mountsOf(template).flatMap(({ kind, source }) =>
+  const claimed = claimedStorage(state, spec, template, task.slot).flatMap(
+    (each) => each.spec ?? [],
+  );
+  return [...mountsOf(template), ...claimed].flatMap(({ kind, source }) =>
     kind === "volume" && source !== undefined
       ? [{ volume: expandVolumeName(source, spec, identity), source }]
       : [],

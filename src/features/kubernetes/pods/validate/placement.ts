@@ -45,7 +45,7 @@ function checkNodeAffinity(findings: Findings, path: string, affinity: INodeAffi
   }
 }
 
-function checkNodeTerm(findings: Findings, path: string, term: INodeSelectorTerm): void {
+export function checkNodeTerm(findings: Findings, path: string, term: INodeSelectorTerm): void {
   for (const [at, { key = "", operator, values = [] }] of itemsAt(
     `${path}.matchExpressions`,
     term.matchExpressions,

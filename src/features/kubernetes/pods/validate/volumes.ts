@@ -58,7 +58,7 @@ export function checkVolumes(
   return names;
 }
 
-function checkStorage(findings: Findings, path: string, source: Partial<IVolume>): void {
+export function checkStorage(findings: Findings, path: string, source: Partial<IVolume>): void {
   const { emptyDir, hostPath, nfs, persistentVolumeClaim: claim, ephemeral } = source;
   if (`${emptyDir?.sizeLimit}`.startsWith("-"))
     findings.forbidden(`${path}.emptyDir.sizeLimit`, "use a size of at least 0");

@@ -1,0 +1,75 @@
+// Creates and erases the data of provisioned volumes: in the engine, a plugin or an NFS share.
+
+import { lookup } from "node:dns/promises";
+import { posix } from "node:path";
+import { type Abortable, messageOf } from "../../../../lib/index.ts";
+import { isSharedVolume, storageKind } from "../../../../model/spec/index.ts";
+import {
+  awaitsErasure,
+  type PersistentVolume,
+  volumesWithSource,
+} from "../../../../model/state/claims/claims.ts";
+import { usesOfVolume } from "../../../../model/state/index.ts";
+import type { LocalVolumes } from "../local-volumes.ts";
+import type { VolumeDeps } from "../volume-deps.ts";
+import { runTool } from "./run-tool.ts";
+
+type Mount = PersistentVolume["record"]["mount"];
+
+export function volumeBackends(deps: VolumeDeps, local: LocalVolumes) {
+  return {
+    async create(mount: Mount, options: Abortable): Promise<void> {
+      if (storageKind(mount.driver) === "server") await runInShare(mount, "create", options);
+    },
+    async erase(mount: Mount, options: Abortable): Promise<void> {
+      const { source: name, driver } = mount;
+      await deps.catchUp(options);
+      const state = deps.state.get();
+      const isLocked = state.volumeLocks?.some(({ volumes }) => volumes.includes(name));
+      if (
+        isLocked ||
+        usesOfVolume(state, name).length > 0 ||
+        !volumesWithSource(state, name).some(awaitsErasure)
+      )
+        throw new Error(`The volume ${name} is in use. It is deleted when that ends.`);
+      // An engine asks a plugin only to remove the volumes that it knows.
+      if (isSharedVolume(mount))
+        await local.store.create({ name, driver: driver?.name, options: driver?.options }, options);
+      await local.erase(name, options);
+      await local.markComplete(name);
+      if (storageKind(driver) === "server") await runInShare(mount, "delete", options);
+      deps.recordEvent(
+        "VolumeRemoved",
+        name,
+        `The volume ${name} on ${local.node} was removed with its claim.`,
+      );
+    },
+  };
+}
+
+const shareCommands = { create: "mkdir -p -m 777", delete: "rm -rf --one-file-system" };
+
+/** Mounts the parent of a volume's directory as the engine would, in a namespace that cannot leak. */
+async function runInShare(
+  { source, driver }: Mount,
+  action: keyof typeof shareCommands,
+  options: Abortable,
+) {
+  const { o = "", device = "" } = driver?.options ?? {};
+  const server = /(?:^|,)addr=([^,]*)/.exec(o)?.[1] ?? "";
+  const share = `:${posix.dirname(device.slice(1))}`;
+  const script = `mount -i -t nfs -o "$1" "$2" /tmp && exec ${shareCommands[action]} "/tmp/$3"`;
+  try {
+    const resolved = o.replace(`addr=${server}`, `addr=${(await lookup(server)).address}`);
+    await runTool(
+      ["unshare", "--mount", "sh", "-c", script, "sh", resolved, share, source],
+      options,
+    );
+  } catch (cause) {
+    options.signal.throwIfAborted();
+    throw new Error(
+      `Cannot ${action} the directory ${source} in the NFS share ${server}${share}: ${messageOf(cause)}. Check the export and the class's mountOptions.`,
+      { cause },
+    );
+  }
+}
