@@ -14,6 +14,7 @@ import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
+import { objectBackupHandlers } from "../features/services/object-backup-handlers.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
 import { startUpgrades } from "../features/upgrade/io/start-upgrades.ts";
 import { startVolumes } from "../features/volumes/io/start-volumes.ts";
@@ -110,6 +111,16 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
     registries,
     // Last, so that a task that cannot start here binds no storage to this node.
     startPodInputs(context, values, binding.prestart),
+    // Late, so that a task that cannot start here binds no storage to this node.
+    { prestart: volumes.claimStorage },
+    // After the claim, because creating a subpath writes to its volume.
+    { prestart: volumes.bindPaths },
+    {
+      handlers: bindHandlers(objectBackupHandlers, {
+        ...context,
+        resealSecret: secrets.resealSecret,
+      }),
+    },
     { handlers: bindHandlers(blobHandlers, context.content) },
   ]);
   return { images, volumes, workload, forKubernetes: { ...values, apiCertificate } };

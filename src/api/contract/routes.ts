@@ -2,6 +2,7 @@ import type { z } from "zod";
 import type { routes as backup } from "./cluster/backup.ts";
 import type { routes as cluster } from "./cluster/cluster.ts";
 import type { routes as nodes } from "./cluster/nodes.ts";
+import type { routes as objectBackup } from "./cluster/object-backup.ts";
 import type { routes as offlineQueue } from "./cluster/offline-queue.ts";
 import type { routes as openapi } from "./cluster/openapi.ts";
 import type { routes as recovery } from "./cluster/recovery.ts";
@@ -43,6 +44,7 @@ type Resources = {
   alerts: typeof alerts;
   audit: typeof audit;
   backup: typeof backup;
+  objectBackup: typeof objectBackup;
   blobs: typeof blobs;
   certificateBackup: typeof certificateBackup;
   certificates: typeof certificates;

@@ -18,11 +18,12 @@ import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts"
 import { voterCounts } from "../../model/state/voter-counts.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
+import { type SavedObjects, savedObjectsSchema } from "./backup-objects.ts";
 import { type SavedValues, savedValuesSchema } from "./backup-secrets.ts";
 import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 
-/** Format 2 added cluster settings. Format 3 added configs, secrets and synced files. */
-const newestFormat = 3;
+/** Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects. */
+const newestFormat = 4;
 /** Far larger than the backup of any real cluster. */
 const maxFileBytes = 256 * 1024 * 1024;
 
@@ -32,6 +33,7 @@ const fileSchema = z.object({
 });
 const contentSchema = savedValuesSchema.extend({
   ...savedBlobsSchema.shape,
+  ...savedObjectsSchema.shape,
   services: z.array(z.unknown()),
   maxVoters: z.literal(voterCounts).nullable().default(null),
   quotas: z.record(z.string(), quotaSchema).default({}),
@@ -53,12 +55,17 @@ export function isRestorable({ removedAtEnd, template }: ServiceSpec): boolean {
 }
 
 /** Serializes a backup and appends its checksum. */
-export function serializeBackup(backup: Backup & SavedValues & SavedBlobs): string {
+export function serializeBackup(backup: Backup & SavedValues & SavedBlobs & SavedObjects): string {
   const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
-  const { values, lock, pieces, https, owners, storage } = backup;
-  // Use format 2 if nothing needs a newer one, so that older versions can restore the file.
+  const { values, lock, pieces, https, owners, storage, objects, objectBlobs } = backup;
+  // Use the oldest format that fits, so that older versions can restore the file.
   const fitsFormat2 = values === undefined && findNewerSetting(services) === undefined;
-  const header = { skeinBackup: fitsFormat2 ? 2 : newestFormat, clusterId, index, takenAt };
+  const header = {
+    skeinBackup: objects ? newestFormat : fitsFormat2 ? 2 : 3,
+    clusterId,
+    index,
+    takenAt,
+  };
   const content = {
     ...header,
     services,
@@ -70,8 +77,15 @@ export function serializeBackup(backup: Backup & SavedValues & SavedBlobs): stri
     https,
     owners,
     storage,
+    objects,
+    objectBlobs,
   };
-  return `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
+  const text = `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
+  if (Buffer.byteLength(text) <= maxFileBytes) return text;
+  throw new CliError(
+    "failed",
+    `The backup would exceed ${formatBytes(maxFileBytes)}, and could not be restored. Delete unused ConfigMaps and Secrets.`,
+  );
 }
 
 /**

@@ -47,10 +47,8 @@ export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRA
 export async function saveStoredValues(
   session: Session,
   services: readonly ServiceSpec[],
-  flags: PassphraseFlags,
+  lock: PassphraseLock | undefined,
 ): Promise<SavedValues> {
-  const passphrase = await readPassphrase(session, flags);
-  const lock = passphrase === undefined ? undefined : derivePassphraseKeys(passphrase).lock;
   const uses = services.flatMap(({ template }) => valueMountsOf(template));
   const referenced = new Set(uses.map(({ kind, name, version }) => `${kind} ${name} ${version}`));
   const values: SavedValue[] = [];
@@ -99,6 +97,11 @@ export async function fetchStoredValues({
     if (codeOf(error) === "not_found") return [];
     throw error;
   });
+}
+
+export async function createLock(session: Session, flags: PassphraseFlags) {
+  const passphrase = await readPassphrase(session, flags);
+  return passphrase === undefined ? undefined : derivePassphraseKeys(passphrase).lock;
 }
 
 export async function readPassphrase(

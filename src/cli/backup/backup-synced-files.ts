@@ -67,19 +67,24 @@ export function prepareBlobRestore(
     );
   }
   const store = async () => {
-    for (const serviceBlobs of whole.map(collectBlobs).filter(({ length }) => length > 0)) {
-      const decode = ({ digest }: BlobRef) => Buffer.from(blobs[digest] ?? "", "base64");
-      await uploadMissingBlobs(
-        session,
-        serviceBlobs.map((blob) => ({ ...blob, bytes: decode(blob) })),
-      );
-      await session.client.call("spreadContent", {
-        body: { pieces: serviceBlobs },
-        signal: session.signal,
-      });
-    }
+    for (const spec of whole) await restoreBlobs(session, collectBlobs(spec), blobs);
   };
   return { services: whole, store };
+}
+
+/** Stores blobs on a quorum. `saved` has their content in base64, by digest. */
+export async function restoreBlobs(
+  session: Session,
+  blobs: BlobRef[],
+  saved: Readonly<Record<string, string>>,
+): Promise<void> {
+  if (blobs.length === 0) return;
+  const decode = ({ digest }: BlobRef) => Buffer.from(saved[digest] ?? "", "base64");
+  await uploadMissingBlobs(
+    session,
+    blobs.map((blob) => ({ ...blob, bytes: decode(blob) })),
+  );
+  await session.client.call("spreadContent", { body: { pieces: blobs }, signal: session.signal });
 }
 
 function collectBlobs({ template }: ServiceSpec): BlobRef[] {

@@ -12,9 +12,7 @@ import type { Session } from "../session/session.ts";
 import { hasHttpsKeys, httpsKeysLabel, restoreHttps } from "./backup-https.ts";
 import {
   fetchStoredValues,
-  type PassphraseFlags,
   passphraseRemedy,
-  readPassphrase,
   type SavedValue,
   type SavedValues,
 } from "./backup-secrets.ts";
@@ -28,9 +26,8 @@ type DecryptedValue = Omit<SavedValue, "body"> & { readonly data: string };
 export async function prepareStoredValueRestore(
   session: Session,
   backup: SavedValues & { readonly services: readonly ServiceSpec[] },
-  flags: PassphraseFlags,
+  seed: Uint8Array | undefined,
 ): Promise<{ readonly services: readonly ServiceSpec[]; store(): Promise<void> }> {
-  const seed = deriveSeed(backup, await readPassphrase(session, flags));
   const decrypted = decryptValues(backup, seed);
   const available = new Set(decrypted.map(storedValueKey));
   const uses = backup.services.flatMap((spec) => [
@@ -60,7 +57,7 @@ export async function prepareStoredValueRestore(
   };
 }
 
-function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
+export function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
   const keys = lock && passphrase ? derivePassphraseKeys(passphrase, lock.salt) : undefined;
   if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
     throw new CliError(

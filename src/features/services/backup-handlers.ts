@@ -35,10 +35,11 @@ export const backupHandlers: Handlers<"backup", Deps> = {
         },
       );
       const { clusterId, index, services, maxVoters = null, quotas } = facts().state;
-      const specs = [...services.values()].map(({ spec }) => spec);
+      const specs = [...services.values()].flatMap(({ spec }) => (spec.owner ? [] : spec));
+      const objects = facts().state.objects?.size && { hasObjects: true };
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
-      const settings = { ...owners, maxVoters, quotas: Object.fromEntries(quotas) };
+      const settings = { ...owners, ...objects, maxVoters, quotas: Object.fromEntries(quotas) };
       const storage = exportStorageRecords(facts().state);
       return { clusterId, index, takenAt, isConfirmed, services: specs, storage, ...settings };
     },

@@ -206,7 +206,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
   const directory = t.testdir();
   await takeBackup(directory, { services, quotas, maxVoters: 5 });
   const whole = readFileSync(join(directory, "all.json"), "utf8");
-  const newer = { ...JSON.parse(whole), skeinBackup: 4, checksum: undefined };
+  const newer = { ...JSON.parse(whole), skeinBackup: 5, checksum: undefined };
   const hash = createHash("sha256").update(JSON.stringify(newer)).digest("hex");
   const files = {
     "truncated.json": whole.slice(0, -100),
@@ -224,7 +224,7 @@ t.test("restore rejects an invalid file with its name and the reason", async (t)
     "other.json": /it is not a backup/,
     "list.json": /it is not a backup/,
     "text.json": /or not a backup file/,
-    "newer.json": /newer version of Skein \(format 4; this version reads up to 3\)/,
+    "newer.json": /newer version of Skein \(format 5; this version reads up to 4\)/,
     "directory.json": /it is a directory/,
     "missing.json": /it does not exist/,
   };

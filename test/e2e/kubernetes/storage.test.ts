@@ -1,4 +1,5 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
@@ -11,7 +12,8 @@ import {
   workload,
 } from "../../features/kubernetes/storage/manifests.ts";
 import { shortDirectory } from "../directory.ts";
-import { KubeCluster, kubeClusterUnavailable } from "./cluster.ts";
+import { collect } from "../test-hosts.ts";
+import { KubeCluster, kubeClusterUnavailable, outputOf } from "./cluster.ts";
 
 const image = "skein-test/web:1";
 const container = { image, command: ["sh", "-c", "trap exit TERM; sleep 9999 & wait"] };
@@ -22,7 +24,7 @@ const timeout = 600_000;
 t.setTimeout(timeout);
 t.test(
   "the storage of pods on two Docker nodes",
-  { skip: kubeClusterUnavailable() ?? false, timeout },
+  { skip: kubeClusterUnavailable("helm") ?? false, timeout },
   async (t) => {
     const shared = shortDirectory(t);
     const kube = await KubeCluster.start(t, 2, { skein: writeLauncher(shared) });
@@ -243,4 +245,54 @@ async function testVolumeCommands(t: Test, kube: KubeCluster, shared: string) {
   await kube.skein("volume", "rm", source, "--node", other === "m1" ? "m2" : "m1");
 }
 
-async function testRestore(t: Test, kube: KubeCluster, shared: string) {}
+async function testRestore(t: Test, kube: KubeCluster, shared: string) {
+  const { hosts, watch } = kube;
+  const helm = async (...args: string[]) =>
+    outputOf(args, await collect(kube.open("helm", "--kube-context", kube.nextContext(), ...args)));
+  const [chart, file, phrase] = [
+    join(shared, "chart"),
+    join(shared, "backup.json"),
+    join(shared, "phrase"),
+  ];
+  // Large enough for the Secret and the release to be blobs.
+  const padding = randomBytes(30_000).toString("hex");
+  const secret = {
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "db" },
+    stringData: { password: "{{ .Values.password }}", padding },
+  };
+  mkdirSync(join(chart, "templates"), { recursive: true });
+  writeFileSync(join(chart, "Chart.yaml"), "apiVersion: v2\nname: db\nversion: 1.0.0\n");
+  writeFileSync(join(chart, "templates/secret.yaml"), JSON.stringify(secret, undefined, 1));
+  writeFileSync(phrase, "correct horse");
+  for (const password of ["first", "second"])
+    await helm("upgrade", "--install", "db", chart, "--set", `password=${password}`);
+  await kube.kubectl("create service clusterip db --tcp 80");
+  const listUids = () => kube.kubectl("get pvc,pv,sts,secrets -o jsonpath={..metadata.uid}");
+  const [uids, host] = [
+    await listUids(),
+    Number((await kube.get("pod db-0")).spec.nodeName.slice(1)),
+  ];
+  await kube.skein("backup", file, "--passphrase-file", phrase);
+
+  await Promise.all([1, 2].map((each) => hosts.kill(each)));
+  rmSync(hosts.dataPath(host), { recursive: true });
+  await hosts.start(host);
+  hosts.startDaemon(host);
+  kube.targets = [host];
+  await until(kube, "the new cluster responds", async () => (await watch.nodes(host)).length === 1);
+  writeFileSync(kube.kubeconfig, await kube.skein("kubeconfig"));
+  t.match(
+    (await hosts.skein(host, "restore", file)).stderr,
+    /not restored without the passphrase.*Secret default\/db/,
+  );
+  t.notMatch(await kube.skein("restore", file, "--passphrase-file", phrase), "StatefulSet");
+  await rolledOut(kube, "sts/db");
+  t.same([await listUids(), await kube.sh("db-0", "cat /data/file")], [uids, "rows"]);
+  await helm("rollback", "db", "1");
+  t.equal(atob((await kube.get("secret db")).data.password), "first");
+  await kube.kubectl("delete service db");
+  await kube.kubectl("create service clusterip db --tcp 80");
+  await t.rejects(kube.skein("restore", file), /Service default\/db already exists/);
+}

@@ -233,6 +233,8 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   restoreHttps: "admin",
   backup: { role: "deploy", unscoped: {} },
   restoreStorage: "admin",
+  backupObjects: "admin",
+  restoreObjects: "admin",
   storageWarnings: { role: "deploy", scoped: ({ namespace }) => ({ params: { namespace } }) },
   recovery: "admin",
   recover: "admin",

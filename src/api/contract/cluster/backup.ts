@@ -15,6 +15,8 @@ export const backupSchema = z.object({
   /** Whether a quorum confirmed that the responding node had the latest state. */
   isConfirmed: z.boolean(),
   services: z.array(serviceSpecSchema),
+  /** There are Kubernetes objects. They and their services are exported separately. */
+  hasObjects: z.boolean().optional(),
   /** Maximum number of voters. Null if it was never set. */
   maxVoters: z.number().nullable().default(null),
   /** By namespace. */

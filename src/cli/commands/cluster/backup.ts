@@ -14,21 +14,26 @@ import {
   writeBackup,
 } from "../../backup/backup-file.ts";
 import {
+  prepareObjectRestore,
+  type SavedObjects,
+  saveObjects,
+} from "../../backup/backup-objects.ts";
+import {
+  createLock,
   type PassphraseFlags,
+  readPassphrase,
   type SavedValues,
   saveStoredValues,
 } from "../../backup/backup-secrets.ts";
 import { prepareBlobRestore, saveBlobs } from "../../backup/backup-synced-files.ts";
+import { splitIntoBatches } from "../../backup/batches.ts";
 import { prepareOwnerRestore } from "../../backup/restore-owners.ts";
-import { prepareStoredValueRestore } from "../../backup/restore-secrets.ts";
+import { deriveSeed, prepareStoredValueRestore } from "../../backup/restore-secrets.ts";
 import { restoreStorageRecords } from "../../backup/restore-storage.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
-
-/** Size limit for the services in one request, well below that of a Raft log entry. */
-const maxBatchBytes = 512 * 1024;
 
 type Quota = NamespaceView["quota"];
 
@@ -43,10 +48,12 @@ export async function backup(
 ): Promise<void> {
   const committed = await session.client.call("backup", { signal: session.signal });
   const services = committed.services.filter(isRestorable);
+  const lock = await createLock(session, flags);
   const content = {
     ...committed,
     services,
-    ...(await saveStoredValues(session, services, flags)),
+    ...(committed.hasObjects && (await saveObjects(session, lock))),
+    ...(await saveStoredValues(session, services, lock)),
     ...(await saveBlobs(session, services)),
   };
   if (!content.isConfirmed) {
@@ -74,18 +81,21 @@ export async function restore(
 ): Promise<void> {
   const content = await readBackup(session, file);
   const files = prepareBlobRestore(session, content);
+  const seed = deriveSeed(content, await readPassphrase(session, flags));
   const values = await prepareStoredValueRestore(
     session,
     { ...content, services: files.services },
-    flags,
+    seed,
   );
   const { services } = values;
   const isTable = session.output !== "json";
-  if (content.services.length === 0 && isTable) session.print(`${file} contains no services.\n`);
+  if (content.services.length === 0 && !content.objects && isTable)
+    session.print(`${file} contains no services.\n`);
   const batches = splitIntoBatches(services);
   // Validate everything before changing anything.
   const jobs: string[] = [];
   for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
+  const objects = await prepareObjectRestore(session, content, seed);
   const quotas = await findMissingQuotas(session, content);
   const owners = await prepareOwnerRestore(session, content.owners);
   // A backup cannot tell whether the results of a job survived in its volume.
@@ -102,6 +112,7 @@ export async function restore(
     else session.print(describeChanges(applied, false));
     changes.push(...applied.changes);
   }
+  await objects.store();
   await owners.store();
   await restoreSettings(session, { quotas, maxVoters: content.maxVoters });
   // The outcome of a job that already existed does not belong to this restore.
@@ -204,35 +215,23 @@ function summarizeBackup({
   quotas,
   maxVoters,
   values = [],
-}: SavedValues & {
-  readonly services: readonly unknown[];
-  readonly quotas: object;
-  readonly maxVoters: number | null;
-}): string {
+  objects,
+}: SavedValues &
+  SavedObjects & {
+    readonly services: readonly unknown[];
+    readonly quotas: object;
+    readonly maxVoters: number | null;
+  }): string {
   const kinds = Map.groupBy(
     values.filter(({ isCurrent }) => isCurrent),
     ({ kind }) => kind,
   );
   const parts = [
     pluralize(services.length, "service"),
+    ...(objects ? [pluralize(objects.length, "Kubernetes object")] : []),
     ...[...kinds].map(([kind, { length }]) => pluralize(length, kind)),
     ...(Object.keys(quotas).length > 0 ? [pluralize(Object.keys(quotas).length, "quota")] : []),
     ...(maxVoters === null ? [] : ["the number of voters"]),
   ];
   return new Intl.ListFormat("en").format(parts);
-}
-
-function splitIntoBatches(services: readonly ServiceSpec[]): readonly ServiceSpec[][] {
-  const batches: ServiceSpec[][] = [];
-  let bytes = Number.POSITIVE_INFINITY;
-  for (const service of services) {
-    const size = Buffer.byteLength(JSON.stringify(service));
-    if (bytes + size > maxBatchBytes) {
-      batches.push([]);
-      bytes = 0;
-    }
-    batches.at(-1)?.push(service);
-    bytes += size;
-  }
-  return batches;
 }

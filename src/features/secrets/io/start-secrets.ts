@@ -16,6 +16,7 @@ import {
   taskTemplateContext,
   type ValueReference,
 } from "../../../model/state/index.ts";
+import { type ObjectName } from "../../../model/state/objects/stored-object.ts";
 import { valueSetsInBlobs } from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
@@ -29,6 +30,7 @@ import {
   withMountedFiles,
   withRewrittenPaths,
 } from "../index.ts";
+import { secretObjectKey } from "../sealed-name.ts";
 import { GrantedKeys } from "./granted-keys.ts";
 import { KeyService } from "./key-service.ts";
 import { isInMemory, MemoryFiles } from "./memory-files.ts";
@@ -118,6 +120,11 @@ export function startSecrets(context: NodeContext) {
     prestart,
     handlers,
     keyService,
+    resealSecret: (secret: ObjectName, key: string, publicKey: string) =>
+      keyService.sealFor(Buffer.from(publicKey, "base64url"), secretObjectKey(secret), {
+        key,
+        box: "",
+      }).key,
     valueSets: new ValueSetStore(keyService, content),
   };
 }

@@ -44,4 +44,10 @@ export const objectCommandSchemas = [
   }),
 ] as const;
 
+/** An object as a backup holds it. */
+export const savedObjectSchema = objectCommandSchemas[0]
+  .pick({ object: true, record: true, spec: true })
+  .extend({ createdAtMs: z.number() });
+
+export type SavedObject = z.infer<typeof savedObjectSchema>;
 export type ObjectCommand = Readonly<z.infer<(typeof objectCommandSchemas)[number]>>;

@@ -1,0 +1,73 @@
+// API handlers that back up and restore Kubernetes objects. Neither decrypts a Secret's content.
+
+import { ApiError } from "../../api/contract/problem.ts";
+import { auditEntry, auditedCluster } from "../../api/server/audit.ts";
+import { commit } from "../../api/server/commit.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { type ClusterState, serviceKeyOf } from "../../model/state/index.ts";
+import { exportObjects, toRestoreCommand } from "../../model/state/objects/object-backup.ts";
+import type { SavedObject } from "../../model/state/objects/object-commands.ts";
+import {
+  describeObject,
+  findObject,
+  type ObjectName,
+} from "../../model/state/objects/stored-object.ts";
+import type { NodeContext } from "../../node/context.ts";
+import { exportStorageRecords } from "./storage-backup.ts";
+
+type Deps = Pick<NodeContext, "clock" | "state" | "submit"> & {
+  readonly raft: Pick<NodeContext["raft"], "barrier">;
+  readonly credentials: { readonly clusterPublicKey: string };
+  /** Seals the data key of a Secret for another public key. */
+  readonly resealSecret: (secret: ObjectName, key: string, publicKey: string) => string;
+};
+
+export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
+  backupObjects: {
+    permission: { role: "admin" },
+    audit: ({ body }) =>
+      auditEntry("export", auditedCluster, "objects", !!body.publicKey && "with Secrets"),
+    handle: async ({ body: { publicKey } }, { state, resealSecret }) => {
+      const omitted: string[] = [];
+      const objects = exportObjects(state.get()).flatMap((saved) => {
+        const { object, record } = saved;
+        if (record?.type !== "values" || record.sealedKey === undefined) return saved;
+        if (publicKey)
+          return {
+            ...saved,
+            record: { ...record, sealedKey: resealSecret(object, record.sealedKey, publicKey) },
+          };
+        omitted.push(describeObject(object));
+        return [];
+      });
+      return { objects, omitted, storage: exportStorageRecords(state.get()) };
+    },
+  },
+  restoreObjects: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { state, submit, raft, clock, credentials }) => {
+      await raft.barrier(request);
+      const missing = request.body.objects.filter((saved) => isMissing(state.get(), saved));
+      for (const saved of request.body.dryRun ? [] : missing)
+        await commit(submit, toRestoreCommand(state.get(), saved, clock.now()), request);
+      return {
+        created: missing.map(({ object }) => describeObject(object)),
+        publicKey: credentials.clusterPublicKey,
+      };
+    },
+  },
+};
+
+/** @throws ApiError if something else has the name. A claim, for one, would have other data. */
+function isMissing(state: ClusterState, { object, spec }: SavedObject): boolean {
+  const found = findObject(state, object);
+  if (found && (found.uid === object.uid || found.kind === "Namespace")) return false;
+  const service = spec && state.services.has(serviceKeyOf(spec)) && `Service ${serviceKeyOf(spec)}`;
+  const rival = found ? describeObject(found) : service;
+  if (!rival) return true;
+  throw new ApiError(
+    "conflict",
+    `${rival} already exists, and is not the one in the backup. Restore into a new cluster, or delete it first.`,
+  );
+}
