@@ -1,6 +1,5 @@
 // The deployments, faults and volume commands from which the storage simulation draws its steps.
 
-import { exportObjects, toRestoreCommand } from "../../src/features/services/object-backup.ts";
 import { exportStorageRecords } from "../../src/features/services/storage-backup.ts";
 import { oldestFirst } from "../../src/model/state/claims/claims.ts";
 import {
@@ -10,6 +9,7 @@ import {
   storageMinVersion,
   storageOf,
 } from "../../src/model/state/index.ts";
+import { exportObjects, toRestoreCommand } from "../../src/model/state/objects/object-backup.ts";
 import { objectsInNamespace, recordsOf } from "../../src/model/state/objects/stored-object.ts";
 import { deleteObject } from "./claims.ts";
 import type { StorageHost } from "./cluster.ts";
@@ -236,7 +236,8 @@ function backUp(scenario: Scenario): () => void {
     oracle.slots.clear();
     oracle.datasets.restore(known);
     cluster.commit({ kind: "restore_storage", records } as Command);
-    for (const object of objects) cluster.commit(toRestoreCommand(object));
+    for (const object of objects)
+      cluster.commit(toRestoreCommand(cluster.state, object, cluster.wallMs));
     for (const project of projects) scenario.up(project);
   };
 }

@@ -94,6 +94,10 @@ const script: Script = {
           { protocol: "tcp", port: 88, target: "http", nodePort: 0, publication: "requested" },
         ],
       },
+      basedOn: 0,
+      nowMs,
+    },
+    {
       object: objectFields({ kind: "PersistentVolumeClaim", namespace, name: "data" }),
       record: { type: "claim", bytes: 1, accessModes: ["ReadWriteOnce"] },
       basedOn: 0,

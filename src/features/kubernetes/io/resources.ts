@@ -18,6 +18,7 @@ import { workloadResources } from "../workloads/resources.ts";
 import { claimResource } from "../storage/claim.ts";
 import { persistentVolumeResource } from "../storage/persistent-volume.ts";
 import { storageClassResource } from "../storage/storage-class.ts";
+import { workloadResources } from "../workloads/resources.ts";
 import type { KubernetesDeps } from "./deps.ts";
 
 /** All kinds, in the order of `kubectl get all`. A group's first version is the preferred one. */

@@ -8,6 +8,19 @@ import { checkLabels, checkName } from "../names.ts";
 import type { WriteContext } from "../resource.ts";
 import { checkClaim, compileClaim } from "./claim.ts";
 
+export function setClaimDefaults(spec: NonNullable<IStatefulSet["spec"]>): void {
+  spec.persistentVolumeClaimRetentionPolicy = {
+    whenDeleted: "Retain",
+    whenScaled: "Retain",
+    ...spec.persistentVolumeClaimRetentionPolicy,
+  };
+  for (const template of spec.volumeClaimTemplates ?? []) {
+    Object.assign(template, { apiVersion: "v1", kind: claimKind });
+    template.spec = { volumeMode: "Filesystem", ...template.spec };
+    template.status = { phase: "Pending", ...template.status };
+  }
+}
+
 export function compileClaimTemplates(
   { spec }: IStatefulSet,
   context: WriteContext<IStatefulSet>,

@@ -5,6 +5,7 @@ import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
 import { deriveUuid } from "../../../lib/text-hash.ts";
 import { builtInClass, defaultClassOf } from "../../../model/state/claims/claims.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
+import { clusterCreatedAtMs } from "../cluster/facts.ts";
 import { ageColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { nameOf, withMetadata } from "../object.ts";
@@ -83,14 +84,15 @@ function isDefault({ metadata }: IStorageClass): boolean {
   );
 }
 
-function renderBuiltIn({ state }: View): IStorageClass {
+function renderBuiltIn(view: View): IStorageClass {
+  const { state } = view;
   return {
     apiVersion: "storage.k8s.io/v1",
     kind: "StorageClass",
     metadata: {
       name: builtInClass,
       uid: deriveUuid(`${state.clusterId}/${builtInClass}`),
-      creationTimestamp: formatTime(state.nodes.values().next().value?.admittedAtMs ?? 0),
+      creationTimestamp: formatTime(clusterCreatedAtMs(view)),
       annotations: { [defaultAnnotation]: `${defaultClassOf(state) === builtInClass}` },
     },
     provisioner: "skein/local",

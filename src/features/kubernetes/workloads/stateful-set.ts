@@ -7,6 +7,7 @@ import { checkName } from "../names.ts";
 import { nameOf } from "../object.ts";
 import { mergeParts } from "../pods/pod-context.ts";
 import type { View, WriteContext } from "../resource.ts";
+import { compileClaimTemplates, setClaimDefaults } from "../storage/claim-templates.ts";
 import { type ServicePlan, withPodLabels } from "./compile-service.ts";
 import { countReplicas, omitZeros } from "./replica-counts.ts";
 import { checkCounts, checkLongRunning, findChangedFields } from "./validate-workload.ts";
@@ -32,10 +33,12 @@ export const statefulSetKind: WorkloadKind<StatefulSet> = {
   columns: [nameColumn, readyColumn, ageColumn, ...containerColumns],
   stored: { nameRule: "dnsLabel", setDefaults, validate },
   plan,
+  record: compileClaimTemplates,
   observe,
 };
 
 function setDefaults({ spec }: StatefulSet): void {
+  setClaimDefaults(spec);
   spec.replicas ??= 1;
   spec.revisionHistoryLimit ??= 10;
   spec.serviceName ??= "";
@@ -55,6 +58,11 @@ function validate({ spec }: StatefulSet, { findings, previous }: WriteContext<St
       "use OrderedReady or Parallel",
     );
   checkStrategy(findings, spec);
+  for (const [when, policy] of Object.entries(spec.persistentVolumeClaimRetentionPolicy ?? {}))
+    findings.oneOf(`spec.persistentVolumeClaimRetentionPolicy.${when}`, policy, [
+      "Retain",
+      "Delete",
+    ]);
   checkCounts(findings, "spec.ordinals", spec.ordinals, ["start"]);
   if (serviceName) checkName(findings, "spec.serviceName", serviceName, "dnsLabel");
   checkLongRunning(findings, { ...spec, template: withClaimVolumes(spec) });

@@ -6,7 +6,7 @@ import type { ObjectRecord } from "../../../model/state/objects/records.ts";
 import type { KubeObject } from "../object.ts";
 import { mergeParts, type Part } from "../pods/pod-context.ts";
 import { setPodDefaults } from "../pods/pod-defaults.ts";
-import type { Column, Resource, StoredKind, View } from "../resource.ts";
+import type { Column, Resource, StoredKind, View, WriteContext } from "../resource.ts";
 import { formatSelector, type KubeSelector } from "../selectors.ts";
 import { compileService, findService, type ServicePlan } from "./compile-service.ts";
 import type { ImagePinner } from "./image-pinner.ts";
@@ -29,7 +29,7 @@ export type WorkloadKind<T extends Workload> = Omit<
 > & {
   readonly stored: Pick<StoredKind<T>, "nameRule" | "setDefaults" | "prepare" | "validate">;
   plan(object: T, hash: string): ServicePlan;
-  record?(object: T): ObjectRecord | undefined;
+  record?(object: T, context: WriteContext<T>): ObjectRecord | undefined;
   /** The status, and the fields that native commands can change. `document` has no template. */
   observe(document: T, service: Service, view: View): Part<T>;
 };
@@ -55,7 +55,7 @@ export function workloadResource<T extends Workload>(
       const current = findService(context.view, context.stored);
       // A service that `skein stop` has stopped shows no replicas, and keeps its count.
       const stopped = current?.spec.isStopped && !object.spec.replicas && current.spec;
-      const ownRecord = record?.(object);
+      const ownRecord = record?.(object, context);
       return {
         service: stopped ? { ...service, mode: stopped.mode, isStopped: true } : service,
         ...(ownRecord && { record: ownRecord }),
