@@ -12,6 +12,7 @@ import { checkStorage } from "../pods/validate/volumes.ts";
 import type { RequestContext, WriteContext } from "../resource.ts";
 import { bytesOf, changedFields, checkSize, checkStorageSpec, classNameOf } from "./common.ts";
 import { compileHostPath, compileNfs, compilePlugin } from "./sources.ts";
+import { toNodeSelector } from "../pods/compile-placement.ts";
 
 type VolumeRecord = RecordOf<"volume">;
 type Context = WriteContext<IPersistentVolume>;
@@ -86,9 +87,7 @@ export function compileVolume(volume: IPersistentVolume, context: Context): Volu
     className,
     mount,
     ignoresFsGroup,
-    nodes: nodeAffinity?.required
-      ? compileNodeTerms(nodeAffinity.required.nodeSelectorTerms)
-      : before?.nodes,
+    nodes: nodeAffinity?.required?.nodeSelectorTerms.map(toNodeSelector) ?? before?.nodes,
     provisioner: before?.provisioner,
     usedOn: before?.usedOn,
     ...(deletesData && { deletesData }),
