@@ -96,7 +96,11 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
     valueSets: secrets.valueSets,
     readApiAuthority: async () => (await apiCertificate()).ca,
   };
-  const binding = combineFeatures([{ prestart: volumes.claimStorage }]);
+  // The claim comes first, because creating a subpath writes to its volume.
+  const binding = combineFeatures([
+    { prestart: volumes.claimStorage },
+    { prestart: volumes.bindPaths },
+  ]);
   // Prestart hooks run in this order.
   const workload = combineFeatures([
     { prestart: createTemplatePrestart(context) },
@@ -111,10 +115,6 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
     registries,
     // Last, so that a task that cannot start here binds no storage to this node.
     startPodInputs(context, values, binding.prestart),
-    // Late, so that a task that cannot start here binds no storage to this node.
-    { prestart: volumes.claimStorage },
-    // After the claim, because creating a subpath writes to its volume.
-    { prestart: volumes.bindPaths },
     {
       handlers: bindHandlers(objectBackupHandlers, {
         ...context,

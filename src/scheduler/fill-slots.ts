@@ -158,7 +158,9 @@ export function replaceSlotTask(
   // On shared storage a move would have two writers, as a start-first update would.
   const movesWriter =
     (first.cause === "drain" || first.cause === "constraint") &&
-    exclusiveStorage(draft.view.state, service, target.template, slotState.slot).some(({ isRoaming }) => !isRoaming);
+    exclusiveStorage(draft.view.state, service, target.template, slotState.slot).some(
+      ({ isRoaming }) => !isRoaming,
+    );
   if (
     placement.kind === "placed" &&
     (isFenced(service) || movesWriter || hasStableNames(service.spec))

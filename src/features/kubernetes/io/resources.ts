@@ -12,12 +12,11 @@ import { nodeResource } from "../scheduling/node.ts";
 import { priorityClassResource } from "../scheduling/priority-class.ts";
 import { endpointSliceResource, endpointsResource } from "../services/endpoints.ts";
 import { serviceResource } from "../services/service.ts";
-import { createConfigMapResource } from "../values/config-map.ts";
-import { createSecretResource } from "../values/secret.ts";
-import { workloadResources } from "../workloads/resources.ts";
 import { claimResource } from "../storage/claim.ts";
 import { persistentVolumeResource } from "../storage/persistent-volume.ts";
 import { storageClassResource } from "../storage/storage-class.ts";
+import { createConfigMapResource } from "../values/config-map.ts";
+import { createSecretResource } from "../values/secret.ts";
 import { workloadResources } from "../workloads/resources.ts";
 import type { KubernetesDeps } from "./deps.ts";
 

@@ -43,7 +43,10 @@ function compileNodes({ spec: { nodeName, nodeSelector, affinity } }: PodContext
   return required.nodeSelectorTerms.map((term) => [...common, ...toNodeSelector(term)]);
 }
 
-export function toNodeSelector({ matchExpressions = [], matchFields = [] }: INodeSelectorTerm = {}) {
+export function toNodeSelector({
+  matchExpressions = [],
+  matchFields = [],
+}: INodeSelectorTerm = {}) {
   return (
     nonEmpty(toSelector({ matchExpressions: [...matchExpressions, ...matchFields] })) ??
     matchesNothing

@@ -10,8 +10,8 @@ import { compilePorts } from "./compile-ports.ts";
 import { compileResources } from "./compile-resources.ts";
 import { compileSandbox } from "./compile-sandbox.ts";
 import { compileSecurity } from "./compile-security.ts";
-import { compileAccount, compileValues } from "./compile-values.ts";
 import { compileFsGroup, compileMounts } from "./compile-storage.ts";
+import { compileAccount, compileValues } from "./compile-values.ts";
 import { mergeParts, type PodContext } from "./pod-context.ts";
 
 const restartConditions = { Always: "any", OnFailure: "on-failure", Never: "none" } as const;

@@ -6,13 +6,13 @@ import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { hasRecord, recordsOf } from "../../../model/state/objects/stored-object.ts";
 import type { Findings } from "../findings.ts";
 import { nameOf } from "../object.ts";
+import { toNodeSelector } from "../pods/compile-placement.ts";
 import { checkChoice, itemsAt } from "../pods/validate/checks.ts";
 import { checkNodeTerm } from "../pods/validate/placement.ts";
 import { checkStorage } from "../pods/validate/volumes.ts";
 import type { RequestContext, WriteContext } from "../resource.ts";
 import { bytesOf, changedFields, checkSize, checkStorageSpec, classNameOf } from "./common.ts";
 import { compileHostPath, compileNfs, compilePlugin } from "./sources.ts";
-import { toNodeSelector } from "../pods/compile-placement.ts";
 
 type VolumeRecord = RecordOf<"volume">;
 type Context = WriteContext<IPersistentVolume>;

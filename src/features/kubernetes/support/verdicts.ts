@@ -5,8 +5,8 @@ import { routeVerdicts } from "./routes.ts";
 import { sandboxVerdicts } from "./sandbox.ts";
 import { schedulingVerdicts } from "./scheduling.ts";
 import { serviceVerdicts } from "./services.ts";
-import { valueVerdicts } from "./values.ts";
 import { storageVerdicts } from "./storage.ts";
+import { valueVerdicts } from "./values.ts";
 import type { Verdicts } from "./verdict.ts";
 import { workloadVerdicts } from "./workloads.ts";
 

@@ -15,7 +15,7 @@ export const objectCommandSchemas = [
       uid: text,
       generation: z.int().nonnegative(),
       labels: z.record(text, text),
-      owners: z.array(text),
+      owners: z.array(text).readonly(),
       hasFinalizers: z.boolean(),
       body: text,
     }),
