@@ -86,7 +86,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
 /** Starts the features that supply containers and the proxy. Every prestart hook belongs here. */
 function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
   const secrets = startSecrets(context);
-  const certificates = startCertificates(context, secrets.keyService);
+  const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, fileSync.beforeFilling);
   const registries = startRegistries(context, secrets.open);

@@ -17,6 +17,7 @@ import {
   type HostCertificate,
   sameValue,
 } from "../../model/state/index.ts";
+import { describeObject } from "../../model/state/objects/stored-object.ts";
 import { authorityKey, certificateKey } from "../secrets/index.ts";
 import { commitHttpsCommand } from "./host-record-writer.ts";
 import { type IssuanceJob, orderCertificate } from "./order.ts";
@@ -39,7 +40,7 @@ export async function obtainCertificate(job: IssuanceJob): Promise<void> {
 }
 
 async function loadCustomCertificate(job: IssuanceJob): Promise<KeyPair> {
-  const { host, secrets, clock, signal } = job;
+  const { host, secrets, valueSet, clock, signal } = job;
   const texts = secrets.map((name) => {
     const secret = { kind: "secret", name } as const;
     const body = findValueVersion(job.state.get(), secret)?.body;
@@ -49,12 +50,15 @@ async function loadCustomCertificate(job: IssuanceJob): Promise<KeyPair> {
       remedy: `Create it with: skein secret set ${name} FILE`,
     });
   });
+  const values = valueSet && (await job.valueSets.open(valueSet, { signal }));
+  if (values)
+    texts.push(...["tls.crt", "tls.key"].map((key) => new TextDecoder().decode(values.get(key))));
   const pair = job.crypto.read(texts.join("\n"), host, clock.now());
   if (typeof pair !== "string") return pair;
   if (secrets.length > 1) await clock.sleep(secondSecretGraceMs, { signal });
   throw new CertificateError("setup", {
-    cause: `The certificate in ${secrets.join(" and ")} cannot be used: ${pair}`,
-    remedy: `Store ${formatCertificateHint(secrets)}`,
+    cause: `The certificate in ${valueSet ? describeObject(valueSet) : secrets.join(" and ")} cannot be used: ${pair}`,
+    remedy: `Store ${formatCertificateHint(job)}`,
   });
 }
 

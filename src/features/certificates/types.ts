@@ -4,6 +4,7 @@ import type { Abortable, ReadableCell } from "../../lib/index.ts";
 import type { Envelope, HostCertificate, HttpsCommand, Outcome } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { SealedName } from "../secrets/index.ts";
+import type { ValueSets } from "../secrets/value-sets.ts";
 
 export const acmeChallengeTypes = ["http-01", "tls-alpn-01", "dns-01"] as const;
 /** An ACME method of proving control of a host name. */
@@ -77,6 +78,7 @@ export type IssuingDeps = Pick<
   readonly submit: (command: HttpsCommand, options: Abortable) => Promise<Outcome>;
   readonly seal: (name: SealedName, text: string) => Envelope;
   readonly open: (name: SealedName, envelope: Envelope) => string;
+  readonly valueSets: Pick<ValueSets, "open">;
   readonly crypto: CertificateCrypto;
   readonly connect: (
     account: { readonly directory: string; readonly accountKeyPem: string; readonly host: string },

@@ -41,6 +41,7 @@ export {
 } from "./nft-script.ts";
 export { planDiscoveryService, planDiscoverySettings } from "./plan-discovery.ts";
 export { withoutTasks } from "./plan-nat.ts";
+export { findPodDenial } from "./pod-policy.ts";
 export { isAddressUnavailable } from "./published-ranges.ts";
 export { serviceZone, taskSearchDomain } from "./resolution.ts";
 export { resolveDnsName } from "./resolve-name.ts";

@@ -67,6 +67,7 @@ export async function runOrders(seed: number): Promise<void> {
       submit: submitter(node.state),
       seal: (_name, box) => ({ key: "", box }),
       open: (_name, { box }) => box,
+      valueSets: { open: async () => new Map() },
       crypto,
       connect: async ({ host }, { signal }) => acme.accountFor(host, signal),
       fetchRenewalInfo: ({ chainPem }) => acme.renewalInfo(chainPem),

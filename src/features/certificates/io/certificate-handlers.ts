@@ -9,7 +9,10 @@ import { isOwnHost } from "../../../api/server/rbac/filters.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { formatCertificateHint } from "../../../model/state/certificates/custom-certificate-hint.ts";
-import { desiredCertificates } from "../../../model/state/certificates/desired-certificates.ts";
+import {
+  desiredCertificates,
+  isCustom,
+} from "../../../model/state/certificates/desired-certificates.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import {
   type ActorOrigin,
@@ -82,8 +85,8 @@ function buildRenewalCommand(state: ClusterState, host: string, nowMs: number): 
   if (desired === undefined) {
     throw new ApiError("not_found", `${host} is not served over HTTPS. See: skein certificate ls`);
   }
-  if (desired.secrets.length > 0) {
-    const remedy = `To replace it, store ${formatCertificateHint(desired.secrets)}`;
+  if (isCustom(desired)) {
+    const remedy = `To replace it, store ${formatCertificateHint(desired)}`;
     throw new ApiError("invalid", `Cannot renew ${host}: it uses a custom certificate. ${remedy}`);
   }
   const { version: seen, record } = getStoredHost(state, host);

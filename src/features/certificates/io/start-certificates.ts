@@ -22,7 +22,10 @@ import { ProxyKeySync } from "./proxy-key-sync.ts";
  * Starts TLS certificate management: the leader obtains certificates, and every node loads them
  * into its proxy.
  */
-export function startCertificates(context: NodeContext, keyService: KeyService) {
+export function startCertificates(
+  context: NodeContext,
+  { keyService, valueSets }: Pick<IssuingDeps, "valueSets"> & { readonly keyService: KeyService },
+) {
   const { network, raft, observations, isLeader, isReady, proxy, submit, resources } = context;
   const { self, settings, state, clock } = context;
   const logger = context.logger.child({ part: "certificates" });
@@ -48,6 +51,7 @@ export function startCertificates(context: NodeContext, keyService: KeyService) 
     submit,
     seal: (name, text) => keyService.seal(name, Buffer.from(text)),
     open: (name, envelope) => keyService.openAsVoter(name, envelope).toString(),
+    valueSets,
     crypto: certificateCrypto,
     connect: lazyConnector(settings),
     fetchRenewalInfo: async (certificate, options) =>

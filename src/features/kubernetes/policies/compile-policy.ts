@@ -5,6 +5,7 @@ import type { INetworkPolicyPeer } from "kubernetes-models/networking.k8s.io/v1/
 import type { INetworkPolicyPort } from "kubernetes-models/networking.k8s.io/v1/NetworkPolicyPort";
 import { matchesSelector } from "../../../model/spec/pods/label-selector.ts";
 import { nodeName } from "../../../model/state/index.ts";
+import { recordsOf } from "../../../model/state/objects/stored-object.ts";
 import {
   namespaceNameLabel,
   type PolicyPeer,
@@ -13,14 +14,14 @@ import {
   type PolicyRule,
 } from "../../../model/state/policies/policy-record.ts";
 import { limitsTraffic } from "../../../model/state/policies/task-policy.ts";
-import { namespaceOf } from "../object.ts";
+import { nameOf, namespaceOf } from "../object.ts";
 import { serviceLabel } from "../pods/find-task.ts";
 import type { RequestContext } from "../resource.ts";
 import { toSelector } from "../selectors.ts";
 import { compileIpBlock } from "./ip-blocks.ts";
 
-/** Each combination of peer and port can become a firewall rule. */
-const maxCombinations = 2_000;
+/** Each combination of peer and port in a namespace can become a firewall rule of each pod. */
+const maxCombinations = 5_000;
 
 export function compilePolicy(policy: INetworkPolicy, context: RequestContext): PolicyRecord {
   const { podSelector = {}, policyTypes = [], ingress = [], egress = [] } = policy.spec ?? {};
@@ -42,14 +43,16 @@ export function compilePolicy(policy: INetworkPolicy, context: RequestContext): 
       egress: egress.map(({ to, ports }) => compileRule(to, ports)),
     }),
   };
-  const count = [...(record.ingress ?? []), ...(record.egress ?? [])].reduce(
-    (sum, rule) => sum + countCombinations(rule),
-    0,
+  const others = [...recordsOf(context.view.state, "policy", namespace).values()].filter(
+    ({ name }) => name !== nameOf(policy),
   );
+  const count = [record, ...others.map((each) => each.record)]
+    .flatMap((each) => [...(each.ingress ?? []), ...(each.egress ?? [])])
+    .reduce((sum, rule) => sum + countCombinations(rule), 0);
   if (count > maxCombinations)
     context.findings.forbidden(
       "spec",
-      `peers and ports form ${count} combinations, and the limit is ${maxCombinations}. Use port ranges and larger blocks`,
+      `the peers and ports of this namespace's policies form ${count} combinations, and the limit is ${maxCombinations}. Use port ranges and larger blocks`,
     );
   if (limitsTraffic(record.ingress) || limitsTraffic(record.egress))
     warnOfLimits(record, namespace, context);

@@ -17,13 +17,15 @@ import { checkOptions, checkTargetCount, compileMatch, warnOfRivals } from "./ro
 
 type Spec = NonNullable<IIngress["spec"]>;
 
+export const classAnnotation = "kubernetes.io/ingress.class";
+
 export function compileIngress(
   { metadata, spec = {} }: IIngress,
   context: WriteContext<IIngress>,
 ): RouteRecord {
   const { findings } = context;
   const settings = translateAnnotations(findings, metadata?.annotations);
-  const className = spec.ingressClassName ?? metadata?.annotations?.["kubernetes.io/ingress.class"];
+  const className = spec.ingressClassName ?? metadata?.annotations?.[classAnnotation];
   if (/internal|private|tailscale/.test(className ?? ""))
     findings.warn(
       "spec.ingressClassName",

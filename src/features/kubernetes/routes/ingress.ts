@@ -10,7 +10,7 @@ import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import type { Resource } from "../resource.ts";
 import { builtInClass, checkController, controllerName } from "./classes.ts";
-import { compileIngress } from "./compile-ingress.ts";
+import { classAnnotation, compileIngress } from "./compile-ingress.ts";
 import { checkHost, checkLiteralPath } from "./route-support.ts";
 
 const api = { group: "networking.k8s.io", version: "v1" };
@@ -38,7 +38,20 @@ export const ingresses: Resource<IIngress> = {
   ],
   stored: {
     hasGeneration: true,
-    validate: (ingress, { findings }) => validateIngress(findings, ingress),
+    validate(ingress, { findings, previous }) {
+      validateIngress(findings, ingress);
+      const legacy = ingress.metadata?.annotations?.[classAnnotation];
+      if (
+        !previous &&
+        legacy !== undefined &&
+        legacy !== (ingress.spec?.ingressClassName ?? legacy)
+      )
+        findings.invalid(
+          `annotations.${classAnnotation}`,
+          legacy,
+          "it differs from spec.ingressClassName. Remove it",
+        );
+    },
     compile: (ingress, context) => ({ record: compileIngress(ingress, context) }),
     present: (ingress, _stored, view) => ({
       ...ingress,

@@ -13,7 +13,7 @@ import type { WriteContext } from "../resource.ts";
 const maxTargets = 2_000;
 
 export function checkHost(findings: Findings, path: string, host: string | undefined): void {
-  if (!host) return;
+  if (host === undefined) return;
   if (/^\d+(?:\.\d+){3}$/.test(host))
     findings.invalid(path, host, "use a DNS name, not an IP address");
   else if (!isName("dnsSubdomain", host.replace(/^\*\./, "")))

@@ -2,7 +2,9 @@ import { type ReadableCell, selectChanges, type Watchable } from "../../../lib/i
 import { certificateSecretsOf } from "../../spec/index.ts";
 import { anyHost, hostRouteName } from "../../spec/network/ingress-patterns.ts";
 import { type ClusterState, compareText, findValueVersion } from "../index.ts";
+import { objectKey, recordsOf } from "../objects/stored-object.ts";
 import { activeRules, type HostRule } from "../routes/active-rules.ts";
+import { findValueSet, type ValueSet } from "../secrets/value-sets.ts";
 import { selectFromServices } from "../service-indexes.ts";
 
 /** The certificate that an ingress host should have. A change of `source` requires a new one. */
@@ -11,6 +13,8 @@ export type DesiredCertificate = {
   readonly source: string;
   /** For a custom certificate, the secrets that hold its chain and key. */
   readonly secrets: readonly string[];
+  /** For a custom certificate of a route record, the Secret that holds both. */
+  readonly valueSet?: ValueSet;
 };
 
 const loopback = /(?:^|\.)localhost$|^127(?:\.\d+){3}$/;
@@ -25,6 +29,10 @@ export const privateAddress =
 const reserved =
   /^(?:\*\.)?[^.]+$|(?:^|\.)(?:test|example|example\.(?:com|net|org)|invalid|local|onion|arpa|alt|internal|intranet|private|corp|home|lan|localdomain|docker)$/;
 const publicIssuer = /^https:\/\/[^/]+\.letsencrypt\.org\//;
+
+export function isCustom({ secrets, valueSet }: DesiredCertificate): boolean {
+  return secrets.length > 0 || valueSet !== undefined;
+}
 
 export function isAcme(source: string): boolean {
   return source.startsWith("https://");
@@ -41,6 +49,14 @@ export function desiredCertificates(state: ClusterState): ReadonlyMap<string, De
   const desired = new Map<string, DesiredCertificate>();
   for (const [host, hostRules] of Map.groupBy(rules, (rule) => rule.host)) {
     const secrets = hostRules.map(certificateSecretsOf).find(({ length }) => length > 0) ?? [];
+    const valueSet = hostRules
+      .map(({ tlsSecret }) => tlsSecret && findValueSet(state, tlsSecret))
+      .find(Boolean);
+    if (valueSet !== undefined && secrets.length === 0) {
+      const source = `own ${objectKey(valueSet)}:${valueSet.version}`;
+      desired.set(host, { host, source, secrets, valueSet });
+      continue;
+    }
     const isLocal =
       hostRules.some(({ https }) => https?.mode === "local") || !mayOrder(host, issuer, profile);
     const automatic = isLocal ? "local" : issuer;
@@ -84,6 +100,7 @@ export function httpsChanges(state: ReadableCell<ClusterState>): Watchable {
   return selectChanges(state, (now) => [
     ingressByService(now),
     activeRules(now),
+    activeRules(now).size > 0 && recordsOf(now, "values"),
     now.https,
     now.values,
     now.rules,

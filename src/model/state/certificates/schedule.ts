@@ -31,7 +31,7 @@ export function renewalAtMs(
 
 /** Returns when a host's certificate next needs work. */
 export function dueAtMs(
-  { source, secrets }: DesiredCertificate,
+  { source, secrets, valueSet }: DesiredCertificate,
   record: HostRecord,
   nowMs: number,
 ): number {
@@ -40,7 +40,7 @@ export function dueAtMs(
   // No backoff is that long, so it was set by a clock that was ahead.
   const notBeforeMs = retryAtMs > nowMs + maxWaitMs + dayMs ? 0 : retryAtMs;
   if (certificate?.source !== source || order?.source === source) return notBeforeMs;
-  if (secrets.length > 0) return Number.POSITIVE_INFINITY;
+  if (secrets.length > 0 || valueSet) return Number.POSITIVE_INFINITY;
   // It was signed by a clock that was ahead, and is not valid yet.
   const isEarly = source === "local" && certificate.sinceMs > nowMs + dayMs;
   return Math.max(notBeforeMs, isRenewalAsked || isEarly ? 0 : renewalAtMs(certificate, record));

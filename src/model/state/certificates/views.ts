@@ -10,6 +10,7 @@ import {
   type DesiredCertificate,
   desiredCertificates,
   ingressRules,
+  isCustom,
 } from "./desired-certificates.ts";
 import { dayMs, renewalAtMs } from "./schedule.ts";
 
@@ -73,11 +74,11 @@ function findProblem(
     const { cause, remedy, retryAtMs } = problem;
     return { cause, remedy, ...(retryAtMs !== undefined && { retryAt: formatTime(retryAtMs) }) };
   }
-  if (desired.secrets.length === 0 || certificate?.source !== desired.source) return undefined;
+  if (!isCustom(desired) || certificate?.source !== desired.source) return undefined;
   if (certificate.untilMs - nowMs > 30 * dayMs) return undefined;
   return {
     cause: "The cluster does not renew custom certificates.",
-    remedy: `Obtain a new one and store ${formatCertificateHint(desired.secrets)}`,
+    remedy: `Obtain a new one and store ${formatCertificateHint(desired)}`,
   };
 }
 

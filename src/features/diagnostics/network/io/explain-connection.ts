@@ -47,6 +47,7 @@ const policyCauses: readonly ReachabilityVerdict["cause"][] = [
   "no_network",
   "no_common_network",
   "not_allowed",
+  "network_policy",
   "internal",
 ];
 

@@ -30,6 +30,7 @@ import {
 } from "../../../../proxy/discovery/index.ts";
 import { joinTruncated } from "./discovery-status.ts";
 import { findFrontendObstacle } from "./explain-frontend.ts";
+import { findEgressObstacle, findPolicyObstacle } from "./explain-policy.ts";
 
 /** Part of the JSON output: never rename these codes. */
 type Cause =
@@ -37,6 +38,7 @@ type Cause =
   | "no_network"
   | "no_common_network"
   | "not_allowed"
+  | "network_policy"
   | "internal"
   | "no_replica"
   | "not_healthy"
@@ -188,13 +190,21 @@ function noCommonNetworkVerdict(from: DiscoveryService, to: DiscoveryService): R
   };
 }
 
-function predictExternal(
-  { from, target: { host } }: ConnectionQuery,
-  outside: string,
-): ConnectionPrediction {
+function predictExternal(query: ConnectionQuery, outside: string): ConnectionPrediction {
+  const {
+    from,
+    target: { host },
+  } = query;
   const what = `${outside === host ? host : `${host} is an alias of ${outside}, which`} is outside the cluster`;
   if (!from.isInternal)
-    return { cause: null, message: `${what}.`, remedy: "", isExternal: outside === host };
+    return (
+      findEgressObstacle(query) ?? {
+        cause: null,
+        message: `${what}.`,
+        remedy: "",
+        isExternal: outside === host,
+      }
+    );
   return {
     cause: "internal",
     message: `${what}, and all networks of ${from.key} are internal.`,
@@ -226,6 +236,7 @@ function predictAddress(query: ConnectionQuery, address: string): ConnectionPred
       predictWakeUp(query, to) ?? {
         port,
         ...(findFrontendObstacle(query, to, { ...target, port }) ??
+          findPolicyObstacle(query, listEligibleTasks(entry), port) ??
           predictTasks(query, entry, port)),
       }
     );
