@@ -516,6 +516,7 @@ const mayImport = {
     "features/services",
   ],
   "cli/install": [
+    "features/volumes",
     "lib",
     "transport",
     "model/state",

@@ -1,6 +1,7 @@
 // Deploys a project of the storage simulation as pods with claims.
 
 import type { ServiceSpec } from "../../src/model/spec/index.ts";
+import { toPodUpdate } from "../../src/model/spec/pods/pod-update.ts";
 import { claimKind } from "../../src/model/state/claims/claims.ts";
 import type { ObjectRecord, RecordOf } from "../../src/model/state/objects/records.ts";
 import {
@@ -76,12 +77,18 @@ function putObject(
 }
 
 function inSandbox(spec: ServiceSpec): ServiceSpec {
-  const naming = { kind: "ordinal", prefix: spec.name, first: 0 } as const;
+  const isSet = spec.template.mounts.some(({ isPerSlot }) => isPerSlot);
+  const naming = isSet
+    ? ({ kind: "ordinal", prefix: spec.name, first: 0 } as const)
+    : ({ kind: "generated", prefix: spec.name } as const);
   const sandbox = { source: "", labels: {}, annotations: {}, naming, ports: [] };
   return {
     ...spec,
     // The claims alone must keep two revisions from overlapping.
-    update: { ...spec.update, order: "start-first" },
+    update: toPodUpdate(
+      { kind: "rolling", historyLimit: 1, ...(!isSet && { maxSurge: 1, maxUnavailable: 0 }) },
+      0,
+    ),
     template: { ...spec.template, sandbox, pod: { main: "app", others: [] } },
   };
 }

@@ -1,6 +1,7 @@
 // Keeps a task from starting while a predecessor may still write to the same storage.
 
 import { leaseMs, type TaskTemplate } from "../../model/spec/index.ts";
+import { claimSpecsOf, claimsOfTask } from "../../model/state/claims/claim-mounts.ts";
 import {
   activeRolloutSpec,
   type ClusterState,
@@ -13,6 +14,7 @@ import {
   serviceKeyOf,
   storageMounts,
   storageOf,
+  storageOfTask,
   type Task,
 } from "../../model/state/index.ts";
 import type { SchedulerView } from "../scheduler-view.ts";
@@ -43,10 +45,19 @@ export function exclusiveStorage(
  * Only `ReadWriteMany` is consent to an overlap. Otherwise a successor might corrupt the files, or
  * wait forever for a lock that its predecessor holds.
  */
-export function isExclusiveClaim({ binding, isWritten }: StorageMount): boolean {
+function isExclusiveClaim({ binding, isWritten }: StorageMount): boolean {
   const modes = binding?.claim.record.accessModes;
   if (modes === undefined) return false;
   return modes.includes("ReadWriteOncePod") || (isWritten && !modes.includes("ReadWriteMany"));
+}
+
+/** Whether a task has a claim that the service's newest revision cannot use beside it. */
+export function blocksSuccessor(view: SchedulerView, { spec }: Service, task: Task): boolean {
+  if (claimSpecsOf(spec.template).length === 0) return false;
+  const held = claimsOfTask(view.state, task).map(({ claim }) => claim);
+  return claimedStorage(view.state, spec, spec.template, task.slot).some(
+    (mount) => isExclusiveClaim(mount) && held.includes(mount.binding?.claim),
+  );
 }
 
 /** Makes a task wait for the writers that it succeeds, whatever their service was called. */
@@ -88,7 +99,9 @@ function isPredecessor(
   if (task.service === key) {
     const isSameReplica =
       task.slot === request.slot && task.nodeId === (request.only ?? task.nodeId);
-    return task.desired === "stopped" && isSameReplica;
+    // A claim is the same in every slot, and a successor may get another slot.
+    const isClaimed = storageOfTask(state, task).some((each) => each.name === name && each.binding);
+    return task.desired === "stopped" && (isSameReplica || isClaimed);
   }
   if (spec.isStopped || (spec.mode.kind === "replicated" && spec.mode.replicas === 0)) {
     return task.desired === "stopped" || spec.autoscale === undefined;

@@ -7,6 +7,7 @@ import { hasStableNames, rolloutLimits } from "../../model/spec/pods/pod-update.
 import type { Service, Task } from "../../model/state/index.ts";
 import { explainWaitingForStop } from "../explain/pending.ts";
 import { fillSlot } from "../fill-slots.ts";
+import { blocksSuccessor } from "../placement/previous-writers.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { prepareSlots } from "../replicas.ts";
 import { isUpToDate } from "../scheduler-view.ts";
@@ -84,7 +85,12 @@ function rollSlots(draft: PlanDraft, service: Service, slots: readonly SlotState
   due.sort(
     (a, b) => Number(a.isUp) - Number(b.isUp) || a.slot.staying.length - b.slot.staying.length,
   );
-  const { maxSurge, maxUnavailable } = rolloutLimits(service.spec, slots.length);
+  const limits = rolloutLimits(service.spec, slots.length);
+  const { maxSurge, maxUnavailable } = due.some(({ old }) =>
+    blocksSuccessor(draft.view, service, old),
+  )
+    ? { maxSurge: 0, maxUnavailable: Math.max(1, limits.maxUnavailable) }
+    : limits;
   const spare =
     maxUnavailable - updated.filter((slot) => !isAvailable(draft, service, slot)).length;
   const mayAdvance = service.pausedAtRevision === undefined;

@@ -2,11 +2,9 @@ import { hasLeftVolumes } from "../../model/reasons/legacy/state.ts";
 import {
   activeRolloutSpec,
   type Service,
-  storageOfTask,
   type Task,
   writesSyncedFiles,
 } from "../../model/state/index.ts";
-import { isExclusiveClaim } from "../placement/previous-writers.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import type { SlotState } from "../slots.ts";
 
@@ -20,10 +18,7 @@ export function requiresStopFirst(
     activeRolloutSpec(service).order === "stop-first" ||
     // The manifest cannot declare these volumes, so its update order does not account for them.
     leaving.some(
-      ({ task }) =>
-        holdsVolumes(draft, task) ||
-        writesSyncedFiles(draft.view.state, task) ||
-        storageOfTask(draft.view.state, task).some(isExclusiveClaim),
+      ({ task }) => holdsVolumes(draft, task) || writesSyncedFiles(draft.view.state, task),
     )
   );
 }
