@@ -45,7 +45,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const flags = ["--timing=lan"];
   const node = new DemoNode({
     name: "n1",
-    address: "127.0.231.1",
+    address: "127.0.233.1",
     directory,
     runtime: "docker",
     flags,

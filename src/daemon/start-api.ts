@@ -67,6 +67,8 @@ function startApiFeatures(context: NodeContext, started: Started) {
     facts,
     recordAudit: audit.note,
     pinImage,
+    followEvents: eventQueries.history.followEvents,
+    listMetrics: handlers.listFigures.handle,
     readLogs: logs.readLogs,
     openExec,
   });

@@ -2,6 +2,7 @@
 
 import { pluralize, shellQuoteIfNeeded } from "../../lib/index.ts";
 import { describeLoss, getStoredHost, locationNodeName } from "../../model/state/index.ts";
+import { findObject } from "../../model/state/objects/stored-object.ts";
 import { nodeEvents } from "./committed-node-events.ts";
 import { serviceEvents } from "./committed-service-events.ts";
 import { taskEvents } from "./committed-task-events.ts";
@@ -35,7 +36,16 @@ function collectDrafts(step: StateTransition): EventDraft[] {
     ...storageEvents(step),
     ...serviceEvents(step),
     ...taskEvents(step),
+    ...objectEvents(step),
   ];
+}
+
+function objectEvents({ command, after }: StateTransition): readonly EventDraft[] {
+  if (command.kind !== "put_object" || findObject(after, command.object)?.version !== after.index)
+    return [];
+  const { kind, namespace, name, uid: id } = command.object;
+  const object = { kind, name, id, ...(namespace && { namespace }) };
+  return (command.warnings ?? []).map((message) => ({ reason: "FieldIgnored", object, message }));
 }
 
 function clusterEvents({ before, after }: StateTransition): readonly EventDraft[] {

@@ -45,6 +45,9 @@ export const eventReasons = {
   FilesKept: warning(
     "File sync left files in a volume unchanged, because the application also modified them or the daemon cannot remove them. Inspect them in a task of the service.",
   ),
+  FieldIgnored: warning(
+    "A Kubernetes object was stored with a setting that has no effect, or only a limited one. The message names the field.",
+  ),
   CallsRefused: warning(
     "Networks or `x-network.allow` blocked connections to a service. The count includes DNS queries. A node reports each pair at most once a minute. To allow them, change those settings.",
   ),

@@ -33,6 +33,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   RolledBack: true,
   RollbackRequested: true,
   FilesKept: true,
+  FieldIgnored: false,
   CallsRefused: true,
   Placed: true,
   Moved: true,

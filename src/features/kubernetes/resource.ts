@@ -98,7 +98,7 @@ export type DerivedKind<T> = {
   delete?(object: T, options: DeleteOptions, context: RequestContext): Promise<void>;
   /**
    * For objects that come from outside the view: follows their source until `signal` aborts.
-   * Resolves once `groups` is complete.
+   * Reads wait for its first call of `onChange`.
    */
   follow?(onChange: () => void, signal: AbortSignal): Promise<void>;
 };

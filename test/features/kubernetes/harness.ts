@@ -140,6 +140,11 @@ export class KubeHarness implements AsyncDisposable {
       readApiAuthority: async () => "the certificate",
       recordAudit: (record) => void this.audit.push(record),
       pinImage: async () => undefined,
+      followEvents: async function* (_, { signal }) {
+        yield { events: [], unreachable: [], isCut: false };
+        await once(signal, "abort");
+      },
+      listMetrics: async () => ({ time: new Date(0).toISOString(), rows: [], unreachable: [] }),
       readLogs: async function* ({ id }) {
         yield { stream: "stdout", timeMs: cluster.now, text: `output of ${id}` };
       },

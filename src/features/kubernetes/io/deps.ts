@@ -2,7 +2,9 @@ import type { RecordAudit } from "../../../api/server/audit.ts";
 import type { OpenExecSession } from "../../../api/server/io/exec-endpoint.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
+import type { EventsBackend } from "../../events/event-handlers.ts";
 import type { PinImage } from "../../images/pin-images.ts";
+import type { ListMetrics } from "../cluster/metrics.ts";
 import type { ReadLogs } from "../streams/logs.ts";
 import type { ValueDeps } from "../values/config-map.ts";
 
@@ -16,6 +18,8 @@ export type KubernetesDeps = FactsSource &
     readonly raft: Pick<NodeContext["raft"], "barrier">;
     readonly recordAudit: RecordAudit;
     readonly pinImage: PinImage;
+    readonly followEvents: EventsBackend["followEvents"];
+    readonly listMetrics: ListMetrics;
     readonly readLogs: ReadLogs;
     readonly openExec: OpenExecSession;
   };

@@ -1,5 +1,7 @@
 import { rbacResources } from "../access/rbac.ts";
 import { serviceAccountResource } from "../access/service-account.ts";
+import { createEventResource } from "../cluster/events.ts";
+import { createMetricsResources } from "../cluster/metrics.ts";
 import { namespaceResource } from "../cluster/namespace.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
 import { resourceQuotaResource } from "../cluster/resource-quota.ts";
@@ -22,8 +24,9 @@ import type { KubernetesDeps } from "./deps.ts";
 
 /** All kinds, in the order of `kubectl get all`. A group's first version is the preferred one. */
 export function createResources(deps: KubernetesDeps): readonly Resource[] {
+  const workloads = workloadResources(deps);
   return [
-    ...workloadResources(deps),
+    ...workloads,
     serviceResource,
     endpointsResource,
     endpointSliceResource,
@@ -44,5 +47,7 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     networkPolicyResource,
     ...rbacResources,
     ...refusedResources,
+    createEventResource(deps, workloads.find(({ kind }) => kind === "Pod")?.derived),
+    ...createMetricsResources(deps),
   ];
 }

@@ -72,12 +72,15 @@ export class Projection {
     const kind: ActiveKind = { cache, lifetime, readAtMs: this.#backend.clock.monotonic() };
     this.#kinds.set(resource, kind);
     lifetime.signal.addEventListener("abort", () => this.#kinds.delete(resource));
-    kind.ready = resource.derived?.follow?.(() => {
+    const ready = Promise.withResolvers<void>();
+    const following = resource.derived?.follow?.(() => {
+      ready.resolve();
       kind.seen = undefined;
       for (const listener of this.#listeners) listener();
     }, signal);
     const end = () => lifetime.abort();
-    Promise.all([kind.ready, this.#whenIdle(kind, signal)]).then(end, end);
+    kind.ready = following && Promise.race([ready.promise, following]);
+    for (const each of [following, this.#whenIdle(kind, signal)]) each?.then(end, end);
     return kind;
   }
 
