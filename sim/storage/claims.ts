@@ -86,7 +86,11 @@ function inSandbox(spec: ServiceSpec): ServiceSpec {
     ...spec,
     // The claims alone must keep two revisions from overlapping.
     update: toPodUpdate(
-      { kind: "rolling", historyLimit: 1, ...(!isSet && { maxSurge: 1, maxUnavailable: 0 }) },
+      {
+        kind: "rolling",
+        historyLimit: 1,
+        ...(!isSet && { maxSurge: { value: 1 }, maxUnavailable: { value: 0 } }),
+      },
       0,
     ),
     template: { ...spec.template, sandbox, pod: { main: "app", others: [] } },
