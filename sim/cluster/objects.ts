@@ -6,6 +6,7 @@ import { Trace } from "../raft/trace.ts";
 import { SimCluster } from "./cluster.ts";
 import { checkReplication, findStrayContainer } from "./convergence.ts";
 import type { SimDaemon } from "./daemon.ts";
+import { frontendArea } from "./frontends.ts";
 import { ClusterNemesis } from "./nemesis.ts";
 import type { ObjectArea, UserView } from "./object-area.ts";
 import { disruptionArea } from "./pod-disruptions.ts";
@@ -14,7 +15,7 @@ import { pollMs, ServingTracker } from "./serving-tracker.ts";
 import { drawClusterSwarm } from "./swarm.ts";
 import { formCluster, submitAndWait } from "./world.ts";
 
-const areas: readonly ObjectArea[] = [workloadArea, disruptionArea];
+const areas: readonly ObjectArea[] = [workloadArea, frontendArea, disruptionArea];
 
 const activeMs = 70_000;
 /** The mean time between the actions of each area. */

@@ -1,0 +1,93 @@
+// Users who put frontends before pods, and the invariants of their addresses, ports and routes.
+
+import { frontendKey, publishedByFrontends } from "../../src/model/state/frontends/frontend.ts";
+import {
+  type ClusterState,
+  type Command,
+  isServing,
+  numberToIpv4,
+  parseCidr,
+  statusOf,
+  templateOf,
+} from "../../src/model/state/index.ts";
+import { recordsOf } from "../../src/model/state/objects/stored-object.ts";
+import { listEligibleTasks } from "../../src/proxy/discovery/index.ts";
+import type { SimCluster } from "./cluster.ts";
+import { deleteObject, type ObjectArea, pick, putObject, type UserView } from "./object-area.ts";
+import { workloads } from "./pod-specs.ts";
+
+export const frontendArea: ObjectArea = {
+  draw: (view) => [drawChange(view), drawChange(view)],
+  checkEntry: ({ before, after }) => [...checkAddresses(before, after), ...checkPorts(after)],
+  checkConverged: checkRoutes,
+};
+
+function drawChange(view: UserView): Command {
+  const name = { kind: "Service", name: pick(view, ["a", "b", "c"]) };
+  if (view.random.next() < 0.25) return deleteObject(view, name);
+  const port = {
+    protocol: "tcp",
+    port: pick(view, [88, 30_000]),
+    target: pick(view, ["http", 81]),
+    nodePort: pick(view, [undefined, 0, 30_000]),
+    publication: pick(view, [undefined, "requested"]),
+  } as const;
+  const selector = { app: pick(view, workloads).name };
+  return putObject(view, name, { record: { type: "frontend", selector, ports: [port] } });
+}
+
+function* checkAddresses(before: ClusterState, after: ClusterState): Iterable<string> {
+  if (after.addresses === undefined) return;
+  const { first } = parseCidr(after.addresses.range);
+  const offsets = after.addresses.services
+    .values()
+    .flatMap(({ own, places }) => [own, ...Object.values(places)]);
+  const taken = new Set(offsets.map((offset) => numberToIpv4(first + offset)));
+  for (const [key, { record }] of recordsOf(after, "frontend")) {
+    const { address = "" } = record;
+    const previous = recordsOf(before, "frontend").get(key)?.record.address ?? address;
+    if (address === "" || taken.has(address)) yield `${key} has no address of its own`;
+    if (address !== previous) yield `${key} moves from ${previous} to ${address}`;
+    taken.add(address);
+  }
+}
+
+function* checkPorts(state: ClusterState): Iterable<string> {
+  const taken = new Set<number | undefined>();
+  for (const { key, frontend, port } of publishedByFrontends(state)) {
+    if (taken.has(port.published)) yield `${key} shares the port ${port.published}`;
+    if (state.owners?.get(`port ${port.published}/tcp`)?.namespace !== frontend.namespace)
+      yield `the namespace of ${key} does not own the port ${port.published}`;
+    taken.add(port.published);
+  }
+  for (const [key, { record }] of recordsOf(state, "frontend")) {
+    if (record.ports.some(({ port, publication }) => publication && !taken.has(port)))
+      yield `${key} waits for a free port`;
+  }
+}
+
+/** Every proxy leads each frontend to exactly the ready pods with its label. */
+function* checkRoutes({ awake, committed: state }: SimCluster): Iterable<string> {
+  const formatIds = (tasks: readonly { id: string }[]) =>
+    tasks
+      .map(({ id }) => id)
+      .sort()
+      .join();
+  for (const { id, daemon, proxy } of awake) {
+    const ready = [...state.tasks.values()].filter((task) => {
+      const status = daemon && statusOf(daemon.observations.get(), task);
+      return task.desired === "running" && status !== undefined && isServing(status);
+    });
+    for (const { namespace, name, record } of recordsOf(state, "frontend").values()) {
+      const expected = formatIds(
+        ready.filter(
+          (task) => templateOf(state, task)?.sandbox?.labels["app"] === record.selector["app"],
+        ),
+      );
+      const entry = proxy.table.services.get(frontendKey(namespace, name));
+      const actual = entry && formatIds(listEligibleTasks(entry));
+      if (actual !== expected)
+        yield `${id} routes the frontend ${name} to [${actual}], not [${expected}]`;
+    }
+  }
+}
