@@ -1,0 +1,108 @@
+import { request } from "node:http";
+import t, { type Test } from "tap";
+import type { ApiClient, ApiTransport } from "../../src/api/client/client.ts";
+import { sendHttpRequest } from "../../src/api/client/io/http-transport.ts";
+import { TransportError } from "../../src/api/client/io/transport-error.ts";
+import { down } from "../../src/cli/commands/deploy/down.ts";
+import { up } from "../../src/cli/commands/deploy/up.ts";
+import { KubeHarness } from "../features/kubernetes/harness.ts";
+import { quietSession, statusWith } from "./views.ts";
+
+const config = (name: string, rest = "data: {price: $5 é}") =>
+  `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n${rest}\n`;
+const claim = `apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+`;
+
+/** Returns a function that runs a command in the namespace `shop`, and returns its output. */
+function connect(t: Test, kube: KubeHarness, files: Parameters<Test["testdir"]>[0]) {
+  const { hostname, port } = new URL(kube.url);
+  const errors = {
+    where: kube.url,
+    describe: ({ message }: Error) => new TransportError("unreachable", message),
+  };
+  const transport: ApiTransport = {
+    send: (each) => sendHttpRequest(request, { hostname, port }, each, errors),
+  };
+  const call = async (name: string) => (name === "status" ? statusWith({ hasQuorum: true }) : []);
+  const workingDirectory = t.testdir(files);
+  return async (command: typeof up | typeof down, file: string, flags: object = {}) => {
+    const output: string[] = [];
+    const session = quietSession({ transport, call } as unknown as ApiClient, {
+      workingDirectory,
+      namespace: "shop",
+      print: (text) => output.push(text),
+    });
+    await command(session, { file: [file], detach: true, ...flags });
+    return output.join("");
+  };
+}
+
+t.test("up applies a directory, and down keeps claims unless asked", async (t) => {
+  await using kube = await KubeHarness.start();
+  const run = connect(t, kube, {
+    k8s: { "a.yaml": config("a"), "b.yml": claim, "README.md": "#" },
+    "new.yaml": config("a", ""),
+  });
+  const [a, data] = ["ConfigMap shop/a\n", "PersistentVolumeClaim shop/data\n"];
+  t.equal(await run(up, "k8s", { dryRun: true }), `would create ${a}would create ${data}`);
+  t.equal(kube.cluster.state.objects, undefined);
+  t.equal(await run(up, "k8s"), `created ${a}created ${data}`);
+  t.equal(await run(up, "k8s"), `unchanged ${a}unchanged ${data}`);
+  t.equal(await run(up, "new.yaml"), `updated ${a}`);
+  kube.cluster.put({ namespace: "shop" });
+  t.throws(
+    () => kube.cluster.submit({ kind: "remove_namespace", namespace: "shop" }),
+    /has Kubernetes objects/,
+  );
+  t.equal(await run(down, "k8s"), `removed ${a}kept ${data}`);
+  t.equal(await run(down, "k8s", { volumes: true }), `removed ${data}`);
+});
+
+t.test("a manifest gives the same objects however it was saved", async (t) => {
+  await using kube = await KubeHarness.start();
+  const text = `# Ours\n---\n${config("a")}--- # next\n\n---\n${config("b")}`;
+  const items = ["a", "b"].map((name) => ({
+    apiVersion: "v1",
+    kind: "ConfigMap",
+    metadata: { name },
+    data: { price: "$5 é" },
+  }));
+  const variants = {
+    crlf: `\ufeff${text.replaceAll("\n", "\r\n")}`,
+    json: JSON.stringify({ apiVersion: "v1", kind: "List", items }, undefined, "\t"),
+  };
+  const run = connect(t, kube, { text, ...variants });
+  await run(up, "text");
+  for (const name of Object.keys(variants))
+    t.equal(await run(up, name), "unchanged ConfigMap shop/a\nunchanged ConfigMap shop/b\n", name);
+});
+
+t.test(
+  "a bad object is reported with its place, and keeps the others from being applied",
+  async (t) => {
+    await using kube = await KubeHarness.start();
+    const cases = {
+      field: [config("b", "dta: {}"), /^field:5: .*dta/],
+      syntax: [config("b", "data: a: b"), /^syntax:5: .* in line 9/],
+      custom: [
+        "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: b}",
+        /^custom:5: .*no custom resources/,
+      ],
+      elsewhere: [config("b, namespace: blog"), /namespace blog, but shop is selected/],
+    } as const;
+    const run = connect(
+      t,
+      kube,
+      Object.fromEntries(
+        Object.entries(cases).map(([name, [text]]) => [name, `${config("a")}---\n${text}`]),
+      ),
+    );
+    for (const [name, [, message]] of Object.entries(cases))
+      await t.rejects(run(up, name), { message });
+    await t.rejects(run(up, "field", { removeOrphans: true }), /Leave out --remove-orphans/);
+    await t.rejects(kube.get("ConfigMap", "a", "shop"), /404/);
+  },
+);
