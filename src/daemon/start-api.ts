@@ -11,6 +11,7 @@ import { startLogs } from "../features/logs/start-logs.ts";
 import { startPrometheus } from "../features/metrics/io/start-prometheus.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
 import { startOfflineQueue } from "../features/offline-queue/io/start-offline-queue.ts";
+import { startPodApi } from "../features/pod-api/io/start-pod-api.ts";
 import { startServices } from "../features/services/io/start-services.ts";
 import { startWatch } from "../features/watch/io/start-watch.ts";
 import type { NodeContext } from "../node/context.ts";
@@ -25,11 +26,9 @@ type Started = Features & { readonly events: EventRecorder; readonly audit: Audi
 /** Starts the features that serve requests, then the API servers. */
 export async function startApi(context: NodeContext, started: Started): Promise<void> {
   const authMode = { takes: "token", nodeId: context.self } as const;
-  await serveApi(
-    context,
-    startApiFeatures(context, started),
-    (validate) => new BrowserAuth({ authMethod: authMode, validate }),
-  );
+  const api = startApiFeatures(context, started);
+  await startPodApi(context, api.kubernetes, started.forKubernetes.apiCertificate);
+  await serveApi(context, api, (validate) => new BrowserAuth({ authMethod: authMode, validate }));
 }
 
 /** Starts the features that serve requests, and collects the handlers of all features. */

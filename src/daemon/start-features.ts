@@ -89,7 +89,9 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
   const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, fileSync.beforeFilling);
-  const registries = startRegistries(context, secrets.open);
+  const registries = startRegistries(context, secrets.open, (set, options) =>
+    secrets.valueSets.open(set, options),
+  );
   const images = startImages(context, registries);
   const apiCertificate = openApiCertificate(context);
   const values = {

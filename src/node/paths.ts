@@ -25,6 +25,8 @@ export type Paths = {
   readonly relaySocket: string;
   /** Receives the bulk connections of other nodes, which the proxy has authenticated. */
   readonly bulkSocket: string;
+  /** TLS connections from pods to the Kubernetes API, which the proxy passes on. */
+  readonly podApiSocket: string;
   /** The queued changes that wait for a quorum. */
   readonly queuedChanges: string;
   /** The completed `post_start` hooks and reported OOM kills of containers. */
@@ -88,6 +90,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     remoteApiSocket,
     clientsSocket: join(run, "clients.sock"),
     relaySocket: join(run, "detour.sock"),
+    podApiSocket: join(run, "pods.sock"),
     bulkSocket: join(run, "bulk.sock"),
     proxySocket: join(run, "proxy.sock"),
     httpsYieldedMarker: join(dataDirectory, "https-port-left"),

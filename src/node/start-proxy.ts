@@ -87,6 +87,7 @@ export function proxyConfiguration(
     apiSocketPath: paths.remoteApiSocket,
     clientsSocketPath: paths.clientsSocket,
     detourSocketPath: paths.relaySocket,
+    podApiSocketPath: paths.podApiSocket,
     bulkSocketPath: paths.bulkSocket,
     machinePatienceMs: gossipTimings[settings.timing].pingTimeoutMs,
     names: {

@@ -64,6 +64,8 @@ const configurationSchema = z.object({
   detourSocketPath: text.optional(),
   /** The unix socket on which the daemon accepts bulk connections. Not sent by 0.2. */
   bulkSocketPath: text.optional(),
+  /** Where the daemon accepts the connections of pods to the Kubernetes API. */
+  podApiSocketPath: text.optional(),
   /** Liveness timeout for a node that has requests waiting on it. */
   machinePatienceMs: z.number().positive().optional(),
   /**

@@ -14,6 +14,8 @@ export const containerLabels = {
   container: "skein.container",
   /** In a sandboxed pod: the restart count of the sandbox that it is, or runs in. */
   sandbox: "skein.sandbox",
+  /** The path of the program through which all of its commands run. See `launcher.ts`. */
+  launcher: "skein.launcher",
   /** The named generic resources that it has claimed, as `KIND=NAME,…`. */
   resources: "skein.resources",
   /** Set by the runtime: the template's exposed ports, without those of the image. */

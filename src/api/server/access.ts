@@ -1,5 +1,6 @@
 // The interface through which the API server authenticates tokens.
 
+import type { AccessRequest, AccountName } from "../../model/state/accounts/accounts.ts";
 import type { Grant, TokenRefusal } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
 
@@ -17,6 +18,14 @@ export interface ApiAccess {
    * Returns a function that unsubscribes.
    */
   watch(tokenId: string, onEnd: (reason: TokenRefusal) => void): () => void;
+}
+
+/** A pod that calls the Kubernetes API. Its roles decide each request, in place of a token's grant. */
+export interface PodCaller {
+  readonly account: AccountName;
+  authorize(request: AccessRequest): Grant | undefined;
+  /** Like `authorize`, but also ends the current response when the result changes. */
+  begin(request: AccessRequest): Grant | undefined;
 }
 
 const adminRemedy =

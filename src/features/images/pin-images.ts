@@ -1,6 +1,7 @@
 // Pins the image tags of submitted services to digests.
 
 import { serviceKey } from "../../lib/index.ts";
+import type { RegistryLogin } from "../../model/spec/images/registry-login.ts";
 import {
   containersOf,
   isPinned,
@@ -19,6 +20,8 @@ export type PinOptions = {
   readonly policy?: string | undefined;
   /** The pinned image that the service currently runs under this tag. */
   readonly running?: string | undefined;
+  /** Credentials to try before the stored ones. */
+  readonly logins?: readonly RegistryLogin[];
   readonly isDryRun: boolean;
   readonly warn?: (notice: string) => void;
   readonly signal: AbortSignal;

@@ -1,5 +1,6 @@
 // The definition of one kind of object. The generic code in `api/` serves it.
 
+import type { PodCaller } from "../../api/server/access.ts";
 import type { CallerContext } from "../../api/server/handler.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
@@ -20,6 +21,7 @@ export type Caller = CallerContext & {
   readonly grant: Grant;
   /** The bearer token, for a voter to verify. Absent on the local socket. */
   readonly proof?: string | undefined;
+  readonly pod?: PodCaller;
 };
 
 export type RequestContext = {

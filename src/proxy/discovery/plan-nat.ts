@@ -2,6 +2,7 @@
 
 import { countIndex } from "../../lib/map-index.ts";
 import { diffMaps, editMap } from "../../lib/persistent-map.ts";
+import { apiAddress, apiPort } from "../../model/state/network/address-range.ts";
 import type { DiscoveryService, DiscoveryTask, IndexedDiscovery } from "./discovery-table.ts";
 import type { FastPath, NatPlan, NatUpdate, PolicyGroup, ServiceAddressPort } from "./nat-plan.ts";
 import { findPolicyDenial } from "./network-policy.ts";
@@ -10,6 +11,7 @@ import {
   type DirectoryEntry,
   listEligibleTasks,
   listEntries,
+  listLocalServices,
   type ServiceDirectory,
   type ServiceTask,
   selectTargetTasks,
@@ -37,6 +39,17 @@ export function planResolverPorts(resolver: string): readonly ServiceAddressPort
   return protocols.map((protocol) => ({ protocol, address: resolver, port: dnsPort }));
 }
 
+/** The owner of the Kubernetes API's port. No service has this key. */
+export const apiOwner = "kubernetes.default";
+
+/** The port is open only while the node has a pod. */
+export function planApiPorts(table: IndexedDiscovery): readonly ServiceAddressPort[] {
+  const hasPods = listLocalServices(table)
+    .values()
+    .some(({ isSandboxed }) => isSandboxed);
+  return hasPods ? [{ protocol: "tcp", address: apiAddress(table.range), port: apiPort }] : [];
+}
+
 /** Lists a service's ports that have a task behind them. The kernel rejects all others. */
 export function planServicePorts(service: DiscoveryService): readonly ServiceAddressPort[] {
   return listEntries(service).flatMap(listEntryPorts);
@@ -60,7 +73,7 @@ const tcpListeners = countIndex((ports: NatPlan["servicePorts"]) =>
 /** Plans the rules for the local containers, and for the virtual IPs of `owners`: by default, all. */
 export function planNat(
   { directory, policies, ports, ...host }: NatInputs,
-  owners: readonly string[] = [host.resolver, ...directory.table.services.keys()],
+  owners: readonly string[] = [host.resolver, apiOwner, ...directory.table.services.keys()],
 ): NatPlan {
   const services = owners.flatMap((key) => directory.table.services.get(key) ?? []);
   const servicePorts = owners.flatMap((key) => ports.get(key) ?? []);
@@ -75,7 +88,9 @@ export function planNat(
       service: service.address,
       isInternal: service.isInternal === true,
     })),
-    groups: [...policies.values()].map((policy) => planPolicyGroup(policy, directory, services)),
+    groups: [...policies.values()].map((policy) =>
+      planPolicyGroup(policy, directory, services, ports.get(apiOwner)),
+    ),
     podFilters: planPodFilters(directory),
     fastPaths: servicePorts.flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
     hairpins: services.flatMap(({ frontend, address, tasks }) =>
@@ -101,7 +116,7 @@ export function planNatUpdate(before: NatInputs, after: NatInputs): NatUpdate {
     ...diffMaps(before.directory.table.services, services),
     ...diffMaps(before.ports, after.ports),
   ];
-  const owners = new Set(changes.map(({ key }) => key));
+  const owners = new Set([apiOwner, ...changes.map(({ key }) => key)]);
   for (const change of diffMaps(before.policies, after.policies)) {
     const policy = change.before ?? change.after;
     if (policy === undefined || change.before?.id === change.after?.id) continue;
@@ -143,12 +158,15 @@ function planPolicyGroup(
   policy: Policy,
   { containers }: ServiceDirectory,
   services: readonly DiscoveryService[],
+  openToAll: readonly ServiceAddressPort[] = [],
 ): PolicyGroup {
   const reachable = services.filter((to) => mayReach(policy, to));
   return {
     id: policy.id,
     members: policy.members,
-    addresses: reachable.flatMap((to) => [to, ...to.places].map((each) => each.address)),
+    addresses: [...openToAll, ...reachable.flatMap((to) => [to, ...to.places])].map(
+      (each) => each.address,
+    ),
     neighbours: [...containers]
       .filter(([, { service }]) => mayReach(policy, service))
       .map(([address]) => address),

@@ -6,6 +6,7 @@ import type { FastifyInstance } from "fastify";
 import { http } from "../../../lib/io/http.ts";
 import type { Grant } from "../../../model/state/index.ts";
 import { isKubernetesPath } from "../../contract/http.ts";
+import type { PodCaller } from "../access.ts";
 import type { CallerContext } from "../handler.ts";
 import type { Authenticator } from "./authenticator.ts";
 import type { RequestSignalFactory } from "./exec-endpoint.ts";
@@ -16,7 +17,11 @@ export type KubernetesExchange = {
   readonly response: ServerResponse;
   /** Set if the client asks for an upgrade. */
   readonly upgrade?: { readonly socket: Duplex; readonly head: Buffer };
-  readonly caller: CallerContext & { readonly grant: Grant; readonly proof?: string | undefined };
+  readonly caller: CallerContext & {
+    readonly grant: Grant;
+    readonly proof?: string | undefined;
+    readonly pod?: PodCaller;
+  };
 };
 
 export type ServeKubernetes = (exchange: KubernetesExchange) => Promise<void>;
@@ -57,10 +62,7 @@ async function authenticateAndServe(
   const refusal = authenticator.authenticate(request);
   if (refusal !== undefined) {
     const message = `${refusal.details?.summary} Each context is for one node. To write a new file: skein kubeconfig`;
-    const failure = { status: "Failure", message, reason: "Unauthorized", code: 401 };
-    response.writeHead(401, { "content-type": "application/json" });
-    response.end(JSON.stringify({ kind: "Status", apiVersion: "v1", metadata: {}, ...failure }));
-    return;
+    return sendUnauthorized(response, message);
   }
   const caller = {
     ...authenticator.identifyCaller(request),
@@ -70,4 +72,10 @@ async function authenticateAndServe(
     signal: requestSignal(request, upgrade?.socket ?? response),
   };
   await serve({ ...exchange, caller });
+}
+
+export function sendUnauthorized(response: ServerResponse, message: string): void {
+  const failure = { status: "Failure", message, reason: "Unauthorized", code: 401 };
+  response.writeHead(401, { "content-type": "application/json" });
+  response.end(JSON.stringify({ kind: "Status", apiVersion: "v1", metadata: {}, ...failure }));
 }

@@ -27,8 +27,10 @@ import { noteToAuditEvent, truncateAuditRecord } from "../index.ts";
 
 /** Beyond this, the oldest records stay in the local audit log only. */
 const maxPending = 1_000;
-/** Port forwarding opens a stream per connection. Only the first in this window is recorded. */
-const portForwardWindowMs = 60_000;
+/** Port forwarding opens a stream per connection, and clients poll Secrets. */
+const repetitiveActions = ["port-forward", "read"];
+/** Of equal records of those actions, only the first in this window is kept. */
+const repeatWindowMs = 60_000;
 const idLength = 24;
 const resyncMs = 3_600_000;
 const retryMaxMs = 5_000;
@@ -53,7 +55,7 @@ export class AuditOutbox implements AsyncDisposable {
   readonly #options: AuditOutboxOptions;
   readonly #controller: Controller;
   #pending: readonly AuditCommand[];
-  #recentForwards: readonly { readonly key: string; readonly untilMs: number }[] = [];
+  #recent: readonly { readonly key: string; readonly untilMs: number }[] = [];
 
   constructor(options: AuditOutboxOptions) {
     this.#options = options;
@@ -73,7 +75,8 @@ export class AuditOutbox implements AsyncDisposable {
 
   add(record: AuditRecord, by: Actor): void {
     const { self, journal, state, clock, random } = this.#options;
-    if (record.action === "port-forward" && this.#isRepeated(JSON.stringify([record, by]))) return;
+    if (repetitiveActions.includes(record.action) && this.#isRepeated(JSON.stringify([record, by])))
+      return;
     const id = randomName(random, idLength);
     const note: AuditCommand = {
       kind: "note_deed",
@@ -93,11 +96,9 @@ export class AuditOutbox implements AsyncDisposable {
 
   #isRepeated(key: string): boolean {
     const nowMs = this.#options.clock.monotonic();
-    const recent = this.#recentForwards.filter(({ untilMs }) => untilMs > nowMs);
+    const recent = this.#recent.filter(({ untilMs }) => untilMs > nowMs);
     if (recent.some((each) => each.key === key)) return true;
-    this.#recentForwards = [...recent, { key, untilMs: nowMs + portForwardWindowMs }].slice(
-      -maxPending,
-    );
+    this.#recent = [...recent, { key, untilMs: nowMs + repeatWindowMs }].slice(-maxPending);
     return false;
   }
 

@@ -3,6 +3,7 @@
 import type { PinImageOptions, PullOptions } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import type { PinOptions } from "../pin-images.ts";
 import type { ImageLedger } from "./image-ledger.ts";
 import type { ImagePeers } from "./image-peers.ts";
 import type { LocalImages } from "./local-images.ts";
@@ -13,7 +14,8 @@ export type Registries = {
   /** Like the runtime's `pinImage`, with the credentials of that namespace. */
   pin(
     image: string,
-    options: Omit<PinImageOptions, "login"> & { readonly namespace?: string | undefined },
+    options: Omit<PinImageOptions, "login"> &
+      Pick<PinOptions, "logins"> & { readonly namespace?: string | undefined },
   ): Promise<string | undefined>;
 };
 

@@ -8,14 +8,25 @@ import {
   credentialNamesForImage,
   findStoredValue,
   type StoredValueName,
+  tasksOnNode,
   templateOf,
 } from "../../../model/state/index.ts";
+import {
+  findValueSet,
+  pullSecretsOf,
+  type ValueSet,
+} from "../../../model/state/secrets/value-sets.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import { findPullLogins } from "../pull-secrets.ts";
 import type { Registries } from "./image-deps.ts";
 
 export type RegistryAccessOptions = Pick<NodeContext, "self" | "state"> & {
   readonly runtime: Pick<ContainerRuntime, "ensureImage" | "pinImage">;
   readonly open: (value: StoredValueName, options: Abortable) => Promise<Uint8Array>;
+  readonly openSet?: (
+    set: ValueSet,
+    options: Abortable,
+  ) => Promise<ReadonlyMap<string, Uint8Array>>;
 };
 
 /**
@@ -34,7 +45,8 @@ export class RegistryAccess implements Registries {
     { signal, onProgress }: Parameters<Registries["pull"]>[1],
   ): Promise<void> {
     const failures: unknown[] = [];
-    for (const name of [...this.loginsFor(image), undefined]) {
+    const ofPods = await this.#readPullSecrets(image, failures, { signal });
+    for (const name of [...ofPods, ...this.loginsFor(image), undefined]) {
       try {
         const login = await this.#open(name, { signal });
         return await this.#options.runtime.ensureImage(image, { login, signal, onProgress });
@@ -51,7 +63,11 @@ export class RegistryAccess implements Registries {
   }
 
   async pin(image: string, options: Parameters<Registries["pin"]>[1]): Promise<string | undefined> {
-    for (const name of [...this.loginsFor(image, options.namespace), undefined]) {
+    for (const name of [
+      ...(options.logins ?? []),
+      ...this.loginsFor(image, options.namespace),
+      undefined,
+    ]) {
       const login = await this.#open(name, options).catch(() => undefined);
       if (name !== undefined && login === undefined) continue;
       const pinned = await this.#options.runtime.pinImage?.(image, { ...options, login });
@@ -67,30 +83,50 @@ export class RegistryAccess implements Registries {
   loginsFor(image: string, namespace?: string): readonly string[] {
     const state = this.#options.state.get();
     if (state.values === undefined) return [];
-    const namespaces = namespace === undefined ? this.#namespacesUsing(image) : [namespace];
+    const namespaces =
+      namespace === undefined
+        ? [...new Set(this.#templatesUsing(image).map((each) => each.namespace))]
+        : [namespace];
     return credentialNamesForImage(namespaces, image).filter((name) =>
       findStoredValue(state, { kind: "login", name }),
     );
   }
 
   /** Includes the next revision, whose image is pulled before it has a task. */
-  #namespacesUsing(image: string): readonly string[] {
+  #templatesUsing(image: string) {
     const state = this.#options.state.get();
-    const namespaces = new Set<string>();
-    for (const task of state.tasks.values()) {
+    return tasksOnNode(state, this.#options.self).flatMap((task) => {
       const spec = state.services.get(task.service)?.spec;
-      if (task.nodeId !== this.#options.self || spec === undefined) continue;
-      const containers = [spec.template, templateOf(state, task) ?? spec.template].flatMap(
-        containersOf,
-      );
-      if (containers.some(({ template }) => containerImages(template).includes(image)))
-        namespaces.add(spec.namespace);
-    }
-    return [...namespaces];
+      if (spec === undefined) return [];
+      return [spec.template, templateOf(state, task) ?? spec.template]
+        .filter((each) =>
+          containersOf(each).some(({ template }) => containerImages(template).includes(image)),
+        )
+        .map((template) => ({ namespace: spec.namespace, template }));
+    });
   }
 
-  async #open(name: string | undefined, options: Abortable): Promise<RegistryLogin | undefined> {
-    if (name === undefined) return undefined;
+  /** Skips a Secret that is missing or cannot be opened, since the image may be public. */
+  async #readPullSecrets(image: string, failures: unknown[], options: Abortable) {
+    const state = this.#options.state.get();
+    const names = this.#templatesUsing(image).flatMap(({ namespace, template }) =>
+      pullSecretsOf(state, namespace, template),
+    );
+    const logins: RegistryLogin[] = [];
+    for (const set of new Set(names.flatMap((name) => findValueSet(state, name) ?? []))) {
+      const values = await this.#options
+        .openSet?.(set, options)
+        .catch((error: unknown) => void failures.push(error));
+      if (values) logins.push(...findPullLogins(values, image));
+    }
+    return logins;
+  }
+
+  async #open(
+    name: string | RegistryLogin | undefined,
+    options: Abortable,
+  ): Promise<RegistryLogin | undefined> {
+    if (typeof name !== "string") return name;
     const bytes = await this.#options.open({ kind: "login", name }, options);
     try {
       return loginSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));

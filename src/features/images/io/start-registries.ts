@@ -35,8 +35,9 @@ export const registryPinProtocol = unaryProtocol({
 export function startRegistries(
   { self, state, runtime, network, raft, trust, clock }: NodeContext,
   open: RegistryAccessOptions["open"],
+  openSet: NonNullable<RegistryAccessOptions["openSet"]>,
 ): Registries & { readonly handlers: Handlers<"registries"> } {
-  const access = new RegistryAccess({ self, state, runtime, open });
+  const access = new RegistryAccess({ self, state, runtime, open, openSet });
   const pinOn = serveUnary({ network, clock }, registryPinProtocol, async (request, { signal }) => {
     const { image, namespace, index } = request;
     await whenCell(state, (known) => known.index >= index, { signal });

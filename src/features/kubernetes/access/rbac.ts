@@ -1,28 +1,26 @@
 // Roles and their bindings. They apply only to pods, and only to reads.
 
 import type { IClusterRole } from "kubernetes-models/rbac.authorization.k8s.io/v1/ClusterRole";
-import type { IPolicyRule } from "kubernetes-models/rbac.authorization.k8s.io/v1/PolicyRule";
+import type { IRole } from "kubernetes-models/rbac.authorization.k8s.io/v1/Role";
 import type { IRoleBinding } from "kubernetes-models/rbac.authorization.k8s.io/v1/RoleBinding";
 import type { ISubject } from "kubernetes-models/rbac.authorization.k8s.io/v1/Subject";
 import { deriveUuid } from "../../../lib/text-hash.ts";
 import { builtInRoles, userNameOf } from "../../../model/state/accounts/accounts.ts";
-import { sameValue } from "../../../model/state/same-value.ts";
 import { clusterCreatedAtMs } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
-import type { Findings } from "../findings.ts";
-import { checkName } from "../names.ts";
 import { type KubeObject, namespaceOf } from "../object.ts";
 import type { Column, DerivedKind, RequestContext, Resource, StoredKind } from "../resource.ts";
 import { formatTime } from "../time.ts";
+import { setBindingDefaults, validateBinding, validateRole } from "./validate-rbac.ts";
 
 const group = "rbac.authorization.k8s.io";
 const writeVerbs = ["*", "create", "update", "patch", "delete", "deletecollection"];
 
-const role: StoredKind<IClusterRole> = {
+const role: StoredKind<IRole> = {
   nameRule: "pathSegment",
-  validate({ rules = [], metadata }, { findings }) {
-    for (const [i, rule] of rules.entries())
-      validateRule(findings, `rules[${i}]`, rule, Boolean(metadata?.namespace));
+  validate(object, context) {
+    validateRole(object, context);
+    const [{ rules = [] }, { findings }] = [object, context];
     const writes = writeVerbs.filter((verb) => rules.some(({ verbs }) => verbs?.includes(verb)));
     if (writes.length > 0)
       findings.warn(
@@ -44,16 +42,6 @@ const role: StoredKind<IClusterRole> = {
     },
   }),
 };
-
-function validateRule(findings: Findings, path: string, rule: IPolicyRule, isNamespaced: boolean) {
-  const { nonResourceURLs: urls } = rule;
-  for (const field of urls ? (["verbs"] as const) : (["verbs", "apiGroups", "resources"] as const))
-    if (!rule[field]?.length) findings.required(`${path}.${field}`);
-  if (urls && isNamespaced)
-    findings.invalid(`${path}.nonResourceURLs`, urls, "move them to a ClusterRole");
-  if (urls && (rule.apiGroups ?? rule.resources ?? rule.resourceNames))
-    findings.invalid(`${path}.nonResourceURLs`, urls, "give them a rule without resources");
-}
 
 const builtIn: DerivedKind<IClusterRole> = {
   isStoredOnUpdate: true,
@@ -84,32 +72,17 @@ const builtIn: DerivedKind<IClusterRole> = {
 
 const binding: StoredKind<IRoleBinding> = {
   nameRule: "pathSegment",
-  setDefaults(object) {
-    object.roleRef = { ...object.roleRef, apiGroup: object.roleRef?.apiGroup || group };
-    for (const subject of object.subjects ?? [])
-      if (["User", "Group"].includes(subject.kind)) subject.apiGroup ||= group;
-  },
+  setDefaults: setBindingDefaults,
   validate(object, context) {
-    const { findings, previous = object } = context;
+    validateBinding(object, context);
     const { roleRef, subjects = [] } = object;
-    const namespace = namespaceOf(object);
-    findings.oneOf("roleRef.apiGroup", roleRef.apiGroup, [group]);
-    findings.oneOf(
-      "roleRef.kind",
-      roleRef.kind ?? "",
-      namespace ? ["Role", "ClusterRole"] : ["ClusterRole"],
-    );
-    checkName(findings, "roleRef.name", roleRef.name || undefined, "pathSegment");
     for (const [i, subject] of subjects.entries())
-      validateSubject(context, `subjects[${i}]`, subject, namespace);
-    if (!sameValue(roleRef, previous.roleRef))
-      findings.invalid(
-        "roleRef",
-        roleRef,
-        "field is immutable. Delete the binding, and create it again",
-      );
+      warnOfSubject(context, `subjects[${i}]`, subject, namespaceOf(object));
     if (roleRef.kind === "ClusterRole" && roleRef.name !== "view" && builtInRoles.has(roleRef.name))
-      findings.warn("roleRef", "pods can only read the API, so their writes will be refused");
+      context.findings.warn(
+        "roleRef",
+        "pods can only read the API, so their writes will be refused",
+      );
   },
   compile: (object) => ({
     record: {
@@ -134,24 +107,15 @@ function subjectsOf({ subjects = [] }: IRoleBinding, kind: string): readonly ISu
 }
 
 /** `scope` is the namespace of the binding. */
-function validateSubject(
+function warnOfSubject(
   { findings, view, caller }: RequestContext,
   path: string,
   subject: ISubject,
   scope: string,
 ) {
-  const { kind = "", name, apiGroup = "", namespace = scope } = subject;
-  if (!name) findings.required(`${path}.name`);
-  findings.oneOf(`${path}.kind`, kind, ["ServiceAccount", "User", "Group"]);
-  if (kind === "User" || kind === "Group") {
-    findings.oneOf(`${path}.apiGroup`, apiGroup, [group]);
-    if (!/^system:(?:serviceaccount|authenticated$)/.test(name))
-      findings.warn(path, "has no effect: a person's rights come from a Skein token");
-  }
-  if (kind !== "ServiceAccount") return;
-  if (name) checkName(findings, `${path}.name`, name, "dnsSubdomain");
-  findings.oneOf(`${path}.apiGroup`, apiGroup, [""]);
-  if (!namespace) findings.required(`${path}.namespace`);
+  const { kind, name, namespace = scope } = subject;
+  if (kind !== "ServiceAccount" && !/^system:(?:serviceaccount|authenticated$)/.test(name))
+    findings.warn(path, "has no effect: a person's rights come from a Skein token");
   const widensToken = view.state.tokens
     .values()
     .some(

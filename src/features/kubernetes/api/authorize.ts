@@ -1,6 +1,8 @@
 // Decides what a token's role and namespaces allow. Admission then checks the content of a write.
 
+import type { PodCaller } from "../../../api/server/access.ts";
 import { mask } from "../../../model/reasons/mask.ts";
+import { type AccessRequest, userNameOf } from "../../../model/state/accounts/accounts.ts";
 import { type Grant, roles } from "../../../model/state/index.ts";
 import { escapeName, type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import type { Caller, Resource, View } from "../resource.ts";
@@ -28,7 +30,42 @@ const publicAnnotation =
   /^(?:deployment\.kubernetes\.io\/|meta\.helm\.sh\/|kubectl\.kubernetes\.io\/default-container$|\w+\.kubernetes\.io\/is-default-class$)/;
 
 /** Returns why the caller may not do this, or undefined if it may. */
-export function authorize({ grant }: Caller, target: Target): string | undefined {
+export function authorize({ grant, pod }: Caller, target: Target): string | undefined {
+  return pod ? checkPod(pod, target) : checkGrant(grant, target);
+}
+
+/** Gives a pod the grant under which its roles allow the request. */
+export function resolveCaller(caller: Caller, target: Target): Caller {
+  const grant = caller.pod?.begin(toAccessRequest(target));
+  return grant ? { ...caller, grant } : caller;
+}
+
+function checkPod(pod: PodCaller, target: Target): string | undefined {
+  if (!isRead(target))
+    return "pods can only read the API of Skein, whatever their roles say. Turn this feature of the program off, or run it with a file from skein kubeconfig";
+  const request = toAccessRequest(target);
+  const grant = pod.authorize(request);
+  if (grant !== undefined) return checkGrant(grant, target);
+  const scope = request.namespace ? `in the namespace ${request.namespace}` : "cluster-wide";
+  return `no role lets ${userNameOf(pod.account)} ${request.verb} ${request.resource} ${scope}. Bind one to that service account`;
+}
+
+function toAccessRequest({
+  verb,
+  resource: { group, plural, kind },
+  subresource,
+  namespace,
+  name,
+}: Target): AccessRequest {
+  const resource = subresource ? `${plural}/${subresource}` : plural;
+  return { verb, group, resource, namespace: kind === "Namespace" ? name : namespace, name };
+}
+
+function isRead({ verb, subresource }: Target): boolean {
+  return readVerbs.includes(verb) && readableSubresources.includes(subresource);
+}
+
+function checkGrant(grant: Grant, target: Target): string | undefined {
   const needed = requiredRole(target);
   if (roles.indexOf(grant.role) < roles.indexOf(needed))
     return `this needs the role ${needed}, and the token has the role ${grant.role}. Ask an admin for another token`;
@@ -43,9 +80,9 @@ export function authorize({ grant }: Caller, target: Target): string | undefined
   return `the token is limited to the namespaces ${grant.namespaces.join(", ")}. Select one with -n, or ask an admin for another token`;
 }
 
-function requiredRole({ verb, resource, subresource }: Target): Grant["role"] {
-  if (readVerbs.includes(verb) && readableSubresources.includes(subresource))
-    return resource.readRole ?? "viewer";
+function requiredRole(target: Target): Grant["role"] {
+  const { resource } = target;
+  if (isRead(target)) return resource.readRole ?? "viewer";
   if (resource.kind === "ResourceQuota") return "admin";
   return resource.isNamespaced || resource.kind === "Namespace" ? "deploy" : "admin";
 }

@@ -2,6 +2,7 @@
 
 import type { ISelfSubjectAccessReview } from "kubernetes-models/authorization.k8s.io/v1/SelfSubjectAccessReview";
 import type { ISelfSubjectRulesReview } from "kubernetes-models/authorization.k8s.io/v1/SelfSubjectRulesReview";
+import { groupsOf, userNameOf } from "../../../model/state/accounts/accounts.ts";
 import type { GroupVersionKind, KubeObject } from "../object.ts";
 import type { Caller, Resource } from "../resource.ts";
 import { authorize } from "./authorize.ts";
@@ -33,8 +34,10 @@ export const reviews: readonly Review[] = [
     version: "v1",
     kind: "SelfSubjectReview",
     plural: "selfsubjectreviews",
-    status: (_, { author, grant: { role, namespaces } }) => ({
-      userInfo: { username: author, groups: [`skein:${role}`], extra: { namespaces } },
+    status: (_, { author, pod, grant: { role, namespaces } }) => ({
+      userInfo: pod
+        ? { username: userNameOf(pod.account), groups: groupsOf(pod.account) }
+        : { username: author, groups: [`skein:${role}`], extra: { namespaces } },
     }),
   },
 ];

@@ -6,7 +6,7 @@ import { Projection } from "../projection/projection.ts";
 import type { DeleteOptions, Resource } from "../resource.ts";
 import { decodeBody } from "../schema/decode.ts";
 import { objectError, StatusError } from "../status.ts";
-import { authorize, readVerbs } from "./authorize.ts";
+import { authorize, readVerbs, resolveCaller } from "./authorize.ts";
 import { deleteCollection, deleteObject } from "./delete.ts";
 import { apiPathOf, createDiscovery } from "./discovery.ts";
 import { endpointsOf } from "./endpoints.ts";
@@ -60,8 +60,10 @@ export function createRouter(
       );
     const reply = request.method === "GET" ? discover(request) : await review(request, resources);
     if (reply !== undefined) return reply;
-    const operation = { ...request, ...parseTarget(request, byPath), backend, projection };
-    const { caller, resource, name, subresource, verb } = operation;
+    const target = withSelectedName(parseTarget(request, byPath), request);
+    const caller = resolveCaller(request.caller, target);
+    const operation = { ...request, ...target, caller, backend, projection };
+    const { resource, name, subresource, verb } = operation;
     const denial = authorize(caller, operation);
     if (denial) throw objectError("Forbidden", resource, name, `is forbidden: ${denial}`);
     checkServed(operation);
@@ -96,6 +98,12 @@ function parseTarget(request: ApiRequest, byPath: ReadonlyMap<string, Resource>)
   const isScopeValid = resource?.isNamespaced ? isNested || isListOfAll : !isNested;
   if (resource === undefined || !isScopeValid || extra.length > 0) throw unknownPathError(request);
   return { verb: verbOf(request, name, subresource), resource, namespace, name, subresource };
+}
+
+/** A role that names objects lets a pod list and watch one of them by a field selector. */
+function withSelectedName(target: Target, { caller, query }: ApiRequest): Target {
+  const name = /^metadata\.name==?([\w.:-]+)$/.exec(query.get("fieldSelector") ?? "")?.[1];
+  return caller.pod && name && !target.name ? { ...target, name } : target;
 }
 
 function verbOf(request: ApiRequest, name: string, subresource: string): Verb {

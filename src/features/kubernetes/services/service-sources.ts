@@ -25,7 +25,7 @@ import {
   taskAddress,
   tasksOf,
 } from "../../../model/state/index.ts";
-import { apiAddress } from "../../../model/state/network/address-range.ts";
+import { apiAddress, apiPort } from "../../../model/state/network/address-range.ts";
 import { recordsOf } from "../../../model/state/objects/stored-object.ts";
 import { clusterCreatedAtMs } from "../cluster/facts.ts";
 import { escapeName, type ObjectMeta } from "../object.ts";
@@ -149,7 +149,7 @@ function listComposePorts({ spec }: Service, { state, observations }: View): ISe
 }
 
 function fromApi(address: string, view: View): ServiceSource {
-  const port = 443;
+  const port = apiPort;
   const labels = { component: "apiserver", provider: "kubernetes" };
   const createdAtMs = clusterCreatedAtMs(view);
   return {

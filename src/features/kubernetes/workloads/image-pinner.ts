@@ -4,7 +4,10 @@ import { registryOf } from "../../../model/spec/images/registry-login.ts";
 import { parseImageFingerprint, type ServiceSpec } from "../../../model/spec/index.ts";
 import { admit } from "../../../model/state/admission/admit.ts";
 import { Tenant } from "../../../model/state/admission/tenant.ts";
+import { findValueSet, pullSecretsOf } from "../../../model/state/secrets/value-sets.ts";
 import { type PinImage, type PinOptions, withPinnedImages } from "../../images/pin-images.ts";
+import { findPullLogins } from "../../images/pull-secrets.ts";
+import type { ValueSets } from "../../secrets/value-sets.ts";
 import type { RequestContext } from "../resource.ts";
 
 const registryTimeoutMs = 3_000;
@@ -15,6 +18,7 @@ const maxFailures = 1_000;
 export type PinnerDeps = {
   readonly clock: Pick<Clock, "now" | "sleep">;
   readonly pinImage: PinImage;
+  readonly valueSets: Pick<ValueSets, "read">;
 };
 
 /**
@@ -37,10 +41,19 @@ export class ImagePinner {
     // A write that admission is going to refuse must not reach registries or others' images.
     if (isDryRun || (grant.role !== "admin" && admit(new Tenant(grant, view.state), command)))
       return spec;
+    const sets = pullSecretsOf(view.state, spec.namespace, spec.template).flatMap(
+      (name) => findValueSet(view.state, name) ?? [],
+    );
+    const secrets = await Promise.all(
+      sets.map((set) => this.#deps.valueSets.read(set, caller).catch(() => undefined)),
+    );
     const pin: PinImage = async (image, options) => {
       // `Always` takes the newest copy, also if the running build came from another node.
       const running = options.policy === "always" ? undefined : options.running;
-      return (await this.#resolve(image, { ...options, running }, context)) ?? options.running;
+      const logins = secrets.flatMap((each) => (each ? findPullLogins(each.values, image) : []));
+      return (
+        (await this.#resolve(image, { ...options, running, logins }, context)) ?? options.running
+      );
     };
     const [pinned = spec] = await withPinnedImages([spec], view.state, { pin, isDryRun, signal });
     return pinned;

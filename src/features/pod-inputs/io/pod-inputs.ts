@@ -1,7 +1,7 @@
 // Gives the containers of this node's pods their variables and files, and keeps the files current.
 
 import { hash } from "node:crypto";
-import { statSync } from "node:fs";
+import { chmodSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type ContainerRequest,
@@ -9,8 +9,9 @@ import {
   containerLabels,
   type RuntimeInfo,
 } from "../../../agent/runtime/index.ts";
+import { buildLauncher } from "../../../agent/runtime/io/docker/sandbox/launcher-executable.ts";
 import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
-import { type Abortable, CodedError, messageOf, type TaskId } from "../../../lib/index.ts";
+import { type Abortable, assert, CodedError, messageOf, type TaskId } from "../../../lib/index.ts";
 import { labelForContainers } from "../../../lib/io/selinux.ts";
 import { containersOf, type MountSpec, type TaskTemplate } from "../../../model/spec/index.ts";
 import type { ProjectionSpec, SetReference } from "../../../model/spec/pods/input-spec.ts";
@@ -24,6 +25,7 @@ import { mayStartContainers } from "../../secrets/index.ts";
 import { MemoryFiles } from "../../secrets/io/memory-files.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
 import { Environment } from "../environment.ts";
+import { expandCommand, planLauncher } from "../plan-launch.ts";
 import { findPodFacts, listImplicitVariables } from "../pod-facts.ts";
 import { listNested, listProjections, resolveFiles, toRelativePath } from "../projections.ts";
 import type { InputContext } from "../resolve-inputs.ts";
@@ -37,6 +39,8 @@ export type PodInputsDeps = Pick<NodeContext, "state" | "logger"> & {
   /** On a tmpfs. */
   readonly directory: string;
 };
+
+const launcherPath = "/.skein-launcher";
 
 type Pod = InputContext & { readonly task: TaskId; readonly engine: RuntimeInfo };
 type Container = Pod & { readonly name: string; readonly template: TaskTemplate };
@@ -80,17 +84,8 @@ export class PodInputs {
       template: request.template,
     };
     const mounts = await this.#mount(container, projections, environment);
-    const expand = (argv?: readonly string[]) => argv?.map((each) => environment.expand(each));
-    const { entrypoint, command } = request.template;
-    return {
-      ...request,
-      template: {
-        ...request.template,
-        mounts,
-        entrypoint: expand(entrypoint),
-        command: expand(command),
-      },
-    };
+    const template = { ...request.template, mounts };
+    return await this.#withValues(container, { ...request, template }, environment);
   }
 
   /** Rewrites the directories whose sources have changed. One failure does not hold up the rest. */
@@ -186,6 +181,30 @@ export class PodInputs {
       mounts.push({ kind: "bind", source, target, readOnly: true });
     }
     return mounts;
+  }
+
+  /** Puts the values into the command, or into a launcher if the engine must not see them. */
+  async #withValues(
+    container: Container,
+    request: ContainerRequest,
+    environment: Environment,
+  ): Promise<ContainerRequest> {
+    const { template, labels } = request;
+    const plan = planLauncher(template, environment);
+    if (plan === undefined) return { ...request, template: expandCommand(template, environment) };
+    const executable = buildLauncher(container.engine.arch, plan.replacements);
+    assert(executable !== undefined, "a node that runs a sandbox can run a launcher");
+    await this.#makeDirectory(container.task);
+    const source = this.#pathOf(container, launcherPath);
+    rmSync(source, { force: true });
+    writeFileSync(source, executable, { mode: 0o600 });
+    chmodSync(source, 0o111);
+    const mount = { kind: "bind", source, target: launcherPath, readOnly: true } as const;
+    return {
+      ...request,
+      labels: { ...labels, [containerLabels.launcher]: launcherPath },
+      template: { ...template, environment: plan.environment, mounts: [...template.mounts, mount] },
+    };
   }
 
   async #write(container: Container, projection: ProjectionSpec): Promise<void> {

@@ -4,6 +4,7 @@
 import type { Socket } from "node:net";
 import { Cell, type ReadableCell } from "../../../lib/index.ts";
 import { isInRange } from "../../../model/state/index.ts";
+import { apiAddress, apiPort } from "../../../model/state/network/address-range.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import type { RefusalCounts } from "../refusal-counts.ts";
 import type { Resolution } from "../resolution.ts";
@@ -23,12 +24,15 @@ const unknownSourceWaitMs = 4_000;
 /** Each connection uses at most two file descriptors. No single source may use them all. */
 const connectionsMax = 20_000;
 const connectionsPerSourceMax = 10_000;
+/** One pod must not use up the connections that the daemon accepts. */
+const apiConnectionsPerSourceMax = 200;
 
 type ConnectionDispatcherOptions = {
   readonly router: ConnectionRouter;
   /** The table that the firewall rules reflect, so that a resolved address is usable at once. */
   readonly applied: ReadableCell<ServiceDirectory | undefined>;
   readonly refusals: RefusalCounts;
+  readonly passToApi: (socket: Socket) => Promise<void>;
   readonly hostNetwork: () => Pick<HostNetwork, "resolver" | "isOnBridge"> | undefined;
 };
 
@@ -57,6 +61,8 @@ export class ConnectionDispatcher implements ListenerHandler, Disposable {
     // Until a table is applied, an earlier proxy's rules may point to the wrong listener.
     if (directory === undefined || !this.#isLocalSource(directory, source))
       socket.resetAndDestroy();
+    else if (port === apiPort && address === apiAddress(directory.table.range))
+      void this.#connectToApi(socket, source);
     else if (address !== this.#options.hostNetwork()?.resolver)
       void this.#connect(socket, source, { protocol: "tcp", address, port });
     else if (source === probeSourceAddress(directory.table.range))
@@ -126,6 +132,13 @@ export class ConnectionDispatcher implements ListenerHandler, Disposable {
       return;
     release();
     if (!socket.destroyed) socket.resetAndDestroy();
+  }
+
+  async #connectToApi(socket: Socket, source: string): Promise<void> {
+    const key = `${source} api`;
+    if (this.#count(key, 1) <= apiConnectionsPerSourceMax) await this.#options.passToApi(socket);
+    else socket.resetAndDestroy();
+    this.#count(key, -1);
   }
 
   #count(source: string, change: number): number {

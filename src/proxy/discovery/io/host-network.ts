@@ -13,9 +13,11 @@ import {
 } from "../host-routes.ts";
 import type { ServiceAddressPort } from "../nat-plan.ts";
 import {
+  apiOwner,
   deniesAny,
   enforcesIsolation,
   type NatInputs,
+  planApiPorts,
   planNat,
   planNatUpdate,
   planPolicies,
@@ -211,20 +213,23 @@ export class HostNetwork {
 
   /** Opens the listeners of changed services, and retries those that failed. */
   async #openListeners(
-    { table: { services } }: ServiceDirectory,
+    { table }: ServiceDirectory,
     ownPorts: ReadonlySet<number>,
   ): Promise<readonly ListenFailure[]> {
     const { resolver, hasFirewall } = this;
+    const { services } = table;
     const before = this.#opened;
     const affectsAll = !hasFirewall && ownPorts.symmetricDifference(before.ownPorts).size > 0;
     const owners = new Set([
       resolver,
+      apiOwner,
       ...diffMaps(before.services, services).map(({ key }) => key),
       ...before.failures.map(({ owner }) => owner),
       ...(affectsAll ? services.keys() : []),
     ]);
     const planPorts = (owner: string) => {
       if (owner === resolver) return planResolverPorts(resolver);
+      if (owner === apiOwner) return planApiPorts(table);
       const service = services.get(owner);
       return service === undefined ? [] : planServicePorts(service);
     };

@@ -46,6 +46,8 @@ export type ServiceNetworkSettings = HostEnvironment & {
   readonly seatPath: string;
   /** The bind address of published ports. Undefined means all addresses. */
   readonly host: string | undefined;
+  /** Relays a pod's connection to the daemon's Kubernetes API, until it ends. */
+  readonly passToApi?: (socket: Socket) => Promise<void>;
 };
 
 type ServiceNetworkOptions = ConnectionRouterOptions & { readonly logger: Logger };
@@ -77,7 +79,13 @@ export class ServiceNetworkManager {
     const shared = { refusals: this.#refusals, hostNetwork: () => this.#hostNetwork };
     const router = new ConnectionRouter({ ...options, ...shared, directory: this.#directory });
     this.admit = router.admit;
-    this.#dispatcher = new ConnectionDispatcher({ ...shared, router, applied: this.#applied });
+    this.#dispatcher = new ConnectionDispatcher({
+      ...shared,
+      router,
+      applied: this.#applied,
+      passToApi: async (socket) =>
+        await (this.#settings?.passToApi?.(socket) ?? void socket.destroy()),
+    });
     this.#published = new PublishedListeners(this.#dispatcher);
   }
 

@@ -4,6 +4,8 @@ import type { ProxyConfiguration } from "../../control-protocol.ts";
 import { ServiceNetworkManager } from "../../discovery/io/service-network-manager.ts";
 import { discoveryOf, type IndexedTable, type PortRoute } from "../../table/indexed-table.ts";
 import type { ServedConnection, ServeSocket } from "../listeners/tcp-listener.ts";
+import { connectUnix } from "../sockets/connect-tcp.ts";
+import { relay } from "../sockets/relay.ts";
 import type { Dialer } from "../upstream/dialer.ts";
 import { LinkTransport } from "./link-transport.ts";
 
@@ -43,6 +45,7 @@ export class ServiceMesh implements AsyncDisposable {
     if (httpsPort !== undefined) ports.push(httpsPort);
     await this.network.apply(discovery, {
       ...names,
+      passToApi: (socket) => passToApi(socket, configuration.podApiSocketPath),
       host: isEverywhere === true ? undefined : listenAddress,
       ownPorts: new Set(bindsAllAddresses ? ports : []),
     });
@@ -65,6 +68,12 @@ export class ServiceMesh implements AsyncDisposable {
     await this.network.close({ isReplaced: false });
     this.transport[Symbol.dispose]();
   }
+}
+
+async function passToApi(socket: Socket, path: string | undefined): Promise<void> {
+  const daemon = path && (await connectUnix(path).catch(() => undefined));
+  if (daemon) await relay(socket, daemon);
+  else socket.destroy();
 }
 
 function createPassiveConnection(socket: Socket): ServedConnection {

@@ -290,8 +290,9 @@ class DockerRuntime implements ContainerRuntime {
     request: ExecRequest,
     { signal }: Abortable,
   ): Promise<ContainerSession> {
-    await this.#containers.assertOwned(containerId, { signal });
-    return await openDockerExec(this.#engine, containerId, request, { signal });
+    const launcher = await this.#containers.assertOwned(containerId, { signal });
+    const argv = [...launcher, ...request.argv];
+    return await openDockerExec(this.#engine, containerId, { ...request, argv }, { signal });
   }
 
   async attach(taskId: TaskId, { containerId, signal }: AttachOptions): Promise<ContainerSession> {

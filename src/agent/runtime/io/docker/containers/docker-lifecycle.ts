@@ -19,7 +19,7 @@ const idOrName = /^[a-zA-Z0-9][a-zA-Z0-9_.-]{0,255}$/;
 export class OwnedDockerContainers {
   readonly #engine: DockerEngine;
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
-  readonly #ownedIds = new Set<string>();
+  readonly #ownedIds = new Map<string, readonly string[]>();
 
   constructor(
     engine: DockerEngine,
@@ -29,16 +29,20 @@ export class OwnedDockerContainers {
     this.#owner = owner;
   }
 
-  async assertOwned(containerId: string, { signal }: Abortable): Promise<void> {
-    if (this.#ownedIds.has(containerId)) return;
-    if ((await this.inspect(containerId, { signal })) === undefined) {
+  /** Returns what must precede a command in the container: its launcher, or nothing. */
+  async assertOwned(containerId: string, { signal }: Abortable): Promise<readonly string[]> {
+    const known = this.#ownedIds.get(containerId);
+    if (known !== undefined) return known;
+    const inspected = await this.inspect(containerId, { signal });
+    if (inspected === undefined) {
       throw new RuntimeError(
         "not_found",
         `Container ${containerId} not found on this node. It may have been replaced; list the current tasks with: skein ps`,
       );
     }
     if (this.#ownedIds.size >= maxCachedIds) this.#ownedIds.clear();
-    this.#ownedIds.add(containerId);
+    const launcher = inspected.container.labels[containerLabels.launcher];
+    return this.#ownedIds.getOrInsert(containerId, launcher ? [launcher] : []);
   }
 
   /**

@@ -7,6 +7,7 @@ import { containerLabels } from "../../../container-labels.ts";
 import type { ContainerRequest, ContainerRunOptions } from "../../../container-runtime.ts";
 import { resolveUser } from "../../../container-user.ts";
 import { RuntimeError } from "../../../errors.ts";
+import { withLauncher } from "../../../launcher.ts";
 import { isSandbox } from "../../../sandbox.ts";
 import type { VolumeStore } from "../../../volume-store.ts";
 import { type DockerEngine, engineStatusOf } from "../docker-engine.ts";
@@ -74,7 +75,12 @@ export class DockerStarter {
     const { signal } = options;
     const { image } = given.template;
     const template = await resolveUser(given.template, () => this.#images.readUser(image, options));
-    const request = { ...given, template };
+    const request = {
+      ...given,
+      template: await withLauncher(given.labels, template, () =>
+        this.#images.readCommand(image, options),
+      ),
+    };
     if (isSandbox(request)) await this.#images.ensure(image, { signal });
     await assertMountsSupported(this.#engine, request.template.mounts, { signal });
     await this.#orphans.stopConflicting(request, { signal });

@@ -24,7 +24,12 @@ const imageReference = /^[a-z0-9][a-z0-9._/:@-]{0,511}$/i;
 
 const imageSchema = z.object({
   Config: z
-    .object({ User: z.string().nullish(), Volumes: z.record(z.string(), z.unknown()).nullish() })
+    .object({
+      User: z.string().nullish(),
+      Entrypoint: z.array(z.string()).nullish(),
+      Cmd: z.array(z.string()).nullish(),
+      Volumes: z.record(z.string(), z.unknown()).nullish(),
+    })
     .nullish(),
 });
 
@@ -67,6 +72,15 @@ export class DockerImages {
   /** Returns the image's `USER`, or an empty string. */
   async readUser(image: string, options: Abortable): Promise<string> {
     return imageSchema.parse(await inspectImage(this.#engine, image, options)).Config?.User ?? "";
+  }
+
+  async readCommand(image: string, options: Abortable) {
+    const { Config } = imageSchema.parse(await inspectImage(this.#engine, image, options));
+    // `ENTRYPOINT [""]` clears that of the base image.
+    return {
+      entrypoint: Config?.Entrypoint?.[0] ? Config.Entrypoint : [],
+      command: Config?.Cmd ?? [],
+    };
   }
 
   /** Evicts an image from the cache, and returns whether it was cached. */

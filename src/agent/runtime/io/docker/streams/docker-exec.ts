@@ -23,8 +23,8 @@ export async function execInDocker(
 ): Promise<{ readonly exitCode: number; readonly output: string }> {
   const errorPrefix = `The command ${argv[0]?.split(/\s/)[0] ?? ""} cannot be run in the container`;
   const create = async () => {
-    await containers.assertOwned(containerId, { signal });
-    const request = { Cmd: [...argv], AttachStdout: true, AttachStderr: true };
+    const launcher = await containers.assertOwned(containerId, { signal });
+    const request = { Cmd: [...launcher, ...argv], AttachStdout: true, AttachStderr: true };
     return await engine.call(
       errorPrefix,
       (abortSignal) => engine.docker.getContainer(containerId).exec({ ...request, abortSignal }),
