@@ -10,6 +10,7 @@ import { findKubeTool } from "./tools.ts";
 const password = randomBytes(12).toString("hex");
 const large = randomBytes(600_000).toString("base64");
 const timeoutMs = 120_000;
+const skip = kubeClusterUnavailable() ?? false;
 const account = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 const secret = `
@@ -61,7 +62,8 @@ spec:
     - { name: db, projected: { defaultMode: 0400, sources: [secret: { name: db }, secret: { name: large }] } }
     - { name: scratch, emptyDir: {} }`;
 
-t.test("pods get their values", { skip: kubeClusterUnavailable(), timeout: 600_000 }, async (t) => {
+t.setTimeout(600_000);
+t.test("pods get their values", { skip, timeout: 600_000 }, async (t) => {
   const cluster = await KubeCluster.start(t, 2);
   const { hosts, watch } = cluster;
   cluster.targets = [2];
@@ -85,7 +87,7 @@ t.test("pods get their values", { skip: kubeClusterUnavailable(), timeout: 600_0
     await watch.until("the pod waits", timeoutMs, async () =>
       /CreateContainerConfigError/.test(await cluster.kubectl("get pod app")),
     );
-    t.match(await cluster.kubectl("describe pod app"), /The Secret default\/db does not exist/);
+    t.match(await cluster.kubectl("get pod app -o json"), /The Secret default\/db does not exist/);
     await cluster.apply(secret);
     await cluster.kubectl("wait pod app --for condition=Ready --timeout 120s");
     t.equal(await sh("cat /dev/shm/argument"), `--url=${password}@m2/{{.Task.ID}}`);
