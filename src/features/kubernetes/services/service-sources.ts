@@ -43,7 +43,7 @@ export type ServiceEndpoint = {
 };
 
 /** The functions return the same while the inputs keep their identity. */
-export type ServiceSource = {
+type ServiceSource = {
   readonly key: string;
   readonly inputs: readonly unknown[];
   readonly buildService: () => IService;

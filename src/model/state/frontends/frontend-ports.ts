@@ -17,7 +17,7 @@ type Protocol = FrontendPort["protocol"];
 /** `description` is for messages. The cluster's own ports have no namespace. */
 export type PortHolder = { readonly description: string; readonly namespace: string | null };
 
-export type FindPortHolder = (published: number, protocol: Protocol) => PortHolder | undefined;
+type FindPortHolder = (published: number, protocol: Protocol) => PortHolder | undefined;
 
 /** Returns a lookup of what keeps a frontend from publishing a port. */
 export function createPortLookup(state: ClusterState, self: ObjectName): FindPortHolder {
