@@ -11,11 +11,12 @@ import { ClusterNemesis } from "./nemesis.ts";
 import type { ObjectArea, UserView } from "./object-area.ts";
 import { disruptionArea } from "./pod-disruptions.ts";
 import { workloadArea } from "./pod-workloads.ts";
+import { routeArea } from "./routes.ts";
 import { pollMs, ServingTracker } from "./serving-tracker.ts";
 import { drawClusterSwarm } from "./swarm.ts";
 import { formCluster, submitAndWait } from "./world.ts";
 
-const areas: readonly ObjectArea[] = [workloadArea, frontendArea, disruptionArea];
+const areas: readonly ObjectArea[] = [workloadArea, frontendArea, routeArea, disruptionArea];
 
 const activeMs = 70_000;
 /** The mean time between the actions of each area. */

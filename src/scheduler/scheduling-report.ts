@@ -37,5 +37,14 @@ export type NodeTraits = Readonly<ReturnType<typeof traitsOf>>;
 export function traitsOf(report: NodeReport) {
   const { runtime, platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading } =
     report;
-  return { runtime, platform, capacity, equipment, portAddresses, isEngineSilent, isUpgrading };
+  return {
+    runtime,
+    platform,
+    capacity,
+    equipment,
+    portAddresses,
+    isEngineSilent,
+    isUpgrading,
+    lacksPodFilter: report.lacksPodFilter,
+  };
 }

@@ -97,6 +97,7 @@ export class FakeCluster {
   readonly commands: Extract<Command, { kind: "update_tasks" }>[] = [];
   /** The volumes and paths that exist, by `NODE:NAME`. */
   readonly disks = new Map<string, Partial<StorageProbe>>();
+  readonly withoutPodFilter = new Set<string>();
   readonly #members = new Map<NodeId, Member>();
   readonly #capacities = new Map<NodeId, NodeReport["capacity"]>();
   readonly #platforms = new Map<NodeId, NodeReport["platform"]>();
@@ -393,6 +394,7 @@ export class FakeCluster {
       awaited: [...this.state.tasks.values()]
         .filter((task) => this.#awaiting.get(id)?.(task) ?? false)
         .map((task) => task.id),
+      ...(this.withoutPodFilter.has(id) && { lacksPodFilter: true }),
       ...(this.#silentEngines.has(id) ? { isEngineSilent: true } : {}),
       rules: maxClusterVersion,
       volumes: [...listStorageToProbe(this.state)].map((name) => {

@@ -45,6 +45,7 @@ const filterOrder: readonly RefusalCode[] = [
   "cordoned",
   "priority_class",
   "engine_silent",
+  "network_policy",
   "max_replicas_per_node",
   "pod_topology",
   "equipment",
@@ -164,6 +165,12 @@ function describeBlocker(
         remedy: "relax the rules, run fewer replicas, raise maxUnavailable, or add a node",
         // The pod that is in the way may be stopping.
         isTransient: true,
+      };
+    case "network_policy":
+      return {
+        cause: only("cannot enforce a NetworkPolicy"),
+        remedy: `enable service discovery with nftables on ${names}, or delete the policy`,
+        actions: [doctorAction(first.nodeName)],
       };
     case "engine_silent":
       return {

@@ -17,6 +17,7 @@ export type RefusalCode =
   | "pod_topology"
   | "no_report"
   | "engine_silent"
+  | "network_policy"
   | "max_replicas_per_node"
   | "equipment"
   | "insufficient_cpu"

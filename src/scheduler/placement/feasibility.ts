@@ -9,6 +9,7 @@ import {
   type NodeReport,
   staticHostPorts,
 } from "../../model/state/index.ts";
+import { needsPodFilter } from "../../model/state/policies/task-policy.ts";
 import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
 import type { PlacementRefusal, RefusalCode } from "../explain/pending.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
@@ -56,6 +57,8 @@ export function checkFeasibility(
     return refuse("no_report", "the node has not reported its capacity yet");
   if (report.isEngineSilent === true)
     return refuse("engine_silent", "its container engine is not responding");
+  if (report.lacksPodFilter && needs.podFilter)
+    return refuse("network_policy", "it has no firewall to enforce the pod's NetworkPolicy");
   const address = findMissingAddress(request, report);
   if (address !== undefined)
     return {
@@ -134,6 +137,7 @@ export function storageRefusals(
 /** The task's node-independent requirements, computed once per placement. */
 export type TaskRequirements = {
   readonly volumes: readonly StorageConstraint[];
+  readonly podFilter: boolean;
   readonly ports: readonly string[];
   readonly devices: DeviceRequirements;
   readonly ignoresCordon: boolean;
@@ -152,6 +156,7 @@ export function taskRequirements(
   return {
     ignoresCordon: toleratesCordon || runsPerNode(spec.mode),
     missingClass: findPriority(view.state, spec) ? undefined : priorityClass,
+    podFilter: needsPodFilter(view.state, { ...spec, template: request.template }, request.slot),
     topology: topologyRefusals(view, usages, request),
     volumes: storageConstraints(view, usages, request),
     ports: staticHostPorts(request.template),

@@ -28,8 +28,10 @@ spec:
       backendRefs: [{ name: one, port: 8080 }, { name: two, port: 8080 }]
 `;
 
-t.setTimeout(600_000);
-t.test("routes", { skip: kubeClusterUnavailable() ?? false, timeout: 600_000 }, async (t) => {
+const options = { skip: kubeClusterUnavailable() ?? false, timeout: 600_000 };
+
+t.setTimeout(options.timeout);
+t.test("routes", options, async (t) => {
   const cluster = await KubeCluster.start(t, 2);
   const { hosts, watch } = cluster;
   /** Waits until both nodes give this answer: the body, then the status. */

@@ -98,6 +98,32 @@ const script: Script = {
       nowMs,
     },
     {
+      object: objectFields({ kind: "Gateway", namespace: staging.name, name: "edge" }),
+      record: {
+        type: "gateway",
+        listeners: [{ name: "https", port: 443, host: "", tls: {}, namespaces: [] }],
+      },
+      basedOn: 0,
+      nowMs,
+    },
+    {
+      object: objectFields({ kind: "Ingress", namespace: staging.name, name: "web" }),
+      record: {
+        type: "route",
+        rules: [
+          { host: "staging.test", path: "/", targets: [{ backend: { name: "web", port: 88 } }] },
+        ],
+      },
+      basedOn: 0,
+      nowMs,
+    },
+    {
+      object: objectFields({ kind: "NetworkPolicy", namespace: staging.name, name: "web" }),
+      record: { type: "policy", selector: [], ingress: [{ peers: [{ cidrs: ["10.0.0.0/8"] }] }] },
+      basedOn: 0,
+      nowMs,
+    },
+    {
       object: objectFields({ kind: "PersistentVolumeClaim", namespace, name: "data" }),
       record: { type: "claim", bytes: 1, accessModes: ["ReadWriteOnce"] },
       basedOn: 0,

@@ -7,7 +7,7 @@ export const policyVerdicts: Verdicts = {
     "Does not limit Compose services, or pods on the host's network",
   ),
   ...works("NetworkPolicySpec", "policyTypes ingress"),
-  ...works("NetworkPolicySpec", "egress", "The cluster's DNS is always allowed"),
+  ...works("NetworkPolicySpec", "egress", "The cluster's DNS and API are always allowed"),
   ...works("NetworkPolicyIngressRule", "from ports"),
   ...works("NetworkPolicyEgressRule", "to ports"),
   ...works("NetworkPolicyPeer", "podSelector namespaceSelector"),

@@ -326,3 +326,26 @@ t.test("a namespace's policies are limited in size together", async (t) => {
   await kube.apply(policy("one", large), policy("one", { ...large, ...app("db") }));
   t.strictSame(refusedFields(await kube.tryApply(policy("two", large))), ["spec"]);
 });
+
+t.test("a limited pod waits for a node that can enforce its policy", async (t) => {
+  await using kube = await KubeHarness.start({ nodes: ["n1"] });
+  kube.cluster.withoutPodFilter.add("n1");
+  t.match((await kube.tryApply(policy("db", app("db")))).warnings, "cannot be enforced on n1");
+  await kube.apply(
+    policy("job", app("job")),
+    policy("web", { ...app("web"), ingress: [{}] }),
+    ...["db", "job", "web"].flatMap((name) => application(name)),
+  );
+  const listPlaced = () => {
+    kube.run();
+    return [...kube.cluster.state.tasks.values()]
+      .map(({ service }) => service.split("/")[1])
+      .sort();
+  };
+  t.strictSame(listPlaced(), ["web"]);
+  t.match(JSON.stringify((await kube.get("Pod", "db")).status), "no firewall");
+  await kube.delete("NetworkPolicy", "job");
+  t.strictSame(listPlaced(), ["job", "web"]);
+  kube.cluster.withoutPodFilter.clear();
+  t.strictSame(listPlaced(), ["db", "job", "web"]);
+});

@@ -2,7 +2,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import t from "tap";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
-import type { NatPlan } from "../../../../src/proxy/discovery/nat-plan.ts";
+import type { NatPlan, PodFilter } from "../../../../src/proxy/discovery/nat-plan.ts";
 import {
   buildBridgeTable,
   buildIpTable,
@@ -17,8 +17,12 @@ const resolver = "198.18.0.1";
 const skip =
   spawnSync("unshare", ["--net", "nft", "list", "tables"]).status !== 0 && "needs root and nft";
 
-function buildTables(cluster: DiscoveryFixture, expects?: NatPlan["expects"]): readonly NftTable[] {
-  const natPlan = { ...planNat(natInputsOf(cluster.directory())), expects };
+function buildTables(
+  cluster: DiscoveryFixture,
+  expects?: NatPlan["expects"],
+  podFilters: readonly PodFilter[] = [],
+): readonly NftTable[] {
+  const natPlan = { ...planNat(natInputsOf(cluster.directory())), expects, podFilters };
   return [buildIpTable(natPlan), buildBridgeTable(natPlan)];
 }
 
@@ -48,7 +52,21 @@ t.test("incremental updates give the same ruleset as writing from scratch", { sk
         pick<object>({}, on("x"), on("x", "default"), { network: { allow: ["a"] } }),
       );
     }
-    return buildTables(cluster, pick(undefined, "apart", "internal"));
+    const ports = { protocol: "udp", first: 53, last: pick(53, 99) } as const;
+    const filters = ["172.17.0.2", "172.17.0.3"].slice(pick(0, 1, 2)).map(
+      (member): PodFilter => ({
+        direction: pick("ingress", "egress"),
+        members: [member],
+        rules: [
+          {
+            isAllowed: true,
+            peers: pick(undefined, ["0.0.0.0/0"], ["10.0.0.1", "10.0.0.3"]),
+            ports,
+          },
+        ],
+      }),
+    );
+    return buildTables(cluster, pick(undefined, "apart", "internal"), filters);
   });
   const scripts = steps.flatMap((tables, i) =>
     [steps[i - 1], undefined].map((before) =>
