@@ -11,10 +11,12 @@ import type { Findings } from "./findings.ts";
 import type { NameRule } from "./names.ts";
 import type { GroupVersionKind, KubeObject } from "./object.ts";
 
-/** One snapshot of the cluster. Objects must not depend on `self` or on the current time. */
+/** One snapshot of the cluster. Objects must not depend on `self`, or contain the current time. */
 export type View = ClusterFacts & {
   /** The document as it was stored, with its metadata. It is cached: do not modify it. */
   decode<T extends KubeObject>(stored: StoredObject): T;
+  /** Has the inputs evaluated again soon. Call it while one of them awaits a point in time. */
+  recheck?(): void;
 };
 
 export type Caller = CallerContext & {

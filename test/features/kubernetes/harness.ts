@@ -122,7 +122,6 @@ export class KubeHarness implements AsyncDisposable {
         observations: this.#observations.get(),
         log: { ...log, hasQuorum: this.hasQuorum },
         pending: toPendingReasons(cluster.lastPlan.explanations),
-        nowMs: cluster.now,
       }),
       raft: {
         barrier: async () => {

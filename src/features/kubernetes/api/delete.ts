@@ -93,11 +93,19 @@ async function remove(
         basedOn: stored.version,
         nowMs: transaction.nowMs,
       });
+      if (options.gracePeriodSeconds === 0) await removeRemnant(operation, stored.uid);
     } else if (resource.derived?.delete)
       await resource.derived.delete(object, options, transaction);
     else throw readOnlyError(operation);
     return object;
   });
+}
+
+/** A deleted Pod stays as a derived object while it terminates. A forced deletion ends that too. */
+async function removeRemnant(operation: Operation, uid: string) {
+  const { entry } = await findEntry(operation);
+  if (!entry?.stored && entry?.object.metadata?.uid === uid)
+    await remove(operation, { gracePeriodSeconds: 0 });
 }
 
 function checkPropagation(

@@ -19,7 +19,8 @@ export function createKubernetesApi(deps: KubernetesDeps): ServeKubernetes {
     view: () => {
       // Not spread: that would compute the node's warnings.
       const { self, version, state, observations, log, pending } = deps.facts();
-      return { self, version, state, observations, log, pending, decode: decodeCached };
+      const nowMs = deps.clock.now();
+      return { self, version, state, observations, log, pending, nowMs, decode: decodeCached };
     },
     barrier: (options) => deps.raft.barrier(options),
     encode: encodeDocument,

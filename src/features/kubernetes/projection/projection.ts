@@ -8,6 +8,7 @@ import { VersionCounter } from "./versions.ts";
 
 /** A cache that nobody has read for this long is dropped. A watch reads more often. */
 const idleMs = 300_000;
+const recheckMs = 500;
 
 type ActiveKind = {
   readonly cache: KindCache;
@@ -15,6 +16,7 @@ type ActiveKind = {
   ready?: Promise<void> | undefined;
   /** What the cache was last updated from. */
   seen?: Pick<View, "state" | "observations"> | undefined;
+  recheck?: Promise<void> | undefined;
   readAtMs: number;
 };
 
@@ -49,7 +51,7 @@ export class Projection {
     if (kind.ready) await raceAbort(kind.ready, signal);
     const view = this.#backend.view();
     if (kind.seen?.state !== view.state || kind.seen.observations !== view.observations) {
-      kind.cache.update(view);
+      kind.cache.update({ ...view, recheck: () => this.#recheck(kind) });
       kind.seen = view;
     }
     return use(kind.cache, view);
@@ -75,13 +77,27 @@ export class Projection {
     const ready = Promise.withResolvers<void>();
     const following = resource.derived?.follow?.(() => {
       ready.resolve();
-      kind.seen = undefined;
-      for (const listener of this.#listeners) listener();
+      this.#invalidate(kind);
     }, signal);
     const end = () => lifetime.abort();
     kind.ready = following && Promise.race([ready.promise, following]);
     for (const each of [following, this.#whenIdle(kind, signal)]) each?.then(end, end);
     return kind;
+  }
+
+  #invalidate(kind: ActiveKind): void {
+    kind.seen = undefined;
+    for (const listener of this.#listeners) listener();
+  }
+
+  #recheck(kind: ActiveKind): void {
+    kind.recheck ??= this.#backend.clock.sleep(recheckMs, { signal: kind.lifetime.signal }).then(
+      () => {
+        kind.recheck = undefined;
+        this.#invalidate(kind);
+      },
+      () => undefined,
+    );
   }
 
   async #whenIdle(kind: ActiveKind, signal: AbortSignal): Promise<void> {

@@ -48,6 +48,7 @@ export function countTasks(view: View, service: Service, tasks: readonly Task[])
   const minReadyMs = service.spec.owner ? service.spec.update.monitorMs : 0;
   const isAvailable = (sinceMs: number) =>
     minReadyMs === 0 || sinceMs + minReadyMs <= (view.nowMs ?? 0);
+  if (!ready.every(isAvailable)) view.recheck?.();
   return {
     replicas: tasks.length,
     updatedReplicas: updated.length,

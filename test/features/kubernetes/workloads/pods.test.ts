@@ -176,3 +176,11 @@ t.test("the phase and columns of a Pod follow its containers", async (t) => {
     );
   }
 });
+
+t.test("deleting a bare Pod by force frees its name at once", async (t) => {
+  await using api = await KubeHarness.start();
+  await api.apply(pod());
+  api.run();
+  await api.request("DELETE", `${api.pathOf(pod())}?gracePeriodSeconds=0`);
+  t.equal((await api.apply(pod())).status.phase, "Pending");
+});

@@ -335,3 +335,38 @@ t.test("a viewer sees no variable, command or template annotation in any kind", 
     t.ok(text.includes("web:1") && !text.includes(hidden), kind);
   }
 });
+
+t.test(
+  "a watch reports that minReadySeconds has passed, though nothing else changes",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    await api.apply(workload("ReplicaSet", { minReadySeconds: 60 }));
+    api.run();
+    const { body } = await api.open("GET", `${api.pathOf({ kind: "ReplicaSet" })}?watch=true`);
+    let events = "";
+    for await (const chunk of body ?? []) {
+      events += Buffer.from(chunk);
+      if (events.includes("availableReplicas")) break;
+      api.cluster.now += 60_000;
+    }
+    t.match(events, /"MODIFIED".*"availableReplicas":1/);
+  },
+);
+
+t.test("a native global service and job appear as a DaemonSet and a Job", async (t) => {
+  await using api = await KubeHarness.start({
+    behaviourOf: (_, { run }) => (run ? "completes" : "serves"),
+  });
+  api.cluster.put({ namespace: "default", mode: { kind: "global" } });
+  api.cluster.put({
+    namespace: "default",
+    name: "once",
+    ports: [],
+    mode: { kind: "replicated-job", completions: 2, parallelism: 1, retries: 0 },
+  });
+  api.run();
+  t.same(await rows(api, "Job", 0, 2), ["once Complete 2/2"]);
+  const metadata = { annotations: { "kubectl.kubernetes.io/restartedAt": "now" } };
+  await patch(api, workload("DaemonSet"), { spec: { template: { metadata } } });
+  t.same(await rows(api, "DaemonSet", 0, 4), ["web 3 3 3 0"]);
+});
