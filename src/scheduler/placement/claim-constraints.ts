@@ -11,8 +11,8 @@ import {
   findBindingProblem,
 } from "../../model/state/claims/claim-problems.ts";
 import { builtInClass, isProvisional } from "../../model/state/claims/claims.ts";
-import { fullTaskName } from "../../model/state/index.ts";
-import type { SchedulerView } from "../scheduler-view.ts";
+import { fullTaskName, serviceKeyOf, type Task } from "../../model/state/index.ts";
+import { isUpToDate, type SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import type { StorageConstraint } from "./storage-search.ts";
@@ -53,8 +53,17 @@ export function claimConstraints(
 export function awaitSoleUse(
   view: SchedulerView,
   usages: NodeUsages,
-  { service, template, slot }: PlacementRequest,
+  { service, template, slot, only }: PlacementRequest,
 ): StorageConstraint[] {
+  // A task on a draining node is stopped first, but only once its successor has found a node.
+  const isMoving = (task: Task) =>
+    task.service === serviceKeyOf(service.spec) &&
+    task.slot === slot &&
+    only === undefined &&
+    task.desired === "running" &&
+    isUpToDate(service, task.revision) &&
+    !view.isLost(task) &&
+    view.node(task.nodeId)?.node.eligibility === "drain";
   return claimMounts(view.state, service.spec, template, slot).flatMap(
     ({ claim, volume }): StorageConstraint | [] => {
       if (!volume || !claim?.record.accessModes.includes("ReadWriteOncePod")) return [];
@@ -62,7 +71,7 @@ export function awaitSoleUse(
       const user =
         usages.plannedUserOf(claim) ??
         [...tasksWithClaim(view.state, claim), ...removed].find(
-          (task) => !task.result && !view.hasEnded(task),
+          (task) => !task.result && !view.hasEnded(task) && !isMoving(task),
         );
       if (user === undefined) return [];
       const why = `the claim ${claim.name} is ReadWriteOncePod, and ${fullTaskName(view.state, user)} uses it`;

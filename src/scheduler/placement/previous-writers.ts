@@ -17,7 +17,7 @@ import {
   storageOfTask,
   type Task,
 } from "../../model/state/index.ts";
-import type { SchedulerView } from "../scheduler-view.ts";
+import { isUpToDate, type SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import type { StorageConstraint } from "./storage-search.ts";
@@ -80,7 +80,8 @@ export function awaitPreviousWriters(
       if (writer === undefined) return [];
       const what = kind === "image" ? "its anonymous volumes" : name;
       const why = `${fullTaskName(view.state, writer)} on ${view.nodeNameOf(writer)} has to stop writing to ${what} first`;
-      const isStopping = writer.desired === "stopped" && !view.isLost(writer);
+      const isOwn = writer.service === serviceKeyOf(service.spec);
+      const isStopping = (writer.desired === "stopped" || isOwn) && !view.isLost(writer);
       return [{ nodes: [], why, ...(isStopping && { wait: "awaiting_stop" as const }) }];
     },
   );
@@ -99,9 +100,11 @@ function isPredecessor(
   if (task.service === key) {
     const isSameReplica =
       task.slot === request.slot && task.nodeId === (request.only ?? task.nodeId);
-    // A claim is the same in every slot, and a successor may get another slot.
     const isClaimed = storageOfTask(state, task).some((each) => each.name === name && each.binding);
-    return task.desired === "stopped" && (isSameReplica || isClaimed);
+    // A claim is the same in every slot, and a successor may get another slot.
+    if (task.desired === "stopped") return isSameReplica || isClaimed;
+    // A pod rollout stops a task and refills its slot in one plan.
+    return isClaimed && isSameReplica && !isUpToDate(request.service, task.revision);
   }
   if (spec.isStopped || (spec.mode.kind === "replicated" && spec.mode.replicas === 0)) {
     return task.desired === "stopped" || spec.autoscale === undefined;

@@ -130,7 +130,7 @@ t.test("a Deployment rolls without two writers, unless its claim is ReadWriteMan
     ["ReadWriteOncePod", 1],
     ["ReadWriteMany", 2],
   ] as const) {
-    await using api = await KubeHarness.start();
+    await using api = await KubeHarness.start({ startMs: { min: 0, max: 0 } });
     await api.apply(claim("data", { accessModes: [mode] }), deployment("web", "data"));
     api.run();
     const before = nodesOf(api, "web");
@@ -156,7 +156,11 @@ t.test("ReadWriteOncePod admits one pod, also while its node is unreachable", as
   const [node = "", ...others] = [...nodesOf(api, "a"), ...nodesOf(api, "b")];
   t.same(others, []);
   t.match(pendingOf(api, "b"), { message: /ReadWriteOncePod/ });
-  api.cluster.setMember(node, "failed");
+  api.cluster.drain(node);
+  api.run();
+  const [next = node, ...more] = [...nodesOf(api, "a"), ...nodesOf(api, "b")];
+  t.same([next === node, more], [false, []], "a drain moves it");
+  api.cluster.setMember(next, "failed");
   api.run(60_000);
   t.same([...nodesOf(api, "a"), ...nodesOf(api, "b")], []);
 });
