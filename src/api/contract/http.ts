@@ -22,3 +22,12 @@ export const roleHeader = "skein-role";
 export function isKubernetesPath(url = ""): boolean {
   return /^\/(?:apis?|openapi|version|healthz|livez|readyz)(?:[/?]|$)/.test(url);
 }
+
+export const userAgent = "skein/0.3";
+
+export type LegacyRelease = "0.1" | "0.2";
+
+/** Recognizes the clients of earlier releases by their `User-Agent` header. */
+export function findLegacyRelease(header: string | undefined): LegacyRelease | undefined {
+  return header === undefined ? "0.1" : header === "skein" ? "0.2" : undefined;
+}

@@ -3,6 +3,7 @@
 
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { AuditRecord, Grant } from "../../model/state/index.ts";
+import type { LegacyRelease } from "../contract/http.ts";
 import type { AuditRecordView } from "../contract/observability/audit.ts";
 import type {
   Contracts,
@@ -68,8 +69,11 @@ type Handler<Name extends RouteName, Deps> = {
   ) => Name extends StreamRouteName
     ? AsyncIterable<RouteResponse<Name>>
     : Promise<RouteResponse<Name>>;
-  /** Adapts the response for clients of version 0.1, which reject unknown spec fields and roles. */
-  readonly forLegacyClient?: (response: RouteResponse<Name>) => RouteResponse<Name>;
+  /** Adapts the response for clients of earlier releases, which reject unknown spec fields and roles. */
+  readonly forLegacyClient?: (
+    response: RouteResponse<Name>,
+    release: LegacyRelease,
+  ) => RouteResponse<Name>;
 } & (Contracts[Name] extends { readonly method: "GET" }
   ? { readonly audit?: Audit<Name> }
   : { readonly audit: Audit<Name> });
@@ -94,7 +98,7 @@ export type AnyHandler = {
   };
   readonly audit?: string | ((request: CallerContext, response: unknown) => AuditRecord | false);
   readonly handle: (request: CallerContext, deps?: unknown) => HandlerResult;
-  readonly forLegacyClient?: (response: unknown) => unknown;
+  readonly forLegacyClient?: (response: unknown, release: LegacyRelease) => unknown;
 };
 
 export function handlerEntries(handlers: object): readonly (readonly [RouteName, AnyHandler])[] {

@@ -29,8 +29,8 @@ export const tokenHandlers: Handlers<"tokens", Deps> = {
     permission: { role: "admin" },
     handle: async (_, { state, tokenClock }) =>
       [...state.get().tokens.values()].map((token) => tokenView(token, tokenClock.now(token.id))),
-    forLegacyClient: (tokens) =>
-      tokens.filter(({ role }) => role !== "viewer" && role !== "deploy"),
+    forLegacyClient: (tokens, release) =>
+      tokens.filter(({ role }) => release !== "0.1" || (role !== "viewer" && role !== "deploy")),
   },
   revokeToken: {
     permission: { role: "admin" },

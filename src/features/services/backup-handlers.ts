@@ -9,11 +9,12 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import { codeOf } from "../../lib/index.ts";
-import { toLegacySpec } from "../../model/spec/legacy-spec.ts";
 import { ownersOf } from "../../model/state/admission/owners.ts";
 import { serviceKeyOf } from "../../model/state/index.ts";
+import { sameValue } from "../../model/state/same-value.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
+import { specForRelease } from "./legacy-views.ts";
 import { exportStorageRecords, restoreStorageRecords } from "./storage-backup.ts";
 
 type Deps = FactsSource &
@@ -43,13 +44,16 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const storage = exportStorageRecords(facts().state);
       return { clusterId, index, takenAt, isConfirmed, services: specs, storage, ...settings };
     },
-    forLegacyClient: (backup) => {
+    forLegacyClient: (backup, release) => {
       // A backup is submitted again, so dropping fields would lose settings.
-      const newer = backup.services.find((spec) => toLegacySpec(spec).newer.length > 0);
-      if (newer === undefined) return backup;
+      const newer = backup.services.find((spec) => !sameValue(spec, specForRelease(spec, release)));
+      if (newer === undefined && !backup.hasObjects) return backup;
+      const subject = newer
+        ? `Service ${serviceKeyOf(newer)} has settings`
+        : "The cluster has Kubernetes objects";
       throw new ApiError(
         "conflict",
-        `Service ${serviceKeyOf(newer)} has settings that Skein 0.1 cannot read. Upgrade this client; other programs must send a User-Agent header.`,
+        `${subject} that Skein ${release} cannot read. Upgrade this client; other programs must send a User-Agent header.`,
       );
     },
   },

@@ -10,9 +10,9 @@ import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { redactEach, redactService } from "../../api/views/redact.ts";
 import { serviceView, serviceViews } from "../../api/views/service-views.ts";
 import { serviceKey } from "../../lib/index.ts";
-import { toLegacySpec } from "../../model/spec/legacy-spec.ts";
 import { sameValue } from "../../model/state/index.ts";
 import { type ApplyDeps, applyServices } from "./apply-services.ts";
+import { toLegacyView, toLegacyViews } from "./legacy-views.ts";
 import { requireService } from "./service-state.ts";
 
 type Deps = ApplyDeps & {
@@ -29,7 +29,7 @@ export const serviceHandlers: Handlers<"services", Deps> = {
       redact: redactEach(redactService),
     },
     handle: async ({ query }, { facts }) => serviceViews(facts(), query.namespace),
-    forLegacyClient: (views) => views.map(toLegacyView),
+    forLegacyClient: toLegacyViews,
   },
   getService: {
     permission: { ...namespaceViewer, filter: filterService, redact: redactService },
@@ -48,7 +48,7 @@ export const serviceHandlers: Handlers<"services", Deps> = {
     },
     handle: ({ query, signal }, { subscribe, facts }) =>
       watch(subscribe, () => serviceViews(facts(), query.namespace), signal),
-    forLegacyClient: (views) => views.map(toLegacyView),
+    forLegacyClient: toLegacyViews,
   },
   applyServices: {
     permission: {
@@ -95,8 +95,4 @@ function filterService(view: ServiceView, scope: TokenScope): ServiceView {
 
 function filterServices(views: readonly ServiceView[], scope: TokenScope): ServiceView[] {
   return filterByNamespace(views, scope).map((view) => filterService(view, scope));
-}
-
-function toLegacyView(view: ServiceView): ServiceView {
-  return { ...view, spec: toLegacySpec(view.spec).spec };
 }

@@ -6,7 +6,7 @@ import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { type Abortable, codeOf, messageOf, raceAbort } from "../../../lib/index.ts";
 import { http } from "../../../lib/io/http.ts";
 import type { ExecStream } from "../../contract/exec/link.ts";
-import { execPath, execProtocol, roleHeader } from "../../contract/http.ts";
+import { execPath, execProtocol, roleHeader, userAgent } from "../../contract/http.ts";
 import { parseProblem } from "../../contract/problem.ts";
 import type { ApiTransport, TransportResponse } from "../client.ts";
 import { FrameSocket } from "./frame-socket.ts";
@@ -207,7 +207,7 @@ export async function sendHttpRequest(
   const headers = {
     ...connection.headers,
     // Without it, a daemon treats the client as version 0.1.
-    "user-agent": "skein",
+    "user-agent": userAgent,
     ...(isAsViewer && { [roleHeader]: "viewer" }),
     ...(typeof body === "string" && {
       "content-type": contentType ?? "application/json",

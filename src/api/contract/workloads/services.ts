@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { failureSchema, pendingReasonSchema } from "../../../model/reasons/schemas.ts";
+import { hasPodSettings } from "../../../model/spec/pods/pod-settings.ts";
 import { serviceSpecSchema, submittedServiceSchema } from "../../../model/spec/service-spec.ts";
 import { submittedSchema } from "../common/changes.ts";
 import { expectedVersionsSchema } from "../common/expected-versions.ts";
@@ -115,7 +116,13 @@ export type JobView = z.infer<typeof jobViewSchema>;
 
 /** A service spec in a request, with its namespace and name validated. */
 export const requestedServiceSchema: typeof submittedServiceSchema =
-  submittedServiceSchema.superRefine(({ namespace, name }, context) => {
+  submittedServiceSchema.superRefine((spec, context) => {
+    const { namespace, name } = spec;
+    if (hasPodSettings(spec)) {
+      const message =
+        "is a Kubernetes workload, or has settings of one. Use kubectl, or apply a manifest";
+      context.addIssue({ code: "custom", path: [], message });
+    }
     const { error } = serviceParams.safeParse({ namespace, name });
     for (const { path, message } of error?.issues ?? []) {
       context.addIssue({ code: "custom", path: [...path], message, ...quotesInput });

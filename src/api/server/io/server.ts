@@ -11,7 +11,7 @@ import { listenPrivately } from "../../../lib/io/private-socket.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import type { ErrorFields } from "../../../model/reasons/codes.ts";
 import type { ContentService } from "../../../transport/blobs/index.ts";
-import { maxRequestBytes } from "../../contract/http.ts";
+import { findLegacyRelease, maxRequestBytes } from "../../contract/http.ts";
 import { endpoints, loadContract } from "../../contract/io/route-index.ts";
 import {
   ApiError,
@@ -210,7 +210,7 @@ function addRoute(
   }: { readonly authenticator: Authenticator; readonly requestSignal: RequestSignalFactory },
 ): void {
   const { method, path } = endpoints[name];
-  const legacy = current.forLegacyClient ? mapResponses(current, current.forLegacyClient) : current;
+  const { forLegacyClient } = current;
   app.route({
     method,
     url: path,
@@ -227,8 +227,11 @@ function addRoute(
         ...authenticator.identifyCaller(request.raw),
         signal,
       };
-      // Clients of version 0.1 send no User-Agent.
-      const handler = request.headers["user-agent"] === undefined ? legacy : current;
+      const release = findLegacyRelease(request.headers["user-agent"]);
+      const handler =
+        release && forLegacyClient
+          ? mapResponses(current, (response) => forLegacyClient(response, release))
+          : current;
       const guard = await authenticator.createGuard(request.raw);
       if (!route.stream) {
         const handle = async () => await (guard?.call(handler, checked) ?? handler.handle(checked));

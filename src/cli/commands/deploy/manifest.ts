@@ -77,7 +77,11 @@ export async function exportManifest(
   flags: { readonly format?: string },
 ): Promise<void> {
   const isJson = parseFormat(session, flags.format) === "json";
-  const { services } = await session.client.call("backup", { signal: session.signal });
+  const { services, hasObjects } = await session.client.call("backup", { signal: session.signal });
+  if (hasObjects)
+    session.note(
+      "notice: Kubernetes objects are left out. Export them with: kubectl get -o yaml\n",
+    );
   const namespace =
     requested ?? session.namespace ?? inferNamespace(services, await session.project?.());
   const found = services.filter((service) => service.namespace === namespace);

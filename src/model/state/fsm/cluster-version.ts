@@ -5,6 +5,7 @@ import {
   type ServiceSpec,
   volumeSourcesOf,
 } from "../../spec/index.ts";
+import { hasPodSettings } from "../../spec/pods/pod-settings.ts";
 import type { ClusterNode, ClusterState, Token } from "../cluster-state.ts";
 import type { Observations } from "../observations.ts";
 import type { Command } from "./command.ts";
@@ -204,10 +205,7 @@ const versionGates: readonly {
   {
     rules: objectsMinVersion,
     name: "A pod with a sandbox",
-    appliesTo: inSomeService(
-      ({ owner, template }) =>
-        owner !== undefined || template.sandbox !== undefined || template.pod?.others.length === 0,
-    ),
+    appliesTo: inSomeService(hasPodSettings),
   },
 ];
 

@@ -1,0 +1,36 @@
+// Adapts service views for the clients of earlier releases, which reject unknown spec fields.
+
+import type { LegacyRelease } from "../../api/contract/http.ts";
+import { ApiError, type ServiceView } from "../../api/contract/index.ts";
+import { type ServiceSpec, toLegacySpec } from "../../model/spec/index.ts";
+
+/** Omits Kubernetes workloads, which such a client would take for orphans of a Compose project. */
+export function toLegacyViews(
+  views: readonly ServiceView[],
+  release: LegacyRelease,
+): ServiceView[] {
+  return views.flatMap((view) => (view.spec.owner ? [] : toLegacyView(view, release)));
+}
+
+export function toLegacyView(view: ServiceView, release: LegacyRelease): ServiceView {
+  if (view.spec.owner !== undefined)
+    throw new ApiError(
+      "conflict",
+      `Service ${view.namespace}/${view.name} is a Kubernetes workload, which Skein ${release} cannot read. Upgrade this client.`,
+    );
+  return { ...view, spec: specForRelease(view.spec, release) };
+}
+
+export function specForRelease(spec: ServiceSpec, release: LegacyRelease): ServiceSpec {
+  if (release === "0.1") return toLegacySpec(spec).spec;
+  const { balance, template } = spec;
+  const pod = template.pod && {
+    ...template.pod,
+    others: template.pod.others.map((each) => ({ ...each, volumeSources: undefined })),
+  };
+  return {
+    ...spec,
+    balance: balance && { ...balance, locality: undefined },
+    template: { ...template, pod, volumeSources: undefined },
+  };
+}

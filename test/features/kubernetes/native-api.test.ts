@@ -1,0 +1,46 @@
+// Kubernetes workloads as the native API and its older clients treat them.
+
+import t from "tap";
+import { requestedServiceSchema } from "../../../src/api/contract/workloads/services.ts";
+import { serviceViews } from "../../../src/api/views/service-views.ts";
+import { isManifestService } from "../../../src/features/services/io/deploy/orphans.ts";
+import { toLegacyViews } from "../../../src/features/services/legacy-views.ts";
+import { serviceKey } from "../../../src/lib/index.ts";
+import { checkVersionGates } from "../../../src/model/state/index.ts";
+import { serviceSpec, template } from "../../builders.ts";
+import { KubeHarness } from "./harness.ts";
+import { workload } from "./workloads/manifests.ts";
+
+t.test("Compose neither replaces a workload nor takes it for an orphan", async (t) => {
+  await using kube = await KubeHarness.start();
+  await kube.apply(workload("Deployment"));
+  t.throws(() => kube.cluster.put({ namespace: "default" }), /belongs to the Deployment web/);
+  kube.cluster.put({ name: "own", balance: { locality: "zone" } });
+  kube.sync();
+  const views = serviceViews(kube.deps.facts());
+  t.strictSame(
+    views.map(({ spec }) => isManifestService(spec)),
+    [false, true],
+  );
+  const old = toLegacyViews(views, "0.2").map(({ spec }) =>
+    JSON.stringify([spec.name, spec.balance]),
+  );
+  t.strictSame(old, ['["own",{}]'], "a client of 0.2 gets only what it can read");
+  kube.cluster.submit({ kind: "remove_services", services: [serviceKey("default", "web")] });
+  await t.rejects(kube.get("Deployment", "web"), /404/, "removing the service deletes the object");
+});
+
+t.test("a pod setting needs cluster version 7, and cannot be submitted natively", async (t) => {
+  await using kube = await KubeHarness.start();
+  const facts = kube.deps.facts();
+  const mounts = [{ kind: "claim" as const, source: "data", target: "/data", readOnly: false }];
+  for (const settings of [{ mounts }, { variables: [] }, { pod: { main: "a", others: [] } }]) {
+    const spec = serviceSpec({ template: template(settings) });
+    const command = { kind: "put_services", specs: [spec], nowMs: 0 } as const;
+    t.match(
+      checkVersionGates(command, { ...facts, state: { ...facts.state, rules: 6 } }),
+      /newer version/,
+    );
+    t.match(requestedServiceSchema.safeParse(spec).error?.message, /Kubernetes workload/);
+  }
+});
