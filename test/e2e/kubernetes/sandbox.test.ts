@@ -1,7 +1,9 @@
 // Sandboxed pods on a real engine: their network, life cycle, probes and security contexts.
 
+import { once } from "node:events";
 import t from "tap";
 import { selectedEngine } from "../../../scripts/engines/engines.ts";
+import { collect } from "../test-hosts.ts";
 import { KubeCluster, kubeClusterUnavailable } from "./cluster.ts";
 
 const image = "skein-test/web:1";
@@ -160,6 +162,20 @@ t.test(
       });
     });
 
+    await test("a terminal, port forwarding and metrics reach a pod", async (t) => {
+      const run = `kubectl run term -it --rm --restart=Never --image=${image} -- sh`;
+      const terminal = cluster.open("script", "-qec", run, "/dev/null");
+      terminal.stdin.write("busybox tty; exit\n");
+      t.match(await collect(terminal), { status: 0, stdout: "/dev/pts/0" });
+      const forward = cluster.open("kubectl", "port-forward", "server", "8080");
+      t.teardown(() => void forward.kill());
+      await once(forward.stdout, "data");
+      t.match(await collect(cluster.open("busybox", "wget", "-qO-", "127.0.0.1:8080")), {
+        stdout: podIP,
+      });
+      t.match(await cluster.skein("stats", "--no-stream"), /server.*\d[KM] /);
+    });
+
     await test("a failed liveness probe replaces one container and keeps its log", async (t) => {
       const [log, other] = [await cluster.kubectl("logs server"), findIds("other")];
       await cluster.sh("server", "busybox rm -r /www");
@@ -224,6 +240,9 @@ t.test(
       t.match((await hosts.skein(1, "why", "root")).stdout, "runAsNonRoot");
       t.match(await cluster.skein("events", "root"), /StartFailed.*runAsNonRoot/);
       await waitFor("hog", "containerStatuses[0].state.terminated.reason", "OOMKilled");
+      await watch.until("the OOM kill is an event", timeoutMs, async () =>
+        (await cluster.skein("events", "hog")).includes("set resources.limits.memory"),
+      );
     });
 
     await test("deleting pods removes all their containers", async (t) => {
