@@ -177,3 +177,9 @@ t.test(
     }
   },
 );
+
+t.test("a converged workload is not planned again", async (t) => {
+  await using api = await startWith(deployment("a"), set("a"), withImage("DaemonSet", "a"));
+  t.equal(taskIds(api).length, 8);
+  t.strictSame(api.cluster.lastPlanned, []);
+});

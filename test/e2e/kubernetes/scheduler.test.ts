@@ -1,0 +1,81 @@
+import t from "tap";
+import { job, template, workload } from "../../features/kubernetes/workloads/manifests.ts";
+import { KubeCluster, kubeClusterUnavailable } from "./cluster.ts";
+
+const timeout = 600_000;
+t.setTimeout(timeout);
+
+const wait = "--timeout=90s";
+
+function shell(app: string, script: string, spec: object = {}) {
+  const container = {
+    image: "skein-test/web:1",
+    command: ["sh", "-c", script],
+    resources: { requests: { cpu: "10m" }, limits: { cpu: "100m" } },
+  };
+  return {
+    ...template(container, { terminationGracePeriodSeconds: 1, ...spec }),
+    metadata: { labels: { app } },
+  };
+}
+
+t.test(
+  "kubectl drives rollouts, jobs, drains and autoscaling",
+  { skip: kubeClusterUnavailable() ?? false, timeout },
+  async (t) => {
+    const cluster = await KubeCluster.start(t, 2);
+    const selector = { matchLabels: { app: "db" } };
+    const apart = [{ labelSelector: selector, topologyKey: "kubernetes.io/hostname" }];
+    const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: apart } };
+    const pods = (field: string) =>
+      cluster.kubectl(`get pods -l app=db -o jsonpath={.items[*].${field}}`);
+    await cluster.apply(
+      workload(
+        "StatefulSet",
+        { replicas: 2, selector, template: shell("db", "sleep 999", { affinity }) },
+        { name: "db" },
+      ),
+      {
+        ...job({
+          backoffLimit: 1,
+          template: shell("job", "exit 3", { restartPolicy: "OnFailure" }),
+        }),
+        metadata: { name: "failing" },
+      },
+      {
+        ...job({
+          completions: 2,
+          completionMode: "Indexed",
+          template: shell("job", "echo $JOB_COMPLETION_INDEX", { restartPolicy: "Never" }),
+        }),
+        metadata: { name: "indexed" },
+      },
+    );
+    await cluster.kubectl("rollout status statefulset/db", wait);
+    t.strictSame((await pods("spec.nodeName")).split(" ").sort(), ["m1", "m2"]);
+    await cluster.kubectl("wait job/failing --for=condition=Failed", wait);
+    await cluster.kubectl("wait job/indexed --for=condition=Complete", wait);
+    t.equal(await cluster.kubectl("logs -l job-name=indexed"), "0\n1");
+
+    await cluster.kubectl("rollout restart statefulset/db");
+    await cluster.kubectl("rollout status statefulset/db", wait);
+    const [first = "", second = ""] = (await pods("metadata.creationTimestamp")).split(" ");
+    t.ok(second < first, "db-1 was updated before db-0");
+
+    await cluster.kubectl("create pdb db --selector app=db --min-available 1");
+    t.match(await cluster.kubectl("drain m2", wait), /node\/m2 drained/);
+    t.match(await cluster.kubectl("describe node m2"), /Unschedulable: +true/);
+    t.match(await cluster.skein("why", "default/db"), /the node is cordoned/);
+    await cluster.skein("node", "cordon", "m1");
+    const refused = await cluster.tryKubectl(["drain", "m1", "--timeout=4s"]);
+    t.match(refused.stderr, /will retry.*disruption budget db/);
+    await cluster.skein("node", "uncordon", "m1");
+    await cluster.kubectl("uncordon m2");
+    await cluster.kubectl("wait pdb/db --for=condition=DisruptionAllowed", wait);
+
+    await cluster.apply(workload("Deployment", { template: shell("web", "while :; do :; done") }));
+    await cluster.kubectl("autoscale deployment web --max 2 --cpu 50%");
+    await cluster.kubectl("wait deployment/web --for=jsonpath={.status.readyReplicas}=2", wait);
+    t.match(await cluster.kubectl("describe hpa web"), /2 current \/ 2 desired/);
+  },
+);
