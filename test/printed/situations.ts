@@ -116,8 +116,8 @@ const nodeSituations: readonly Situation[] = [
     before: [steps.startSpare],
     after: [steps.dropSpare],
   },
-  { pattern: /^skein node drain /, after: [steps.node("resume")] },
-  { pattern: /^skein node resume /, before: [steps.node("drain")] },
+  { pattern: /^skein node (?:drain|cordon) /, after: [steps.node("resume")] },
+  { pattern: /^skein node (?:resume|uncordon) /, before: [steps.node("drain")] },
   { pattern: /^skein node rm --force /, after: [steps.rejoin] },
   {
     pattern: /^skein node rm /,

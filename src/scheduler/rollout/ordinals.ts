@@ -41,13 +41,22 @@ function hasCurrentNaming({ templates, spec }: Service, revision: number): boole
   return sameValue(templates.get(revision)?.sandbox?.naming, spec.template.sandbox?.naming);
 }
 
+/** Unlike `isAvailable`, this does not wait for the proxies, which confirm promptly only in updates. */
+function isReady(draft: PlanDraft, { spec: { update } }: Service, slot: SlotState): boolean {
+  return tasksAt(slot).some((pod) => {
+    const sinceMs = draft.view.readySinceMs(pod);
+    if (sinceMs !== undefined) draft.wakeAt(sinceMs + update.monitorMs);
+    return draft.view.hasBeenReadyFor(pod, update.monitorMs);
+  });
+}
+
 function fillUpwards(draft: PlanDraft, service: Service, slots: readonly SlotState[]): void {
   const { view } = draft;
   const { spec, completedRevision = 1 } = service;
   const { isOrdered, partition = 0 } = spec.update.pods ?? {};
   const blocker =
     isOrdered && slots.some((slot) => tasksAt(slot).length === 0)
-      ? slots.find((slot) => !isAvailable(draft, service, slot))
+      ? slots.find((slot) => !isReady(draft, service, slot))
       : undefined;
   for (const slot of slots) {
     const [pod] = tasksAt(slot);
@@ -76,7 +85,7 @@ function scaleDown(
     .filter(({ slot, held }) => slot > slots.length && held === undefined)
     .filter((task) => task.desired === "running" || !draft.view.hasEnded(task));
   if (excess.length === 0) return false;
-  if (isOrdered && !slots.every((slot) => isAvailable(draft, service, slot))) return true;
+  if (isOrdered && !slots.every((slot) => isReady(draft, service, slot))) return true;
   for (const task of isOrdered ? excess.slice(-1) : excess.reverse()) {
     if (task.desired === "running" && !draft.isFull)
       draft.stop(task, `Scaled down to ${pluralize(slots.length, "replica")}.`);
