@@ -10,13 +10,20 @@ import { frontendArea } from "./frontends.ts";
 import { ClusterNemesis } from "./nemesis.ts";
 import type { ObjectArea, UserView } from "./object-area.ts";
 import { disruptionArea } from "./pod-disruptions.ts";
+import { secretArea } from "./pod-secrets.ts";
 import { workloadArea } from "./pod-workloads.ts";
 import { routeArea } from "./routes.ts";
 import { pollMs, ServingTracker } from "./serving-tracker.ts";
 import { drawClusterSwarm } from "./swarm.ts";
 import { formCluster, submitAndWait } from "./world.ts";
 
-const areas: readonly ObjectArea[] = [workloadArea, frontendArea, routeArea, disruptionArea];
+const areas: readonly ObjectArea[] = [
+  workloadArea,
+  secretArea,
+  frontendArea,
+  routeArea,
+  disruptionArea,
+];
 
 const activeMs = 70_000;
 /** The mean time between the actions of each area. */

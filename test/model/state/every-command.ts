@@ -86,6 +86,30 @@ const script: Script = {
   put_object: () => [
     { object: objectFields(staging), record: { type: "namespace" }, basedOn: 0, nowMs },
     {
+      object: objectFields({ kind: "Secret", namespace: staging.name, name: "web" }),
+      record: { type: "values", keys: ["a"], content: "Ym94", sealedKey: "a2V5" },
+      basedOn: 0,
+      nowMs,
+    },
+    {
+      object: objectFields({ kind: "ServiceAccount", namespace: staging.name, name: "web" }),
+      record: { type: "account", mountsToken: false, pullSecrets: ["web"] },
+      basedOn: 0,
+      nowMs,
+    },
+    {
+      object: objectFields({ kind: "Role", namespace: staging.name, name: "web" }),
+      record: { type: "role", rules: [{ verbs: ["get"], groups: [""], resources: ["pods"] }] },
+      basedOn: 0,
+      nowMs,
+    },
+    {
+      object: objectFields({ kind: "RoleBinding", namespace: staging.name, name: "web" }),
+      record: { type: "binding", role: { kind: "Role", name: "web" }, users: ["a"], groups: [] },
+      basedOn: 0,
+      nowMs,
+    },
+    {
       object: objectFields({ kind: "Service", namespace: staging.name, name: "web" }),
       record: {
         type: "frontend",

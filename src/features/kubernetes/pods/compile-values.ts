@@ -14,6 +14,7 @@ import type {
 } from "../../../model/spec/pods/input-spec.ts";
 import type { PodContainer, TaskTemplate } from "../../../model/spec/service-spec.ts";
 import { parseQuantity } from "../quantity.ts";
+import { toAbsolutePath } from "../storage/sources.ts";
 import type { Part, PodContext } from "./pod-context.ts";
 
 type File = ProjectionSpec["files"][number];
@@ -122,7 +123,7 @@ function compileProjections(container: IContainer, pod: PodContext): ProjectionS
     if (files === undefined) return [];
     const subpath = subPath || subPathExpr;
     return {
-      target: `/${mountPath.split("/").filter(Boolean).join("/")}`,
+      target: toAbsolutePath(mountPath),
       files,
       ...(subpath && { subpath }),
       ...(subPathExpr && { expandsSubpath: true }),
