@@ -24,12 +24,15 @@ const programs =
 const start = `(?:[A-Z_]+=\\S+ |\\w+=\\$\\()*(?:${programs.join("|")}) (?=[^ ])`;
 const isCommand = (text: string) => new RegExp(`^${start}`).test(text);
 
-/** Its commands depend on each other: test/e2e/install/tutorial.long.test.ts runs them in order. */
-const tutorial = "docs/tutorial.md";
+/**
+ * Their commands depend on each other. test/e2e/install/tutorial.long.test.ts and
+ * test/e2e/kubernetes/guide.test.ts run them in order.
+ */
+const scriptedPages = ["docs/tutorial.md", "docs/how-to/use-kubectl-and-helm.md"];
 
 export function findPrinted(): readonly PrintedCommand[] {
   const each = (patterns: readonly string[], find: typeof findInPage) =>
-    globSync(patterns, { cwd: root, exclude: [tutorial] })
+    globSync(patterns, { cwd: root, exclude: scriptedPages })
       .sort()
       .flatMap((file) => find(file, readFileSync(join(root, file), "utf8")));
   return [

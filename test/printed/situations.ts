@@ -134,7 +134,7 @@ const nodeSituations: readonly Situation[] = [
     before: [steps.withClientToken, "skein ctx add prod 10.0.0.1 --token-file prod.token"],
     after: [steps.dropContexts],
   },
-  { pattern: /^skein (?:cluster-name|whoami|audit)\b|^chmod 600 key\.pem$/ },
+  { pattern: /^skein (?:cluster-name|whoami|kubeconfig|audit)\b|^chmod 600 key\.pem$/ },
   { pattern: /^skein token revoke /, before: [steps.withToken] },
   { pattern: /^skein firewall enable\b/, after: ["skein firewall disable"] },
   {

@@ -28,7 +28,7 @@ export const sandboxVerdicts: Verdicts = {
     "With dnsPolicy Default, it replaces the host's list",
   ),
   ...works("PodDNSConfigOption", "name value"),
-  ...works("HostAlias", "ip hostnames"),
+  ...works("HostAlias", "hostnames ip"),
 
   ...works(
     "Container",
