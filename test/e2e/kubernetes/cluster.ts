@@ -1,9 +1,10 @@
 // Docker nodes, and real Kubernetes clients on a host outside the cluster.
 
 import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Test } from "tap";
+import { podFilesPath } from "../../../src/node/paths.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { buildImage } from "../images/build.ts";
@@ -65,6 +66,9 @@ export class KubeCluster {
       return views.every(Boolean) && (count < 3 || (await watch.voters(1)) >= 3);
     });
     writeFileSync(cluster.kubeconfig, await cluster.skein("kubeconfig"), { mode: 0o600 });
+    // Test hosts share /dev/shm with the real host.
+    for (const { id } of await watch.nodes(1))
+      t.teardown(() => rmSync(podFilesPath(id), { recursive: true, force: true }));
     return cluster;
   }
 

@@ -42,7 +42,7 @@ export function resolveCaller(caller: Caller, target: Target): Caller {
 
 function checkPod(pod: PodCaller, target: Target): string | undefined {
   if (!isRead(target))
-    return "pods can only read the API of Skein, whatever their roles say. Turn this feature of the program off, or run it with a file from skein kubeconfig";
+    return "pods can only read the API of Skein, whatever their roles say. Turn this feature of the program off, or give it a kubeconfig with a deploy token";
   const request = toAccessRequest(target);
   const grant = pod.authorize(request);
   if (grant !== undefined) return checkGrant(grant, target);

@@ -57,7 +57,7 @@ export class PodInputs {
     this.#deps = deps;
     this.#memory = new MemoryFiles(deps.directory);
     // Private to this node, and the same after a restart.
-    this.#digestKey = deps.signer.sign(Buffer.from("skein projected files"));
+    this.#digestKey = deps.signer.sign(Buffer.from("skein-projected-files/1"));
   }
 
   /** `bindVolumes` needs the environment for its subpaths, and its mounts may lie inside ours. */
