@@ -379,7 +379,6 @@ const mayImport = {
     "features/images",
     "features/logs",
     "features/services",
-    "features/pod-inputs",
   ],
   "ui/model": ["lib", "model/reasons", "api/contract", "api/client"],
   "ui/tui": ["lib", "api/contract", "api/client", "ui/model"],

@@ -78,6 +78,8 @@ t.test("pods get their values", { skip, timeout: 600_000 }, async (t) => {
     );
   const { id } = (await watch.nodes(2)).find(({ name }) => name === "m2") ?? {};
   const memory = `/dev/shm/skein-${id}-pods`;
+  // As on hardened hosts. It affects only the mount namespace of m2.
+  await onNode("mount -o remount,bind,noexec /dev/shm");
 
   await t.test("a pod waits for its Secret, and starts when it appears", async (t) => {
     await cluster.kubectl("create secret generic small --from-literal v=7");
@@ -89,7 +91,7 @@ t.test("pods get their values", { skip, timeout: 600_000 }, async (t) => {
     );
     t.match(await cluster.kubectl("get pod app -o json"), /The Secret default\/db does not exist/);
     await cluster.apply(secret);
-    await cluster.kubectl("wait pod app --for condition=Ready --timeout 120s");
+    await cluster.kubectl("wait pod app --for condition=Ready --timeout 90s");
     t.equal(await sh("cat /dev/shm/argument"), `--url=${password}@m2/{{.Task.ID}}`);
     t.equal(await sh("echo $PASSWORD $(cat /conf/db/password)"), `${password} ${password}`);
     t.equal(await sh("busybox stat -Lc '%a %g %s' /conf/db/large"), "440 2000 600000");

@@ -151,15 +151,21 @@ t.test("a pod is refused only if no node has a container engine", async (t) => {
   }
 });
 
-t.test("a probe's command expands literal variables, and diffs show neither", async (t) => {
-  const withPassword = (value: string) =>
-    compile(
-      {},
-      { env: [{ name: "KEY", value }], livenessProbe: { exec: { command: ["$(KEY) $(date)"] } } },
-    );
-  const spec = await withPassword("hunter2");
-  t.same(spec.template.lifecycle?.liveness?.action, { kind: "command", argv: ["hunter2 $(date)"] });
-  const diff = formatSpecDiff(spec, await withPassword("hunter3")).join();
-  t.match(diff, "liveness");
-  t.notMatch(diff, "hunter");
-});
+t.test(
+  "a probe's command keeps its references for the node, and diffs show no values",
+  async (t) => {
+    const withPassword = (value: string) =>
+      compile(
+        {},
+        { env: [{ name: "KEY", value }], livenessProbe: { exec: { command: ["$(KEY)", value] } } },
+      );
+    const spec = await withPassword("hunter2");
+    t.same(spec.template.lifecycle?.liveness?.action, {
+      kind: "command",
+      argv: ["$(KEY)", "hunter2"],
+    });
+    const diff = formatSpecDiff(spec, await withPassword("hunter3")).join();
+    t.match(diff, "liveness");
+    t.notMatch(diff, "hunter");
+  },
+);

@@ -3,10 +3,8 @@
 import type { IContainer } from "kubernetes-models/v1/Container";
 import type { ILifecycleHandler } from "kubernetes-models/v1/LifecycleHandler";
 import type { IProbe } from "kubernetes-models/v1/Probe";
-import { messageOf } from "../../../lib/index.ts";
 import type { ActionSpec, ProbeSpec } from "../../../model/spec/pods/lifecycle-spec.ts";
 import type { PodContainer } from "../../../model/spec/service-spec.ts";
-import { Environment } from "../../pod-inputs/environment.ts";
 import type { Part, PodContext } from "./pod-context.ts";
 
 export function compileLifecycle(
@@ -28,17 +26,8 @@ export function compileLifecycle(
         );
       return found;
     });
-  const probe = (field: "startupProbe" | "readinessProbe" | "livenessProbe") => {
-    try {
-      return compileProbe(
-        expandCommand(action(field, container[field]), container),
-        container[field],
-      );
-    } catch (error) {
-      findings.forbidden(`${path}.${field}.exec.command`, messageOf(error));
-      return undefined;
-    }
-  };
+  const probe = (field: "startupProbe" | "readinessProbe" | "livenessProbe") =>
+    compileProbe(action(field, container[field]), container[field]);
   const isSidecar = restartPolicy === "Always" && spec.initContainers?.includes(container);
   if (restartPolicy && !isSidecar) {
     const detail =
@@ -58,13 +47,6 @@ export function compileLifecycle(
       closesStdin: stdinOnce || undefined,
     },
   };
-}
-
-/** A probe's `$(NAME)` sees only literal values, as in Kubernetes. Throws if it grows too large. */
-function expandCommand(action: ActionSpec | undefined, { env = [] }: IContainer) {
-  if (action?.kind !== "command") return action;
-  const literals = new Environment(env.map(({ name, value = "" }) => [name, value]));
-  return { ...action, argv: action.argv.map((each) => literals.expand(each)) };
 }
 
 function compileProbe(action: ActionSpec | undefined, probe: IProbe = {}): ProbeSpec | undefined {
