@@ -62,7 +62,8 @@ export function parseCron(text: string): ParsedCron {
       kind: "invalid",
       message: `a schedule must be at most ${maxTextLength} characters long`,
     };
-  const parts = (macros[text.trim().toLowerCase()] ?? text).trim().split(/\s+/);
+  const name = text.trim().toLowerCase();
+  const parts = ((Object.hasOwn(macros, name) && macros[name]) || text).trim().split(/\s+/);
   if (parts.length !== fields.length) {
     const message = `a schedule needs five fields (minute, hour, day of the month, month, day of the week), not ${parts.length}`;
     return { kind: "invalid", message };

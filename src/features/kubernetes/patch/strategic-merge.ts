@@ -93,7 +93,7 @@ function patchList(
     current.filter((item) => !deleted.has(keyOf(item))),
     keyOf,
   );
-  const oldOrder = [...groups.keys()];
+  const keptCount = groups.size;
   const patched = new Set<unknown>();
   for (const item of items) {
     const group = groups.get(keyOf(item)) ?? [];
@@ -105,6 +105,8 @@ function patchList(
   const order = patch.order?.length ? new Set(patch.order.map(keyOf)) : patched;
   if (!patched.isSubsetOf(order))
     throw invalid(place, "$setElementOrder must list every item of the patch");
+  // With an explicit order, a new item that takes the room of a deleted one follows the kept ones.
+  const oldOrder = [...groups.keys()].slice(0, patch.order ? current.length : keptCount);
   return interleave(oldOrder, order).flatMap((key) => groups.get(key) ?? []);
 }
 

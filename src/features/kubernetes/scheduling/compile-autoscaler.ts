@@ -11,7 +11,7 @@ import {
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import type { Findings } from "../findings.ts";
-import { checkRange, itemsAt, requireOneOf } from "../pods/validate/checks.ts";
+import { checkRange, itemsAt, requireName, requireOneOf } from "../pods/validate/checks.ts";
 import { parseQuantity } from "../quantity.ts";
 
 export type AutoscalerSpec = IHorizontalPodAutoscalerSpec;
@@ -60,7 +60,9 @@ export function validateAutoscaler(spec: AutoscalerSpec, findings: Findings): vo
     maxAutoscaleReplicas,
   );
   requireOneOf(findings, "spec.scaleTargetRef.kind", target.kind, scalableKinds);
-  if (!target.name) findings.required("spec.scaleTargetRef.name", "name the workload to scale");
+  requireName(findings, "spec.scaleTargetRef.name", target.name, "pathSegment");
+  if (target.kind !== "ReplicationController" && !target.apiVersion?.includes("/"))
+    findings.invalid("spec.scaleTargetRef.apiVersion", target.apiVersion ?? "", "use apps/v1");
   const cpu = metrics.find(isCpuMetric);
   if (cpu === undefined)
     findings.forbidden(
@@ -81,6 +83,14 @@ export function validateAutoscaler(spec: AutoscalerSpec, findings: Findings): vo
     } = spec.behavior?.[direction] ?? {};
     checkRange(findings, `${path}.stabilizationWindowSeconds`, seconds, 0, maxWindowMs / 1_000);
     findings.oneOf(`${path}.selectPolicy`, selectPolicy, ["Disabled", "Max", "Min"]);
+    for (const [at, { type = "", value = 0, periodSeconds = 0 }] of itemsAt(
+      `${path}.policies`,
+      policies,
+    )) {
+      findings.oneOf(`${at}.type`, type, ["Percent", "Pods"]);
+      checkRange(findings, `${at}.value`, value, 1);
+      checkRange(findings, `${at}.periodSeconds`, periodSeconds, 1, 1_800);
+    }
     if (policies && !sameValue(policies, defaultPolicies(direction)))
       findings.warn(`${path}.policies`, "has no effect: Skein chooses the size of each step");
   }
@@ -98,9 +108,12 @@ function validateMetric(findings: Findings, path: string, { type, resource }: IM
     if (type === "Resource") findings.required(`${path}.resource`);
     return;
   }
+  if (!resource.name) findings.required(`${path}.resource.name`);
   const at = `${path}.resource.target`;
   const { averageUtilization, averageValue } = resource.target;
   if (!resource.target.type) findings.required(`${at}.type`, "use Utilization or AverageValue");
+  else if (!["Utilization", "AverageValue", "Value"].includes(resource.target.type))
+    findings.invalid(`${at}.type`, resource.target.type, "use Utilization or AverageValue");
   checkRange(findings, `${at}.averageUtilization`, averageUtilization, 1, maxCpuPercent);
   if (averageValue === undefined) {
     if (averageUtilization === undefined)

@@ -4,6 +4,7 @@ import { systemPriorities } from "../../../model/state/scheduling/priority-class
 import { clusterCreatedAtMs } from "../cluster/facts.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import { nameOf } from "../object.ts";
+import { requireOneOf } from "../pods/validate/checks.ts";
 import type { Resource, View } from "../resource.ts";
 import { formatTime } from "../time.ts";
 
@@ -36,7 +37,7 @@ export const priorityClassResource: Resource<IPriorityClass> = {
         findings.forbidden("metadata.name", "the prefix system- is reserved. Choose another name");
       else if (value > maxValue)
         findings.forbidden("value", `${value} is too high. Use at most ${maxValue}`);
-      findings.oneOf("preemptionPolicy", policy, ["PreemptLowerPriority", "Never"]);
+      requireOneOf(findings, "preemptionPolicy", policy, ["PreemptLowerPriority", "Never"]);
       const remedy = "field is immutable. Delete the class, and create it again";
       if (value !== previous.value) findings.forbidden("value", remedy);
       if (policy !== previous.preemptionPolicy)

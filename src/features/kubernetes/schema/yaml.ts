@@ -42,7 +42,7 @@ function keepJsonTags(tags: Tags): Tags {
     (tag) =>
       typeof tag !== "string" &&
       tag.format !== "TIME" &&
-      /:(map|seq|str|null|bool|int|float)$/.test(tag.tag),
+      /:(map|seq|str|null|bool|int|float|merge)$/.test(tag.tag),
   );
 }
 

@@ -81,6 +81,9 @@ function validate(
     (field) => field in before && field in after,
   );
   const changed = changedFields(before, after, ["accessModes", "selector", "volumeMode", ...bound]);
+  // A claim that waits for its volume would otherwise get an empty one.
+  if (previous.status?.phase === "Pending" && before.volumeName && !after.volumeName)
+    changed.push("volumeName");
   if (changed.length > 0)
     findings.forbidden("spec", `${changed.join(", ")} cannot be changed. Create another claim`);
   else if (bytesOf(after.resources?.requests) < bytesOf(before.resources?.requests))

@@ -117,8 +117,11 @@ function validate(
     "provisioner",
     "reclaimPolicy",
     "volumeBindingMode",
-  ]))
-    findings.invalid(field, "(changed)", "it cannot be changed. Create another class");
+  ])) {
+    const detail = "field is immutable. Delete the class and create it again";
+    if (field === "volumeBindingMode") findings.invalid(field, object.volumeBindingMode, detail);
+    else findings.forbidden(field, detail);
+  }
 }
 
 function compile(object: IStorageClass, context: WriteContext<IStorageClass>): ClassRecord {

@@ -10,6 +10,11 @@ export const schedulingVerdicts: Verdicts = {
   ...warns("PodSpec", "preemptionPolicy", "has no effect. Set it in the PriorityClass", [
     "PreemptLowerPriority",
   ]),
+  ...refused(
+    "PodSpec",
+    "runtimeClassName",
+    "every pod runs on its node's default runtime, which may isolate it less. Remove the field",
+  ),
   ...warns("PodSpec", "schedulerName", "has no effect: Skein's scheduler places every pod", [
     "default-scheduler",
   ]),

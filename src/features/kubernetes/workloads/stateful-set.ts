@@ -41,7 +41,6 @@ function setDefaults({ spec }: StatefulSet): void {
   setClaimDefaults(spec);
   spec.replicas ??= 1;
   spec.revisionHistoryLimit ??= 10;
-  spec.serviceName ??= "";
   spec.podManagementPolicy ??= "OrderedReady";
   if (!spec.updateStrategy?.type)
     spec.updateStrategy = { rollingUpdate: {}, ...spec.updateStrategy, type: "RollingUpdate" };

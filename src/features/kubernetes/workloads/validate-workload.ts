@@ -1,6 +1,7 @@
 // The checks that several workload kinds share.
 
 import type { IPodTemplateSpec } from "kubernetes-models/v1/PodTemplateSpec";
+import { maxReplicas } from "../../../compose/schema/deploy-keys.ts";
 import { matchesSelector } from "../../../model/spec/pods/label-selector.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import type { Findings } from "../findings.ts";
@@ -54,6 +55,8 @@ export function checkLongRunning(
     );
 }
 
+const podCounts = ["replicas", "completions", "parallelism"];
+
 export function checkCounts<Field extends string>(
   findings: Findings,
   path: string,
@@ -63,6 +66,11 @@ export function checkCounts<Field extends string>(
   for (const field of fields) {
     const count = holder?.[field] ?? 0;
     if (count < 0) findings.invalid(`${path}.${field}`, count, "use 0 or more");
+    if (count > maxReplicas && podCounts.includes(field))
+      findings.forbidden(
+        `${path}.${field}`,
+        `${count} pods are too many for one workload. Use at most ${maxReplicas}`,
+      );
   }
 }
 
