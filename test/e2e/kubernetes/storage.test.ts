@@ -31,6 +31,7 @@ t.test(
     kube.targets = [1];
     for (const [name, run] of Object.entries({
       "scratch space, subpaths and host paths": testPodVolumes,
+      "image and ephemeral volumes, and mount propagation": testOtherVolumes,
       "[K3] local, NFS and plugin classes behave alike": testClasses,
       "[K4] a claim's data can be moved and exported, and is retained until it is pruned":
         testVolumeCommands,
@@ -157,6 +158,38 @@ async function testPodVolumes(t: Test, kube: KubeCluster, shared: string) {
       volumesOn(kube, 1) === "",
   );
   t.ok(existsSync(join(shared, "disk/a")));
+}
+
+async function testOtherVolumes(t: Test, kube: KubeCluster) {
+  const { hosts } = kube;
+  const mountsImages =
+    Number.parseInt(hosts.docker(1, "version", "-f", "{{.Server.Version}}").stdout, 10) >= 28;
+  hosts.exec(1, ["sh", "-ec", "mkdir /run/media; mount --make-shared -t tmpfs media /run/media"]);
+  const volumes = [
+    { name: "media", hostPath: { path: "/run/media" } },
+    { name: "cache", ephemeral: { volumeClaimTemplate: { spec: claim("").spec } } },
+    ...(mountsImages ? [{ name: "tools", image: { reference: image } }] : []),
+  ];
+  const volumeMounts = volumes.map(({ name }) =>
+    mount(name, `/${name}`, name === "media" ? { mountPropagation: "HostToContainer" } : {}),
+  );
+  await kube.apply(
+    workload("Deployment", "other", {
+      pod: { nodeName: "m1", securityContext, volumes },
+      container: { ...container, volumeMounts },
+    }),
+  );
+  await rolledOut(kube, "deploy/other");
+  hosts.exec(1, [
+    "sh",
+    "-ec",
+    "cd /run/media; mkdir usb; mount -t tmpfs usb usb; echo late > usb/a",
+  ]);
+  t.equal(await kube.sh("deploy/other", "echo > /cache/a && cat /media/usb/a"), "late");
+  await t.test("an image volume", { skip: !mountsImages && "needs Docker 28" }, async (t) => {
+    t.match(await kube.sh("deploy/other", "ls /tools/bin"), "busybox");
+  });
+  await kube.kubectl("delete deploy/other");
 }
 
 async function testClasses(t: Test, kube: KubeCluster, shared: string) {

@@ -1,7 +1,7 @@
 // Compiles a StatefulSet's claim templates, from which the state machine makes each slot's claims.
 
 import type { IStatefulSet } from "kubernetes-models/apps/v1/StatefulSet";
-import { claimKind } from "../../../model/state/claims/claims.ts";
+import { claimKind, maxClaimsPerSet } from "../../../model/state/claims/claims.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { hasRecord } from "../../../model/state/objects/stored-object.ts";
 import { checkLabels, checkName } from "../names.ts";
@@ -27,6 +27,11 @@ export function compileClaimTemplates(
 ): RecordOf<"claim-set"> | undefined {
   if (!spec?.volumeClaimTemplates?.length) return undefined;
   const { findings, stored, encode } = context;
+  if ((spec.replicas ?? 1) * spec.volumeClaimTemplates.length > maxClaimsPerSet)
+    findings.forbidden(
+      "spec.replicas",
+      `a StatefulSet gets at most ${maxClaimsPerSet} claims. Split it`,
+    );
   const before = hasRecord(stored, "claim-set") ? stored.record.templates : [];
   const templates = spec.volumeClaimTemplates.map((template, i) => {
     const path = `spec.volumeClaimTemplates[${i}]`;

@@ -19,6 +19,9 @@ export const volumeKind = "PersistentVolume";
 /** Provisions local volumes and retains them. It is the default unless a stored class is. */
 export const builtInClass = "skein-local";
 
+/** Bounds the work of one log entry. Further slots wait for claims that are created by hand. */
+export const maxClaimsPerSet = 1_000;
+
 export function oldestFirst(a: StoredObject, b: StoredObject): number {
   return a.createdAtMs - b.createdAtMs || compareText(objectKey(a), objectKey(b));
 }

@@ -12,6 +12,7 @@ import {
   findClaim,
   findPersistentVolume,
   isProvisional,
+  maxClaimsPerSet,
   oldestFirst,
   type PersistentVolume,
 } from "../claims/claims.ts";
@@ -102,8 +103,12 @@ function neededClaims(state: ClusterState, { service: key, record }: ClaimSet) {
   const service = key && state.services.get(key);
   if (!key || !service) return new Map<string, never>();
   const { template } = service.spec;
+  const length = Math.min(
+    desiredReplicas(service),
+    maxClaimsPerSet / (record.templates.length || 1),
+  );
   const replicas = [
-    ...Array.from({ length: desiredReplicas(service) }, (_, i) => ({ template, slot: i + 1 })),
+    ...Array.from({ length }, (_, i) => ({ template, slot: i + 1 })),
     ...tasksOf(state, key)
       .filter(({ desired }) => desired === "running")
       .map((task) => ({ template: templateOf(state, task) ?? template, slot: task.slot })),
@@ -145,6 +150,8 @@ function deleteSlotClaims(before: ClusterState, state: ClusterState, set: ClaimS
   if (!(findObject(state, set) ? record.deletesOnScaleDown : record.deletesWithService))
     return state;
   const needed = neededClaims(state, set);
+  // Beyond the limit, a desired slot without a task would look unneeded.
+  if (needed.size + record.templates.length > maxClaimsPerSet) return state;
   const unneeded = [...neededClaims(before, set).keys()].filter((name) => !needed.has(name));
   return collectGarbage(
     unneeded.reduce(

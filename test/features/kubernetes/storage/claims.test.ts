@@ -253,6 +253,18 @@ t.test("a StatefulSet's claims follow native scaling and its retention policy", 
   }
 });
 
+t.test("autoscaling makes a StatefulSet's claims, up to the limit", async (t) => {
+  await using api = await KubeHarness.start();
+  const scaleTargetRef = { apiVersion: "apps/v1", kind: "StatefulSet", name: "db" };
+  await api.apply(statefulSet("db", {}), {
+    apiVersion: "autoscaling/v2",
+    kind: "HorizontalPodAutoscaler",
+    metadata: { name: "db" },
+    spec: { scaleTargetRef, minReplicas: 2_000, maxReplicas: 2_000 },
+  });
+  t.equal((await claimNames(api)).length, 1_000);
+});
+
 t.test("deleting a StatefulSet's claim and pod gives the slot a new volume", async (t) => {
   await using api = await KubeHarness.start();
   await api.apply(statefulSet("db", {}));
@@ -312,6 +324,7 @@ t.test("storage that cannot work is refused with its path", async (t) => {
     "spec.resources.requests.storage": claim("data", {
       resources: { requests: { storage: "1Mi" } },
     }),
+    "spec.replicas": statefulSet("db", { spec: { replicas: 1_001 } }),
     "spec.volumeMode": claim("raw", { volumeMode: "Block" }),
     "spec.dataSource": claim("clone", { dataSource: { kind: pvc, name: "data" } }),
     "spec.csi.driver": volume("a", { csi: { driver: "ebs.csi.aws.com", volumeHandle: "vol-1" } }),

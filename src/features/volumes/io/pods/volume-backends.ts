@@ -47,7 +47,10 @@ export function volumeBackends(deps: VolumeDeps, local: LocalVolumes) {
   };
 }
 
-const shareCommands = { create: "mkdir -p -m 777", delete: "rm -rf --one-file-system" };
+const shareCommands = {
+  create: ["mkdir", "-p", "-m", "777"],
+  delete: ["rm", "-rf", "--one-file-system"],
+};
 
 /** Mounts the parent of a volume's directory as the engine would, in a namespace that cannot leak. */
 async function runInShare(
@@ -58,11 +61,12 @@ async function runInShare(
   const { o = "", device = "" } = driver?.options ?? {};
   const server = /(?:^|,)addr=([^,]*)/.exec(o)?.[1] ?? "";
   const share = `:${posix.dirname(device.slice(1))}`;
-  const script = `mount -i -t nfs -o "$1" "$2" /tmp && exec ${shareCommands[action]} "/tmp/$3"`;
+  const script = 'mount -i -t nfs -o "$1" "$2" /tmp && shift 2 && exec "$@"';
+  const command = [...shareCommands[action], `/tmp/${source}`];
   try {
     const resolved = o.replace(`addr=${server}`, `addr=${(await lookup(server)).address}`);
     await runTool(
-      ["unshare", "--mount", "sh", "-c", script, "sh", resolved, share, source],
+      ["unshare", "--mount", "sh", "-c", script, "sh", resolved, share, ...command],
       options,
     );
   } catch (cause) {
