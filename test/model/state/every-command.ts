@@ -148,7 +148,11 @@ const script: Script = {
       nowMs,
     },
     {
-      object: objectFields({ kind: "PersistentVolumeClaim", namespace, name: "data" }),
+      object: objectFields({
+        kind: "PersistentVolumeClaim",
+        namespace: staging.name,
+        name: "data",
+      }),
       record: { type: "claim", bytes: 1, accessModes: ["ReadWriteOnce"] },
       basedOn: 0,
       nowMs,
