@@ -298,7 +298,7 @@ function checkPresentContainer(
 }
 
 function buildStopAction(
-  task: Task | { readonly id: TaskId },
+  task: Task | Pick<Task, "id" | "stopGraceMs">,
   containers: readonly Container[],
   template: TaskTemplate | undefined,
   { isKept = () => false }: { readonly isKept?: (container: Container) => boolean } = {},
@@ -310,7 +310,7 @@ function buildStopAction(
       id: each.id,
       isRunning: isRunning(each),
       isKept: isKept(each),
-      graceMs: container?.template.stopGracePeriodMs ?? defaultGraceMs,
+      graceMs: task.stopGraceMs ?? container?.template.stopGracePeriodMs ?? defaultGraceMs,
       ...(container?.template.preStop && { hooks: container.template.preStop }),
       stopSignal: container?.template.stopSignal,
       isLast: container?.role === "main" || isSandbox(each),

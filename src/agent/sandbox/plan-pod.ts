@@ -51,7 +51,8 @@ function planRemoval(
   const { task, template, listed } = pod;
   if (listed.length === 0) return { record: before };
   const record = { ...before, stoppingSinceMs: before.stoppingSinceMs ?? input.monotonicMs };
-  const wakeAtMs = record.stoppingSinceMs + drainTimeMs(template);
+  const drainMs = Math.min(drainTimeMs(template), task.stopGraceMs ?? Infinity);
+  const wakeAtMs = record.stoppingSinceMs + drainMs;
   const mayStop = running.length === 0 || input.isDrained(task) || input.isFencedOff?.(task);
   if (!mayStop && input.monotonicMs < wakeAtMs) return { record, wakeAtMs };
   return { record, action: { ...buildStop(pod, running), removals: inRemovalOrder(listed) } };
@@ -158,7 +159,7 @@ function inRemovalOrder(containers: readonly Container[]): readonly string[] {
 function buildStop(
   { task, template, listed }: Pod,
   members: readonly Member[],
-  graceMs = template.stopGracePeriodMs,
+  graceMs = task.stopGraceMs ?? template.stopGracePeriodMs,
 ): Extract<NodeAction, { readonly kind: "stop_in_order" }> {
   const containers = members.flatMap(({ name, template, record: { running } }) =>
     running === undefined ? [] : { id: running.id, name, template },

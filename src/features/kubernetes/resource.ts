@@ -67,6 +67,8 @@ export type StoredKind<T> = {
   compile?(object: T, context: WriteContext<T>): Compiled<T> | Promise<Compiled<T>>;
   /** Runs before a deletion. @throws StatusError to refuse it. */
   checkDelete?(object: T, context: RequestContext): void;
+  /** Returns a command that replaces the usual deletion. */
+  planDelete?(object: T, options: DeleteOptions, context: RequestContext): Command | undefined;
   /** Returns a copy with its status, and with the values that only its record or service has. */
   present?(document: T, stored: StoredObject, view: View): T;
   /** What `present` reads from the view. It runs again when one of these changes identity. */

@@ -34,6 +34,8 @@ export type Task = {
   /** Human-readable reasons why the scheduler created and stopped the task. */
   readonly reason: string;
   readonly stopReason?: string;
+  /** Replaces the template's grace period for this stop. */
+  readonly stopGraceMs?: number;
   /** The proposer's wall-clock time. */
   readonly createdAtMs: number;
   /** Log index of its creation. Absent in older tasks. */

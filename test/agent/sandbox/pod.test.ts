@@ -357,3 +357,13 @@ t.test("an earlier run that is started from outside is stopped again", async (t)
   await pod.wait();
   t.same([pod.running(), pod.log, pod.status().restarts], ["POD web", ["stop web"], 1]);
 });
+
+t.test(
+  "a task's own grace period replaces that of its template, and limits draining",
+  async (t) => {
+    await using pod = await startPod({ ignoresSignals: "web" });
+    pod.node.setTasks(task({ desired: "stopped", stopGraceMs: 1_000 }));
+    await pod.wait(2_500);
+    t.same(pod.node.host.containers, []);
+  },
+);

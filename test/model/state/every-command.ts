@@ -207,7 +207,7 @@ const script: Script = {
   },
   trigger_job: () => [{ service: job, nowMs }],
   delete_run: () => [{ service: job, run: 1, nowMs }],
-  stop_task: () => [{ service: web, taskId: outdated.id, ready: [], nowMs }],
+  stop_task: () => [{ service: web, taskId: outdated.id, ready: [], graceMs: 1_000, nowMs }],
   cordon_node: () => [{ nodeId: second, isCordoned: true }],
   suspend_schedule: () => [{ service: job, isSuspended: true, nowMs }],
   bind_volume: () => [{ taskId: writer.id, volume }],

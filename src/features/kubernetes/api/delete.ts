@@ -1,7 +1,8 @@
 // Serves delete and deletecollection.
 
-import { objectsOwnedBy } from "../../../model/state/objects/stored-object.ts";
-import { apiVersionOf, type KubeObject, nameOf } from "../object.ts";
+import type { Command } from "../../../model/state/index.ts";
+import { objectsOwnedBy, type StoredObject } from "../../../model/state/objects/stored-object.ts";
+import { apiVersionOf, type KubeObject, nameOf, withMetadata } from "../object.ts";
 import type { Entry } from "../projection/kind-cache.ts";
 import type { DeleteOptions, View } from "../resource.ts";
 import { decodeBody } from "../schema/decode.ts";
@@ -35,15 +36,29 @@ const returnedKinds = [
 
 export async function deleteObject(operation: Operation): Promise<Reply> {
   const { resource, name, caller } = operation;
-  const deleted = await remove(operation, await readOptions(operation));
+  const options = await readOptions(operation);
+  const deleted = await remove(operation, options);
   if (deleted === undefined) throw notFound(resource, name);
-  const { uid } = deleted.metadata ?? {};
   const { entry, view } = await findEntry(operation);
-  const last = entry && entry.object.metadata?.uid === uid ? entry.object : deleted;
+  const remaining = entry?.object.metadata?.uid === deleted.metadata?.uid ? entry : undefined;
+  let last = remaining?.object ?? deleted;
+  const isDryRun = operation.query.has("dryRun") || options.dryRun?.length;
+  if (remaining && !isDryRun && isRecreated(remaining)) {
+    const detail = "Skein derives it from other objects, so it is recreated at once";
+    operation.findings.warn(`${resource.kind} ${name}`, detail);
+    // kubectl waits until no object has the uid of the response.
+    last = withMetadata(last, { uid: operation.backend.newUid() });
+  }
+  const { uid } = last.metadata ?? {};
   const isReturned = last.metadata?.deletionTimestamp || returnedKinds.includes(resource.kind);
   const details = { name, group: resource.group || undefined, kind: resource.plural, uid };
   const status = { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success", details };
   return jsonReply((isReturned && visibleTo(caller, resource, last, view)) || status);
+}
+
+/** Whether an object that outlasts its deletion is there to stay. A namespace is still emptying. */
+function isRecreated({ stored, object }: Entry): boolean {
+  return !stored && !object.metadata?.deletionTimestamp && object.kind !== "Namespace";
 }
 
 export async function deleteCollection(operation: Operation): Promise<Reply> {
@@ -51,7 +66,8 @@ export async function deleteCollection(operation: Operation): Promise<Reply> {
   const options = await readOptions(operation);
   const { entries, version } = await listEntries(operation);
   const items = entries.map(({ object }) => object);
-  for (const item of items) await remove({ ...operation, name: nameOf(item) }, options);
+  for (const item of items)
+    await remove({ ...operation, name: nameOf(item) }, options, item.metadata?.uid);
   const metadata = { resourceVersion: `${version}` };
   return jsonReply({
     kind: `${resource.kind}List`,
@@ -72,28 +88,27 @@ async function readOptions(operation: Operation): Promise<DeleteOptions> {
   };
 }
 
-/** Returns the object as it was, or undefined if it does not exist. */
+/** Returns the object as it was, or undefined if it does not exist or lacks the listed uid. */
 async function remove(
   operation: Operation,
   options: DeleteOptions,
+  listedUid?: string,
 ): Promise<KubeObject | undefined> {
-  const { resource, namespace, name } = operation;
+  const { resource } = operation;
   return await retryStale(operation, async () => {
     const { entry, view } = await findEntry(operation);
     if (entry === undefined) return undefined;
     const { object, stored } = entry;
+    if (listedUid !== undefined && listedUid !== object.metadata?.uid) return undefined;
     checkPropagation(operation, options, entry, view);
     checkPreconditions(operation, entry, options.preconditions);
     const transaction = new Transaction(operation, view, options.dryRun);
     if (stored !== undefined) {
       resource.stored?.checkDelete?.(object, transaction);
-      await transaction.submit({
-        kind: "delete_object",
-        object: { kind: resource.kind, namespace, name },
-        basedOn: stored.version,
-        nowMs: transaction.nowMs,
-      });
-      if (options.gracePeriodSeconds === 0) await removeRemnant(operation, stored.uid);
+      await transaction.submit(
+        resource.stored?.planDelete?.(object, options, transaction) ??
+          planDelete(operation, options, object, stored),
+      );
     } else if (resource.derived?.delete)
       await resource.derived.delete(object, options, transaction);
     else throw readOnlyError(operation);
@@ -101,11 +116,23 @@ async function remove(
   });
 }
 
-/** A deleted Pod stays as a derived object while it terminates. A forced deletion ends that too. */
-async function removeRemnant(operation: Operation, uid: string) {
-  const { entry } = await findEntry(operation);
-  if (!entry?.stored && entry?.object.metadata?.uid === uid)
-    await remove(operation, { gracePeriodSeconds: 0 });
+function planDelete(
+  { backend }: Operation,
+  { propagationPolicy }: DeleteOptions,
+  object: KubeObject,
+  { kind, namespace, name, version, service, awaitedService }: StoredObject,
+): Command {
+  // A bare Pod needs no tombstone: it stays as a derived object while it terminates.
+  const awaitsPods =
+    propagationPolicy === "Foreground" && kind !== "Pod" && (service ?? awaitedService);
+  const finalizers = ["foregroundDeletion"];
+  return {
+    kind: "delete_object",
+    object: { kind, namespace, name },
+    ...(awaitsPods && { tombstone: backend.encode(withMetadata(object, { finalizers })) }),
+    basedOn: version,
+    nowMs: backend.clock.now(),
+  };
 }
 
 function checkPropagation(

@@ -5,7 +5,7 @@ import { withTimeout } from "../../../lib/async.ts";
 import { findObject } from "../../../model/state/objects/stored-object.ts";
 import type { Entry } from "../projection/kind-cache.ts";
 import type { View } from "../resource.ts";
-import { notFound } from "../status.ts";
+import { notFound, StatusError } from "../status.ts";
 import { visibleTo } from "./authorize.ts";
 import { type Format, negotiateFormat } from "./format.ts";
 import { parseSelectors } from "./parse-selectors.ts";
@@ -106,6 +106,15 @@ export async function getObject(operation: Operation): Promise<Reply> {
 export async function listObjects(operation: Operation): Promise<Reply> {
   const format = negotiateFormat(operation);
   const { entries, version } = await listEntries(operation);
+  const { query } = operation;
+  if (
+    query.get("resourceVersionMatch") === "Exact" &&
+    query.get("resourceVersion") !== `${version}`
+  )
+    throw new StatusError(
+      "Expired",
+      "Skein keeps no earlier lists. Leave out resourceVersionMatch.",
+    );
   if (format.hasContent && entries.length > 0) auditRead(operation);
   return { body: streamList(operation, format, entries, version) };
 }

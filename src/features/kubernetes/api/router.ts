@@ -128,6 +128,13 @@ function checkServed(operation: Operation): void {
       "is forbidden: Skein derives its status. Change its spec instead",
     );
   }
+  if (subresource === "token")
+    throw objectError(
+      "Forbidden",
+      resource,
+      name,
+      "is forbidden: only its pods get its tokens. For access from outside, run: skein kubeconfig",
+    );
   if (subresource === "ephemeralcontainers") {
     findings.forbidden(
       "spec.ephemeralContainers",

@@ -76,6 +76,8 @@ async function commit(
 ) {
   const { object, current } = write;
   const { uid = "", labels = {}, ownerReferences = [] } = object.metadata ?? {};
+  // A built-in object keeps its age when it is first stored.
+  const builtInSince = current && !current.stored && object.metadata?.creationTimestamp;
   await transaction.submit({
     kind: "put_object",
     object: {
@@ -93,7 +95,7 @@ async function commit(
     ...(service && { spec: service }),
     basedOn: current?.stored?.version ?? 0,
     ...(findings.warnings.size > 0 && { warnings: [...findings.warnings] }),
-    nowMs: transaction.nowMs,
+    nowMs: builtInSince ? Date.parse(builtInSince) : transaction.nowMs,
   });
 }
 

@@ -1,12 +1,15 @@
 // Serves the `scale` subresource, as a view of `spec.replicas`.
 
 import type { IScale } from "kubernetes-models/autoscaling/v1/Scale";
+import { nameColumn } from "../columns.ts";
 import type { KubeObject } from "../object.ts";
 import { readManagers, trackUpdate, type Writer } from "../patch/managed-fields.ts";
+import type { Column } from "../resource.ts";
 import { formatSelector, type KubeSelector } from "../selectors.ts";
 import { notFound } from "../status.ts";
 import { formatTime } from "../time.ts";
 import { scaleType } from "./endpoints.ts";
+import { negotiateFormat } from "./format.ts";
 import { findEntry, requireEntry } from "./read.ts";
 import { jsonReply, type Operation, type Reply } from "./request.ts";
 import { saveObject } from "./save.ts";
@@ -18,8 +21,15 @@ type Scalable = KubeObject & {
   status?: { replicas?: number };
 };
 
+const columns: readonly Column<Scalable>[] = [
+  nameColumn,
+  { name: "Desired", cell: ({ spec }) => spec?.replicas ?? 0 },
+  { name: "Available", cell: ({ status }) => status?.replicas ?? 0 },
+];
+
 export async function getScale(operation: Operation): Promise<Reply> {
-  return jsonReply(toScale((await requireEntry(operation)).object));
+  const format = negotiateFormat({ ...operation, resource: { ...operation.resource, columns } });
+  return { body: format.single({ object: toScale((await requireEntry(operation)).object) }) };
 }
 
 export async function updateScale(operation: Operation): Promise<Reply> {

@@ -15,9 +15,8 @@ import {
 } from "../../../model/state/index.ts";
 import { identifyPod, jobLabels } from "../../../model/state/objects/pod-identity.ts";
 import type { PodIdentity } from "../../../model/state/task.ts";
-import { escapeName, nameOf } from "../object.ts";
+import { escapeName } from "../object.ts";
 import type { DerivedGroup, DerivedKind, View } from "../resource.ts";
-import { StatusError } from "../status.ts";
 import { formatTime } from "../time.ts";
 import { derivedWriteError } from "../workloads/compose-workloads.ts";
 import { lastAppliedAnnotation } from "../workloads/revisions.ts";
@@ -37,9 +36,10 @@ import {
 } from "../workloads/workload.ts";
 import type { WithSpec } from "../workloads/workload-resource.ts";
 import { withBarePodDefaults } from "./bare-pod-defaults.ts";
-import { findPodTask, identifyComposePod, kubeContainerName, podOfTask } from "./find-task.ts";
+import { identifyComposePod, kubeContainerName, podOfTask } from "./find-task.ts";
 import { listPendingSlots, type PendingSlot } from "./pending-slots.ts";
 import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
+import { planPodStop } from "./stop-pod.ts";
 
 export type Pod = WithSpec<IPod>;
 
@@ -53,20 +53,10 @@ export const derivedPods: DerivedKind<Pod> = {
     };
     if (!sameValue(contentOf(pod), contentOf(previous))) throw derivedWriteError(view, previous);
   },
-  async delete(pod, { gracePeriodSeconds }, context) {
-    const task = findPodTask(context.view, pod);
-    if (task === undefined) {
-      const message = `Pod ${nameOf(pod)} has no node, and its placement is retried continuously. To remove it, scale or delete its workload.`;
-      throw new StatusError("Conflict", message);
-    }
-    const isForced = gracePeriodSeconds === 0;
-    await context.submit({
-      kind: "stop_task",
-      service: task.service,
-      taskId: task.id,
-      isForced,
-      nowMs: context.nowMs,
-    });
+  /** A Pod without a task stands for an empty slot, so it is its own replacement. */
+  async delete(pod, options, context) {
+    const command = planPodStop(pod, options, context);
+    if (command !== undefined) await context.submit(command);
   },
 };
 
@@ -129,7 +119,9 @@ function taskToPod(view: View, task: Task): Pod {
   const status = statusOf(view.observations, task);
   // The state has no time of the stop, so the node's is used once it is reported.
   const stoppedAtMs = status?.phase === "stopping" ? status.sinceMs : task.createdAtMs;
-  const { terminationGracePeriodSeconds: grace = 0 } = spec;
+  const grace = task.stopGraceMs
+    ? task.stopGraceMs / 1_000
+    : (spec.terminationGracePeriodSeconds ?? 0);
   const deletion = task.desired === "stopped" && {
     deletionTimestamp: formatTime(stoppedAtMs + Math.min(grace, 2 ** 31) * 1_000),
     deletionGracePeriodSeconds: grace,

@@ -19,6 +19,7 @@ import { findBarePodTask } from "./find-task.ts";
 import { podColumns } from "./pod-columns.ts";
 import { setPodDefaults } from "./pod-defaults.ts";
 import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
+import { planPodStop } from "./stop-pod.ts";
 import { validatePodSpec } from "./validate-pod.ts";
 
 export function podResource(images: ImagePinner): Resource<Pod> {
@@ -53,6 +54,8 @@ export function podResource(images: ImagePinner): Resource<Pod> {
       },
       validate,
       compile: (pod, context) => compile(pod, context, images),
+      planDelete: (pod, options, context) =>
+        options.gracePeriodSeconds === undefined ? undefined : planPodStop(pod, options, context),
       present,
       inputs(stored, view) {
         const task = findBarePodTask(view, stored);

@@ -1,5 +1,6 @@
 // PodDisruptionBudget, and the evictions that it limits.
 
+import type { IEviction } from "kubernetes-models/policy/v1/Eviction";
 import type { IPodDisruptionBudget } from "kubernetes-models/policy/v1/PodDisruptionBudget";
 import type { IPod } from "kubernetes-models/v1/Pod";
 import { isServing, memberStatus, statusOf, type Task } from "../../../model/state/index.ts";
@@ -13,6 +14,7 @@ import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { nameOf, namespaceOf } from "../object.ts";
 import { findPodTask } from "../pods/find-task.ts";
+import { planPodStop } from "../pods/stop-pod.ts";
 import type { Action, Resource, View } from "../resource.ts";
 import { checkSelector, toSelector } from "../selectors.ts";
 import { formatTime } from "../time.ts";
@@ -63,9 +65,11 @@ export const disruptionBudgetResource: Resource<IPodDisruptionBudget> = {
 /** The state machine checks the budgets, and its refusal becomes a 429. */
 export const evictionAction: Action<IPod> = {
   body: { group: "policy", version: "v1", kind: "Eviction" },
-  async run(pod, _body, { view, submit, nowMs }) {
+  async run(pod, body, context) {
+    const { view, submit, nowMs } = context;
+    const stop = planPodStop(pod, (body as IEviction).deleteOptions ?? {}, context);
     const task = findPodTask(view, pod);
-    if (task === undefined) {
+    if (task === undefined || stop === undefined) {
       // A pending pod disrupts nothing, and only a bare one has anything to delete.
       const object = { kind: "Pod", namespace: namespaceOf(pod), name: nameOf(pod) };
       const basedOn = findObject(view.state, object)?.version;
@@ -75,7 +79,7 @@ export const evictionAction: Action<IPod> = {
     const ready = budgetsOf(view.state, task)
       .flatMap((budget) => measure(view, budget).ready)
       .map(({ id }) => id);
-    await submit({ kind: "stop_task", service: task.service, taskId: task.id, ready, nowMs });
+    await submit({ ...stop, ready });
   },
 };
 

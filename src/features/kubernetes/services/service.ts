@@ -51,7 +51,10 @@ export const serviceResource: Resource<IService> = {
   },
   derived: {
     update: (_service, previous) => refuseWrite(previous),
-    delete: refuseWrite,
+    delete: async (service) => {
+      // `kubectl delete all --all` includes the Service of the API, which is always recreated.
+      if (service.metadata?.labels?.[serviceLabel] !== undefined) refuseWrite(service);
+    },
     groups: (view) =>
       listDerivedServices(view).map(({ key, inputs, buildService }) => ({
         key,

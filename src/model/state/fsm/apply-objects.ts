@@ -5,7 +5,7 @@ import { deriveFromMap } from "../../../lib/map-index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
-import { withObject } from "../objects/edit-objects.ts";
+import { withObject, withoutObject } from "../objects/edit-objects.ts";
 import { rulesOf } from "../objects/rules-by-type.ts";
 import {
   describeObject,
@@ -19,7 +19,7 @@ import { sameValue } from "../same-value.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { putServices } from "./apply-services.ts";
 import type { Command } from "./command.ts";
-import { collectGarbage, markDeleted } from "./delete-objects.ts";
+import { collectGarbage, deleteInForeground, markDeleted } from "./delete-objects.ts";
 
 /** Every node holds all objects in memory and writes them to each snapshot. */
 const maxObjects = 50_000;
@@ -44,6 +44,10 @@ export function putObject(state: ClusterState, command: CommandOf<"put_object">)
   const previous = findObject(state, command.object);
   const refusal = checkVersion(state, command) ?? checkNamespaceOpen(state, command);
   if (refusal !== undefined) return refusal;
+  if (previous?.awaitedService) {
+    const message = `Cannot change ${describeObject(previous)}: it is being deleted. Wait until its pods have exited.`;
+    return rejected(state, "conflict", message);
+  }
   const object: StoredObject = {
     ...command.object,
     version: state.index,
@@ -66,9 +70,12 @@ export function deleteObject(
   state: ClusterState,
   command: CommandOf<"delete_object">,
 ): ApplyResult {
-  return (
-    checkVersion(state, command) ?? accepted(markDeleted(state, command.object, command.nowMs))
-  );
+  const { object, tombstone, nowMs } = command;
+  const refusal = checkVersion(state, command);
+  if (refusal !== undefined) return refusal;
+  if (tombstone !== undefined) return accepted(deleteInForeground(state, object, tombstone, nowMs));
+  if (findObject(state, object)?.awaitedService) return accepted(withoutObject(state, object));
+  return accepted(markDeleted(state, object, nowMs));
 }
 
 function checkVersion(

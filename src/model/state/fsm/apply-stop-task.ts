@@ -33,9 +33,13 @@ export function stopTask(state: ClusterState, command: CommandOf<"stop_task">): 
   const refusal = command.ready && checkEviction(state, task, ({ id }) => ready.has(id));
   if (refusal) return rejected(state, "conflict", refusal, { reason: "disruption_budget" });
   const next = task.desired === "running" ? requestStop(state, task, command) : state;
-  const isGone =
-    command.isForced && podIdentity(state, task) && next.tasks.get(task.id)?.desired === "stopped";
-  return accepted(isGone ? { ...next, tasks: withoutKey(next.tasks, task.id) } : next);
+  const stopped = next.tasks.get(task.id);
+  if (stopped?.desired !== "stopped") return accepted(next);
+  if (command.isForced && podIdentity(state, task))
+    return accepted({ ...next, tasks: withoutKey(next.tasks, task.id) });
+  const { graceMs: stopGraceMs } = command;
+  if (stopGraceMs === undefined || task.desired === "stopped") return accepted(next);
+  return accepted({ ...next, tasks: withEntry(next.tasks, task.id, { ...stopped, stopGraceMs }) });
 }
 
 function requestStop(

@@ -13,6 +13,7 @@ import {
   objectsWithUid,
   type StoredObject,
 } from "../objects/stored-object.ts";
+import { tasksOf } from "../task-indexes.ts";
 import { withoutServices } from "./apply-services.ts";
 
 const deletedObjects = filterIndex<string, StoredObject>((each) => each.deletedAtMs !== undefined);
@@ -29,6 +30,23 @@ export function markDeleted(state: ClusterState, name: ObjectName, nowMs: number
   return next;
 }
 
+/**
+ * Deletes a workload, and leaves a tombstone in its place while its pods terminate. The tombstone
+ * needs a new body, because the pod template goes with the service.
+ */
+export function deleteInForeground(
+  state: ClusterState,
+  name: ObjectName,
+  body: string,
+  nowMs: number,
+): ClusterState {
+  const marked = markDeleted(state, name, nowMs);
+  const object = findObject(marked, name);
+  if (object?.service === undefined || object.hasFinalizers) return marked;
+  const { service: awaitedService, record: _record, ...rest } = object;
+  return withObject(removeObject(marked, object), { ...rest, body, awaitedService });
+}
+
 /** Removes the marked objects that have no finalizers and are unused, and then their dependents. */
 export function collectGarbage(state: ClusterState): ClusterState {
   let next = state;
@@ -43,7 +61,8 @@ export function collectGarbage(state: ClusterState): ClusterState {
 }
 
 function isHeld(state: ClusterState, object: StoredObject): boolean {
-  const { record, hasFinalizers } = object;
+  const { record, hasFinalizers, awaitedService } = object;
+  if (awaitedService) return tasksOf(state, awaitedService).some(({ pod }) => pod !== undefined);
   if (hasFinalizers || record === undefined) return hasFinalizers;
   return rulesOf(record).isInUse?.(state, { ...object, record }) ?? false;
 }

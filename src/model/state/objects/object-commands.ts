@@ -31,6 +31,8 @@ export const objectCommandSchemas = [
   z.object({
     kind: z.literal("delete_object"),
     object: objectName,
+    /** Leaves a tombstone with this body until the workload's tasks have exited. */
+    tombstone: text.optional(),
     basedOn: z.number(),
     nowMs: z.number(),
   }),

@@ -30,6 +30,8 @@ export type StoredObject = ObjectName & {
   readonly record?: ObjectRecord;
   /** The service that a workload compiles to. */
   readonly service?: ServiceKey;
+  /** Marks a tombstone, which stays until the tasks of this removed service have exited. */
+  readonly awaitedService?: ServiceKey;
 };
 
 /** Keyed by {@link objectKey}. */

@@ -12,6 +12,8 @@ export const schedulingCommandSchemas = [
     taskId: taskIdSchema,
     /** Asserts that a sandboxed task has exited, without waiting for its node to confirm that. */
     isForced: z.boolean().optional(),
+    /** Replaces the template's grace period, unless the task is already stopping. */
+    graceMs: z.int().nonnegative().optional(),
     /** Makes it an eviction, which disruption budgets limit. Lists their pods that are ready. */
     ready: z.array(taskIdSchema).optional(),
     nowMs: z.number(),

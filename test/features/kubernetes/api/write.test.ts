@@ -72,6 +72,8 @@ t.test("bad requests get a Status and change nothing", async (t) => {
     [403, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {}],
     [404, "GET", `${accounts}/default/constructor`],
     [400, "GET", `${accounts}/a%2Fb`],
+    [403, "POST", `${accounts}/default/token`, {}],
+    [410, "GET", `${accounts}?resourceVersion=1&resourceVersionMatch=Exact`],
     [400, "GET", `${accounts}?labelSelector=a+in+b`],
     [400, "DELETE", `${accounts}?fieldSelector=spec.x=1`],
     [400, "GET", `${accounts}?watch=1&timeoutSeconds=x`],
@@ -143,4 +145,12 @@ t.test("ResourceQuotas set the native quota to their lowest limits", async (t) =
   await kube.delete("ResourceQuota", "a");
   t.strictSame(kube.cluster.state.quotas.get("default"), { tasks: 2 });
   await t.rejects(kube.apply(quota("c", { secrets: 1 })), /422.*spec.hard\[secrets\]/);
+});
+
+t.test("a built-in object keeps its age when it is edited", async (t) => {
+  await using kube = await KubeHarness.start();
+  const { creationTimestamp } = (await kube.get("ServiceAccount", "default")).metadata;
+  t.has(await kube.apply(account("default", { labels: { a: "b" } })), {
+    metadata: { creationTimestamp },
+  });
 });
