@@ -46,14 +46,22 @@ export function startsBeforeMain({ role, template }: TaskContainer): boolean {
  * largest init container if that is higher.
  */
 export function reservationOf(template: TaskTemplate): ResourceAmounts {
-  if (template.pod === undefined) return template.reservations;
+  return peakAmounts(template, "reservations");
+}
+
+/** Sums the containers that run together, unless an init container has more. */
+export function peakAmounts(
+  template: TaskTemplate,
+  side: "reservations" | "limits",
+): ResourceAmounts {
+  if (template.pod === undefined) return template[side];
   const { pod } = template;
   const sidecars = pod.others.filter(({ role }) => role === "companion");
   const initContainers = pod.others.filter(({ role }) => role === "init");
   const peak = (key: keyof ResourceAmounts) =>
     Math.max(
-      [template, ...sidecars].reduce((sum, { reservations }) => sum + (reservations[key] ?? 0), 0),
-      ...initContainers.map(({ reservations }) => reservations[key] ?? 0),
+      [template, ...sidecars].reduce((sum, each) => sum + (each[side][key] ?? 0), 0),
+      ...initContainers.map((each) => each[side][key] ?? 0),
     );
   const [cpuMillis, memoryBytes] = [peak("cpuMillis"), peak("memoryBytes")];
   return {

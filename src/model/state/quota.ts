@@ -110,11 +110,16 @@ function checkReservations(
     for (const amount of ["cpuMillis", "memoryBytes"] as const) {
       if (quota?.[amount] === undefined || chargedAmount(spec.template, amount) !== undefined)
         continue;
-      const composeKey = amount === "cpuMillis" ? "cpus" : "memory";
-      return `Namespace ${namespace} has a quota of ${formatAmount(amount, quota[amount])}, so ${key} must declare a reservation: add \`deploy.resources.reservations.${composeKey}\`.`;
+      return `Namespace ${namespace} has a quota of ${formatAmount(amount, quota[amount])}, so ${key} must declare a reservation: add \`${reservationKey(spec, amount)}\`.`;
     }
   }
   return undefined;
+}
+
+function reservationKey({ owner }: Service["spec"], amount: Amount): string {
+  const isCpu = amount === "cpuMillis";
+  if (owner) return `resources.requests.${isCpu ? "cpu" : "memory"}`;
+  return `deploy.resources.reservations.${isCpu ? "cpus" : "memory"}`;
 }
 
 function isScaleDown(before: Service | undefined, { spec }: Service, nodes: number): boolean {
@@ -129,7 +134,7 @@ function chargedAmount(
   return reservationOf(template)[amount] ?? template.limits[amount];
 }
 
-function maxTaskCount(spec: Service["spec"], nodes: number): number {
+export function maxTaskCount(spec: Service["spec"], nodes: number): number {
   const { mode } = spec;
   switch (mode.kind) {
     case "replicated":

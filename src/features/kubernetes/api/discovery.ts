@@ -10,6 +10,15 @@ import { reviews } from "./reviews.ts";
 
 const aggregatedType = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 
+/**
+ * An OpenAPI v2 document in protobuf, with only `swagger: "2.0"`. kubectl needs one to apply a
+ * `List`. Finding no schemas in it, it leaves validation to the server.
+ */
+const emptyOpenApiV2: Reply = {
+  contentType: "application/com.github.proto-openapi.spec.v2.v1.0+protobuf",
+  body: "\x0a\x032.0",
+};
+
 type Listed = Resource & { readonly endpoints: readonly Endpoint[] };
 
 /** The URL path of a group version, without the leading slash. */
@@ -45,6 +54,7 @@ export function createDiscovery(resources: readonly Resource[]) {
         compiler: "",
         platform: "linux",
       });
+    if (path === "openapi/v2") return emptyOpenApiV2;
     if (request.path[0] === "openapi") return serveOpenApi(path, request.query.get("hash"));
     if (request.path.length > 3) return undefined;
     const below = listed.filter((each) => `${apiPathOf(each)}/`.startsWith(`${path}/`));

@@ -10,6 +10,7 @@ import {
   objectsInNamespace,
   recordsOf,
 } from "../../../model/state/objects/stored-object.ts";
+import { checkSecurityLabels } from "../admission/pod-security.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import { escapeName, nameOf } from "../object.ts";
 import type { RequestContext, Resource } from "../resource.ts";
@@ -85,14 +86,7 @@ export const namespaceResource: Resource<INamespace> = {
       setNameLabel(object);
       object.spec = { finalizers: ["kubernetes"] };
     },
-    validate: ({ metadata }, { findings }) => {
-      const key = "pod-security.kubernetes.io/enforce";
-      if ((metadata?.labels?.[key] ?? "privileged") !== "privileged")
-        findings.forbidden(
-          `metadata.labels[${key}]`,
-          "Skein does not enforce Pod Security levels. Remove the label, and use tokens with the role deploy, which cannot run privileged pods",
-        );
-    },
+    validate: checkSecurityLabels,
     compile: () => ({ record: { type: "namespace" } }),
     checkDelete,
     present: (document, { deletedAtMs }) => ({

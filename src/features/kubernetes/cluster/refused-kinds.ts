@@ -12,14 +12,4 @@ export const refusedResources: readonly Resource[] = [
     readOnlyReason:
       "Skein runs applications, but not operators or custom resources. Deploy the application itself, without its operator",
   },
-  {
-    group: "",
-    version: "v1",
-    kind: "LimitRange",
-    plural: "limitranges",
-    shortNames: ["limits"],
-    isNamespaced: true,
-    readOnlyReason:
-      "Skein would not enforce it. Set resources on each container, and limit the namespace with a ResourceQuota",
-  },
 ];

@@ -1,10 +1,11 @@
 import { rbacResources } from "../access/rbac.ts";
 import { serviceAccountResource } from "../access/service-account.ts";
+import { limitRangeResource } from "../admission/limit-range.ts";
 import { createEventResource } from "../cluster/events.ts";
 import { createMetricsResources } from "../cluster/metrics.ts";
 import { namespaceResource } from "../cluster/namespace.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
-import { resourceQuotaResource } from "../cluster/resource-quota.ts";
+import { createQuotaResource } from "../cluster/resource-quota.ts";
 import { networkPolicyResource } from "../policies/network-policy.ts";
 import type { Resource } from "../resource.ts";
 import { routeResources } from "../routes/resources.ts";
@@ -25,7 +26,7 @@ import type { KubernetesDeps } from "./deps.ts";
 /** All kinds, in the order of `kubectl get all`. A group's first version is the preferred one. */
 export function createResources(deps: KubernetesDeps): readonly Resource[] {
   const workloads = workloadResources(deps);
-  return [
+  const resources: readonly Resource[] = [
     ...workloads,
     serviceResource,
     endpointsResource,
@@ -36,7 +37,7 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     priorityClassResource,
     nodeResource,
     namespaceResource,
-    resourceQuotaResource,
+    limitRangeResource,
     createConfigMapResource(deps),
     createSecretResource(deps.valueSets),
     claimResource,
@@ -50,4 +51,5 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     createEventResource(deps, workloads.find(({ kind }) => kind === "Pod")?.derived),
     ...createMetricsResources(deps),
   ];
+  return [...resources, createQuotaResource(resources)];
 }

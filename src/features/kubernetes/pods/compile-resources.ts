@@ -1,4 +1,5 @@
 import type { IContainer } from "kubernetes-models/v1/Container";
+import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
 import type { PodContainer } from "../../../model/spec/index.ts";
 import { parseQuantity } from "../quantity.ts";
 import { mergeParts, type Part, type PodContext } from "./pod-context.ts";
@@ -45,4 +46,30 @@ function toAmounts({ cpu, memory }: Record<string, string | number>) {
 function toCount(quantity: string | number | undefined, scale = 1): number | undefined {
   const count = Math.ceil((parseQuantity(quantity) ?? 0) * scale - 1e-6);
   return count > 0 ? Math.min(count, Number.MAX_SAFE_INTEGER) : undefined;
+}
+
+type Amounts = Readonly<Record<string, string | number>> | undefined;
+
+/** Adds the requests and limits that containers lack. An own limit also stands for the request. */
+export function withDefaultResources(
+  spec: IPodSpec,
+  defaultsOf: (container: IContainer) => { limits: Amounts; requests: Amounts },
+): IPodSpec {
+  const complete = (container: IContainer): IContainer => {
+    const [own, defaults] = [container.resources, defaultsOf(container)];
+    const resources = {
+      ...own,
+      ...(defaults.limits && { limits: { ...defaults.limits, ...own?.limits } }),
+      ...(defaults.requests && {
+        requests: { ...defaults.requests, ...own?.limits, ...own?.requests },
+      }),
+    };
+    return { ...container, resources };
+  };
+  const { containers, initContainers } = spec;
+  return {
+    ...spec,
+    containers: containers.map(complete),
+    ...(initContainers && { initContainers: initContainers.map(complete) }),
+  };
 }

@@ -5,8 +5,10 @@ import type { ISecurityContext } from "kubernetes-models/v1/SecurityContext";
 import type { PodContainer } from "../../../model/spec/service-spec.ts";
 import type { Part, PodContext } from "./pod-context.ts";
 
-export function compileSecurity(container: IContainer, { spec }: PodContext): Part<PodContainer> {
+export function compileSecurity(container: IContainer, pod: PodContext): Part<PodContainer> {
+  const { spec } = pod;
   const context = { ...spec.securityContext, ...container.securityContext };
+  if (!context.appArmorProfile) checkAppArmorAnnotation(container, pod);
   const { capabilities, fsGroup, supplementalGroups = [] } = context;
   const groups = [...new Set([fsGroup ?? [], supplementalGroups].flat())].map(String);
   const securityOptions = listSecurityOptions(context);
@@ -25,6 +27,18 @@ export function compileSecurity(container: IContainer, { spec }: PodContext): Pa
     engine: Object.keys(engine).length > 0 ? engine : undefined,
     lifecycle: { group: context.runAsGroup, requiresNonRoot: context.runAsNonRoot || undefined },
   };
+}
+
+/** Kubernetes still honors this predecessor of `appArmorProfile`. */
+function checkAppArmorAnnotation(
+  { name }: IContainer,
+  { annotations, path, findings }: PodContext,
+) {
+  const key = `container.apparmor.security.beta.kubernetes.io/${name}`;
+  const at = path.replace(/spec$/, `metadata.annotations[${key}]`);
+  const detail = "has no effect. Set securityContext.appArmorProfile";
+  if (annotations[key] === "unconfined") findings.warn(at, detail);
+  if (annotations[key]?.startsWith("localhost/")) findings.forbidden(at, `it ${detail}`);
 }
 
 function normalizeCapabilities(names: readonly string[] = []): readonly string[] {

@@ -39,6 +39,7 @@ import { withBarePodDefaults } from "./bare-pod-defaults.ts";
 import { identifyComposePod, kubeContainerName, podOfTask } from "./find-task.ts";
 import { listPendingSlots, type PendingSlot } from "./pending-slots.ts";
 import { observeTask, pendingPod, placedPod } from "./pod-status.ts";
+import { withCompiledResources } from "./render-pod.ts";
 import { planPodStop } from "./stop-pod.ts";
 
 export type Pod = WithSpec<IPod>;
@@ -161,7 +162,8 @@ function instantiate(
   task: Pick<Task, "revision" | "run">,
 ) {
   const controller = controllerOf(service, task);
-  const template = podTemplateOf(service, service.templates.get(task.revision));
+  const compiled = service.templates.get(task.revision) ?? service.spec.template;
+  const template = podTemplateOf(service, compiled);
   const set =
     controller.kind === "StatefulSet" ? findDocument<IStatefulSet>(view, service)?.spec : undefined;
   const { metadata: { annotations } = {}, spec = { containers: [] } } = withClaimVolumes(
@@ -179,7 +181,7 @@ function instantiate(
       ownerReferences: [toOwnerReference(controller)],
     },
     spec: {
-      ...withBarePodDefaults(spec),
+      ...withBarePodDefaults(withCompiledResources(spec, compiled)),
       ...(set && { hostname: name }),
       ...(set?.serviceName && { subdomain: set.serviceName }),
     },

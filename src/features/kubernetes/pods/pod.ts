@@ -4,7 +4,8 @@ import type { IContainer } from "kubernetes-models/v1/Container";
 import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
 import { toPodUpdate } from "../../../model/spec/pods/pod-update.ts";
 import type { StoredObject } from "../../../model/state/objects/stored-object.ts";
-import { nameOf } from "../object.ts";
+import { withRangeDefaults } from "../admission/limit-range.ts";
+import { nameOf, namespaceOf } from "../object.ts";
 import type { Resource, View, WriteContext } from "../resource.ts";
 import { evictionAction } from "../scheduling/disruption-budget.ts";
 import { compileService, findService, type ServicePlan } from "../workloads/compile-service.ts";
@@ -49,8 +50,11 @@ export function podResource(images: ImagePinner): Resource<Pod> {
         setPodDefaults(pod.spec);
         pod.spec = withBarePodDefaults(pod.spec);
       },
-      prepare({ spec }, { previous }) {
-        if (previous?.spec.nodeName) spec.nodeName ??= previous.spec.nodeName;
+      prepare(pod, context) {
+        const { previous } = context;
+        if (previous?.spec.nodeName) pod.spec.nodeName ??= previous.spec.nodeName;
+        if (!previous)
+          pod.spec = withRangeDefaults({ ...context, namespace: namespaceOf(pod) }, pod.spec);
       },
       validate,
       compile: (pod, context) => compile(pod, context, images),

@@ -14,6 +14,7 @@ import {
 } from "../../../model/spec/index.ts";
 import { escapeName } from "../object.ts";
 import { formatCpu, formatMemory } from "../quantity.ts";
+import { withDefaultResources } from "./compile-resources.ts";
 import { kubeContainerName, serviceLabel } from "./find-task.ts";
 import { setPodDefaults } from "./pod-defaults.ts";
 
@@ -55,6 +56,15 @@ function renderContainer(name: string, template: TaskTemplate): IContainer {
     ...(engine?.openStdin && { stdin: true }),
     ...(engine?.tty && { tty: true }),
   };
+}
+
+/** Adds the defaults that a LimitRange gave to a compiled template, and that its source lacks. */
+export function withCompiledResources(spec: IPodSpec, template: TaskTemplate): IPodSpec {
+  return withDefaultResources(spec, ({ name }) => {
+    const { limits = {}, reservations = {} } =
+      containersOf(template).find((each) => each.name === name)?.template ?? {};
+    return { limits: renderAmounts(limits), requests: renderAmounts(reservations) };
+  });
 }
 
 function renderAmounts({ cpuMillis, memoryBytes }: ResourceAmounts) {

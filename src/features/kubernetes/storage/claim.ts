@@ -14,8 +14,10 @@ import {
 import { describeLoss } from "../../../model/state/index.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { hasRecord, type StoredObject } from "../../../model/state/objects/stored-object.ts";
+import { checkRanges } from "../admission/limit-range.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
+import { namespaceOf } from "../object.ts";
 import type { RequestContext, Resource, View, WriteContext } from "../resource.ts";
 import { checkSelector, toSelector } from "../selectors.ts";
 import {
@@ -71,9 +73,17 @@ export function checkClaim(findings: Findings, path: string, { spec = {} }: Clai
 
 function validate(
   claim: IPersistentVolumeClaim,
-  { findings, previous }: WriteContext<IPersistentVolumeClaim>,
+  { findings, previous, view }: WriteContext<IPersistentVolumeClaim>,
 ) {
   checkClaim(findings, "spec", claim);
+  const bytes = bytesOf(claim.spec?.resources?.requests);
+  if (bytes !== bytesOf(previous?.spec?.resources?.requests))
+    checkRanges(
+      { view, findings, namespace: namespaceOf(claim) },
+      claimKind,
+      "spec.resources",
+      () => bytes,
+    );
   if (previous === undefined) return;
   const [before, after] = [previous.spec ?? {}, claim.spec ?? {}];
   // The binding sets these two, so a manifest need not repeat them.

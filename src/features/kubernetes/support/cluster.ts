@@ -4,7 +4,9 @@ export const clusterVerdicts: Verdicts = {
   ...works("Namespace", "spec"),
   ...works("NamespaceSpec", "finalizers", "always `kubernetes`"),
   ...works("ResourceQuota", "spec"),
-  ...works("ResourceQuotaSpec", "hard", "pods, and requests of CPU and memory"),
+  ...works("ResourceQuotaSpec", "hard", "pods, CPU, memory, storage requests and object counts"),
+  ...works("LimitRangeSpec", "limits", "Applied when a pod template or claim is written"),
+  ...works("LimitRangeItem", "type min max default defaultRequest maxLimitRequestRatio"),
   ...refused(
     "ResourceQuotaSpec",
     "scopes scopeSelector",

@@ -10,9 +10,12 @@ import { type ServiceSpec, submittedServiceSchema } from "../../../model/spec/se
 import { type ClusterState, type Service, sameValue } from "../../../model/state/index.ts";
 import type { StoredObject } from "../../../model/state/objects/stored-object.ts";
 import { validateServiceName } from "../../../model/state/validate-names.ts";
+import { checkPodRanges, withRangeDefaults } from "../admission/limit-range.ts";
+import { checkPodSecurity } from "../admission/pod-security.ts";
 import { type KubeObject, nameOf, namespaceOf } from "../object.ts";
 import { compilePod, withPodSettings } from "../pods/compile-pod.ts";
 import { mergeParts, type PodContext, withoutUndefined } from "../pods/pod-context.ts";
+import { withCompiledResources } from "../pods/render-pod.ts";
 import type { View, WriteContext } from "../resource.ts";
 import type { ImagePinner } from "./image-pinner.ts";
 import { newRevisionHash, podTemplateOf } from "./workload.ts";
@@ -62,10 +65,18 @@ export async function compileService(
   const uid = owner.metadata?.uid ?? "";
   const hash = newRevisionHash(uid, (current?.revision ?? 0) + 1);
   const { settings, naming, template } = plan(hash);
-  const { metadata = {}, spec = { containers: [] } } = template;
+  const { metadata = {}, spec: written = { containers: [] } } = template;
   const { labels = {}, annotations = {} } = metadata;
-  const pod: PodContext = { spec, path, labels, annotations, namespace, owner, findings, view };
   const known = current && findCompiled(current, source, naming);
+  const spec = known
+    ? withCompiledResources(written, known)
+    : withRangeDefaults({ view, namespace, findings }, written);
+  const pod: PodContext = { spec, path, labels, annotations, namespace, owner, findings, view };
+  // A workload that predates a policy can still be scaled.
+  if (!known || !sameValue(known, current.spec.template)) {
+    checkPodSecurity(pod);
+    checkPodRanges(pod);
+  }
   const base: ServiceSpec = {
     namespace,
     name: current?.spec.name ?? chooseServiceName(view.state, owner),

@@ -1,6 +1,6 @@
 import type { CommandOf } from "../apply-result.ts";
 import { rulesOf } from "../objects/rules-by-type.ts";
-import { describeObject, findObject } from "../objects/stored-object.ts";
+import { describeObject, findObject, recordsOf } from "../objects/stored-object.ts";
 import { admitValueSetChange } from "../secrets/value-set-rules.ts";
 import { findValueSet } from "../secrets/value-sets.ts";
 import { checkNamespace, type Denial, forbidden } from "./policies.ts";
@@ -25,7 +25,7 @@ export function admitObject(
   }
   if (findValueSet(tenant.state, object)) return admitValueSetChange(tenant, object);
   const removesQuota = isNamespace
-    ? tenant.state.quotas.has(object.name)
+    ? tenant.state.quotas.has(object.name) || recordsOf(tenant.state, "quota", object.name).size > 0
     : findObject(tenant.state, object)?.record?.type === "quota";
   return removesQuota ? adminOnly("that would remove a quota") : undefined;
 }

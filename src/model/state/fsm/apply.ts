@@ -5,6 +5,7 @@ import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import { checkTokenValidity, type TokenAuthority } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { reconcilePublications } from "../frontends/frontend-rules.ts";
+import { checkMeteredQuotas } from "../objects/metered-quota.ts";
 import { setQuota } from "../quota.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
@@ -52,6 +53,8 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
   const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
   const owned = reconcileOwners(before, cause, reconcileClaims(before, command, reconciled));
+  const refusal = checkMeteredQuotas(before, owned.state, command);
+  if (refusal !== undefined) return rejected({ ...before, index }, "quota_exceeded", refusal);
   // A port that was just released may pass to a frontend, which then owns it.
   const published = reconcilePublications(before, owned);
   return published.state === owned.state ? owned : reconcileOwners(owned.state, cause, published);

@@ -11,9 +11,20 @@ import { valueSetRecordSchema } from "../secrets/value-set-record.ts";
 
 const limit = z.int().nonnegative().optional();
 
+/** A quantity that a quota can limit, besides those of the native quota. */
+const meterSchema = z.discriminatedUnion("kind", [
+  z.object({ kind: z.literal("objects"), of: z.string() }),
+  z.object({ kind: z.literal("limits"), of: z.enum(["cpuMillis", "memoryBytes"]) }),
+  z.object({ kind: z.enum(["claimed-bytes", "node-ports", "load-balancers"]) }),
+]);
+
+export type QuotaMeter = z.infer<typeof meterSchema>;
+
 const quotaRecordSchema = z.object({
   type: z.literal("quota"),
   limits: z.object({ cpuMillis: limit, memoryBytes: limit, tasks: limit }),
+  /** The name is for messages. */
+  metered: z.array(z.object({ name: z.string(), meter: meterSchema, max: z.number() })).optional(),
 });
 
 export const objectRecordSchema = z.discriminatedUnion("type", [

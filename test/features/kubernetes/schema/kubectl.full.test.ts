@@ -55,6 +55,13 @@ t.test(
       /unknown field "spek"/,
     );
 
+    const listOf = (item: object) => ({ apiVersion: "v1", kind: "List", items: [item] });
+    await kubectl("apply -f -", listOf(withVariables("C", "D")));
+    await t.rejects(
+      kubectl("apply -f -", listOf({ ...withVariables("C"), spek: {} })),
+      /unknown field "spek"/,
+    );
+
     await kubectl("create deployment by-protobuf --image=web --replicas=0");
     t.equal((await harness.get("Deployment", "by-protobuf")).spec.replicas, 0);
 

@@ -1,11 +1,19 @@
 // Checks that several parts of a pod spec need.
 
+import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
 import type { Findings } from "../../findings.ts";
 import { checkName, type NameRule } from "../../names.ts";
 
 /** The items of a list, each with its path. */
 export function itemsAt<T>(path: string, items: readonly T[] = []): [path: string, item: T][] {
   return items.map((item, i) => [`${path}[${i}]`, item]);
+}
+
+/** The init and application containers of a pod, each with its path. */
+export function containersAt(path: string, spec: IPodSpec) {
+  return (["initContainers", "containers"] as const).flatMap((field) =>
+    itemsAt(`${path}.${field}`, spec[field]),
+  );
 }
 
 /** An absent value passes. */
