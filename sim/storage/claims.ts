@@ -10,8 +10,11 @@ import {
   objectsInNamespace,
   type StoredObject,
 } from "../../src/model/state/objects/stored-object.ts";
+import type { StorageCluster } from "./cluster.ts";
+import type { StorageContext } from "./context.ts";
 import type { Project } from "./project.ts";
-import type { Scenario } from "./scenario.ts";
+
+type Scenario = { readonly cluster: StorageCluster; readonly context: StorageContext };
 
 /** `kubectl apply --prune`, with the workloads first and the class last. */
 export function applyManifests(

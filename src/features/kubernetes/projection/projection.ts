@@ -48,7 +48,7 @@ export class Projection {
     }
     const kind = this.#kinds.get(resource) ?? this.#activate(resource);
     kind.readAtMs = this.#backend.clock.monotonic();
-    if (kind.ready) await raceAbort(kind.ready, signal);
+    if (kind.ready !== undefined) await raceAbort(kind.ready, signal);
     const view = this.#backend.view();
     if (kind.seen?.state !== view.state || kind.seen.observations !== view.observations) {
       kind.cache.update({ ...view, recheck: () => this.#recheck(kind) });

@@ -2,7 +2,7 @@ import type { Task } from "../../../../src/model/state/index.ts";
 import { findValueSet } from "../../../../src/model/state/secrets/value-sets.ts";
 import type { Document, KubeHarness } from "../harness.ts";
 
-export const options = { signal: new AbortController().signal };
+export const options: { readonly signal: AbortSignal } = { signal: new AbortController().signal };
 
 export function object(kind: string, name: string, fields: object = {}): Document {
   const apiVersion = kind.includes("Role") ? "rbac.authorization.k8s.io/v1" : "v1";
