@@ -50,7 +50,10 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   });
   const { runtime, runtimeKind } = await startRuntime(local);
   const member = { ...connected, raft, gossip, observations, submit, runtime, runtimeKind };
-  exitWhenRemoved(member);
+  exitWhenRemoved(member, async (options) => {
+    const { TaskDirectories } = await import("../features/volumes/io/pods/task-directories.ts");
+    await new TaskDirectories(member.paths.data).removeAll(options);
+  });
 
   const trust = startTrust(member);
   resources.use(startVoterLoop({ ...member, mayVote: trust.mayVote }));

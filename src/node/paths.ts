@@ -62,6 +62,11 @@ export function podFilesPath(nodeId: string): string {
   return `${sharedMemoryPath(nodeId)}-pods`;
 }
 
+/** The scratch space of pods. All in it gets deleted, and a custom data directory may be shared. */
+export function podScratchPath(dataDirectory: string): string {
+  return join(dataDirectory, "skein-pod-scratch");
+}
+
 export function resolveNodePaths(dataDirectory: string): Paths {
   const run = dataDirectory === systemDataDirectory ? "/run/skein" : dataDirectory;
   const remoteApiSocket = join(run, "skein-remote.sock");

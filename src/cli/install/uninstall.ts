@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { createApiClient } from "../../api/client/io/create-client.ts";
 import { socketTransport } from "../../api/client/io/http-transport.ts";
 import { firewallTableName } from "../../features/firewall/firewall-rules.ts";
+import { TaskDirectories } from "../../features/volumes/io/pods/task-directories.ts";
 import { messageOf } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { isInRange, parseCidr } from "../../model/state/index.ts";
@@ -94,6 +95,7 @@ export async function uninstall(
     );
   }
   if (member) steps.push(...planCleanup(settings, member, resources));
+  if (resources || flags.purge) steps.push(...planPodCleanup(session, paths.data));
   if (flags.purge) steps.push(...planPurge(paths.data, resources, volumes));
   steps.push(...(await planUserCacheRemoval(settings)), ...(await planGroupRemoval(settings)));
   steps.push(...(await planServiceRemoval()));
@@ -233,6 +235,14 @@ function planCleanup(
       apply: removeNetworking,
     },
   ];
+}
+
+/** Precedes a purge, which would otherwise descend into whatever a pod has left mounted. */
+function planPodCleanup({ signal }: Session, data: string): readonly InstallStep[] {
+  const directories = new TaskDirectories(data);
+  if (directories.list().length === 0) return [];
+  const description = "unmount the volumes of its pods, and remove their emptyDirs";
+  return [{ description, apply: () => directories.removeAll({ signal }) }];
 }
 
 function planPurge(

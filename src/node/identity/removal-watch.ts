@@ -1,5 +1,5 @@
 import type { ContainerRuntime } from "../../agent/runtime/index.ts";
-import { type Logger, messageOf, nodeId } from "../../lib/index.ts";
+import { type Abortable, type Logger, messageOf, nodeId } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
 import { dropClusterKey } from "../../transport/io/pki/cluster-key.ts";
 import type { LocalContext, NodeContext } from "../context.ts";
@@ -12,6 +12,7 @@ const cleanupTimeoutMs = 30_000;
  */
 export function exitWhenRemoved(
   context: LocalContext & Pick<NodeContext, "proxy" | "runtime">,
+  afterContainers: (options: Abortable) => Promise<void>,
 ): void {
   const { removedBy, settings, state, proxy, runtime, logger, onFatal, resources } = context;
   const { dataDirectory } = settings;
@@ -20,6 +21,7 @@ export function exitWhenRemoved(
     if (removedBy.get() === undefined) return;
     await removeContainers(runtime, logger);
     await proxy.stop();
+    await afterContainers({ signal: timeoutSignal(cleanupTimeoutMs) });
   });
   const end = () => {
     const by = removedBy.get();

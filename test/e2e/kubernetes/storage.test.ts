@@ -153,7 +153,7 @@ async function testPodVolumes(t: Test, kube: KubeCluster, shared: string) {
     kube,
     "nothing of the pods is left",
     () =>
-      readdirSync(join(hosts.dataPath(1), "scratch")).length === 0 &&
+      readdirSync(join(hosts.dataPath(1), "skein-pod-scratch")).length === 0 &&
       !hosts.exec(1, ["cat", "/proc/mounts"]).stdout.includes("skein-mounts") &&
       volumesOn(kube, 1) === "",
   );

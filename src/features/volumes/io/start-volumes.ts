@@ -1,20 +1,26 @@
 // Starts volume management on a node: handlers, prestart hooks, locks and scheduled exports.
 
+import { existsSync } from "node:fs";
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { type Abortable, filterChanges, startController } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  filterChanges,
+  messageOf,
+  startController,
+  whenCell,
+} from "../../../lib/index.ts";
+import { lazy } from "../../../lib/lazy.ts";
 import { volumeOwnership } from "../../../model/state/admission/owners.ts";
 import type { Ownership } from "../../../model/state/admission/resource.ts";
 import { nodeName, usesOfVolume } from "../../../model/state/index.ts";
 import { recordsOf } from "../../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { type PrestartHook } from "../../../node/feature.ts";
+import { podScratchPath } from "../../../node/paths.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
-import { Provisioner } from "../provisioner.ts";
-import { onChange, startStorageControllers } from "../storage-controllers.ts";
+import { startStorageControllers } from "../storage-controllers.ts";
 import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
 import { LocalVolumes } from "./local-volumes.ts";
-import { PodMounts } from "./pods/pod-mounts.ts";
-import { volumeBackends } from "./pods/volume-backends.ts";
 import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
 import { storageHandlers } from "./storage-handlers.ts";
@@ -103,42 +109,29 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
       offeredPaths: local.offeredPaths,
     }),
   );
-  const provisioner = new Provisioner({ ...deps, ...volumeBackends(deps, local) });
-  const pods = new PodMounts(deps, local, provisioner);
-  const whenSettled = (
-    select: () => readonly unknown[],
-    reconcile: (pass: Abortable) => Promise<void>,
-  ) =>
-    startController({
-      ...common,
-      watch: [isSettled, onChange(state, select)(), onChange(observations, select)()],
-      reconcile: async (pass) => {
-        if (isSettled.get() && runtime.volumes) await reconcile(pass);
-      },
-    });
-  running.use(
-    whenSettled(
-      () => [recordsOf(state.get(), "volume")],
-      (pass) => provisioner.reclaim(pass),
-    ),
+  const loadPods = lazy(async () =>
+    (await import("./pods/start-pod-storage.ts")).startPodStorage(deps, local, common),
   );
-  const ownTasks = () => observations.get().reports.get(deps.self)?.tasks;
-  running.use(
-    whenSettled(
-      () => pods.listEnded().map(ownTasks),
-      (pass) => pods.removeEnded(pass),
-    ),
-  );
+  const forPods =
+    (hook: "resolveClaims" | "holdVolumes" | "bindPaths"): PrestartHook =>
+    async (request, options) =>
+      request.pod ? await (await loadPods())[hook](request, options) : request;
+  const hadPods = existsSync(podScratchPath(deps.dataDirectory));
+  whenCell(state, (now) => hadPods || recordsOf(now, "volume").size > 0, deps)
+    .then(loadPods, () => undefined)
+    .catch((error: unknown) =>
+      logger.error({ error: messageOf(error) }, "cannot start the storage of pods"),
+    );
   running.defer(() => shutdown.abort());
   const prepare = prepareMounts(context, local, guard);
 
   return {
     probes,
     warnings: () => exports.warnings(),
-    prestart: chain(pods.resolveClaims, prepare),
-    sandboxPrestart: chain(pods.holdVolumes, prepare),
+    prestart: chain(forPods("resolveClaims"), prepare),
+    sandboxPrestart: chain(forPods("holdVolumes"), prepare),
     claimStorage: claimStorage(context, guard),
-    bindPaths: pods.bindPaths,
+    bindPaths: forPods("bindPaths"),
     handlers: {
       ...bindHandlers(volumeHandlers, context),
       ...bindHandlers(storageHandlers, context),

@@ -8,6 +8,7 @@ import { isPathWithin, readMounts } from "../../../../agent/runtime/io/mount-tab
 import type { FileOwner } from "../../../../agent/runtime/user-remap.ts";
 import { type Abortable, type TaskId, taskId } from "../../../../lib/index.ts";
 import type { MountSpec } from "../../../../model/spec/index.ts";
+import { podScratchPath } from "../../../../node/paths.ts";
 import { runTool } from "./run-tool.ts";
 import { openSubpath, pathOfHandle } from "./untrusted-tree.ts";
 
@@ -25,7 +26,7 @@ export class TaskDirectories {
   readonly #mounts: string;
 
   constructor(dataDirectory: string) {
-    this.#scratch = resolve(dataDirectory, "scratch");
+    this.#scratch = resolve(podScratchPath(dataDirectory));
     this.#mounts = join("/run/skein-mounts", digest(this.#scratch));
   }
 
@@ -100,6 +101,11 @@ export class TaskDirectories {
     await runTool(["rm", "-rf", "--one-file-system", scratch], options);
   }
 
+  /** For a node that leaves, after its containers were removed. */
+  async removeAll(options: Abortable): Promise<void> {
+    for (const task of this.list()) await this.remove(task, options);
+  }
+
   async #onDisk(task: TaskId): Promise<string> {
     const path = join(this.#scratch, task);
     await mkdir(path, { recursive: true, mode: 0o700 });
@@ -111,6 +117,8 @@ export class TaskDirectories {
    * finds nothing, instead of an empty directory in place of the data.
    */
   async #inMemory(access: TaskAccess): Promise<string> {
+    // A restarted daemon looks for mounts only if it finds scratch space.
+    await this.#onDisk(access.task);
     const path = join(this.#mounts, access.task);
     await mountMemory(path, `mode=700,uid=${access.root.uid}`, access);
     return path;
