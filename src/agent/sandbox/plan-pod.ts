@@ -1,9 +1,12 @@
 // Plans a sandboxed pod, whose containers start in order and restart one at a time.
 
+import { splitServiceKey } from "../../lib/index.ts";
 import { containerImages, drainTimeMs } from "../../model/spec/index.ts";
+import { claimSpecsOf } from "../../model/state/claims/claim-mounts.ts";
 import type { NodeAction, NodePlanInput, TaskPlan } from "../node-plan.ts";
+import { containerLabels } from "../runtime/container-labels.ts";
 import type { Container } from "../runtime/index.ts";
-import { isSandbox, sandboxName, sandboxRunOf } from "../runtime/sandbox.ts";
+import { isSandbox, isSandboxed, sandboxName, sandboxRunOf } from "../runtime/sandbox.ts";
 import { containerNameOf, emptyTaskRecord, restartsOf, type TaskRecord } from "../task-record.ts";
 import {
   deadlineOf,
@@ -37,9 +40,26 @@ export function planSandboxedPod(input: NodePlanInput, pod: Pod): TaskPlan {
   // The containers are kept for their logs.
   if (isEnding(task, record) || isFencedOff)
     return running.length === 0 ? { record } : { record, action: buildStop(pod, running) };
+  if (running.length === 0 && awaitsOrphans(input, pod)) return { record };
   const stranded = running.filter((each) => each.record.stopCause !== undefined);
   if (stranded.length > 0) return { record, action: buildStop(pod, stranded) };
   return planUnhealthy(input, pod, record, running) ?? planStart(input, pod, record, members);
+}
+
+/**
+ * A pod that was deleted by force leaves the state while it still runs, so only its node can keep a
+ * second writer off its claims. Which those were is no longer known.
+ */
+function awaitsOrphans({ containers, tasks }: NodePlanInput, { task, template }: Pod): boolean {
+  if (claimSpecsOf(template).length === 0) return false;
+  const prefix = `${splitServiceKey(task.service).namespace}/`;
+  return containers.some(
+    (each) =>
+      each.state.kind === "running" &&
+      isSandboxed(each) &&
+      each.labels[containerLabels.service]?.startsWith(prefix) &&
+      !tasks.some(({ id }) => id === each.taskId),
+  );
 }
 
 function planRemoval(

@@ -1,9 +1,9 @@
 import t from "tap";
 import type { AgentOptions, TaskIncident } from "../../../src/agent/index.ts";
 import { RuntimeError } from "../../../src/agent/runtime/errors.ts";
-import { MemoryRuntime } from "../../../src/agent/runtime/index.ts";
+import { containerLabels, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
 import { containerNameOf } from "../../../src/agent/task-record.ts";
-import { nodeId } from "../../../src/lib/index.ts";
+import { nodeId, taskId } from "../../../src/lib/index.ts";
 import type { LifecycleSpec, ProbeSpec } from "../../../src/model/spec/pods/lifecycle-spec.ts";
 import type { PodContainer, TaskTemplate } from "../../../src/model/spec/service-spec.ts";
 import { countCrashes, isServing } from "../../../src/model/state/index.ts";
@@ -38,6 +38,7 @@ type PodOptions = {
   readonly others?: PodContainer[];
   readonly lifecycle?: LifecycleSpec;
   readonly condition?: TaskTemplate["restart"]["condition"];
+  readonly mounts?: TaskTemplate["mounts"];
   readonly deadlineMs?: number;
   /** The commands and starts that fail at first. */
   readonly failing?: readonly string[];
@@ -55,6 +56,7 @@ async function startPod(options: PodOptions = {}) {
     template: {
       lifecycle,
       restart: { condition, delayMs: 0, windowMs: 0 },
+      mounts: options.mounts ?? [],
       stopGracePeriodMs: 30_000,
       pod: { main: "web", others },
       sandbox: { source: "", labels: {}, annotations: {}, naming, ports: [], deadlineMs },
@@ -365,5 +367,20 @@ t.test(
     pod.node.setTasks(task({ desired: "stopped", stopGraceMs: 1_000 }));
     await pod.wait(2_500);
     t.same(pod.node.host.containers, []);
+  },
+);
+
+t.test(
+  "a pod with a claim starts only after one that was deleted by force has exited",
+  async (t) => {
+    const mounts = [{ kind: "claim", source: "data", target: "/data", readOnly: false } as const];
+    await using pod = await startPod({ mounts, ignoresSignals: "web" });
+    const countNew = () =>
+      pod.node.running.filter((each) => each.labels[containerLabels.taskId] === "next").length;
+    pod.node.setTasks(task({ id: taskId("next") }));
+    await pod.wait(5_000);
+    t.strictSame([pod.running(), countNew()], ["POD web", 0]);
+    await pod.wait(6_000);
+    t.strictSame([pod.running(), countNew()], ["POD web", 2]);
   },
 );
