@@ -14,6 +14,8 @@ export type PodRequest = {
   readonly hostname: string;
   /** The address that its servers can bind. Absent with host networking, and for the sandbox. */
   readonly address?: string;
+  /** The address by which the host knows its sandbox. */
+  readonly bridgeAddress?: string;
 };
 
 type Labelled = { readonly labels: Readonly<Record<string, string>> };

@@ -52,5 +52,8 @@ export async function preparePodNetwork(
     if (!["not_installed", "ENOENT", "EACCES"].includes(codeOf(error) ?? "")) throw error;
     problem ??= messageOf(error);
   }
-  return problem ? { pod: { ...pod, address: local }, problem } : { pod: { ...pod, address } };
+  return {
+    pod: { ...pod, address: problem ? local : address, bridgeAddress: local },
+    ...(problem && { problem }),
+  };
 }

@@ -15,6 +15,7 @@ import {
   statusOf,
   taskAddress,
 } from "../../model/state/index.ts";
+import { isIsolated, resolveTaskPolicy } from "../../model/state/policies/task-policy.ts";
 import { type DiscoveryStatus, taskSearchDomain } from "../discovery/index.ts";
 
 /** A container that reports no address within this time is assumed to have exited. */
@@ -56,6 +57,14 @@ export class StartGate {
     const task = state.get().tasks.get(request.taskId);
     if (task === undefined || state.get().addresses === undefined)
       return await runtime.run(request, { signal });
+    const sandbox = request.pod?.bridgeAddress;
+    if (sandbox !== undefined && isIsolated(resolveTaskPolicy(state.get(), task))) {
+      // Only a table that is planned after the report filters the sandbox, however late that is.
+      await whenCell(observations, (now) => statusOf(now, task)?.network?.address === sandbox, {
+        signal,
+      });
+      await whenCell(this.confirmed, (tasks) => !tasks.has(task.id), { signal });
+    }
     using cleanup = new DisposableStack();
     this.#change(() => this.#requests.add(request));
     cleanup.defer(() => this.#change(() => this.#requests.delete(request)));

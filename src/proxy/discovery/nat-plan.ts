@@ -72,7 +72,7 @@ export type NatPlan = {
   readonly groups: readonly PolicyGroup[];
   readonly podFilters?: readonly PodFilter[];
   readonly fastPaths: readonly FastPath[];
-  /** Local containers, each with a frontend that may lead back to it. */
+  /** Local containers, each with a frontend that may lead back to their own virtual IP. */
   readonly hairpins?: readonly { readonly address: string; readonly frontend: string }[];
   /** Virtual IPs whose only container is local. It receives TCP on every port. */
   readonly soleTargets?: readonly { readonly address: string; readonly target: string }[];

@@ -93,8 +93,8 @@ export function planNat(
     ),
     podFilters: planPodFilters(directory),
     fastPaths: servicePorts.flatMap((servicePort) => planFastPath(directory, servicePort) ?? []),
-    hairpins: services.flatMap(({ frontend, address, tasks }) =>
-      frontend ? bridgeAddresses(tasks).map((each) => ({ address: each, frontend: address })) : [],
+    hairpins: [...directory.containers].flatMap(([address, { task }]) =>
+      directory.listFrontendsOf(task.address).map((each) => ({ address, frontend: each.address })),
     ),
     soleTargets: services.flatMap(listEntries).flatMap((entry) => {
       if (entry.service.frontend) return [];
@@ -228,7 +228,7 @@ export function canUseFastPath(
   port: number,
 ): boolean {
   const mayLeadBack = entry.service.frontend
-    ? entry.tasks.some(({ id }) => id === task.id)
+    ? entry.tasks.some(({ address }) => address === task.address)
     : entry.address === task.address || entry.address === service.address;
   return !mayLeadBack && hasFastPath(entry, port);
 }

@@ -5,12 +5,18 @@ import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { StartGate } from "../../../src/proxy/controller/start-gate.ts";
 import type { DiscoveryStatus } from "../../../src/proxy/discovery/index.ts";
 import { template } from "../../builders.ts";
+import { objectFields } from "../../model/state/objects/builders.ts";
+import { podsOf } from "../../model/state/objects/frontend-builders.ts";
 import { DiscoveryFixture } from "../discovery/discovery-fixture.ts";
+import { PodFixture } from "../discovery/pod-fixture.ts";
 
 const request = { taskId: taskId("web1"), name: "web", template: template(), labels: {} };
 
-function startContainer(status: DiscoveryStatus) {
-  const cluster = new DiscoveryFixture().add("web");
+function startContainer(
+  status: DiscoveryStatus,
+  cluster = new DiscoveryFixture().add("web"),
+  planned: ContainerRequest = request,
+) {
   const observations = new Cell(cluster.observations);
   const controller = new AbortController();
   const { signal } = controller;
@@ -28,7 +34,7 @@ function startContainer(status: DiscoveryStatus) {
     await mayStart?.();
     return `c${launched.push(each)}`;
   };
-  const started = gate.run({ run }, request, { signal });
+  const started = gate.run({ run }, planned, { signal });
   return {
     cluster,
     observations,
@@ -88,4 +94,29 @@ t.test("an aborted start no longer counts as starting", async (t) => {
   controller.abort();
   await t.rejects(started);
   t.strictSame([launched, gate.starting.get().size], [[], 0]);
+});
+
+t.test("a container under a network policy waits for the rules of its own sandbox", async (t) => {
+  const cluster = new PodFixture().add("web", ["n1"], podsOf("web")).apply({
+    kind: "put_object",
+    object: objectFields({ kind: "NetworkPolicy", namespace: "shop", name: "deny" }),
+    record: { type: "policy", selector: [], egress: [] },
+    basedOn: 0,
+    nowMs: 0,
+  });
+  const pod = { namespace: "shop", hostname: "web", bridgeAddress: "172.17.0.9" };
+  const { observations, gate, launched, started, confirm } = startContainer(working, cluster, {
+    ...request,
+    pod,
+    networkOf: "sandbox",
+  });
+  gate.confirmed.set(new Set([request.taskId]));
+  const report = () =>
+    observations.set(cluster.setNetwork("web1", { address: pod.bridgeAddress }).observations);
+  for (const step of [report, confirm, confirm]) {
+    await new Promise(setImmediate);
+    t.equal(launched.length, 0);
+    step();
+  }
+  t.equal(await started, "c1");
 });

@@ -15,7 +15,9 @@ import { RefusalCounts } from "../../../src/proxy/discovery/refusal-counts.ts";
 import { planRoutes } from "../../../src/proxy/index.ts";
 import { LocalUsage } from "../../../src/proxy/io/upstream/local-usage.ts";
 import { downgradePlan } from "../../../src/proxy/proxy-compat.ts";
+import { serviceSpec, task, updateTasks } from "../../builders.ts";
 import { podsOf, webPort } from "../../model/state/objects/frontend-builders.ts";
+import { taskStatus } from "../../model/state/reports.ts";
 import { defined, natInputsOf } from "./discovery-fixture.ts";
 import { PodFixture } from "./pod-fixture.ts";
 
@@ -179,4 +181,24 @@ t.test("a proxy of release 0.2 gets no frontends", async (t) => {
 
 t.test("a long grace period does not prolong the drain of a pod", async (t) => {
   t.equal(drainTimeMs({ ...podsOf("db").template, stopGracePeriodMs: 86_400_000 }), 10_000);
+});
+
+t.test("a pod reaches its successor, which has its address, through the proxy", async (t) => {
+  const next = task({ id: taskId("next"), revision: 2 });
+  const cluster = webOn("n1")
+    .stop("web1")
+    .apply(
+      { kind: "put_services", specs: [serviceSpec(podsOf("new"))], nowMs: 2 },
+      updateTasks({ create: [next] }),
+    );
+  cluster.statuses.set(
+    next.id,
+    taskStatus({ taskId: next.id, network: { address: "172.17.0.9", tcp: [80], udp: [] } }),
+  );
+  const { address } = cluster.expose("web", { selector: { app: "new" } }).entry("svc:web");
+  const { sets } = buildIpTable(planNat(natInputsOf(cluster.directory())));
+  t.ok(sets.get("itself")?.elements.includes(`172.17.0.2 . ${address}`));
+  t.strictSame(await connect(cluster, "web1"), [
+    { kind: "local", address: "172.17.0.9", port: 80, from: resolver },
+  ]);
 });
