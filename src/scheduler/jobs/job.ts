@@ -1,10 +1,10 @@
 // Plans jobs: starts attempts, retries failures with backoff, and ends runs.
 
 import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
-import { encodeRunFailure } from "../../model/reasons/legacy/state.ts";
+import { encodeRunFailure, stopPrefixes } from "../../model/reasons/legacy/state.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
 import { type BatchSpec } from "../../model/spec/pods/batch-spec.ts";
-import { hasStableNames } from "../../model/spec/pods/pod-update.ts";
+import { hasStableNames, runsAtMostOnce } from "../../model/spec/pods/pod-update.ts";
 import {
   countResults,
   findUnmetConstraint,
@@ -98,15 +98,18 @@ function recordResult(draft: PlanDraft, task: Task): void {
   const { view } = draft;
   const status = view.status(task);
   const node = view.node(task.nodeId);
+  const spec = view.service(task.service)?.spec;
+  // A drain waits for a pod that cannot run again elsewhere.
+  const isRepeatable = !spec || !(hasStableNames(spec) || runsAtMostOnce(spec));
   if (rescheduleFailedStart(draft, task)) return;
   if (status !== undefined && isFinal(status)) {
     draft.finish(task, status);
   } else if (node === undefined) {
     draft.forget(task);
-  } else if (node.node.eligibility === "drain" && !view.isLost(task)) {
-    // A bare pod cannot run again elsewhere, so the drain waits for it.
-    const spec = view.service(task.service)?.spec;
-    if (!spec || !hasStableNames(spec)) draft.stop(task, "Its node is draining.");
+  } else if (!isRepeatable && view.isLost(task)) {
+    draft.stop(task, stopPrefixes.abandoned);
+  } else if (isRepeatable && node.node.eligibility === "drain" && !view.isLost(task)) {
+    draft.stop(task, "Its node is draining.");
   } else {
     const lostAtMs = view.lostAtMs(task);
     if (lostAtMs !== undefined) draft.wakeAt(lostAtMs);

@@ -17,6 +17,7 @@ export const stopPrefixes = {
   volume_locked: "Stopped while its volume is being ",
   deleted: "Deleted on request.",
   evicted: "Evicted on request.",
+  abandoned: "Its node was down for too long.",
   displaced: "Its node became unavailable during a rollout.",
 } as const;
 
@@ -69,7 +70,7 @@ const routine = [
   /^(?:A|Stopped, to start anew after a) service that it depends on was updated$/,
   /^Stopped while its volume is being \w+(?: (?:from|to) \S+)*$/,
   /^Preempted by \S+ \(priority -?\d+ > -?\d+\)$/,
-  /^(?:(?:Deleted|Evicted) on request|Its node became unavailable during a rollout)$/,
+  /^(?:(?:Deleted|Evicted) on request|Its node (?:became unavailable during a rollout|was down for too long))$/,
   /^The (?:job is suspended|run (?:was deleted|exceeded its deadline of [\w .]+))$/,
   /^Its data is not on its node$/,
   /^Scaled down to \d+ replicas?$/,

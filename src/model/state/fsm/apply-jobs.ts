@@ -1,8 +1,9 @@
 // Applies the commands that start and end job runs and suspend schedules.
 
 import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.ts";
-import { type MapDraft, withEntry } from "../../../lib/persistent-map.ts";
+import { editMap, type MapDraft, withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode } from "../../spec/index.ts";
+import { runsAtMostOnce } from "../../spec/pods/pod-update.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
@@ -84,6 +85,20 @@ export function withAttemptCounted(
     return { ...run, attempts };
   });
   return { ...service, runs };
+}
+
+/** Counts the interrupted tasks as failed if their jobs must not repeat them. */
+export function countInterruptions(
+  before: ClusterState["services"],
+  tasks: readonly Task[],
+): ClusterState["services"] {
+  const services = editMap(before);
+  for (const task of tasks) {
+    const service = services.get(task.service);
+    if (service && runsAtMostOnce(service.spec) && task.desired === "running" && !task.result)
+      services.set(task.service, withAttemptCounted(service, task, "failed"));
+  }
+  return services.finish();
 }
 
 /** Resuming a batch job restarts the deadline of its active runs. */

@@ -17,6 +17,7 @@ import { tasksOnNode } from "../task-indexes.ts";
 import { removeLegacyLocations } from "../volumes/legacy-locations.ts";
 import { withoutStorageOn } from "../volumes/storage-changes.ts";
 import { recordPlainHosts } from "./apply-https.ts";
+import { countInterruptions } from "./apply-jobs.ts";
 import { clusterVersionOf, httpsMinVersion } from "./cluster-version.ts";
 
 export function bootstrap(
@@ -194,8 +195,12 @@ function withoutNodes(state: ClusterState, nodeIds: readonly NodeId[]): ClusterS
   }
   const removedNodes = new Set([...removed].slice(-maxRemovedNodes));
   const volumeHomes = removeLegacyLocations(state.volumeHomes, nodeIds);
+  const services = countInterruptions(
+    state.services,
+    [...new Set(nodeIds)].flatMap((node) => tasksOnNode(state, node)),
+  );
   return withoutStorageOn(
-    { ...state, nodes: nodes.finish(), tasks: tasks.finish(), removedNodes, volumeHomes },
+    { ...state, services, nodes: nodes.finish(), tasks: tasks.finish(), removedNodes, volumeHomes },
     nodeIds,
   );
 }

@@ -1,5 +1,6 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
+import { stopPrefixes } from "../../reasons/legacy/state.ts";
 import { runsPerNode } from "../../spec/index.ts";
 import { hasStableNames } from "../../spec/pods/pod-update.ts";
 import {
@@ -14,7 +15,7 @@ import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
 import { volumesOfTask } from "../volumes/volume-uses.ts";
-import { applyRunChanges, withAttemptCounted } from "./apply-jobs.ts";
+import { applyRunChanges, countInterruptions, withAttemptCounted } from "./apply-jobs.ts";
 import { applyRolloutChange } from "./apply-rollout.ts";
 import { removeServices } from "./apply-services.ts";
 import { clusterVersionOf, discoveryMinVersion, storageMinVersion } from "./cluster-version.ts";
@@ -33,7 +34,12 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     const task = tasks.get(id);
     if (task !== undefined) tasks.set(id, markStopped(task, state.index, reason));
   }
-  const services = editMap(state.services);
+  const interrupted = command.stop
+    .filter(({ reason }) =>
+      [stopPrefixes.preempted, stopPrefixes.abandoned].some((each) => reason.startsWith(each)),
+    )
+    .flatMap(({ id }) => state.tasks.get(id) ?? []);
+  const services = editMap(countInterruptions(state.services, interrupted));
   for (const { id, result } of command.results ?? []) {
     const task = tasks.get(id);
     // The first result is final.
