@@ -2,6 +2,7 @@
 
 import type { IPodTemplateSpec } from "kubernetes-models/v1/PodTemplateSpec";
 import type { Service } from "../../../model/state/index.ts";
+import { currentSpec } from "../../../model/state/objects/object-backup.ts";
 import type { ObjectRecord } from "../../../model/state/objects/records.ts";
 import type { KubeObject } from "../object.ts";
 import { mergeParts, type Part } from "../pods/pod-context.ts";
@@ -54,7 +55,7 @@ export function workloadResource<T extends Workload>(
       const service = await compileService(object, source, context, images);
       const current = findService(context.view, context.stored);
       // A service that `skein stop` has stopped shows no replicas, and keeps its count.
-      const stopped = current?.spec.isStopped && !object.spec.replicas && current.spec;
+      const stopped = current?.spec.isStopped && !object.spec.replicas && currentSpec(current);
       const ownRecord = record?.(object, context);
       return {
         service: stopped ? { ...service, mode: stopped.mode, isStopped: true } : service,

@@ -55,7 +55,8 @@ function belongsInBackup(state: ClusterState, object: StoredObject): boolean {
   return service?.spec.schedule !== undefined || (last !== "succeeded" && last !== "failed");
 }
 
-function currentSpec(service: Service): ServiceSpec {
+/** The spec with the replica count that an autoscaler has chosen. */
+export function currentSpec(service: Service): ServiceSpec {
   const { spec } = service;
   if (spec.mode.kind !== "replicated") return spec;
   return {
