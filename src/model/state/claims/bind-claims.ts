@@ -1,12 +1,13 @@
 // Binds claims to existing volumes, or provisions volumes for them.
 
+import { withEntry, withoutKey } from "../../../lib/persistent-map.ts";
 import { deriveUuid, hashText } from "../../../lib/text-hash.ts";
 import { storageKind } from "../../spec/index.ts";
 import { matchesSelector } from "../../spec/pods/label-selector.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { withObject, withoutObject } from "../objects/edit-objects.ts";
 import { recordsOf } from "../objects/stored-object.ts";
-import { withRecords } from "../volumes/storage-changes.ts";
+import { storageOf } from "../volumes/storage.ts";
 import {
   awaitsErasure,
   boundVolumeOf,
@@ -79,7 +80,8 @@ export function discardVolume(state: ClusterState, volume: PersistentVolume): Cl
   const { source } = volume.record.mount;
   const record = state.storage?.get(source);
   const isBlank = record?.locations.length === 0 && !record.hasOutdatedCopies;
-  return withoutObject(isBlank ? withRecords(state, [[source, undefined]]) : state, volume);
+  const next = withoutObject(state, volume);
+  return isBlank ? { ...next, storage: withoutKey(storageOf(state), source) } : next;
 }
 
 function classNameOf(state: ClusterState, { record }: Claim): string {
@@ -181,5 +183,6 @@ function bind(
   if (kind === "bind") return bound;
   // The namespace of an earlier claim loses its access to the engine volume.
   const known = state.storage?.get(source) ?? ({ kind, isSingle: true, locations: [] } as const);
-  return withRecords(bound, [[source, { ...known, namespace }]]);
+  // Not `withRecords`, which scans a full table each time. The object limit bounds these records.
+  return { ...bound, storage: withEntry(storageOf(state), source, { ...known, namespace }) };
 }

@@ -1,6 +1,7 @@
 // The state machine's rules for frontends: allocating their addresses and ports.
 
 import { filterIndex } from "../../../lib/map-index.ts";
+import { diffMaps } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { allocateAddress, isAddressFree } from "../fsm/apply-addresses.ts";
@@ -8,7 +9,7 @@ import { withObject, withoutObject } from "../objects/edit-objects.ts";
 import type { RecordRules } from "../objects/record-rules.ts";
 import { describeObject, recordsOf } from "../objects/stored-object.ts";
 import { sameValue } from "../same-value.ts";
-import { compareFrontends, type Frontend, publishedByFrontends } from "./frontend.ts";
+import { compareFrontends, type Frontend } from "./frontend.ts";
 import { allocateNodePorts, createPortLookup, grantPublications } from "./frontend-ports.ts";
 
 export const frontendRules: RecordRules<"frontend"> = {
@@ -79,7 +80,8 @@ export function reconcilePublications(before: ClusterState, applied: ApplyResult
   if (waiting.size === 0 || applied.outcome.kind === "rejected") return applied;
   const isSame =
     (["services", "owners", "nodes"] as const).every((field) => state[field] === before[field]) &&
-    publishedByFrontends(before) === publishedByFrontends(state);
+    // Not by identity: that of an index depends on what this node has cached.
+    diffMaps(recordsOf(before, "frontend"), recordsOf(state, "frontend")).length === 0;
   if (isSame) return applied;
   for (const frontend of [...waiting.values()].sort(compareFrontends)) {
     const { record } = frontend;

@@ -9,7 +9,8 @@ import type { Task } from "../task.ts";
 import type { RecordRules } from "./record-rules.ts";
 import { type ObjectName, objectsInNamespace, recordsOf } from "./stored-object.ts";
 
-const terminatingPods = countIndex(({ pod, service }: Task) =>
+/** Counts the pods of removed workloads by namespace. */
+export const terminatingPods = countIndex(({ pod, service }: Task) =>
   pod ? [splitServiceKey(service).namespace] : [],
 );
 

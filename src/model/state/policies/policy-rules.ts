@@ -1,10 +1,9 @@
 // The state machine's rules for network policies.
 
-import { splitServiceKey } from "../../../lib/index.ts";
-import { podIdentity } from "../objects/pod-identity.ts";
+import { terminatingPods } from "../objects/namespace-rules.ts";
 import type { RecordRules } from "../objects/record-rules.ts";
 import { findNamespaceObject } from "../objects/stored-object.ts";
-import { tasksByService } from "../task-indexes.ts";
+import { podServicesIn } from "../scheduling/pod-services.ts";
 
 export const policyRules: RecordRules<"policy"> = {
   // A policy limits only the pods of its own namespace.
@@ -12,11 +11,5 @@ export const policyRules: RecordRules<"policy"> = {
   // A namespace that is being deleted keeps its policies until its pods have stopped.
   isInUse: (state, { namespace }) =>
     findNamespaceObject(state, namespace)?.deletedAtMs !== undefined &&
-    tasksByService(state)
-      .entries()
-      .some(
-        ([key, tasks]) =>
-          splitServiceKey(key).namespace === namespace &&
-          tasks.some((task) => podIdentity(state, task)),
-      ),
+    (terminatingPods(state.tasks).has(namespace) || podServicesIn(state, namespace).length > 0),
 };
