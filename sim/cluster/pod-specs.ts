@@ -1,6 +1,6 @@
 // Draws the services of workload objects. Their pods have the label `app`, and the port `http`.
 
-import type { ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
+import type { PodContainer, ServiceSpec, TaskTemplate } from "../../src/model/spec/index.ts";
 import { toPodUpdate } from "../../src/model/spec/pods/pod-update.ts";
 import type { PodUpdateSpec } from "../../src/model/spec/pods/pod-update-spec.ts";
 import type { SchedulingSpec } from "../../src/model/spec/pods/scheduling-spec.ts";
@@ -16,7 +16,7 @@ export const workloads = [
 
 type Workload = (typeof workloads)[number];
 
-const readiness = {
+const probe = {
   action: { kind: "command" as const, argv: ["check"] },
   initialDelayMs: 0,
   intervalMs: 2_000,
@@ -45,7 +45,7 @@ export function drawPodSpec(view: UserView, workload: Workload, mayStall: boolea
     ...base,
     mode: { kind: "replicated-job", completions: 2, parallelism: pick(view, [1, 2]), retries: 0 },
     batch: {
-      backoffLimit: 2,
+      backoffLimit: pick(view, [0, 2]),
       ...(mayStall && pick(view, [{}, {}, { isSuspended: true }, { deadlineMs: 8_000 }])),
     },
   };
@@ -86,6 +86,24 @@ function drawTemplate(view: UserView, { kind, name }: Workload, mayStall: boolea
     failRate: isJob ? 0.3 : 0,
     stopMs: pick(view, [0, 8_000]),
   };
+  const other = (image: string, own: Partial<Behaviour>) => ({
+    ...base,
+    exposedPorts: [],
+    hostPorts: [],
+    name: image,
+    image,
+    reservations: {},
+    environment: { BEHAVIOUR: JSON.stringify({ ...behaviour, warmMs: 500, ...own }) },
+  });
+  const init: PodContainer = {
+    ...other("init", { endsAfterMs: 500, failRate: 0.1 }),
+    role: "init",
+  };
+  const sidecar: PodContainer = {
+    ...other("sidecar", { endsAfterMs: 0 }),
+    role: "companion",
+    lifecycle: { isSidecar: true, startup: probe, liveness: probe },
+  };
   return {
     ...base,
     image: isJob ? "completes" : hangs ? "hangs" : "serves",
@@ -93,8 +111,11 @@ function drawTemplate(view: UserView, { kind, name }: Workload, mayStall: boolea
     reservations: { cpuMillis: 100 },
     restart: { ...base.restart, condition: isJob ? pick(view, ["none", "on-failure"]) : "any" },
     isHealthCheckDisabled: true,
-    lifecycle: { readiness },
-    pod: { main: name, others: [] },
+    lifecycle: { readiness: probe, ...pick(view, [{}, { liveness: probe }]) },
+    pod: {
+      main: name,
+      others: pick<PodContainer[][]>(view, [[], [init], [init, sidecar], [sidecar, init]]),
+    },
     sandbox: {
       source: "",
       labels: { app: name },

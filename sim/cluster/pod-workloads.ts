@@ -1,6 +1,7 @@
 // Users who deploy, autoscale and delete workloads, and the invariants of their objects and pods.
 
 import { isSandbox } from "../../src/agent/runtime/sandbox.ts";
+import { containerNameOf } from "../../src/agent/task-record.ts";
 import { serviceKey } from "../../src/lib/index.ts";
 import {
   type ClusterState,
@@ -51,7 +52,7 @@ export const workloadArea: ObjectArea = {
   repair: (view) =>
     workloads.map((each) => putObject(view, each, { spec: drawPodSpec(view, each, false) })),
   checkEntry: ({ after }) => checkObjects(after),
-  checkAlways: checkOrdinals,
+  checkAlways: (cluster) => [...checkOrdinals(cluster), ...checkContainers(cluster)],
   *checkConverged(cluster) {
     for (const { name } of workloads) {
       const service = cluster.committed.services.get(serviceKey(namespace, name));
@@ -89,6 +90,15 @@ function* checkOrdinals(cluster: SimCluster): Iterable<string> {
   }
 }
 
+/** No container of a pod runs twice, and the application never runs beside its init container. */
+function* checkContainers(cluster: SimCluster): Iterable<string> {
+  for (const [id, containers] of Map.groupBy(runningContainers(cluster), taskOf)) {
+    const names = containers.map(containerNameOf);
+    if (new Set(names).size < names.length || names.filter((name) => name !== "sidecar").length > 1)
+      yield `${id} runs ${names.join(" and ")} at once`;
+  }
+}
+
 function* checkService(cluster: SimCluster, service: Service): Iterable<string> {
   const { spec, runs, revision, completedRevision } = service;
   const key = serviceKeyOf(spec);
@@ -98,7 +108,11 @@ function* checkService(cluster: SimCluster, service: Service): Iterable<string> 
   }
   const tasks = tasksOf(cluster.committed, key);
   const wanted = spec.mode.kind === "global" ? cluster.hosts.length : desiredReplicas(service);
-  const running = new Set(runningContainers(cluster).map(taskOf));
+  const running = new Set(
+    runningContainers(cluster)
+      .filter((each) => containerNameOf(each) === spec.name)
+      .map(taskOf),
+  );
   if (tasks.length !== wanted) yield `${key} has ${tasks.length} tasks instead of ${wanted}`;
   for (const task of tasks) {
     if (!isUpToDate(service, task.revision)) yield `${task.id} of ${key} is outdated`;
