@@ -61,5 +61,7 @@ export function putObject(
 
 export function deleteObject({ state, nowMs }: UserView, named: Name): Command {
   const object = { namespace, ...named };
-  return { kind: "delete_object", object, basedOn: findObject(state, object)?.version ?? 0, nowMs };
+  const basedOn = findObject(state, object)?.version ?? 0;
+  const inForeground = state.index % 2 === 0 && { tombstone: "" };
+  return { kind: "delete_object", object, basedOn, nowMs, ...inForeground };
 }

@@ -61,11 +61,18 @@ async function store(operation: Operation, transaction: Transaction, write: Writ
   findings.throwIfInvalid(resource, name);
   checkSupport(resource, object, findings);
   findings.throwIfInvalid(resource, name);
-  if (previous && sameValue({ ...previous, status: undefined }, object)) return previous;
+  if (previous && sameValue(comparablePart(previous), comparablePart(object))) return previous;
   const compiled = (await kind.compile?.(object, context)) ?? {};
   findings.throwIfInvalid(resource, name);
   await commit(operation, transaction, write, compiled);
   return await readBack(operation, transaction, write);
+}
+
+/** An apply renews its manager's time even if the server then drops all that it changed. */
+function comparablePart(object: KubeObject) {
+  const managedFields =
+    object.metadata?.managedFields?.map(({ time: _time, ...rest }) => rest) ?? [];
+  return { ...withMetadata(object, { managedFields }), status: undefined };
 }
 
 async function commit(

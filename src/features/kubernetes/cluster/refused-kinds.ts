@@ -1,6 +1,6 @@
 import type { Resource } from "../resource.ts";
 
-/** Kinds that clients list unasked. They are always empty, and a write gets the reason. */
+/** Kinds that extend Kubernetes. They are always empty, and a write gets the reason. */
 export const refusedResources: readonly Resource[] = [
   {
     group: "apiextensions.k8s.io",
@@ -12,4 +12,13 @@ export const refusedResources: readonly Resource[] = [
     readOnlyReason:
       "Skein runs applications, but not operators or custom resources. Deploy the application itself, without its operator",
   },
+  ...["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"].map((kind) => ({
+    group: "admissionregistration.k8s.io",
+    version: "v1",
+    kind,
+    plural: `${kind.toLowerCase()}s`,
+    isNamespaced: false,
+    readOnlyReason:
+      "Skein calls no admission webhooks. Turn the webhook or injector off in the chart's values",
+  })),
 ];

@@ -1,4 +1,5 @@
 import type { IConfigMap } from "kubernetes-models/v1/ConfigMap";
+import { onAbort } from "../../../lib/async.ts";
 import { deriveUuid } from "../../../lib/text-hash.ts";
 import { apiAuthoritySet } from "../../../model/state/accounts/accounts.ts";
 import type { ValueSets } from "../../secrets/value-sets.ts";
@@ -33,8 +34,10 @@ function deriveAuthorities({ readApiAuthority }: ValueDeps): DerivedKind<IConfig
   const { name } = apiAuthoritySet;
   let certificate = "";
   return {
-    follow: async () => {
+    follow: async (onChange, signal) => {
       certificate = await readApiAuthority();
+      onChange();
+      await new Promise<void>((resolve) => onAbort(signal, resolve));
     },
     groups: ({ state }) =>
       [...listNamespaces(state)].map(([namespace, createdAtMs]) => ({

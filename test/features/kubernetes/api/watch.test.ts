@@ -82,3 +82,9 @@ t.test("revoking a token ends its watch", async (t) => {
   t.equal(await next(), undefined);
   t.has((await kube.request("GET", accounts, { token })).body, { kind: "Status", code: 401 });
 });
+
+t.test("every kind keeps its cache between reads, so that its watches do not expire", async (t) => {
+  await using kube = await KubeHarness.start();
+  for (const { kind } of kube.resources)
+    t.strictSame((await kube.get(kind, "")).metadata, (await kube.get(kind, "")).metadata, kind);
+});

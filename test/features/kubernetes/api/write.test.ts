@@ -72,6 +72,7 @@ t.test("bad requests get a Status and change nothing", async (t) => {
     [403, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {}],
     [404, "GET", `${accounts}/default/constructor`],
     [400, "GET", `${accounts}/a%2Fb`],
+    [403, "POST", "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations", {}],
     [403, "POST", `${accounts}/default/token`, {}],
     [410, "GET", `${accounts}?resourceVersion=1&resourceVersionMatch=Exact`],
     [400, "GET", `${accounts}?labelSelector=a+in+b`],
@@ -156,4 +157,12 @@ t.test("a built-in object keeps its age when it is edited", async (t) => {
   t.has(await kube.apply(account("default", { labels: { a: "b" } })), {
     metadata: { creationTimestamp },
   });
+});
+
+t.test("repeating an apply with metadata that the server drops changes nothing", async (t) => {
+  await using kube = await KubeHarness.start();
+  const metadata = { name: "a", namespace: "b", creationTimestamp: null, labels: { x: "1" } };
+  const first = await kube.apply({ ...namespace("a"), metadata });
+  kube.cluster.now += 5_000;
+  t.strictSame(await kube.apply({ ...namespace("a"), metadata }), first);
 });
