@@ -6,6 +6,7 @@ import { socketTransport } from "../../api/client/io/http-transport.ts";
 import { firewallTableName } from "../../features/firewall/firewall-rules.ts";
 import { TaskDirectories } from "../../features/volumes/io/pods/task-directories.ts";
 import { messageOf } from "../../lib/index.ts";
+import { removeExecDirectory } from "../../lib/io/exec-directory.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { isInRange, parseCidr } from "../../model/state/index.ts";
 import { isRemoved, markRemoved } from "../../node/identity/removal.ts";
@@ -217,8 +218,8 @@ function planCleanup(
     await stopProxyAt(paths.proxySocket).catch(() => undefined);
     // Also kill a hung proxy, or one that an upgrade retired.
     await succeeds("systemctl", "kill", "--signal=KILL", "skein");
-    for (const path of [sharedMemoryPath(nodeId), podFilesPath(nodeId)])
-      await rm(path, { recursive: true, force: true });
+    await removeExecDirectory(podFilesPath(nodeId));
+    await rm(sharedMemoryPath(nodeId), { recursive: true, force: true });
     await clearNetwork(paths);
   };
   return [

@@ -39,6 +39,7 @@ spec:
   containers:
     - name: app
       image: skein-test/web:1
+      imagePullPolicy: Never
       command: [/conf/run.sh, "--url=$(URL)"]
       securityContext: { runAsUser: 1000, readOnlyRootFilesystem: true, allowPrivilegeEscalation: false }
       env:
@@ -56,6 +57,7 @@ spec:
         - { name: conf, mountPath: /conf/scratch/level, subPath: level }
     - name: image-command
       image: skein-test/web:1
+      imagePullPolicy: Never
       env: [{ name: VERSION, valueFrom: { secretKeyRef: { name: small, key: v } } }]
   volumes:
     - { name: conf, configMap: { name: conf, defaultMode: 0555 } }
@@ -172,7 +174,7 @@ t.test("pods get their values", { skip, timeout: 600_000 }, async (t) => {
     await watch.until(
       "the files are gone",
       timeoutMs,
-      async () => (await onNode(`ls -d ${memory}; true`)) === "",
+      async () => (await onNode(`ls ${memory}; true`)) === "",
     );
   });
 });

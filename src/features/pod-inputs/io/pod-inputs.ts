@@ -12,7 +12,9 @@ import {
 import { buildLauncher } from "../../../agent/runtime/io/docker/sandbox/launcher-executable.ts";
 import { toHostOwner } from "../../../agent/runtime/user-remap.ts";
 import { type Abortable, assert, CodedError, messageOf, type TaskId } from "../../../lib/index.ts";
+import { allowExecution } from "../../../lib/io/exec-directory.ts";
 import { labelForContainers } from "../../../lib/io/selinux.ts";
+import { lazy } from "../../../lib/lazy.ts";
 import { containersOf, type MountSpec, type TaskTemplate } from "../../../model/spec/index.ts";
 import type { ProjectionSpec, SetReference } from "../../../model/spec/pods/input-spec.ts";
 import { apiAuthoritySet } from "../../../model/state/accounts/accounts.ts";
@@ -52,6 +54,14 @@ export class PodInputs {
   /** By task and directory: the versions of the sources that were last written. */
   readonly #written = new Map<TaskId, Map<string, string>>();
   #engine: RuntimeInfo | undefined;
+  readonly #allowExecution = lazy(() =>
+    allowExecution(this.#deps.directory).catch((error: unknown) =>
+      this.#deps.logger.warn(
+        { error: messageOf(error) },
+        "pods may be unable to execute their projected files; mount /dev/shm without noexec",
+      ),
+    ),
+  );
 
   constructor(deps: PodInputsDeps) {
     this.#deps = deps;
@@ -229,7 +239,9 @@ export class PodInputs {
 
   /** Files inherit its SELinux label. An engine that does not confine containers needs none. */
   async #makeDirectory(taskId: TaskId): Promise<void> {
-    await labelForContainers([this.#memory.makeDirectory(taskId)]).catch((error: unknown) =>
+    const path = this.#memory.makeDirectory(taskId);
+    await this.#allowExecution();
+    await labelForContainers([path]).catch((error: unknown) =>
       this.#deps.logger.warn(
         { taskId, error: messageOf(error) },
         "failed to set SELinux labels on secret files",

@@ -1,5 +1,6 @@
-import { existsSync, rmSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { abortOnDispose, selectChanges, startController } from "../../../lib/index.ts";
+import { removeExecDirectory } from "../../../lib/io/exec-directory.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import { tasksOnNode } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -21,8 +22,8 @@ export function startPodInputs(
 ) {
   const { self, state, isSettled, removedBy, clock, logger, resources } = context;
   const directory = podFilesPath(self);
-  resources.defer(() => {
-    if (removedBy.get() !== undefined) rmSync(directory, { recursive: true, force: true });
+  resources.defer(async () => {
+    if (removedBy.get() !== undefined) await removeExecDirectory(directory);
   });
   const signal = abortOnDispose(resources);
   const load = lazy(async () => {

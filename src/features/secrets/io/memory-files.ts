@@ -6,6 +6,7 @@ import {
   lstatSync,
   mkdirSync,
   readdirSync,
+  rmdirSync,
   rmSync,
   statfsSync,
   writeFileSync,
@@ -76,9 +77,17 @@ export class MemoryFiles {
   retain(isNeeded: (task: TaskId) => boolean): void {
     for (const task of this.#tasks) {
       if (isNeeded(task)) continue;
-      const path = this.#tasks.size === 1 ? this.#root : join(this.#root, task);
-      rmSync(path, { recursive: true, force: true });
+      rmSync(join(this.#root, task), { recursive: true, force: true });
+      if (this.#tasks.size === 1) this.#removeRoot();
       this.#tasks.delete(task);
+    }
+  }
+
+  #removeRoot(): void {
+    try {
+      rmdirSync(this.#root);
+    } catch {
+      // It is gone already, or is a mount point.
     }
   }
 
