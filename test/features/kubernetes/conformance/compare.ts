@@ -90,7 +90,7 @@ export function compare(
           JSON.stringify(step),
         ].join("\n"),
       };
-    else if (real.code < 400 || skein.code < 400) break;
+    else if (step.method !== "DELETE" && (real.code < 400 || skein.code < 400)) break;
   }
   return { agreed };
 }
