@@ -160,3 +160,11 @@ t.test("an AppArmor profile in an annotation is refused, since it would not appl
     /422.*appArmorProfile/,
   );
 });
+
+t.test("an exported ReplicaSet warns that no Deployment adopts it", async (t) => {
+  await using api = await KubeHarness.start();
+  await api.apply(deployment({}));
+  const [exported] = await api.list("ReplicaSet");
+  await api.delete("Deployment", "web");
+  t.match((await api.tryApply(exported)).warnings, /runs by itself/);
+});

@@ -61,6 +61,7 @@ export async function compileService(
 ): Promise<ServiceSpec> {
   const { view, stored, findings } = context;
   const current = findService(view, stored);
+  if (stored === undefined) warnOfController(owner, context);
   const namespace = namespaceOf(owner);
   const uid = owner.metadata?.uid ?? "";
   const hash = newRevisionHash(uid, (current?.revision ?? 0) + 1);
@@ -96,6 +97,16 @@ export async function compileService(
       `the resulting service's ${issue.path.join(".")} is invalid: ${issue.message}`,
     );
   return known || findings.errors.length > 0 ? service : await images.pin(service, context);
+}
+
+/** The output of `kubectl get all` includes Pods and ReplicaSets, which would then run twice. */
+function warnOfController({ kind, metadata }: KubeObject, { findings }: WriteContext<KubeObject>) {
+  const owner = metadata?.ownerReferences?.find(({ controller }) => controller);
+  if (owner && (kind === "Pod" || kind === "ReplicaSet"))
+    findings.warn(
+      "metadata.ownerReferences",
+      `this ${kind} runs by itself, in addition to any pods of the ${owner.kind} ${owner.name}`,
+    );
 }
 
 /**
