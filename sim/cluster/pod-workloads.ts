@@ -66,8 +66,11 @@ export const workloadArea: ObjectArea = {
 function* checkObjects(state: ClusterState): Iterable<string> {
   for (const { kind, name } of workloads) {
     const { spec, runs = [] } = state.services.get(serviceKey(namespace, name)) ?? {};
-    if (findObject(state, { kind, name, namespace })?.uid !== spec?.owner?.uid)
+    const { uid, awaitedService } = findObject(state, { kind, name, namespace }) ?? {};
+    if ((awaitedService ? undefined : uid) !== spec?.owner?.uid)
       yield `the ${kind} ${name} and its service are out of step`;
+    if (awaitedService && tasksOf(state, awaitedService).length === 0)
+      yield `the tombstone of ${name} outlives its pods`;
     if (runs.length > 1) yield `the Job ${name} ran again`;
     if (name !== autoscaler.name || spec?.mode.kind !== "replicated") continue;
     const isScaled = spec.mode.replicas > 0 && findObject(state, autoscaler) !== undefined;

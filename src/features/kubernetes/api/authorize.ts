@@ -4,6 +4,7 @@ import type { PodCaller } from "../../../api/server/access.ts";
 import { mask } from "../../../model/reasons/mask.ts";
 import { type AccessRequest, userNameOf } from "../../../model/state/accounts/accounts.ts";
 import { type Grant, roles } from "../../../model/state/index.ts";
+import { refusedResources } from "../cluster/refused-kinds.ts";
 import { escapeName, type KubeObject, nameOf, namespaceOf, withMetadata } from "../object.ts";
 import type { Caller, Resource, View } from "../resource.ts";
 import type { Target, Verb } from "./request.ts";
@@ -18,7 +19,7 @@ const sharedKinds = [
   "Namespace",
   "Node",
   "NodeMetrics",
-  "CustomResourceDefinition",
+  ...refusedResources.map(({ kind }) => kind),
   "GatewayClass",
   "IngressClass",
   "PriorityClass",
