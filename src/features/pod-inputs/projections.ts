@@ -17,6 +17,8 @@ export type ProjectedFile = {
 
 /** The files are in the node's memory, and a spec can repeat one value many times. */
 const maxDirectoryBytes = 16 * 2 ** 20;
+const maxPodBytes = 64 * 2 ** 20;
+const pageBytes = 4_096;
 
 const tokenProjection: ProjectionSpec = {
   target: "/var/run/secrets/kubernetes.io/serviceaccount",
@@ -64,7 +66,7 @@ export async function resolveFiles(
     for (const [name, content] of await resolveEntry(context, entry)) {
       const path = toRelativePath(name, target);
       byPath.set(path, { path, content, mode, uid, gid: fsGroup ?? 0 });
-      bytes += content.length;
+      bytes += sizeInMemory({ path, content });
     }
     if (bytes > maxDirectoryBytes)
       throw inputError(
@@ -73,6 +75,20 @@ export async function resolveFiles(
       );
   }
   return [...byPath.values()];
+}
+
+/** Each file and directory counts as a page, so that empty ones are limited too. */
+export function sizeInMemory({ path, content }: Pick<ProjectedFile, "path" | "content">): number {
+  return content.length + path.split("/").length * pageBytes;
+}
+
+/** The daemon writes the files, so a pod's memory limit does not cover them. */
+export function checkPodBytes(bytes: number): void {
+  if (bytes > maxPodBytes)
+    throw inputError(
+      `The projected files of the pod exceed ${maxPodBytes / 2 ** 20} MiB`,
+      "mount fewer copies, or select keys with items",
+    );
 }
 
 /** Normalizes a path inside the directory at `target`, where names that start with `..` are reserved. */

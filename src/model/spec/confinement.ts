@@ -344,6 +344,7 @@ function findMountPrivileges({
   readOnly,
   delivery,
   driver,
+  subpath,
 }: MountSpec): string[] {
   if (driver !== undefined && (driver.options["device"] ?? "").startsWith("/"))
     return [`the host path ${driver.options["device"]}`];
@@ -352,7 +353,8 @@ function findMountPrivileges({
   if (kind === "volume") return [];
   if (delivery !== undefined)
     return readOnly ? [] : [`write access to the shared copy at ${target}`];
-  if (kind !== "bind" || (readOnly && publicPaths.has(source ?? ""))) return [];
+  // The daemon would create a missing subpath on the host.
+  if (kind !== "bind" || (readOnly && !subpath && publicPaths.has(source ?? ""))) return [];
   return [`the host path ${source}`];
 }
 

@@ -25,3 +25,6 @@ export function clampCpuLimit(capacityMillis: number, requestedMillis: number): 
 
 export const balanceStrategies = ["least-loaded", "round-robin"] as const;
 export const balanceLocalities = ["node", "zone"] as const;
+
+/** The scheduler visits every completion of a running job in each pass. */
+export const maxJobCompletions = 10_000;

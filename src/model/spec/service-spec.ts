@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { autoscaleSpec } from "./autoscale-spec.ts";
 import type { BuildSpec } from "./images/build-spec.ts";
-import { maxPodContainers, maxPriority } from "./limits.ts";
+import { maxJobCompletions, maxPodContainers, maxPriority } from "./limits.ts";
 import { balanceSpec } from "./network/balance-spec.ts";
 import { ingressRuleSpec } from "./network/ingress-spec.ts";
 import { networkSpec } from "./network/network-spec.ts";
@@ -506,6 +506,10 @@ export const submittedServiceSchema = serviceSpecSchema.superRefine((spec, conte
   for (const path of findNulPaths(spec, [])) {
     const message = "contains a NUL byte, which cannot be passed to a process. Remove it";
     context.addIssue({ code: "custom", path: [...path], message });
+  }
+  if (spec.mode.kind === "replicated-job" && spec.mode.completions > maxJobCompletions) {
+    const message = `a job has at most ${maxJobCompletions} completions. Give each task more work`;
+    context.addIssue({ code: "custom", path: ["mode", "completions"], message });
   }
 });
 

@@ -1,16 +1,23 @@
 // The body of a stored object: its document as JSON, deflated, in base64.
 
-import { deflateRawSync, inflateRawSync } from "node:zlib";
+import { constants, deflateRawSync, inflateRawSync } from "node:zlib";
 import type { StoredObject } from "../../../model/state/objects/stored-object.ts";
 import { type KubeObject, withMetadata } from "../object.ts";
 import { formatTime } from "../time.ts";
+
+/** The limits on objects count compressed bytes, but a node that lists them holds the documents. */
+const maxCompressionRatio = 16;
 
 /** Leaves out the metadata that the stored object has itself, so a body can serve as a template. */
 export function encodeDocument(document: KubeObject): string {
   const { generateName, annotations, ownerReferences, finalizers, managedFields } =
     document.metadata ?? {};
   const metadata = { generateName, annotations, ownerReferences, finalizers, managedFields };
-  return deflateRawSync(JSON.stringify({ ...document, metadata })).toString("base64");
+  const json = JSON.stringify({ ...document, metadata });
+  const smallest = deflateRawSync(json);
+  if (json.length <= smallest.length * maxCompressionRatio) return smallest.toString("base64");
+  // This takes at least one bit for each byte.
+  return deflateRawSync(json, { strategy: constants.Z_HUFFMAN_ONLY }).toString("base64");
 }
 
 function decodeDocument(stored: StoredObject): KubeObject {

@@ -3,14 +3,11 @@
 import { hostRouteName, plainPath } from "../../../model/spec/network/ingress-patterns.ts";
 import { proxyOptionsSpec } from "../../../model/spec/network/ingress-spec.ts";
 import { describeObject } from "../../../model/state/objects/stored-object.ts";
-import { activeRules } from "../../../model/state/routes/active-rules.ts";
+import { activeRules, maxRouteTargets } from "../../../model/state/routes/active-rules.ts";
 import type { RouteRule } from "../../../model/state/routes/route-record.ts";
 import type { Findings } from "../findings.ts";
 import { isName } from "../names.ts";
 import type { WriteContext } from "../resource.ts";
-
-/** Every node plans each target of each rule. */
-const maxTargets = 2_000;
 
 export function checkHost(findings: Findings, path: string, host: string | undefined): void {
   if (host === undefined) return;
@@ -58,12 +55,12 @@ export function checkOptions(
 
 /** Returns whether the number is within the limit. Call it before building that many. */
 export function checkTargetCount(findings: Findings, count: number): boolean {
-  if (count > maxTargets)
+  if (count > maxRouteTargets)
     findings.forbidden(
       "spec.rules",
-      `hosts, paths and backends form ${count} combinations, and the limit is ${maxTargets}. Split the object`,
+      `hosts, paths and backends form ${count} combinations, and the limit is ${maxRouteTargets}. Split the object`,
     );
-  return count <= maxTargets;
+  return count <= maxRouteTargets;
 }
 
 export function warnOfRivals(

@@ -10,6 +10,8 @@ import type { WriteContext } from "../resource.ts";
 import { conditionalFields, hasNodePorts } from "./service-defaults.ts";
 
 const maxAffinitySeconds = 86_400;
+/** Every node plans each port for each pod. */
+const maxPorts = 1_000;
 
 const choices = [
   ["type", ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"]],
@@ -61,6 +63,8 @@ function checkConditionalFields(findings: Findings, spec: IServiceSpec): void {
 function checkPorts(findings: Findings, { ports = [], type, clusterIP }: IServiceSpec): void {
   if (ports.length === 0 && type !== "ExternalName" && clusterIP !== "None")
     findings.required("spec.ports");
+  if (ports.length > maxPorts)
+    findings.invalid("spec.ports", ports.length, `list at most ${maxPorts} ports`);
   const [names, numbers] = [new Set<string | undefined>(), new Set<string>()];
   for (const [i, { name, port, protocol, targetPort, appProtocol }] of ports.entries()) {
     const path = `spec.ports[${i}]`;

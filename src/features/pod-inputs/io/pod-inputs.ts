@@ -29,7 +29,14 @@ import type { ValueSets } from "../../secrets/value-sets.ts";
 import { Environment } from "../environment.ts";
 import { expandCommand, planLauncher } from "../plan-launch.ts";
 import { findPodFacts, listImplicitVariables } from "../pod-facts.ts";
-import { listNested, listProjections, resolveFiles, toRelativePath } from "../projections.ts";
+import {
+  checkPodBytes,
+  listNested,
+  listProjections,
+  resolveFiles,
+  sizeInMemory,
+  toRelativePath,
+} from "../projections.ts";
 import type { InputContext } from "../resolve-inputs.ts";
 import { addMountPoint, findCurrentFiles, swapFiles } from "./projected-directory.ts";
 
@@ -51,8 +58,8 @@ export class PodInputs {
   readonly #deps: PodInputsDeps;
   readonly #memory: MemoryFiles;
   readonly #digestKey: Uint8Array;
-  /** By task and directory: the versions of the sources that were last written. */
-  readonly #written = new Map<TaskId, Map<string, string>>();
+  /** By task and directory: the versions of the sources that were last written, and the size. */
+  readonly #written = new Map<TaskId, Map<string, { version: string; bytes: number }>>();
   #engine: RuntimeInfo | undefined;
   readonly #allowExecution = lazy(() =>
     allowExecution(this.#deps.directory).catch((error: unknown) =>
@@ -224,8 +231,11 @@ export class PodInputs {
       (name) => findValueSet(this.#deps.state.get(), name)?.version,
     );
     const version = JSON.stringify([sets, pod.labels, pod.annotations]);
-    if (this.#written.get(task)?.get(path) === version && findCurrentFiles(path)) return;
+    if (this.#written.get(task)?.get(path)?.version === version && findCurrentFiles(path)) return;
     const files = await resolveFiles(container, projection, template);
+    const bytes = files.reduce((sum, file) => sum + sizeInMemory(file), 0);
+    const others = [...(this.#written.get(task) ?? [])].filter(([other]) => other !== path);
+    checkPodBytes(others.reduce((sum, [, each]) => sum + each.bytes, bytes));
     const root = template.engine?.userNamespace === "host" ? undefined : engine.remappedRoot;
     // The task may have been cleaned up meanwhile.
     this.#memory.makeDirectory(task);
@@ -234,7 +244,7 @@ export class PodInputs {
       files.map((file) => toHostOwner(file, root)),
       this.#digestKey,
     );
-    this.#written.getOrInsert(task, new Map()).set(path, version);
+    this.#written.getOrInsert(task, new Map()).set(path, { version, bytes });
   }
 
   /** Files inherit its SELinux label. An engine that does not confine containers needs none. */

@@ -5,6 +5,7 @@ import { anyHost } from "../../spec/network/ingress-patterns.ts";
 import type { StoredValueName } from "../../spec/storage/stored-value-spec.ts";
 import type { Grant } from "../authority.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { activeRules, rulesByHost } from "../routes/active-rules.ts";
 import { literalPrefix, overlaps } from "./overlap.ts";
 import { namespacesOf, ownersOf, specsOf, usersOf } from "./owners.ts";
 import {
@@ -128,11 +129,23 @@ export class Tenant {
     return this.describeLimit(`not for the ${kind} ${name}${where}. ${remedy}`);
   }
 
+  /** A host name that a route inherits from its gateway has no ownership record. */
+  #isRoutedByOthers(host: Resource): boolean {
+    return rulesByHost(activeRules(this.state))
+      .entries()
+      .some(
+        ([name, rules]) =>
+          overlaps(host, { kind: "host", name }) &&
+          rules.some(({ object, isFallback }) => !isFallback && !this.has(object.namespace)),
+      );
+  }
+
   #mayClaim(resource: Resource): boolean {
     const isPattern = resource.name.includes("{{");
     const conflicts = (held: Ownership) => !this.has(held.namespace) && overlaps(resource, held);
     if ((isAddressResource(resource) || isPattern) && this.owners.values().some(conflicts))
       return false;
+    if (resource.kind === "host") return !this.#isRoutedByOthers(resource);
     if (isAddressResource(resource) || resource.kind === "image") return true;
     // `shop_{{.Node.Hostname}}` may turn into a name of `shop_eu`.
     const known = [...this.knownNamespaces];

@@ -2,19 +2,26 @@
 
 import { filterIndex } from "../../../lib/map-index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
+import { checkOwnedCount } from "../admission/policies.ts";
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { allocateAddress, isAddressFree } from "../fsm/apply-addresses.ts";
 import { withObject, withoutObject } from "../objects/edit-objects.ts";
 import type { RecordRules } from "../objects/record-rules.ts";
-import { describeObject, recordsOf } from "../objects/stored-object.ts";
+import { describeObject, findObject, hasRecord, recordsOf } from "../objects/stored-object.ts";
 import { sameValue } from "../same-value.ts";
 import { compareFrontends, type Frontend } from "./frontend.ts";
 import { allocateNodePorts, createPortLookup, grantPublications } from "./frontend-ports.ts";
+import type { FrontendRecord } from "./frontend-record.ts";
 
 export const frontendRules: RecordRules<"frontend"> = {
   // Its name and pods are in its own namespace, and no token gets another namespace's port.
-  admit: () => undefined,
+  admit(tenant, object, record) {
+    const previous = findObject(tenant.state, object);
+    const held = hasRecord(previous, "frontend") ? countRequestedPorts(previous.record) : 0;
+    const added = Array.from({ length: countRequestedPorts(record) - held }, () => object);
+    return checkOwnedCount(tenant, added, [object.namespace]);
+  },
   onPut: (state, frontend, previous) =>
     putFrontend(
       previous ? withObject(state, previous) : withoutObject(state, frontend),
@@ -22,6 +29,12 @@ export const frontendRules: RecordRules<"frontend"> = {
       previous,
     ),
 };
+
+function countRequestedPorts({ ports }: FrontendRecord): number {
+  return ports
+    .flatMap(({ nodePort, publication }) => [nodePort, publication])
+    .filter((each) => each !== undefined).length;
+}
 
 /** `state` does not hold the new record yet, whose addresses and ports are only requests. */
 function putFrontend(state: ClusterState, frontend: Frontend, previous?: Frontend): ApplyResult {

@@ -18,6 +18,7 @@ import {
 } from "../claims/claims.ts";
 import { type ClusterState, templateOf } from "../cluster-state.ts";
 import { withObject } from "../objects/edit-objects.ts";
+import { findExceededLimit } from "../objects/object-limits.ts";
 import {
   findNamespaceObject,
   findObject,
@@ -26,7 +27,6 @@ import {
 } from "../objects/stored-object.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
-import { isOverObjectLimit } from "./apply-objects.ts";
 import type { Command } from "./command.ts";
 import { collectGarbage, markDeleted } from "./delete-objects.ts";
 
@@ -125,7 +125,8 @@ function createSlotClaims(state: ClusterState, set: ClaimSet, nowMs: number): Cl
   if (findNamespaceObject(state, namespace)?.deletedAtMs !== undefined) return state;
   let next = state;
   for (const [name, { labels, body, record }] of neededClaims(state, set)) {
-    if (findClaim(next, namespace, name) !== undefined || isOverObjectLimit(next)) continue;
+    if (findClaim(next, namespace, name) !== undefined || findExceededLimit(next, namespace))
+      continue;
     next = withObject(next, {
       kind: claimKind,
       namespace,

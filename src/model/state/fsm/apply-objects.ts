@@ -1,18 +1,17 @@
 // Applies the commands that store and delete API objects, and keeps objects in step with their
 // services.
 
-import { deriveFromMap } from "../../../lib/map-index.ts";
 import { diffMaps } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { withObject, withoutObject } from "../objects/edit-objects.ts";
+import { findExceededLimit, sizeOf } from "../objects/object-limits.ts";
 import { rulesOf } from "../objects/rules-by-type.ts";
 import {
   describeObject,
   findNamespaceObject,
   findObject,
   hasRecord,
-  noObjects,
   type StoredObject,
 } from "../objects/stored-object.ts";
 import { sameValue } from "../same-value.ts";
@@ -20,18 +19,6 @@ import { desiredReplicas } from "../scaling.ts";
 import { putServices } from "./apply-services.ts";
 import type { Command } from "./command.ts";
 import { collectGarbage, deleteInForeground, markDeleted } from "./delete-objects.ts";
-
-/** Every node holds all objects in memory and writes them to each snapshot. */
-const maxObjects = 50_000;
-const maxObjectBytes = 64 * 2 ** 20;
-
-const totalBytes = deriveFromMap<string, StoredObject, number>(0, (previous, changes) =>
-  changes.reduce((sum, { before, after }) => sum - sizeOf(before) + sizeOf(after), previous),
-);
-
-function sizeOf(object: StoredObject | undefined): number {
-  return object ? object.body.length + JSON.stringify([object.labels, object.record]).length : 0;
-}
 
 /** The command as far as it concerns services: storing a workload submits its service. */
 export function toServiceCommand(command: Command): Command {
@@ -93,13 +80,10 @@ function checkNamespaceOpen(state: ClusterState, { object, basedOn }: CommandOf<
   return rejected(state, "forbidden", message);
 }
 
-export function isOverObjectLimit({ objects = noObjects }: ClusterState): boolean {
-  return objects.size > maxObjects || totalBytes(objects) > maxObjectBytes;
-}
-
 function checkLimits(state: ClusterState, object: StoredObject, previous?: StoredObject) {
-  if (!isOverObjectLimit(state) || sizeOf(object) <= sizeOf(previous)) return accepted(state);
-  const message = `Cannot store ${describeObject(object)}: a cluster holds at most ${maxObjects} objects and ${maxObjectBytes / 2 ** 20} MiB of them. Delete unused ones.`;
+  const limit = findExceededLimit(state, object.namespace);
+  if (limit === undefined || sizeOf(object) <= sizeOf(previous)) return accepted(state);
+  const message = `Cannot store ${describeObject(object)}: ${limit}. Delete unused ones.`;
   return rejected(state, "quota_exceeded", message);
 }
 

@@ -27,6 +27,9 @@ export type ActiveRule = HostRule & Omit<RouteRule, "tls"> & { readonly object: 
 type ActiveRules = ReadonlyMap<string, ActiveRule>;
 type Resolved = { readonly inputs: readonly unknown[]; readonly rules: ActiveRules };
 
+/** Every node plans each target of each rule. */
+export const maxRouteTargets = 2_000;
+
 const noRules: ActiveRules = new Map();
 const cache = new WeakMap<object, Resolved>();
 let latest = noRules;
@@ -62,7 +65,11 @@ export function byAge(a: ObjectWith<"route">, b: ObjectWith<"route">): number {
   return a.createdAtMs - b.createdAtMs || compareText(objectKey(a), objectKey(b));
 }
 
-function resolveRules(state: ClusterState, route: ObjectWith<"route">): readonly ActiveRule[] {
+/** The rules of one route, with the host names and certificates from its gateways. */
+export function resolveRules(
+  state: ClusterState,
+  route: ObjectName & Pick<ObjectWith<"route">, "record">,
+): readonly ActiveRule[] {
   const { kind, namespace, name, record } = route;
   const object = { kind, namespace, name };
   if (record.parents === undefined)
@@ -77,15 +84,23 @@ function resolveRules(state: ClusterState, route: ObjectWith<"route">): readonly
     )
     // The most specific listener supplies the certificate.
     .sort((a, b) => b.host.replace("*", "").length - a.host.replace("*", "").length);
-  return record.rules.flatMap((rule) => {
-    const hosts = new Set(listeners.flatMap(({ host }) => intersectHosts(rule.host, host) ?? []));
+  const resolveHost = (pattern: string) => {
+    const hosts = new Set(listeners.flatMap(({ host }) => intersectHosts(pattern, host) ?? []));
     return [...hosts].map((host) => {
       const serving = listeners.filter((each) => intersectHosts(host, each.host) === host);
       const secure = serving.find((each) => each.tls);
       const redirects = serving.every((each) => each.tls);
       const tls = secure && { ...secure.tls, redirects };
-      return { ...rule, host, object, ...resolveTls(tls, secure?.parent.namespace ?? namespace) };
+      return { host, ...resolveTls(tls, secure?.parent.namespace ?? namespace) };
     });
+  };
+  const resolved = new Map<string, ReturnType<typeof resolveHost>>();
+  let targets = 0;
+  return record.rules.flatMap((rule) => {
+    const hosts = resolved.getOrInsertComputed(rule.host, resolveHost);
+    targets += hosts.length * rule.targets.length;
+    // A gateway can multiply the rules after the route was accepted.
+    return targets > maxRouteTargets ? [] : hosts.map((each) => ({ ...rule, object, ...each }));
   });
 }
 

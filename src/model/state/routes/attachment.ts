@@ -22,7 +22,7 @@ const implicitListener: GatewayListener = { name: "", port: 80, host: anyHost, n
 
 export function attachRoute(
   state: ClusterState,
-  { namespace, record }: ObjectWith<"route">,
+  { namespace, record }: Pick<ObjectWith<"route">, "namespace" | "record">,
   parent: RouteParent,
 ): Attachment {
   const gateway = findObject(state, { ...parent, kind: "Gateway" });
@@ -34,9 +34,10 @@ export function attachRoute(
   const labels = namespaceLabels(state, namespace);
   const allowed = named.filter(({ namespaces }) => matchesSelector(namespaces, labels));
   if (allowed.length === 0) return { listeners: [], refusal: "namespace" };
+  const hosts = [...new Set(record.rules.map(({ host }) => host))];
   const listeners = allowed.filter(({ host, tls }) =>
-    record.rules.some((rule) => {
-      const common = intersectHosts(rule.host, host);
+    hosts.some((own) => {
+      const common = intersectHosts(own, host);
       // A certificate needs a host name.
       return common !== undefined && !(tls && common === anyHost);
     }),
@@ -44,10 +45,14 @@ export function attachRoute(
   return listeners.length > 0 ? { listeners } : { listeners, refusal: "host" };
 }
 
-/** Returns the narrower of two host patterns, or undefined if no name matches both. */
-export function intersectHosts(a: string, b: string): string | undefined {
-  if (coversHost(a, b)) return b;
-  return coversHost(b, a) ? a : undefined;
+/**
+ * Returns the narrower of two host patterns, or undefined if no name matches both. A route's
+ * wildcard stands for one label, since its namespace owns no deeper names.
+ */
+export function intersectHosts(route: string, listener: string): string | undefined {
+  if (coversHost(listener, route)) return route;
+  const isInherited = route === anyHost || route === listener.replace(/^[^.*]+/, "*");
+  return isInherited ? listener : undefined;
 }
 
 function coversHost(pattern: string, host: string): boolean {

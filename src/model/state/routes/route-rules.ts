@@ -7,16 +7,20 @@ import { routeUses } from "../admission/resource-uses.ts";
 import { accepted, rejected } from "../apply-result.ts";
 import { findServiceConflict } from "../network/route-conflict.ts";
 import type { RecordRules } from "../objects/record-rules.ts";
+import { resolveRules } from "./active-rules.ts";
 
 export const routeRules: RecordRules<"route"> = {
-  admit(tenant, { namespace }, record) {
+  admit(tenant, object, record) {
+    const { namespace } = object;
     const uses = routeUses(record);
     // Not even if an admin created it: with another parent, it would get other host names.
     if (!tenant.isWholeCluster && record.parents && uses.some(({ name }) => name === anyHost))
       return forbidden(tenant.describeLimit("so its routes must list their host names. Add them"));
     const unowned = new Set(uses.map(resourceKey)).difference(tenant.owners);
+    // A listener can narrow a wildcard to a host name that another namespace has.
+    const inherited = record.parents ? resolveRules(tenant.state, { ...object, record }) : [];
     return (
-      uses
+      [...uses, ...routeUses({ ...record, rules: [...inherited] })]
         .values()
         .map((use) => checkHostUse(tenant, use))
         .find(Boolean) ??

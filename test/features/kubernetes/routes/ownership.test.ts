@@ -111,3 +111,53 @@ t.test(
     t.equal(ownerOf("y.test"), "shop");
   },
 );
+
+const gatewayApi = "gateway.networking.k8s.io/v1";
+
+function sharedGateway(...hostnames: readonly string[]) {
+  const allowedRoutes = { namespaces: { from: "All" } };
+  const listeners = hostnames.map((hostname, i) => ({
+    name: `l${i}`,
+    port: 80,
+    protocol: "HTTP",
+    hostname,
+    allowedRoutes,
+  }));
+  return manifest(gatewayApi, "Gateway", "shop/shared", { gatewayClassName: "skein", listeners });
+}
+
+function attached(name: string, spec: object = {}) {
+  const parentRefs = [{ namespace: "shop", name: "shared" }];
+  return manifest(gatewayApi, "HTTPRoute", name, { parentRefs, ...spec });
+}
+
+t.test("a limited token gets no host that another namespace's route inherits", async (t) => {
+  const { kube, asBlog, admit } = await start(t);
+  await kube.apply(sharedGateway("shop.a.test", "*.b.test"), attached("shop/web"));
+  for (const host of ["shop.a.test", "*.a.test", "x.b.test"]) {
+    t.equal(await asBlog(route("blog/web", host, "/login")), 403, host);
+    t.equal(admit(native("blog", host, "/login")), "forbidden", host);
+  }
+  t.equal(await asBlog(route("blog/web", "blog.a.test")), 201);
+});
+
+t.test("a listener does not narrow a wildcard to another namespace's host", async (t) => {
+  const { kube, asBlog } = await start(t);
+  await kube.apply(sharedGateway("shop.a.test"), route("shop/web", "shop.a.test", "/app"));
+  t.equal(await asBlog(attached("blog/deep", { hostnames: ["*.test"] })), 201);
+  t.strictSame([...activeRules(kube.cluster.state).keys()], ["shop.a.test/app"]);
+  await kube.apply(route("blog/rest", "*.a.test"));
+  t.equal(await asBlog(attached("blog/near", { hostnames: ["*.a.test"] })), 403);
+});
+
+t.test("listeners do not multiply a route beyond its limit", async (t) => {
+  const { kube } = await start(t);
+  const names = Array.from({ length: 50 }, (_, i) => `n${i}`);
+  await kube.apply(
+    attached("blog/web", {
+      rules: names.map((name) => ({ matches: [{ path: { value: `/${name}` } }] })),
+    }),
+    sharedGateway(...names.map((name) => `${name}.test`)),
+  );
+  t.equal(activeRules(kube.cluster.state).size, 2_000);
+});

@@ -222,3 +222,15 @@ t.test(
     t.strictSame([await inputs.removeEnded(options), existsSync(directory)], [false, false]);
   },
 );
+
+t.test("the projected files of a pod are limited in number and in total size", async (t) => {
+  const mounting = (length: number) =>
+    pod(
+      { volumeMounts: Array.from({ length }, (_, i) => ({ name: "v", mountPath: `/v${i}` })) },
+      { volumes: [{ name: "v", configMap: { name: "c" } }] },
+    );
+  const emptyKeys = (length: number) =>
+    configMap("c", Object.fromEntries(Array.from({ length }, (_, i) => [`k${i}`, ""])));
+  await t.rejects((await setUp(t, emptyKeys(4_100), mounting(1))).start(), /exceed 16 MiB/);
+  await t.rejects((await setUp(t, emptyKeys(1_000), mounting(17))).start(), /exceed 64 MiB/);
+});

@@ -13,8 +13,17 @@ import { checkRange, checkUnique, itemsAt, requireName } from "./checks.ts";
 
 const required = "requiredDuringSchedulingIgnoredDuringExecution";
 const preferred = "preferredDuringSchedulingIgnoredDuringExecution";
+/** To place one pod, the scheduler matches all these selectors against all other pods. */
+const maxTopologyLength = 8_192;
 
 export function checkPlacement(findings: Findings, path: string, spec: IPodSpec): void {
+  const { podAffinity, podAntiAffinity } = spec.affinity ?? {};
+  const { length } = JSON.stringify([podAffinity, podAntiAffinity, spec.topologySpreadConstraints]);
+  if (length > maxTopologyLength)
+    findings.forbidden(
+      `${path}.affinity`,
+      `pod affinity and spread take ${length} characters as JSON, and the limit is ${maxTopologyLength}. Use fewer terms`,
+    );
   checkLabels(findings, `${path}.nodeSelector`, spec.nodeSelector);
   checkNodeAffinity(findings, `${path}.affinity.nodeAffinity`, spec.affinity?.nodeAffinity);
   for (const field of ["podAffinity", "podAntiAffinity"] as const)

@@ -1,0 +1,118 @@
+// What keeps one namespace's token from disturbing the host and the other namespaces.
+
+import t, { type Test } from "tap";
+import { requestedServiceSchema } from "../../../src/api/contract/workloads/services.ts";
+import { encodeDocument } from "../../../src/features/kubernetes/io/body-codec.ts";
+import { serviceKey } from "../../../src/lib/index.ts";
+import { recordsOf } from "../../../src/model/state/objects/stored-object.ts";
+import { serviceSpec } from "../../builders.ts";
+import { KubeHarness } from "./harness.ts";
+import { manifest, namespace } from "./routes/fixture.ts";
+import { cronJob, job, pod, workload } from "./workloads/manifests.ts";
+
+async function start(t: Test) {
+  const kube = await KubeHarness.start();
+  t.teardown(() => kube[Symbol.asyncDispose]());
+  const token = kube.createToken({ role: "deploy", namespaces: ["default", "blog"] });
+  const submit = async (object: object) => {
+    const { status, body } = await kube.tryApply(object, { token });
+    return status < 300 ? "accepted" : `${status} ${body.message}`;
+  };
+  return { kube, submit };
+}
+
+function statefulSet(replicas: number) {
+  const spec = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  const volumeClaimTemplates = ["a", "b"].map((name) => ({ metadata: { name }, spec }));
+  return workload("StatefulSet", { replicas, volumeClaimTemplates });
+}
+
+function loadBalancer(first: number, length: number) {
+  const ports = Array.from({ length }, (_, i) => ({ name: `p${i}`, port: first + i }));
+  const spec = { type: "LoadBalancer", allocateLoadBalancerNodePorts: false, ports };
+  return manifest("v1", "Service", `from-${first}`, spec);
+}
+
+t.test("an object that would stall the scheduler or the state machine is refused", async (t) => {
+  const { submit } = await start(t);
+  const terms = Array.from({ length: 500 }, () => ({ topologyKey: "zone", labelSelector: {} }));
+  const podAffinity = { requiredDuringSchedulingIgnoredDuringExecution: terms };
+  const endless = job({ completions: 2 ** 31 - 1 });
+  for (const [object, refusal] of [
+    [endless, /^422 .*at most 10000/],
+    [job({ parallelism: 2 ** 31 - 1 }), /^422 .*at most 10000/],
+    [cronJob({ jobTemplate: { spec: endless.spec } }), /^422 .*at most 10000/],
+    [cronJob({ schedule: "constructor" }), /^422 .*spec.schedule/],
+    [statefulSet(1_000), /^422 .*1000 claims/],
+    [loadBalancer(1, 1_001), /^422 .*1000 ports/],
+    [pod({}, { affinity: { podAffinity } }), /^422 .*fewer terms/],
+  ] as const)
+    t.match(await submit(object), refusal);
+});
+
+t.test("the native API limits the completions of a job too", async (t) => {
+  const mode = { kind: "replicated-job", completions: 10_001, parallelism: 1, retries: 0 } as const;
+  t.match(requestedServiceSchema.safeParse(serviceSpec({ mode })).error?.message, /at most 10000/);
+});
+
+t.test("scaling a StatefulSet natively creates a limited number of claims", async (t) => {
+  const { kube } = await start(t);
+  await kube.apply(statefulSet(1));
+  const service = serviceKey("default", "web");
+  kube.cluster.submit({ kind: "scale_service", service, replicas: 1_000, nowMs: 1 });
+  t.equal(recordsOf(kube.cluster.state, "claim").size, 1_000);
+});
+
+t.test("the ports of Services count toward what a namespace may own", async (t) => {
+  const { kube, submit } = await start(t);
+  await kube.apply(...[10, 11, 12, 13, 14].map((i) => loadBalancer(i * 1_000, 1_000)));
+  t.match(await submit(loadBalancer(20_000, 1)), /^403 .*5000 names and ports/);
+  t.equal(await submit(loadBalancer(10_000, 1)), "accepted");
+});
+
+t.test("a full namespace leaves room for the others", async (t) => {
+  const { kube } = await start(t);
+  const content = {
+    generation: 0,
+    labels: {},
+    owners: [],
+    hasFinalizers: false,
+    body: "x".repeat(1e6),
+  };
+  const put = (namespace: string, name: string) => {
+    const object = { ...content, kind: "Role", namespace, name, uid: name };
+    kube.cluster.submit({ kind: "put_object", object, basedOn: 0, nowMs: 1 });
+  };
+  for (let i = 0; i < 16; i += 1) put("blog", `r${i}`);
+  t.throws(() => put("blog", "more"), /a namespace holds at most/);
+  t.doesNotThrow(() => put("shop", "more"));
+});
+
+t.test("compression does not hide a large document from the limits", async (t) => {
+  const metadata = { annotations: { a: "x".repeat(160_000) } };
+  t.ok(encodeDocument({ apiVersion: "v1", kind: "Service", metadata }).length > 10_000);
+});
+
+t.test(
+  "a limited token cannot change the labels by which others select its namespace",
+  async (t) => {
+    const { kube, submit } = await start(t);
+    t.match(await submit(namespace("blog", { name: "monitoring" })), /^403 .*label name/);
+    t.equal(await submit(namespace("blog", { name: "blog" })), "accepted");
+    await kube.apply(namespace("blog", { trust: "low" }));
+    for (const labels of [{ trust: "high" }, {}])
+      t.match(await submit(namespace("blog", labels)), /^403 .*label trust/);
+    t.equal(await submit(namespace("blog", { trust: "low", name: "blog" })), "accepted");
+  },
+);
+
+t.test("a deploy token gets no subpath of a public host path", async (t) => {
+  const { submit } = await start(t);
+  const mounting = (subPath: string) =>
+    pod(
+      { volumeMounts: [{ name: "v", mountPath: "/v", readOnly: true, subPath }] },
+      { volumes: [{ name: "v", hostPath: { path: "/etc/timezone" } }] },
+    );
+  t.match(await submit(mounting("a/b")), /^403 .*host path/);
+  t.equal(await submit(mounting("")), "accepted");
+});
