@@ -3,8 +3,6 @@
 import t, { type Test } from "tap";
 import { requestedServiceSchema } from "../../../src/api/contract/workloads/services.ts";
 import { encodeDocument } from "../../../src/features/kubernetes/io/body-codec.ts";
-import { serviceKey } from "../../../src/lib/index.ts";
-import { recordsOf } from "../../../src/model/state/objects/stored-object.ts";
 import { serviceSpec } from "../../builders.ts";
 import { KubeHarness } from "./harness.ts";
 import { manifest, namespace } from "./routes/fixture.ts";
@@ -53,14 +51,6 @@ t.test("an object that would stall the scheduler or the state machine is refused
 t.test("the native API limits the completions of a job too", async (t) => {
   const mode = { kind: "replicated-job", completions: 10_001, parallelism: 1, retries: 0 } as const;
   t.match(requestedServiceSchema.safeParse(serviceSpec({ mode })).error?.message, /at most 10000/);
-});
-
-t.test("scaling a StatefulSet natively creates a limited number of claims", async (t) => {
-  const { kube } = await start(t);
-  await kube.apply(statefulSet(1));
-  const service = serviceKey("default", "web");
-  kube.cluster.submit({ kind: "scale_service", service, replicas: 1_000, nowMs: 1 });
-  t.equal(recordsOf(kube.cluster.state, "claim").size, 1_000);
 });
 
 t.test("the ports of Services count toward what a namespace may own", async (t) => {

@@ -52,9 +52,15 @@ export function collectGarbage(state: ClusterState): ClusterState {
   let next = state;
   for (let last: ClusterState | undefined; last !== next; ) {
     last = next;
-    for (const key of [...deletedObjects(next.objects ?? noObjects).keys()].sort()) {
+    const queue = new Set([...deletedObjects(next.objects ?? noObjects).keys()].sort());
+    for (const key of queue) {
       const object = next.objects?.get(key);
-      if (object !== undefined && !isHeld(next, object)) next = removeObject(next, object);
+      queue.delete(key);
+      if (object?.deletedAtMs === undefined || isHeld(next, object)) continue;
+      next = removeObject(next, object);
+      // Otherwise each link of a chain of owners would take a pass over all held objects.
+      for (const dependent of [...objectsOwnedBy(next, object.uid).keys()].sort())
+        queue.add(dependent);
     }
   }
   return next;

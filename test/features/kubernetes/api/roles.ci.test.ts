@@ -193,7 +193,9 @@ t.test(
             const bodies: Record<string, object> = {
               create: created,
               update: live,
-              patch: subresource ? { spec: { replicas: 2 } } : { metadata: { labels: { a: "b" } } },
+              patch: subresource
+                ? { spec: { replicas: 2 } }
+                : { metadata: { labels: { name: "own" } } },
             };
             const contentType =
               verb === "patch" ? "application/merge-patch+json" : "application/json";
