@@ -1,12 +1,8 @@
 // Names routes for metrics, and classifies published ports by how the proxy handles them.
 
-import {
-  formatBindAddress,
-  isLoopback,
-  type PortSpec,
-  type ServiceSpec,
-} from "../model/spec/index.ts";
+import { formatBindAddress, isLoopback, type PortSpec } from "../model/spec/index.ts";
 import { hostRouteName } from "../model/spec/network/ingress-patterns.ts";
+import type { HostRule } from "../model/state/routes/active-rules.ts";
 
 export { hostRouteName };
 
@@ -29,7 +25,13 @@ export function isRelayedPort({ appProtocol, address, proxyProtocol }: PortSpec)
 }
 
 /** Lists the routes of a service on which proxies parse HTTP and can therefore count requests. */
-export function listHttpRouteNames({ ingress, ports }: ServiceSpec): readonly string[] {
+export function listHttpRouteNames({
+  ingress,
+  ports,
+}: {
+  readonly ingress: readonly HostRule[];
+  readonly ports: readonly PortSpec[];
+}): readonly string[] {
   const isParsed = (port: PortSpec) =>
     port.isH2c ? !port.proxyProtocol : port.appProtocol !== "tcp" && !isRelayedPort(port);
   return [

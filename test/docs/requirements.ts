@@ -142,7 +142,7 @@ export const requirementGroups: readonly (readonly [
       M4: "The logs of all replicas in one stream, through their replacement",
       M5: "Specification, state, recent events and reasons on one screen",
       M6: "Clusters are switched by contexts, and a file refuses the wrong one",
-      M7: "A live terminal UI with the keys of k9s; k9s itself does not work with Skein",
+      M7: "A live terminal UI with the keys of k9s",
       M8: "A dry run checks and places, and starts nothing",
       M9: "Built images reach the nodes without a registry",
       M10: "Image, manifest, one command, done",

@@ -26,6 +26,8 @@ export interface ApiTransport {
     readonly body: string | Bytes | undefined;
     /** The media type of a text body, if it is not plain JSON. */
     readonly contentType?: string;
+    /** The proof of a token, on a connection that has none. A voter needs it to open a Secret. */
+    readonly proof?: string | undefined;
     readonly signal: AbortSignal;
     /** Limits the request to the viewer role, whatever the connection allows. */
     readonly isAsViewer?: boolean;

@@ -12,7 +12,7 @@ type Path = readonly string[];
 /** Free-form fields. Object names are never masked, because clients depend on them. */
 const freeText = new Set([
   ...["environment", "command", "entrypoint", "argv", "labels", "options"],
-  ...["extensions", "containerExtensions"],
+  ...["extensions", "containerExtensions", "annotations"],
 ]);
 
 /** Views are rebuilt on every cluster change, but specs rarely change. */
@@ -51,6 +51,12 @@ export function withSecretsRestored(
 function maskField(text: string, path: Path): string {
   if (path[0] === "ingress") return maskIngressField(text, path);
   if (path.at(-3) === "driver") return redactDriverOption(path.at(-1) ?? "", text, mask);
+  // The document repeats every value of the template.
+  if (path[1] === "sandbox" && path[2] === "source") return mask;
+  if (path.at(-4) === "variables" && path.at(-1) === "text")
+    return maskSecretVariable(path.at(-3) ?? "", text);
+  if (path.at(-3) === "headers" && path.at(-1) === "value")
+    return maskSecretVariable(path.at(-2) ?? "", text);
   if (path.at(-2) === "environment") return maskSecretVariable(path.at(-1) ?? "", text);
   return path.some((key) => freeText.has(key)) ? maskSecretsInText(text) : text;
 }

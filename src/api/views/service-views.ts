@@ -12,6 +12,7 @@ import {
   type TaskTemplate,
 } from "../../model/spec/index.ts";
 import { isExemptFromUpdate } from "../../model/spec/pods/pod-update.ts";
+import { listPortsPublishedFor } from "../../model/state/frontends/select-pods.ts";
 import {
   areRevisionsEquivalent,
   type ClusterNode,
@@ -38,6 +39,7 @@ import {
   tasksOf,
   templateOf,
 } from "../../model/state/index.ts";
+import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { listRulesOf } from "../../model/state/routes/backends.ts";
 import type { ServiceView } from "../contract/workloads/services.ts";
 import type { TaskView } from "../contract/workloads/tasks.ts";
@@ -91,6 +93,8 @@ export function serviceView(
       hasCompleted(facts, task) && areRevisionsEquivalent(service, task.revision, service.revision),
   ).length;
   const isUpdated = createUpdatedTest(facts, service, desired);
+  const servicePorts = listPortsPublishedFor(state, service);
+  const isPaused = service.pausedAtRevision !== undefined;
   const view: ServiceView = {
     namespace: spec.namespace,
     name: spec.name,
@@ -107,9 +111,11 @@ export function serviceView(
     version: service.version,
     rollout: service.rollout,
     pauseCause: service.rollout === "paused" ? (service.pauseCause ?? "failed") : null,
+    ...(isPaused && { rollout: "paused", pauseCause: "asked" }),
     image: spec.template.image,
     ...(address && { address }),
-    endpoints: listEndpoints(facts, service),
+    endpoints: [...servicePorts.map(formatPortMapping), ...listEndpoints(facts, service)],
+    ...(servicePorts.length > 0 && { servicePorts }),
     ...pendingFields(facts.pending.get(key) ?? []),
     createdAt: formatIsoTime(service.createdAtMs),
     updatedAt: formatIsoTime(service.updatedAtMs),
@@ -205,9 +211,11 @@ export function taskView(facts: ClusterFacts, task: Task): TaskView {
   const failure =
     reportedFailure(isReachable ? status : undefined) ??
     decodeStoredFailure(task.stopReason || task.result?.message);
+  const pod = podIdentity(state, task);
   return {
     id: task.id,
     name: taskName(state, task),
+    ...(pod && { pod: pod.name }),
     ...(service?.spec.network?.aliases && { containerNames: containerNames(state, task) }),
     namespace,
     service: name,

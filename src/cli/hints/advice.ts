@@ -1,6 +1,7 @@
 // Suggests the right command when one does not apply to its target, such as `stop` on a job.
 
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
+import { runOnceAgainRemedy, runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
 import type { Session } from "../session/session.ts";
 import { formatSidecarNote } from "../session/sidecars.ts";
 import { wholeServiceNote } from "./shared-aliases.ts";
@@ -37,10 +38,14 @@ export function formatAdvice({ reason, suggestion }: Advice): string {
 
 const hasActiveRun = ({ job }: ServiceView) => job?.runs.some(({ state }) => state === "active");
 
-const runAgain: Adviser = ({ service, key }) =>
-  hasActiveRun(service)
-    ? { reason: `${key} is a job, and is running now.` }
-    : { reason: `${key} is a job: start a new run instead.`, suggestion: `skein job run ${key}` };
+const runAgain: Adviser = ({ service, key }) => {
+  if (hasActiveRun(service)) return { reason: `${key} is a job, and is running now.` };
+  if (runsOnlyOnce(service.spec)) return { reason: `${key} is a job. ${runOnceAgainRemedy}` };
+  return {
+    reason: `${key} is a job: start a new run instead.`,
+    suggestion: `skein job run ${key}`,
+  };
+};
 
 const stop: Adviser = ({ service, task, sidecar, key }) => {
   const { job } = service;
@@ -74,6 +79,10 @@ const restart: Adviser = (subject, session) => {
   if (service.job !== null) return runAgain(subject, session);
   if (service.spec.isStopped)
     return { reason: `${key} is stopped.`, suggestion: `skein start ${key}` };
+  if (task?.pod)
+    return {
+      reason: `To replace only this pod: kubectl delete pod ${task.pod} -n ${task.namespace}`,
+    };
   return task && { reason: wholeServiceNote, suggestion: `skein restart ${key}` };
 };
 

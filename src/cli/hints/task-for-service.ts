@@ -42,7 +42,13 @@ async function findTaskByAnyName(session: Session, text: string): Promise<TaskVi
       .filter(({ name }) => name !== task.service)
       .map(({ name }) => ({ ...task, name: name + task.name.slice(task.service.length) })),
   ]);
-  const qualified = tasks.find((task) => matches(`${task.namespace}/${task.name}`));
+  const qualified =
+    tasks.find(({ pod }) => pod === text) ??
+    tasks.find(
+      (task) =>
+        matches(`${task.namespace}/${task.pod ?? task.name}`) ||
+        matches(`${task.namespace}/${task.name}`),
+    );
   const [first, ...others] = tasks.filter(({ name }) => matches(name));
   if (qualified !== undefined || first === undefined) return qualified;
   const resolved = await resolveService(session, first.service);

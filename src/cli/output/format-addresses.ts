@@ -6,7 +6,7 @@ import {
 } from "../../model/spec/network/port-address.ts";
 import type { PortSpec } from "../../model/spec/service-spec.ts";
 
-type Served = Pick<ServiceView, "name" | "endpoints" | "spec">;
+type Served = Pick<ServiceView, "name" | "endpoints" | "servicePorts" | "spec">;
 type PortStatus = Pick<StatusView, "closedPorts" | "portAddresses">;
 type ClosedPort = StatusView["closedPorts"][number];
 type PortRange = PortSpec & { readonly published: number; count: number };
@@ -19,7 +19,7 @@ export function describeAddresses(services: readonly Served[], status: PortStatu
   };
   const lines = services.flatMap((service) =>
     [
-      ...mergeRanges(service.spec.ports).map(
+      ...publishedRanges(service).map(
         (range) =>
           describeRange(range, status) +
           formatExceptions(" except", (closed) => containsPort(range, closed)),
@@ -39,7 +39,7 @@ export function formatPortWarnings(
   services: readonly Served[],
   status: PortStatus,
 ): readonly string[] {
-  const ranges = services.flatMap(({ spec }) => mergeRanges(spec.ports));
+  const ranges = services.flatMap(publishedRanges);
   const hasHosts = services.flatMap(urlsOf).length > 0;
   const closed = status.closedPorts
     .filter(
@@ -61,11 +61,7 @@ export function formatEndpoints(
 ): readonly string[] {
   const urls = urlsOf(service);
   const rest = urls.length > urlsMax ? [`+${urls.length - urlsMax} more`] : [];
-  return [
-    ...mergeRanges(service.spec.ports).map(formatPortMapping),
-    ...urls.slice(0, urlsMax),
-    ...rest,
-  ];
+  return [...publishedRanges(service).map(formatPortMapping), ...urls.slice(0, urlsMax), ...rest];
 }
 
 function describeRange(range: PortRange, { portAddresses }: PortStatus): string {
@@ -79,6 +75,10 @@ function describeRange(range: PortRange, { portAddresses }: PortStatus): string 
   const holders = portAddresses?.[address]?.join(", ") || "the nodes that have it";
   const isEverywhere = isLoopback(address) && portAddresses?.[address]?.length !== 0;
   return `${label} on ${address} of ${isEverywhere ? "every node" : holders}`;
+}
+
+function publishedRanges({ spec, servicePorts }: Served): readonly PortRange[] {
+  return mergeRanges(servicePorts ?? spec.ports);
 }
 
 function urlsOf({ endpoints }: Served): readonly string[] {

@@ -63,7 +63,7 @@ export function formatTaskTable(
     const service = serviceOf(task);
     const transfer = transfers.find((each) => isAwaited(each, task, service));
     return [
-      task.containerNames ? `${nameOf(task)} (${task.containerNames.join(", ")})` : nameOf(task),
+      nameOf(task) + formatOtherNames(task),
       (transfer && task.status === "preparing" ? "pulling" : formatTaskStatus(task)) +
         formatReadyCount(task),
       task.phase,
@@ -117,11 +117,13 @@ function pendingRows(service: ServiceView, tasks: readonly TaskView[]): readonly
       (task.phase === "Pending" || task.phase === "Running"),
   ).length;
   const [reason] = pending;
-  if (reason === undefined || placed >= desired) return [];
+  // The desired count of a job includes only the tasks that exist.
+  const missing = service.spec.batch ? pending.length : desired - placed;
+  if (reason === undefined || missing <= 0) return [];
   const text = `${reason} (skein why ${namespace}/${name})`;
   return [
     [
-      `${name} (${desired - placed} more)`,
+      `${name} (${missing} more)`,
       "pending",
       "Pending",
       "-",
@@ -134,6 +136,12 @@ function pendingRows(service: ServiceView, tasks: readonly TaskView[]): readonly
       text,
     ],
   ];
+}
+
+/** Formats the names that kubectl or the Compose file has for a task: ` (db-0)`. */
+function formatOtherNames({ pod, containerNames }: TaskView): string {
+  const names = pod ?? containerNames?.join(", ");
+  return names ? ` (${names})` : "";
 }
 
 export function formatTaskStatus(task: TaskView): string {

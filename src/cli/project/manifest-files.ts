@@ -18,7 +18,7 @@ import type { Session } from "../session/session.ts";
 import { readGivenFiles, readTextFile, requireText } from "../session/text-file.ts";
 import { validateNamespace } from "../session/validate-namespace.ts";
 import { defaultFiles, defaultOverrides, suggestParentProject } from "./default-files.ts";
-import { isKubernetesManifest } from "./kubernetes-files.ts";
+import { rejectKubernetesManifests } from "./kubernetes-files.ts";
 
 type ProjectContext = Pick<
   Session,
@@ -43,13 +43,7 @@ export function readManifest(
   // Print notices even for an invalid file: an unset variable may be the cause.
   showNotices(session, parsed.notices);
   if (parsed.kind === "invalid") {
-    const foreign = options.files.find(isKubernetesManifest);
-    if (foreign !== undefined) {
-      throw new CliError(
-        "usage",
-        `${foreign.name} is written for Kubernetes, which only the commands up and down read. To check it, use up with --dry-run.`,
-      );
-    }
+    rejectKubernetesManifests(options.files);
     throw new CliError("usage", parsed.problems.map(formatProblem).join("\n"));
   }
   // Check only the flag: `COMPOSE_PROFILES` may be meant for other files.

@@ -1,6 +1,7 @@
 // Resolves arguments such as `web`, `shop/web.3` or `web/ID` to services and tasks.
 
 import type { ServiceView, TaskView } from "../../api/contract/index.ts";
+import { codeOf } from "../../lib/errors.ts";
 import { validateNamespaceName } from "../../model/state/validate-names.ts";
 import { CliError } from "./cli-error.ts";
 import { kindPrefixPattern } from "./kind-prefix.ts";
@@ -87,6 +88,45 @@ async function findFirstReachable(
 
 /** Resolves an argument to its service, task name and sidecar. */
 export async function resolveTaskSelector(session: Session, text: string): Promise<TaskSelector> {
+  try {
+    return await resolveByService(session, text);
+  } catch (error) {
+    const pod = codeOf(error) === "not_found" && (await resolvePod(session, text));
+    if (pod) return pod;
+    throw error;
+  }
+}
+
+/** Resolves `[NAMESPACE/]POD` or `pod/POD`. */
+export async function resolvePod(
+  session: Session,
+  text: string,
+): Promise<TaskSelector | undefined> {
+  const [, namespace = session.namespace, name] =
+    /^(?:(?:pods?|po)\/|([a-z\d-]+)\/)?([^/]+-[^/]+)$/.exec(text) ?? [];
+  if (name === undefined) return undefined;
+  const tasks = await session.client.call("listTasks", {
+    query: { namespace },
+    signal: session.signal,
+  });
+  const found = tasks.filter(({ pod }) => pod === name);
+  const namespaces = [...new Set(found.map((each) => each.namespace))];
+  if (namespaces.length > 1)
+    throw new CliError(
+      "usage",
+      `Pod "${name}" exists in several namespaces (${namespaces.join(", ")}). Select one with -n`,
+    );
+  const task = found.at(-1);
+  if (task === undefined) return undefined;
+  // The pods of a rollout, or the attempts of a job, share their slot's name.
+  const isShared = tasks.some(
+    (each) => each.namespace === task.namespace && each.name === task.name && each.pod !== name,
+  );
+  const service = await resolveService(session, `${task.namespace}/${task.service}`);
+  return { service, task: isShared ? task.id : task.name, sidecar: undefined };
+}
+
+async function resolveByService(session: Session, text: string): Promise<TaskSelector> {
   const { service: serviceName, task } = await splitTaskName(session, text);
   const service = await resolveService(session, serviceName);
   const bare = serviceName.slice(serviceName.indexOf("/") + 1);

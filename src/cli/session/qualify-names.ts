@@ -1,6 +1,7 @@
 // Qualifies short object names with the project in the current folder.
 
 import { askYesNo, type YesFlag } from "./confirm.ts";
+import { resolvePod, selectTask } from "./find-task.ts";
 import { findDefiningProject, matchServices, resolveService, type Session } from "./session.ts";
 
 /**
@@ -13,6 +14,10 @@ export async function qualifyEventObject(session: Session, text: string): Promis
     query: { namespace: session.namespace },
     signal,
   });
+  const mayBePod =
+    services.some(({ spec }) => spec.owner) && services.every(({ name }) => name !== text);
+  const pod = mayBePod && (await resolvePod(session, text));
+  if (pod) return (await selectTask(session, pod)).id;
   const service = services.some(({ name }) => name === text) ? text : text.replace(/\.[^.]*$/, "");
   if (matchServices(services, service).some(({ name }) => name !== service)) {
     const found = await resolveService(session, service);

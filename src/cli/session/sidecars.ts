@@ -5,6 +5,8 @@ import type { ServiceView } from "../../api/contract/index.ts";
 /** Returns the service's name and the names of its pod's containers. */
 export function serviceNamesOf(service: ServiceView): readonly string[] {
   const { name, spec } = service;
+  // The containers of a Kubernetes pod are no services, and many share a name such as `app`.
+  if (spec.owner) return [name];
   return [...new Set([name, spec.template.pod?.main ?? name, ...sidecarNamesOf(service)])];
 }
 

@@ -4,6 +4,7 @@ import { formatCheckResult } from "../../model/reasons/legacy/format.ts";
 import { redactFailure } from "../../model/reasons/redact.ts";
 import type { FailureCode, FailureDetails, TaskFailure } from "../../model/reasons/schemas.ts";
 import { containersOf, type TaskTemplate } from "../../model/spec/index.ts";
+import { podExitRemedy } from "../../model/spec/pods/run-once.ts";
 import {
   commandAction,
   findPortOwnerAction,
@@ -52,7 +53,7 @@ export function describeFailureForAlert(
     case "probe_failed":
     case "unhealthy":
     case "hook_failed":
-      return describeUnhealthy(failure);
+      return describeUnhealthy(context, failure);
     case "not_listening":
       return describeNotListening(failure.details);
     case "image_unavailable":
@@ -82,12 +83,12 @@ function describeOutOfMemory(
       `${isRepeated ? byCount(count, "keeps being", "keep being") : byCount(count, "was", "were")} killed ${how}`,
     remedy:
       limit === undefined
-        ? "Set the memory of each service on that node in deploy.resources, and redeploy."
-        : "Raise deploy.resources.limits.memory and redeploy, or reduce the program's memory use.",
+        ? `Set the memory of each service on that node in ${termsOf(template).resources}, and redeploy.`
+        : `Raise ${termsOf(template).resources}.limits.memory and redeploy, or reduce the program's memory use.`,
   };
 }
 
-function describeUnhealthy(failure: TaskFailure): FailureDescription {
+function describeUnhealthy({ template }: FailureContext, failure: TaskFailure): FailureDescription {
   const { reason, message, details } = failure;
   const what = reason === "hook_failed" ? `the ${formatHook(details)}` : "the health check";
   const result = toClause(
@@ -98,7 +99,7 @@ function describeUnhealthy(failure: TaskFailure): FailureDescription {
     reason: "unhealthy",
     predicate: (count) => `${byCount(count, "fails", "fail")} ${rest}`,
     pastPredicate: `failed ${rest}`,
-    remedy: `Fix the problem that ${what} reports, or change it in the Compose file and redeploy.`,
+    remedy: `Fix the problem that ${what} reports, or change it in ${termsOf(template).file} and redeploy.`,
   };
 }
 
@@ -114,7 +115,7 @@ function describeExit(
     predicate: (count) =>
       `${isRepeated ? byCount(count, "keeps exiting", "keep exiting") : "exited"} with code ${code}${containerSuffix(name)}${printed}`,
     remedy: runsOnce
-      ? 'A container that exits is restarted: to run it only once, set restart: "no" and redeploy.'
+      ? termsOf(template).exitRemedy
       : `Fix ${output === undefined ? "the cause of the exit" : "the error in the program's output"}, and redeploy.`,
   };
 }
@@ -193,7 +194,7 @@ function describeMissingImage({
 }
 
 function describeStartFailure(
-  { node }: FailureContext,
+  { node, template }: FailureContext,
   { reason, message, details }: TaskFailure,
 ): FailureDescription {
   const ports = reason === "port_in_use" ? (details.ports ?? []) : [];
@@ -204,14 +205,13 @@ function describeStartFailure(
   const needsNode = reason === "port_in_use" ? ports.length === 0 : details.isNodeSpecific;
   const where = needsNode ? ` on ${node}` : "";
   const remedies: Partial<Record<FailureCode, string>> = {
-    command_not_found:
-      "correct command or entrypoint in the Compose file or the image, and redeploy: the first item must be an executable",
+    command_not_found: `correct ${termsOf(template).command} in ${termsOf(template).file} or the image, and redeploy: the first item must be an executable`,
     no_space: `free disk space on ${node}`,
   };
   const remedy =
     remedies[reason] ??
     details.remedy ??
-    `fix the Compose file and redeploy; if the node is at fault, fix ${node}`;
+    `fix ${termsOf(template).file} and redeploy; if the node is at fault, fix ${node}`;
   return {
     reason: "start_failed",
     startError,
@@ -220,6 +220,25 @@ function describeStartFailure(
     remedy: toSentence(remedy),
     actions: ports.map((port) => findPortOwnerAction(node, port)),
   };
+}
+
+const composeTerms = {
+  file: "the Compose file",
+  resources: "deploy.resources",
+  command: "command or entrypoint",
+  exitRemedy:
+    'A container that exits is restarted: to run it only once, set restart: "no" and redeploy.',
+};
+const podTerms = {
+  file: "the manifest",
+  resources: "resources",
+  command: "command or args",
+  exitRemedy: podExitRemedy,
+};
+
+/** The words of the format in which the user wrote the template. */
+export function termsOf(template: TaskTemplate | undefined): typeof composeTerms {
+  return template?.sandbox ? podTerms : composeTerms;
 }
 
 function containerSuffix(name: string | undefined): string {

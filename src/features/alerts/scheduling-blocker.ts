@@ -19,6 +19,7 @@ import {
   type SuggestedAction,
 } from "./actions.ts";
 import { type AlertContext, type EvaluatedService, unreachableSinceMs } from "./context.ts";
+import { termsOf } from "./describe-failure.ts";
 import { byCount, formatShortList } from "./grammar.ts";
 import { adoptVolumeAction, lostDataRemedy, resetVolumeAction } from "./storage-alerts.ts";
 
@@ -187,7 +188,7 @@ function describeBlocker(
     case "equipment":
       return {
         cause: `no node has the devices that the service requires (${first.nodeName}: ${first.message})`,
-        remedy: "add a node that has them, or remove them from the Compose file",
+        remedy: `add a node that has them, or remove them from ${termsOf(subject.service.spec.template).file}`,
       };
     case "insufficient_cpu":
     case "insufficient_memory":
@@ -195,7 +196,9 @@ function describeBlocker(
     case "host_port_in_use":
       return {
         cause: `no node has the service's host port free (${first.nodeName}: ${first.message})`,
-        remedy: "publish the port in ingress mode, which all replicas share, or add a node",
+        remedy: subject.service.spec.owner
+          ? "use a Service instead of hostPort, or add a node"
+          : "publish the port in ingress mode, which all replicas share, or add a node",
       };
     case "no_report":
       return {

@@ -5,6 +5,7 @@ import { elapsedMs, pluralize } from "../../lib/index.ts";
 import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
 import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
+import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
 import {
   areRevisionsEquivalent,
   imagesToPrefetch,
@@ -53,6 +54,7 @@ export function detectServiceAlerts(
   const { service } = subject;
   const failing = findFailingSlots(context, subject, unplaced);
   const hasFailed = service.rollout === "paused" && (service.pauseCause ?? "failed") === "failed";
+  const isPaused = service.rollout === "paused" || service.pausedAtRevision !== undefined;
   const rolloutFailures = hasFailed ? selectRolloutFailures(context, subject, failing) : [];
   const others = failing.filter((each) => !rolloutFailures.includes(each));
   return [
@@ -60,7 +62,7 @@ export function detectServiceAlerts(
       .values()
       .flatMap((slots) => detectFailingTasks(context, subject, slots)),
     ...(hasFailed ? [failedRolloutAlert(context, subject, rolloutFailures)] : []),
-    ...(service.rollout === "paused" && !hasFailed ? [pausedRolloutAlert(context, subject)] : []),
+    ...(isPaused && !hasFailed ? [pausedRolloutAlert(context, subject)] : []),
     ...detectRolledBack(context, subject),
     ...detectPrefetchFailure(context, subject),
     ...detectFailedRun(context, subject),
@@ -355,7 +357,7 @@ function detectFailedRun(
   const failure = reported && describeOnce(context, reported, service.spec.template);
   const cause = failure ? `its last attempt ${failure.predicate(1)}` : toClause(run.message);
   const hasNoOutput = failure?.startError !== undefined;
-  const runsOnce = service.spec.batch !== undefined && service.spec.schedule === undefined;
+  const runsOnce = runsOnlyOnce(service.spec);
   return [
     {
       ...serviceSubject(key, "job_failed"),

@@ -67,7 +67,7 @@ export const eventReasons = {
   Started: normal("The container of a task is running."),
   StartFailed: warning(
     "A container failed to start, and is retried.",
-    "Skein retries. If this continues, fix the cause in the Compose file or on the node.",
+    "Skein retries. If this continues, fix the cause in the manifest or on the node.",
   ),
   Healthy: normal("A task passed its health check."),
   Unhealthy: warning(

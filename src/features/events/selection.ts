@@ -49,6 +49,13 @@ export function matchesObjectName(object: EventObject, text: string): boolean {
   const { name, namespace, service, id } = object;
   if (text === name || text === service || text === id || text === formatEventObject(object))
     return true;
+  // A Kubernetes kind may be written as for kubectl: `secret/db`, or `secret/shop/db`.
+  const kind = object.kind.toLowerCase();
+  if (
+    kind !== object.kind &&
+    [`${kind}/${name}`, `${kind}/${namespace}/${name}`].includes(text.toLowerCase())
+  )
+    return true;
   return (
     namespace !== undefined &&
     (text === `${namespace}/${name}` || text === `${namespace}/${service}`)

@@ -21,7 +21,7 @@ export type View = ClusterFacts & {
 
 export type Caller = CallerContext & {
   readonly grant: Grant;
-  /** The bearer token, for a voter to verify. Absent on the local socket. */
+  /** The bearer token, for a voter to verify. Optional on the local socket. */
   readonly proof?: string | undefined;
   readonly pod?: PodCaller;
 };

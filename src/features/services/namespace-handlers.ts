@@ -16,6 +16,7 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { mountsOf } from "../../model/spec/index.ts";
+import { isNamespaceUnused } from "../../model/state/fsm/apply-namespaces.ts";
 import {
   type ClusterState,
   type Command,
@@ -29,6 +30,7 @@ import {
   tasksOf,
   volumeLocationNodes,
 } from "../../model/state/index.ts";
+import { namespacesWithObjects, recordsOf } from "../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { listKeptStorage } from "./kept-storage.ts";
@@ -64,7 +66,7 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
       const { namespace } = request.params;
       const { state } = deps.facts();
       const keys = servicesIn(state, namespace);
-      if (keys.length === 0 && !state.quotas.has(namespace)) {
+      if (isNamespaceUnused(state, namespace)) {
         throw new ApiError(
           "not_found",
           `Namespace "${namespace}" has no services and no quota. See: skein ns ls`,
@@ -139,10 +141,15 @@ async function remove(
   };
 }
 
-/** Lists the namespaces that have a service or a quota. */
+/** Lists the namespaces that have a service, a quota or an object. */
 function namespaceViews(state: ClusterState): NamespaceView[] {
   const names = [...state.services.values()].map(({ spec }) => spec.namespace);
-  return [...new Set([...names, ...state.quotas.keys()])]
+  const declared = recordsOf(state, "namespace")
+    .values()
+    .map(({ name }) => name);
+  return [
+    ...new Set([...names, ...declared, ...namespacesWithObjects(state), ...state.quotas.keys()]),
+  ]
     .sort(compareText)
     .map((namespace) => namespaceView(state, namespace));
 }

@@ -12,6 +12,8 @@ import { quorumView } from "../../api/views/status-view.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import type { ServiceKey } from "../../lib/index.ts";
 import { nodeName, rollbackTargets, type Service } from "../../model/state/index.ts";
+import { recordsOf } from "../../model/state/objects/stored-object.ts";
+import { activeRules } from "../../model/state/routes/active-rules.ts";
 import type { ActiveAlert, AlertEvaluation, TaskObservation } from "../alerts/index.ts";
 import type { TableContents } from "./tables.ts";
 
@@ -33,6 +35,8 @@ export class WatchRowBuilder {
       fingerprint,
       state.nodes,
       state.https,
+      recordsOf(state, "frontend"),
+      activeRules(state),
       Math.floor((facts.nowMs ?? 0) / 60_000),
     ];
     const roles = [log.leader, log.voters.join(), log.learners.join()];
@@ -109,6 +113,7 @@ function serviceRow(
     ...pick(view, ["namespace", "name", "mode", "image", "endpoints", "updatedAt"]),
     ...pick(view, ["desired", "running", "updated", "completed", "stopping"]),
     ...pick(view, ["revision", "version", "rollout", "pauseCause"]),
+    ...(view.spec.owner && { kind: view.spec.owner.kind }),
     ...(view.isAsleep && { isAsleep: true }),
     isStopped,
     unplaced,
@@ -122,6 +127,7 @@ function taskRow(view: TaskView): LiveTask {
     ...pick(view, ["id", "name", "namespace", "service", "slot", "revision", "run", "node"]),
     ...pick(view, ["desired", "status", "health", "isStandby", "restarts", "exitCode"]),
     ...pick(view, ["message", "createdAt"]),
+    ...(view.pod && { pod: view.pod }),
     ...(view.failure && { failure: view.failure }),
     ...(view.hasStopped && { hasStopped: true }),
     ...(view.isPaused && { isPaused: true }),

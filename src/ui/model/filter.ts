@@ -35,12 +35,13 @@ export const searchableText = {
   service: (service: LiveService, mirror: Mirror): string =>
     [
       service.id,
+      ...(service.kind ? [service.kind] : []),
       service.image,
       describeServiceState(service, mirror, 0).note.text,
       ...service.endpoints,
     ].join(" "),
   task: (task: LiveTask, mirror: Mirror): string =>
-    `${task.namespace}/${task.name} ${describeTaskWithAlerts(task, mirror).text} ${task.node} ${task.message}`,
+    `${task.namespace}/${task.name} ${describeTaskWithAlerts(task, mirror).text} ${task.node} ${task.message} ${task.pod ?? ""}`,
   node: (node: LiveNode, mirror: Mirror): string =>
     [
       `${node.name} ${describeNodeState(node, mirror).text} ${node.role} ${node.address} ${node.version}`,

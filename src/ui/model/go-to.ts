@@ -63,9 +63,7 @@ export function findDestinations(
   const [first = "", second] = input.trim().toLowerCase().split(/\s+/);
   const view = views.find(({ names }) => names.split(" ").includes(first));
   const isNarrowed = view !== undefined && (second !== undefined || view.route === undefined);
-  const candidates = isNarrowed
-    ? viewCandidates(view, mirror)
-    : allCandidates(mirror, first.includes("."));
+  const candidates = isNarrowed ? viewCandidates(view, mirror) : allCandidates(mirror, first);
   const term = isNarrowed ? (second ?? "") : first;
   return candidates
     .map((candidate) => ({ candidate, rank: rankMatch(candidate.names, term) }))
@@ -89,7 +87,7 @@ export function listMirrorNamespaces({ services }: Mirror): readonly string[] {
   return [...new Set(services.all.map(({ namespace }) => namespace))];
 }
 
-function allCandidates(mirror: Mirror, hasTasks: boolean): readonly Candidate[] {
+function allCandidates(mirror: Mirror, term: string): readonly Candidate[] {
   const candidate = (category: string, route: UiRoute, ...names: string[]): Candidate => ({
     text: names[0] ?? "",
     category,
@@ -107,10 +105,16 @@ function allCandidates(mirror: Mirror, hasTasks: boolean): readonly Candidate[] 
     ...listMirrorNamespaces(mirror).map((namespace) =>
       candidate("namespace", { kind: "services", namespace }, namespace),
     ),
-    ...(hasTasks ? mirror.tasks.all : [])
-      .filter(({ desired }) => desired === "running")
+    ...(/[.-]/.test(term) ? mirror.tasks.all : [])
+      .filter(({ desired, pod }) => desired === "running" && (term.includes(".") || pod))
       .map((task) =>
-        candidate("task", routeToTask(task), `${task.namespace}/${task.name}`, task.name),
+        candidate(
+          "task",
+          routeToTask(task),
+          `${task.namespace}/${task.name}`,
+          task.name,
+          task.pod ?? task.name,
+        ),
       ),
   ];
 }

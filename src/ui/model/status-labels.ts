@@ -132,6 +132,7 @@ export function describeTaskState(task: LiveTask, service: LiveService | undefin
   if (task.isPaused) return failing("paused");
   if (health === "unhealthy") return failing(health);
   if (status !== "running" && task.restarts > 0) return failing("restarting");
+  if (status === "preparing" && task.pod && task.failure) return failing("cannot start");
   if (status !== "running" || health === "starting") {
     return { mark: "starting", text: status === "running" ? "starting" : status, tone: "plain" };
   }

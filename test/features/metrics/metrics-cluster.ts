@@ -110,6 +110,7 @@ export class MetricsCluster {
       if (fake.responds === "unsupported") throw new Error("not_served");
       if (fake.responds === "never") await clock.sleep(Number.MAX_SAFE_INTEGER, options);
       return encodeUsageResponse(request, {
+        state: this.state.get(),
         recorder: fake.recorder,
         monotonicMs: clock.monotonic(),
       });

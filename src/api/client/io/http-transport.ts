@@ -195,6 +195,7 @@ export async function sendHttpRequest(
     path,
     body,
     contentType,
+    proof,
     isAsViewer,
     signal,
     onSent,
@@ -208,6 +209,7 @@ export async function sendHttpRequest(
     ...connection.headers,
     // Without it, a daemon treats the client as version 0.1.
     "user-agent": userAgent,
+    ...(proof && { authorization: `Bearer ${proof}` }),
     ...(isAsViewer && { [roleHeader]: "viewer" }),
     ...(typeof body === "string" && {
       "content-type": contentType ?? "application/json",

@@ -49,6 +49,8 @@ export const liveServiceSchema = serviceViewSchema
   .extend({
     /** `shop/web`. */
     id: z.string(),
+    /** Set for a Kubernetes workload, such as `Deployment`. */
+    kind: z.string().optional(),
     /** Whether a user stopped the service. */
     isStopped: z.boolean(),
     /** Number of unschedulable tasks. They have no task rows. */
@@ -63,6 +65,7 @@ export const liveTaskSchema = taskViewSchema.pick({
   id: true,
   name: true,
   namespace: true,
+  pod: true,
   service: true,
   slot: true,
   revision: true,

@@ -84,6 +84,8 @@ export const serviceViewSchema = z.object({
   address: z.string().optional(),
   /** Its published ports, such as `:8080`, and ingress hosts. */
   endpoints: z.array(z.string()),
+  /** For a Kubernetes workload, the ports that its Services publish. */
+  servicePorts: serviceSpecSchema.shape.ports.optional(),
   /** Why tasks are pending. */
   pending: z.array(z.string()),
   /** The same with reason codes. */

@@ -22,6 +22,8 @@ export const taskViewSchema = z.object({
   id: z.string(),
   /** `web.3`, or `web.n2` in a global service. */
   name: z.string(),
+  /** The name of its pod, if its service is a Kubernetes workload. */
+  pod: z.string().optional(),
   /** The `container_name` values from the manifest, numbered if there are several tasks. */
   containerNames: z.array(z.string()).optional(),
   namespace: z.string(),

@@ -67,8 +67,7 @@ async function authenticateAndServe(
   const caller = {
     ...authenticator.identifyCaller(request),
     grant: authenticator.resolveGrant(request),
-    proof:
-      authenticator.tokenIdOf(request) && request.headers.authorization?.slice("Bearer ".length),
+    proof: request.headers.authorization?.slice("Bearer ".length),
     signal: requestSignal(request, upgrade?.socket ?? response),
   };
   await serve({ ...exchange, caller });

@@ -5,6 +5,7 @@ import { pendingCauses } from "../../../model/reasons/codes.ts";
 import { reportedFailure } from "../../../model/reasons/failure.ts";
 import { stopCodeOf } from "../../../model/reasons/legacy/state.ts";
 import type { PendingReason } from "../../../model/reasons/schemas.ts";
+import { podExitRemedy } from "../../../model/spec/pods/run-once.ts";
 import {
   areRevisionsEquivalent,
   countCrashes,
@@ -119,7 +120,7 @@ function measureStall(
 }
 
 function withCause({ reason, message, details }: PendingReason) {
-  return reason === "unknown" ? [] : [{ cause: pendingCauses[reason], message, details }];
+  return reason === "unknown" ? [] : [{ cause: pendingCauses[reason], reason, message, details }];
 }
 
 /** The current problems of the newest revision's tasks, each message once. */
@@ -141,7 +142,9 @@ function listProblems(
       node: nodeName(state, task.nodeId),
       message,
       failure: reportedFailure(status),
-      ...(keepsExitingCleanly(service, status) && { remedy: runOnceRemedy }),
+      ...(keepsExitingCleanly(service, status) && {
+        remedy: service.spec.owner ? podExitRemedy : runOnceRemedy,
+      }),
     });
     if (problems.length === maxProblems) break;
   }

@@ -27,7 +27,7 @@ export type RolloutVerdict =
       readonly stalledMs: number;
     };
 
-type PendingSlot = Pick<PendingView, "cause" | "message" | "details">;
+type PendingSlot = Pick<PendingView, "cause" | "reason" | "message" | "details">;
 
 export type RolloutStall = {
   /** All tasks of the service. */
@@ -128,8 +128,9 @@ function checkPending(
   if (job === null && has("backing_off")) return { reason: "BackingOff" };
   // An ordinal that waits for a lower one is part of a normal start.
   const pending = slots.filter(
-    ({ cause }) =>
-      cause === "unplaceable" || (cause === "waiting_for_dependency" && !spec.update.pods),
+    ({ cause, reason }) =>
+      cause === "unplaceable" ||
+      (cause === "waiting_for_dependency" && !(spec.update.pods && reason === "dependency")),
   );
   if (pending.length === 0) return undefined;
   return { reason: has("unplaceable") ? "Unschedulable" : "WaitingForDependency", pending };
@@ -145,10 +146,14 @@ function checkStall(service: ServiceView, stall: RolloutStall): RolloutVerdict |
     haveFailedPermanently(service, tasks) &&
     tasks.length >= missing &&
     stall.tasks.every(({ revision }) => revision === service.revision);
-  if (isFinal || (stalledMs >= failureGraceMs && tasks.every(keepsFailing))) {
+  if (
+    isFinal ||
+    (stalledMs >= failureGraceMs && tasks.every((each) => keepsFailing(each) || cannotStart(each)))
+  ) {
     return { reason: "TasksFailing", tasks };
   }
   if (inStageMs < progressDeadlineMs(service, tasks)) return undefined;
+  if (service.spec.owner) return { reason: "ProgressDeadlineExceeded", tasks, stalledMs };
   // A node counts the same deadline from the start of the container, and reports the outcome.
   if (tasks.some(({ isInStartGrace }) => isInStartGrace)) return undefined;
   if (tasks.every(failsHealthCheck) && !service.spec.template.healthCheck?.keepUnhealthy)
@@ -188,6 +193,11 @@ export function neverRestarts({ spec }: ServiceView): boolean {
 
 export function haveFailedPermanently(service: ServiceView, tasks: readonly TaskView[]): boolean {
   return neverRestarts(service) && tasks.every(({ status }) => status === "failed");
+}
+
+/** A pod that lacks its image or a Secret never fails: it waits. */
+export function cannotStart({ pod, status, failure, exitCode }: TaskView): boolean {
+  return pod !== undefined && status === "preparing" && failure !== undefined && exitCode === null;
 }
 
 function keepsFailing({ restarts, status }: TaskView): boolean {

@@ -5,6 +5,7 @@ import { parseManifest } from "../../../compose/parse-manifest.ts";
 import { type Conversion, convertManifest } from "../../../compose/traefik/convert.ts";
 import { assert, messageOf } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
+import { rejectKubernetesManifests } from "../../project/kubernetes-files.ts";
 import { loadManifestFiles, type ManifestFlags } from "../../project/manifest-files.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { Session } from "../../session/session.ts";
@@ -22,6 +23,7 @@ export async function convert(
     allowIgnored: true,
     withoutLabelRoutes: true,
   };
+  rejectKubernetesManifests(options.files);
   const [file, ...overrides] = options.files;
   assert(file !== undefined, "a project has a file");
   const parse = (text: string, heading: string) => {

@@ -7,17 +7,20 @@ import { type ManifestObject, readObjects } from "../../../features/kubernetes/c
 import { type Located, ObjectClient } from "../../../features/kubernetes/client/object-client.ts";
 import { type KubeObject, nameOf, namespaceOf } from "../../../features/kubernetes/object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
+import { createSecretReader } from "../../deploy/secret-reader.ts";
 import { describeAddresses } from "../../output/format-addresses.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
+import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
 import { withWaitTimeout } from "../../session/wait-timeout.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
 
 type Options = YesFlag & {
   readonly dryRun?: boolean;
+  readonly exitCode?: boolean;
   readonly detach?: boolean;
   readonly wait?: boolean;
   readonly waitTimeout?: number;
@@ -33,6 +36,9 @@ type Item = Located & ManifestObject;
 
 const composeOnlyFlags = [
   "scale",
+  "kill",
+  "addNode",
+  "load",
   "forceRecreate",
   "removeOrphans",
   "takeOver",
@@ -53,7 +59,26 @@ export async function upKubernetes(
   options: Options,
   input: Input,
 ): Promise<void> {
-  const { api, items, status } = await locateAll(session, options, input);
+  const { items, status } = await locateAll(session, options, input);
+  const plan = await applyAll(session, options, items);
+  if (!options.dryRun) await startStopped(session, items);
+  if (options.exitCode && plan.some(({ action }) => action !== "none"))
+    session.setExitCode(exitCode.changes);
+  const isWaiting = !options.dryRun && (!options.detach || options.wait);
+  const services = isWaiting
+    ? await withWaitTimeout(session, options.waitTimeout ?? 0, (limited) =>
+        awaitWorkloads(limited, items),
+      )
+    : [];
+  const objects = plan.map(({ object, action }) => ({ ...identify(object), action }));
+  show(session, { objects, services }, () =>
+    isWaiting ? describeAddresses(services, status) : "",
+  );
+}
+
+async function applyAll(session: Session, options: Options, items: readonly Item[]) {
+  await using reader = await createSecretReader(session, secretNamespacesOf(items));
+  const api = new ObjectClient(session.client.transport, session.signal, reader?.proof);
   const missing = await findMissingNamespaces(api, items);
   // An object can be checked only in a namespace that exists.
   if (!options.dryRun) for (const namespace of missing.values()) await api.apply(namespace);
@@ -72,16 +97,7 @@ export async function upKubernetes(
     const verb = options.dryRun && action !== "none" ? `would ${action}` : pastTense[action];
     if (session.output !== "json") session.print(`${verb} ${describe(item)}\n`);
   });
-  const isWaiting = !options.dryRun && (!options.detach || options.wait);
-  const services = isWaiting
-    ? await withWaitTimeout(session, options.waitTimeout ?? 0, (limited) =>
-        awaitWorkloads(limited, items),
-      )
-    : [];
-  const objects = plan.map(({ object, action }) => ({ ...identify(object), action }));
-  show(session, { objects, services }, () =>
-    isWaiting ? describeAddresses(services, status) : "",
-  );
+  return plan;
 }
 
 /** Deletes the objects, except namespaces, which may hold others, and claims without `--volumes`. */
@@ -90,7 +106,9 @@ export async function downKubernetes(
   options: Options,
   input: Input,
 ): Promise<void> {
-  const { api, items } = await locateAll(session, options, input);
+  const { items } = await locateAll(session, options, input);
+  await using reader = await createSecretReader(session, secretNamespacesOf(items));
+  const api = new ObjectClient(session.client.transport, session.signal, reader?.proof);
   const present = (
     await forEach(items, async (item) => ((await api.find(item.path)) ? [item] : []))
   ).flat();
@@ -136,7 +154,7 @@ async function locateAll(session: Session, options: Options, { files, names }: I
     ...each,
     ...(await api.locate(each.object, namespace)),
   }));
-  return { api, items, status };
+  return { items, status };
 }
 
 /** Visits all objects, and then reports every refusal with its place in the files. */
@@ -189,10 +207,49 @@ async function findWorkloads({ client, signal }: Session, items: readonly Item[]
   );
 }
 
+/** As with a Compose file, deploying starts a workload that `skein stop` has stopped. */
+async function startStopped(session: Session, items: readonly Item[]): Promise<void> {
+  const { client, signal } = session;
+  const wanted = items.filter((item) => specOf(item).replicas !== 0);
+  for (const { namespace, name, spec } of await findWorkloads(session, wanted)) {
+    if (!spec.isStopped) continue;
+    await client.call("steerService", {
+      params: { namespace, name },
+      query: { queue: "false" },
+      body: { action: "start" },
+      signal,
+    });
+    session.note(`starting ${namespace}/${name}, which was stopped\n`);
+  }
+}
+
+function specOf({ object }: Item): {
+  replicas?: number;
+  paused?: boolean;
+  suspend?: boolean;
+  parallelism?: number;
+} {
+  return Reflect.get(object, "spec") ?? {};
+}
+
+function isOnHold(item: Item): boolean {
+  const { paused, suspend, parallelism } = specOf(item);
+  return paused || suspend || parallelism === 0;
+}
+
+function secretNamespacesOf(items: readonly Item[]): readonly string[] {
+  return items.flatMap(({ object }) => (object.kind === "Secret" ? namespaceOf(object) : []));
+}
+
 async function awaitWorkloads(session: Session, items: readonly Item[]): Promise<ServiceView[]> {
+  for (const item of items.filter(isOnHold))
+    session.note(`notice: ${describe(item)} is paused or suspended by its manifest\n`);
   const running: ServiceView[] = [];
   for (const [namespace, services] of Map.groupBy(
-    await findWorkloads(session, items),
+    await findWorkloads(
+      session,
+      items.filter((item) => !isOnHold(item)),
+    ),
     (each) => each.namespace,
   )) {
     const names = new Set(services.map(({ name }) => name));

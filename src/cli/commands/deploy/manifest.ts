@@ -8,6 +8,7 @@ import {
   renderManifestText,
 } from "../../../compose/render/render-manifest.ts";
 import { manifestSchema } from "../../../compose/schema/json-schema.ts";
+import { rejectKubernetesManifests } from "../../project/kubernetes-files.ts";
 import {
   formatNotices,
   loadManifestFiles,
@@ -52,7 +53,9 @@ export async function lint(
   session: Session,
   flags: ManifestFlags & { readonly strict?: boolean; readonly all?: boolean },
 ): Promise<void> {
-  const linted = lintManifest(await loadManifestFiles(session, flags), {
+  const options = await loadManifestFiles(session, flags);
+  rejectKubernetesManifests(options.files);
+  const linted = lintManifest(options, {
     withAdvice: flags.all === true,
   });
   if (linted.kind === "invalid") {

@@ -8,6 +8,7 @@ import { pluralize } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/scalars.ts";
 import { describeChanges } from "../../output/format-changes.ts";
+import { expandDirectories, isKubernetesManifest } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,
@@ -41,7 +42,13 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
   const isHypothetical = loads.length + kill.length + addNode.length + scale.length > 0;
   const readsFile = options.file !== undefined || !isHypothetical;
   if (!readsFile) await checkProjectCluster(session, options);
-  const files = readsFile ? await loadManifestFiles(session, options) : undefined;
+  const files = readsFile
+    ? await loadManifestFiles(session, expandDirectories(session, options))
+    : undefined;
+  if (files?.files.some(isKubernetesManifest)) {
+    const { upKubernetes } = await import("./kubernetes.ts");
+    return await upKubernetes(session, { ...options, dryRun: true }, { ...files, names: [] });
+  }
   const { services, adoptions } = files
     ? await prepareDeploy(session, readManifest(session, options, files), {
         isDryRun: true,

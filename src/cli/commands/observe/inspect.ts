@@ -4,7 +4,9 @@ import type { NetworkView, ServiceView, TaskView } from "../../../api/contract/i
 import { renderManifest } from "../../../compose/render/render-manifest.ts";
 import { listUnreadyReasons } from "../../../features/services/io/rollout/reasons.ts";
 import { codeOf } from "../../../lib/index.ts";
+import { listProjections, listVariables } from "../../../model/spec/diff/pod-fields.ts";
 import type { ServiceSpec } from "../../../model/spec/index.ts";
+import { containersOf } from "../../../model/spec/pod.ts";
 import { formatEndpoints } from "../../output/format-addresses.ts";
 import { type DetailRows, formatDetails, formatTable, shortImage } from "../../output/table.ts";
 import { fetchAwaitedTransfers, formatTaskStatus } from "../../output/task-table.ts";
@@ -75,8 +77,10 @@ const maxReasons = 5;
 const noAddress = "none until all nodes are upgraded";
 
 function formatService({ service, network, tasks }: Inspected, fetching: DetailRows): string {
+  const { owner } = service.spec;
   const head = formatRows([
     ["service", `${service.namespace}/${service.name} (revision ${service.revision})`],
+    ["workload", owner ? `${owner.kind} ${owner.name}` : ""],
     ["image", shortImage(service.image)],
     ["replicas", `${formatReplicaCount(service)}, ${service.mode}`],
     ["update", service.rollout === "normal" ? "" : service.rollout.replace("_", " ")],
@@ -90,17 +94,17 @@ function formatService({ service, network, tasks }: Inspected, fetching: DetailR
       service.spec.dependsOn?.map((networkNames) => networkNames.service).join(", ") ?? "",
     ],
     ["published", formatEndpoints(service).join(", ")],
-    ["address", network?.address ?? noAddress],
+    ["address", owner ? "" : (network?.address ?? noAddress)],
     ["names", network?.names.join(", ") ?? ""],
-    ["all healthy", network?.names.length ? `tasks.${service.name}` : ""],
-    ...networkRows(network),
+    ["all healthy", network?.names.length && !owner ? `tasks.${service.name}` : ""],
+    ...networkRows(owner ? null : network),
   ]);
   const empty = (network?.places ?? []).filter(
     ({ address }) => !tasks.some((task) => task.address === address),
   );
   const rows = [
     ...tasks.map((task) => [
-      task.name,
+      task.pod ? `${task.name} (${task.pod})` : task.name,
       task.address ?? "-",
       task.node,
       formatState(task),
@@ -128,6 +132,7 @@ function formatTask(
   ];
   return formatRows([
     ["task", `${namespace}/${name} (${task.id}, revision ${task.revision})`],
+    ["pod", task.pod ?? ""],
     ["image", shortImage(task.image)],
     ["status", formatState(task)],
     ["message", task.message],
@@ -141,9 +146,9 @@ function formatTask(
     ["container", task.containerId ?? ""],
     ["host ports", task.ports.join(", ")],
     ["address", network === null ? noAddress : (address ?? "")],
-    ["names", address !== undefined && network?.names.length ? names.join(", ") : ""],
+    ["names", !task.pod && address !== undefined && network?.names.length ? names.join(", ") : ""],
     ["listens on", listens === undefined ? "" : listens.join(", ") || "no port"],
-    ...networkRows(network),
+    ...networkRows(task.pod ? null : network),
   ]);
 }
 
@@ -190,6 +195,7 @@ const liveKeys = new Set(["image", "replicas", "networks", "depends_on"]);
 
 /** Returns one row per key that differs from its default. */
 function summarizeSpec(spec: ServiceSpec): DetailRows {
+  if (spec.owner) return summarizePod(spec);
   const { services } = renderManifest({ namespace: spec.namespace, services: [spec] });
   return entriesOf(services).flatMap(([name, keys]): DetailRows => {
     if (name !== spec.name) return [["in its pod", `${name}: ${formatValue(name, keys)}`]];
@@ -198,6 +204,31 @@ function summarizeSpec(spec: ServiceSpec): DetailRows {
       .filter(([key]) => !liveKeys.has(key))
       .map(([key, value]) => [key, formatValue(key, value)]);
   });
+}
+
+/** A Compose file cannot express a pod. Variables are listed without their values. */
+function summarizePod({ template, schedule }: ServiceSpec): DetailRows {
+  const containers = containersOf(template).flatMap(
+    ({ name, role, template: own }): DetailRows => [
+      [role === "init" ? "init" : "runs", `${name}: ${shortImage(own.image)}`],
+      [
+        "  variables",
+        listVariables(own)
+          .map(([variable]) => variable)
+          .join(", "),
+      ],
+      [
+        "  mounts",
+        [
+          ...own.mounts.map(({ target, kind, source }) => [target, `${kind} ${source}`]),
+          ...listProjections(own),
+        ]
+          .map(([target, source]) => `${target} (${source})`)
+          .join(", "),
+      ],
+    ],
+  );
+  return [["schedule", schedule?.cron ?? ""], ...containers];
 }
 
 function entriesOf(value: unknown): readonly (readonly [string, unknown])[] {

@@ -90,7 +90,7 @@ function formatServiceTable(services: readonly ServiceView[], nowMs: number): st
     services.map((service) => [
       service.namespace,
       service.name,
-      service.mode,
+      service.spec.owner?.kind ?? service.mode,
       formatReplicaCount(service) + (service.rollout === "paused" ? " (update paused)" : ""),
       String(service.updated),
       shortImage(service.image),

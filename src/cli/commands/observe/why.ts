@@ -28,10 +28,10 @@ export async function why(session: Session, name: string): Promise<void> {
   const isSelected = (each: { readonly slot: number }) =>
     slot === undefined || String(each.slot) === slot;
   const isSelectedTask = (id: string | null) =>
-    view.tasks.some((each) => each.id === id && isSelected(each));
+    view.tasks.some((each) => each.id === id && (isSelected(each) || id === task));
   const selected: WhyView = {
     ...view,
-    tasks: view.tasks.filter((each) => isSelected(each) || each.name === task),
+    tasks: view.tasks.filter((each) => isSelected(each) || each.name === task || each.id === task),
     pending: view.pending.filter((each) => isSelected(each) || each.node === slot),
     events: view.events.filter(
       ({ objectId, object }) =>
@@ -53,7 +53,8 @@ function formatExplanation(view: WhyView, { job, spec }: ServiceView, nowMs: num
   const where = `state at log index ${view.index}, leader ${view.leader ?? "none"}`;
   const nodes = view.nodes.map((node) => formatVerdict(node));
   return [
-    `${view.service}  revision ${view.revision}  (${where})\n`,
+    `${view.service}  ${spec.owner ? `${spec.owner.kind}  ` : ""}revision ${view.revision}  (${where})\n`,
+    spec.batch?.isSuspended ? "It is suspended by its manifest.\n" : "",
     view.rollout === "" ? "" : `Rollout: ${view.rollout}.\n`,
     job === null ? formatIdle(view.service, spec) : formatSchedule(view.service, job, nowMs),
     formatScaling(view),
@@ -64,8 +65,12 @@ function formatExplanation(view: WhyView, { job, spec }: ServiceView, nowMs: num
   ].join("");
 }
 
-function formatIdle(key: string, { isStopped, mode, autoscale }: ServiceView["spec"]): string {
+function formatIdle(
+  key: string,
+  { isStopped, mode, autoscale, update }: ServiceView["spec"],
+): string {
   if (isStopped) return `It is stopped. To run it: skein start ${key}\n`;
+  if (update.pods?.isPaused) return `It is paused. To continue: skein rollout resume ${key}\n`;
   const hasNone = mode.kind === "replicated" && mode.replicas === 0 && autoscale === undefined;
   return hasNone ? `It has no replicas. To run one: skein scale ${key}=1\n` : "";
 }
@@ -106,7 +111,7 @@ function formatTask(
     : `${task.phase} on ${task.node}${time}`;
   const decided = task.createdAtIndex === null ? "" : `, log index ${task.createdAtIndex}`;
   const lines = [
-    `${task.name}  ${state}  (revision ${task.revision}${decided})`,
+    `${task.name}${task.pod ? ` (${task.pod})` : ""}  ${state}  (revision ${task.revision}${decided})`,
     `  started   ${task.reason}`,
     ...(task.placement === "" ? [] : [`  placed    ${task.placement}`]),
     ...formatRestarts(task),
@@ -124,12 +129,13 @@ function formatRestarts({
   message,
   exitCode: code,
   status,
+  pod,
 }: TaskView): readonly string[] {
   const last = message === "" ? "" : ` Last: ${message}`;
   const times = restarts === 1 ? "once" : `${restarts} times`;
   if (restarts > 0) return [`  restarted ${times}.${last}`];
   if (message === "" && code === null) return [];
-  if (status === "running") return [`  now       ${message}`];
+  if (status === "running" || (pod && status === "preparing")) return [`  now       ${message}`];
   return [`  ended     ${message || `exit code ${code}`}`];
 }
 

@@ -13,7 +13,7 @@ import { parsePortPair } from "../../exec/port-forward/port-pairs.ts";
 import { ForwardTarget } from "../../exec/port-forward/target.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
-import { findTask, splitTaskName } from "../../session/find-task.ts";
+import { findTask, resolveTaskSelector } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 
 /** Each connection uses one of the daemon's 256 exec sessions. Leave some for other clients. */
@@ -40,7 +40,7 @@ export async function portForward(
       `${task.name} is not running: it is ${task.status}. See: skein ps ${key}`,
     );
   }
-  const allowsAnyTask = (await splitTaskName(session, name)).task === undefined;
+  const allowsAnyTask = (await resolveTaskSelector(session, name)).task === undefined;
   const target = new ForwardTarget(session, task, { allowsAnyTask });
   const report = createThrottledReporter(session);
   const open = new Set<Socket>();

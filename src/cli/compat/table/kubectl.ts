@@ -21,9 +21,11 @@ const secrets = "secret|secrets";
 const configs = "configmap|configmaps|cm";
 const volumes = "pvc|pv|persistentvolumeclaims|persistentvolumes|volumes";
 
+const kubectlNote =
+  "For Kubernetes objects, use kubectl itself with the output of `skein kubeconfig`.";
 const waitNote =
   "Commands that change a service wait for it. After -d, use rollout status, also for a job.";
-const singleValueNote = "It holds one value, which comes from a file or standard input.";
+const singleValueNote = `It holds one value, which comes from a file or standard input. ${kubectlNote}`;
 
 export const kubectl: AliasTable = {
   title: "kubectl",
@@ -34,7 +36,7 @@ export const kubectl: AliasTable = {
     near(
       "create|replace -f|--filename=FILE",
       "up -f FILE",
-      "One command creates and updates services, from a Compose file.",
+      "One command creates and updates services, from a Compose file or Kubernetes manifests.",
     ),
     same(`get ${pods} SERVICE.N`, "inspect SERVICE.N"),
     same(`get ${pods}|tasks [SERVICE...]`, "ps [SERVICE...]"),
@@ -60,7 +62,11 @@ export const kubectl: AliasTable = {
     same(`describe|get ${configs} NAME`, "config-file inspect NAME"),
     same(`describe|get ${volumes} VOLUME`, "volume inspect VOLUME"),
     same(`describe|get ${namespaces} NAME`, "ns ls -n NAME"),
-    near("describe|get ingress|ingresses|ing NAME", "route ls", "Routes belong to their services."),
+    near(
+      "describe|get ingress|ingresses|ing NAME",
+      "route ls",
+      `Routes are listed by host name. ${kubectlNote}`,
+    ),
     near("get KIND,KINDS", "ls", "One kind is listed at a time."),
     same("events --for=node/NODE", "events node/NODE"),
     same("events --for=KIND/NAME", "events NAME"),
@@ -111,7 +117,7 @@ export const kubectl: AliasTable = {
       "These can only be removed by name.",
     ),
     near(`delete ${pods} --all`, "restart", wholeServiceNote),
-    none(`delete ${pods}`, wholeServiceNote),
+    none(`delete ${pods}`, `${wholeServiceNote} ${kubectlNote}`),
     near(`delete ${pods} SERVICE.N`, "restart SERVICE", wholeServiceNote),
     near(`delete ${pods} SERVICE`, "restart SERVICE", wholeServiceNote),
     near(
@@ -173,11 +179,19 @@ export const kubectl: AliasTable = {
     near(
       `create ${workloads}|${services}|${jobs}|${cronJobs}|ingress [ARGS...]`,
       "up",
-      "A service is described in a Compose file.",
+      "A service is described in a Compose file or a Kubernetes manifest.",
     ),
-    near("edit|set|patch|annotate|label [ARGS...]", "up", editFileNote),
-    near("expose [ARGS...]", "up", "Write `ports` or `x-ingress` in the Compose file."),
-    near("autoscale [ARGS...]", "up", "Write `x-autoscale` in the Compose file."),
+    near("edit|set|patch|annotate|label [ARGS...]", "up", `${editFileNote} ${kubectlNote}`),
+    near(
+      "expose [ARGS...]",
+      "up",
+      "Write `ports` or `x-ingress` in the Compose file, or a Service in the Kubernetes manifest.",
+    ),
+    near(
+      "autoscale [ARGS...]",
+      "up",
+      "Write `x-autoscale` in the Compose file, or a HorizontalPodAutoscaler in the Kubernetes manifest.",
+    ),
     same("port-forward SERVICE PORT..."),
     near(
       "debug SERVICE [ARGS...]",
@@ -187,9 +201,13 @@ export const kubectl: AliasTable = {
     near(
       "explain|api-resources|api-versions [ARGS...]",
       "config --schema",
-      "Manifests are Compose files.",
+      `This describes Compose files. ${kubectlNote}`,
     ),
-    near("kustomize [ARGS...]", "config", "To merge Compose files, give -f several times."),
+    near(
+      "kustomize [ARGS...]",
+      "config",
+      `To merge Compose files, give -f several times. ${kubectlNote}`,
+    ),
     same("auth whoami", "whoami"),
     near("auth [ARGS...]", "whoami", "Permissions follow from the token's role and namespaces."),
     same("config get-contexts", "ctx ls"),

@@ -15,7 +15,8 @@ export function readObjects(files: readonly File[]): readonly ManifestObject[] {
   return files.flatMap(({ name, text }) => {
     const found: ManifestObject[] = [];
     let line = 1;
-    for (const source of text.replaceAll(/\r\n?/g, "\n").split(/^(?=---(?:\s|$))/m)) {
+    const plain = text.replaceAll(/\r\n?/g, "\n").replaceAll(/^\ufeff?(?:%YAML .*)?/gm, "");
+    for (const source of plain.split(/^(?=---(?:\s|$))/m)) {
       const place = `${name}:${line}`;
       try {
         for (const object of toObjects(parseYaml(source, { subject: "the file", firstLine: line })))

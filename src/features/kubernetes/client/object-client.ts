@@ -25,12 +25,14 @@ const problemCodes: Readonly<Record<number, ProblemCode>> = {
 export class ObjectClient {
   readonly #transport: ApiTransport;
   readonly #signal: AbortSignal;
+  readonly #proof: string | undefined;
   readonly #resources = new Map<
     string,
     Promise<{ resources: readonly ApiResource[] } | undefined>
   >();
 
-  constructor(transport: ApiTransport, signal: AbortSignal) {
+  constructor(transport: ApiTransport, signal: AbortSignal, proof?: string) {
+    this.#proof = proof;
     this.#transport = transport;
     this.#signal = signal;
   }
@@ -90,7 +92,13 @@ export class ObjectClient {
   }
 
   async #send(method: string, path: string, body?: string) {
-    const request = { method, path, body, contentType: "application/apply-patch+yaml" };
+    const request = {
+      method,
+      path,
+      body,
+      proof: this.#proof,
+      contentType: "application/apply-patch+yaml",
+    };
     const {
       status,
       lines,

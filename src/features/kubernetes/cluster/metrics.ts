@@ -20,6 +20,34 @@ type Describe = (row: Row, view: View) => { readonly metadata: ObjectMeta } | un
 /** As often as the nodes sample. */
 const intervalSeconds = 10;
 
+/** The latest usage of all tasks or nodes, while a kind follows it. */
+export type MetricsFeed = {
+  sample?: MetricsView;
+  readonly follow: (onChange: () => void, signal: AbortSignal) => Promise<void>;
+};
+
+export function createMetricsFeed(
+  { listMetrics, clock }: Deps,
+  of: "tasks" | "nodes",
+): MetricsFeed {
+  const feed: MetricsFeed = {
+    follow: async (onChange, signal) => {
+      for (;;) {
+        feed.sample = await listMetrics({
+          params: {},
+          query: { of },
+          body: undefined,
+          author: "",
+          signal,
+        });
+        onChange();
+        await clock.sleep(intervalSeconds * 1_000, { signal });
+      }
+    },
+  };
+  return feed;
+}
+
 export function createMetricsResources(deps: Deps): readonly Resource[] {
   return [
     createResource(deps, { kind: "PodMetrics", plural: "pods", isNamespaced: true }, describePod),
@@ -32,11 +60,11 @@ export function createMetricsResources(deps: Deps): readonly Resource[] {
 }
 
 function createResource(
-  { listMetrics, clock }: Deps,
+  deps: Deps,
   names: Pick<Resource, "kind" | "plural" | "isNamespaced">,
   describe: Describe,
 ): Resource {
-  let sample: MetricsView | undefined;
+  const feed = createMetricsFeed(deps, names.isNamespaced ? "tasks" : "nodes");
   const build = ({ rows, time }: MetricsView, view: View) => {
     const timestamp = formatTime(parseTime(time));
     const common = {
@@ -61,16 +89,13 @@ function createResource(
     readOnlyReason: "the nodes measure it",
     derived: {
       groups: (view) => [
-        { key: "", inputs: [sample], build: () => (sample ? build(sample, view) : []) },
+        {
+          key: "",
+          inputs: [feed.sample],
+          build: () => (feed.sample ? build(feed.sample, view) : []),
+        },
       ],
-      follow: async (onChange, signal) => {
-        const query = { of: names.isNamespaced ? "tasks" : "nodes" };
-        for (;;) {
-          sample = await listMetrics({ params: {}, query, body: undefined, author: "", signal });
-          onChange();
-          await clock.sleep(intervalSeconds * 1_000, { signal });
-        }
-      },
+      follow: feed.follow,
     },
   };
 }

@@ -2,14 +2,14 @@ import { rbacResources } from "../access/rbac.ts";
 import { serviceAccountResource } from "../access/service-account.ts";
 import { limitRangeResource } from "../admission/limit-range.ts";
 import { createEventResource } from "../cluster/events.ts";
-import { createMetricsResources } from "../cluster/metrics.ts";
+import { createMetricsFeed, createMetricsResources } from "../cluster/metrics.ts";
 import { namespaceResource } from "../cluster/namespace.ts";
 import { refusedResources } from "../cluster/refused-kinds.ts";
 import { createQuotaResource } from "../cluster/resource-quota.ts";
 import { networkPolicyResource } from "../policies/network-policy.ts";
 import type { Resource } from "../resource.ts";
 import { routeResources } from "../routes/resources.ts";
-import { autoscalerResource, autoscalerV1Resource } from "../scheduling/autoscaler.ts";
+import { createAutoscalerResources } from "../scheduling/autoscaler.ts";
 import { disruptionBudgetResource } from "../scheduling/disruption-budget.ts";
 import { nodeResource } from "../scheduling/node.ts";
 import { priorityClassResource } from "../scheduling/priority-class.ts";
@@ -31,8 +31,7 @@ export function createResources(deps: KubernetesDeps): readonly Resource[] {
     serviceResource,
     endpointsResource,
     endpointSliceResource,
-    autoscalerResource,
-    autoscalerV1Resource,
+    ...createAutoscalerResources(createMetricsFeed(deps, "tasks")),
     disruptionBudgetResource,
     priorityClassResource,
     nodeResource,

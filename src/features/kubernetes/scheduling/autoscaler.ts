@@ -8,10 +8,12 @@ import {
   recordsOf,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
+import { cpuBaseMillisOf } from "../../../model/state/scaling.ts";
 import {
   findScalingRule,
   findScalingTarget,
 } from "../../../model/state/scheduling/scaling-rules.ts";
+import type { MetricsFeed } from "../cluster/metrics.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Column, Resource, View, WriteContext } from "../resource.ts";
 import { formatTime } from "../time.ts";
@@ -34,7 +36,10 @@ const columns: readonly Column<V1 | V2>[] = [
     name: "Reference",
     cell: ({ spec }) => `${spec.scaleTargetRef.kind}/${spec.scaleTargetRef.name}`,
   },
-  { name: "Targets", cell: (_, { stored }) => `cpu: <unknown>/${formatTarget(stored)}` },
+  {
+    name: "Targets",
+    cell: ({ status }, { stored }) => `cpu: ${formatCurrent(status)}/${formatTarget(stored)}`,
+  },
   { name: "MinPods", cell: ({ spec }) => `${spec.minReplicas}` },
   { name: "MaxPods", cell: ({ spec }) => spec.maxReplicas },
   { name: "Replicas", cell: ({ status }) => status?.currentReplicas ?? 0 },
@@ -51,47 +56,72 @@ const common = {
   columns,
 };
 
-export const autoscalerResource: Resource<V2> = {
-  ...common,
-  version: "v2",
-  stored: {
-    setDefaults: ({ spec }) => setAutoscalerDefaults(spec),
-    validate: ({ spec }, { findings }) => validateAutoscaler(spec, findings),
-    compile: ({ spec }) => ({ record: toScalingRule(spec) }),
-    inputs,
-    present: (document, stored, view) => ({
-      ...document,
-      apiVersion: "autoscaling/v2",
-      status: { ...replicaStatus(stored, view), conditions: conditionsOf(stored, view) },
-    }),
-  },
-};
+export function createAutoscalerResources(feed: MetricsFeed): readonly Resource[] {
+  const derived = { groups: () => [], follow: feed.follow };
+  return [
+    { ...createV2(feed), derived },
+    { ...createV1(feed), derived },
+  ];
+}
 
-export const autoscalerV1Resource: Resource<V1> = {
-  ...common,
-  version: "v1",
-  stored: {
-    setDefaults({ spec }) {
-      spec.minReplicas ??= 1;
+function createV2(feed: MetricsFeed): Resource<V2> {
+  return {
+    ...common,
+    version: "v2",
+    stored: {
+      setDefaults: ({ spec }) => setAutoscalerDefaults(spec),
+      validate: ({ spec }, { findings }) => validateAutoscaler(spec, findings),
+      compile: ({ spec }) => ({ record: toScalingRule(spec) }),
+      inputs: (stored, view) => [...inputs(stored, view), feed.sample],
+      present(document, stored, view) {
+        const current = measureCpu(feed, stored, view);
+        return {
+          ...document,
+          apiVersion: "autoscaling/v2",
+          status: {
+            ...replicaStatus(stored, view),
+            ...(current && {
+              currentMetrics: [{ type: "Resource", resource: { name: "cpu", current } }],
+            }),
+            conditions: conditionsOf(stored, view),
+          },
+        };
+      },
     },
-    validate: (object, context) => validateAutoscaler(toV2(object, context), context.findings),
-    compile(object, context) {
-      const spec = toV2(object, context);
-      return { record: toScalingRule(spec), document: { ...object, spec } };
+  };
+}
+
+function createV1(feed: MetricsFeed): Resource<V1> {
+  return {
+    ...common,
+    version: "v1",
+    stored: {
+      setDefaults({ spec }) {
+        spec.minReplicas ??= 1;
+      },
+      validate: (object, context) => validateAutoscaler(toV2(object, context), context.findings),
+      compile(object, context) {
+        const spec = toV2(object, context);
+        return { record: toScalingRule(spec), document: { ...object, spec } };
+      },
+      inputs: (stored, view) => [...inputs(stored, view), feed.sample],
+      present(document, stored, view) {
+        const { metrics, behavior: _behavior, ...spec } = view.decode<V2>(stored).spec;
+        const current = measureCpu(feed, stored, view)?.averageUtilization;
+        const percent = metrics?.find(isCpuMetric)?.resource?.target.averageUtilization;
+        return {
+          ...document,
+          apiVersion: "autoscaling/v1",
+          spec: { ...spec, ...(percent && { targetCPUUtilizationPercentage: percent }) },
+          status: {
+            ...replicaStatus(stored, view),
+            ...(current !== undefined && { currentCPUUtilizationPercentage: current }),
+          },
+        };
+      },
     },
-    inputs,
-    present(document, stored, view) {
-      const { metrics, behavior: _behavior, ...spec } = view.decode<V2>(stored).spec;
-      const percent = metrics?.find(isCpuMetric)?.resource?.target.averageUtilization;
-      return {
-        ...document,
-        apiVersion: "autoscaling/v1",
-        spec: { ...spec, ...(percent && { targetCPUUtilizationPercentage: percent }) },
-        status: replicaStatus(stored, view),
-      };
-    },
-  },
-};
+  };
+}
 
 /** Keeps the stored settings that autoscaling/v1 cannot express. */
 function toV2({ spec }: V1, { stored, previous, view }: WriteContext<V1>): AutoscalerSpec {
@@ -109,6 +139,30 @@ function inputs(stored: StoredObject, view: View): readonly unknown[] {
 
 function targetOf(stored: StoredObject, { state }: View): Service | undefined {
   return hasRecord(stored, "scaling") ? findScalingTarget(state, stored) : undefined;
+}
+
+/** The mean usage of the target's measured pods. */
+function measureCpu({ sample }: MetricsFeed, stored: StoredObject, view: View) {
+  const spec = targetOf(stored, view)?.spec;
+  if (!sample || !spec || !hasRecord(stored, "scaling")) return undefined;
+  const used = sample.rows
+    .filter(
+      ({ namespace, services }) => namespace === spec.namespace && services?.includes(spec.name),
+    )
+    .flatMap(({ cpuMillis }) => cpuMillis ?? []);
+  if (used.length === 0) return undefined;
+  const mean = used.reduce((sum, each) => sum + each) / used.length;
+  const averageUtilization = Math.round((100 * mean) / cpuBaseMillisOf(spec.template));
+  return {
+    averageValue: `${Math.round(mean)}m`,
+    ...(!stored.record.cpuMillis && { averageUtilization }),
+  };
+}
+
+function formatCurrent(status: Partial<V1["status"] & V2["status"]> = {}): string {
+  const current = status.currentMetrics?.[0]?.resource?.current;
+  const percent = current?.averageUtilization ?? status.currentCPUUtilizationPercentage;
+  return percent === undefined ? `${current?.averageValue ?? "<unknown>"}` : `${percent}%`;
 }
 
 function formatTarget(stored: StoredObject | undefined): string {

@@ -134,7 +134,7 @@ function plan(deployment: Deployment, hash: string): ServicePlan {
   };
 }
 
-function observe({ metadata }: Deployment, service: Service, view: View) {
+function observe({ metadata, spec }: Deployment, service: Service, view: View) {
   const counts = countReplicas(view, service);
   const desired = replicasOf(service);
   const isDone = Object.values(counts).every((count) => count === desired);
@@ -144,6 +144,8 @@ function observe({ metadata }: Deployment, service: Service, view: View) {
   ];
   return {
     metadata: { annotations: { [revisionAnnotation]: `${targetRevisionOf(service)}` } },
+    // A native command may have paused or resumed it.
+    spec: { paused: service.spec.update.pods?.isPaused ?? (spec.paused ? false : undefined) },
     status: {
       observedGeneration: metadata?.generation,
       ...omitZeros({

@@ -6,7 +6,7 @@ import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/inde
 import { stepMs } from "../../../lib/stats/index.ts";
 import { type ClusterState, compareText, nodeName } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import { listHttpRouteNames } from "../../../proxy/index.ts";
+import { listRouteSeries, listTrafficKeys } from "../route-series.ts";
 import type { MetricsCollector } from "./collector.ts";
 import { metricRowBuilders } from "./metric-rows.ts";
 import { mergeMetricSeries } from "./metric-series.ts";
@@ -39,11 +39,15 @@ export function createMetricQueries(
     }: RouteRequest<"listFigures">): Promise<RouteResponse<"listFigures">> => {
       const nodes = selectNodes(deps.state.get(), query.node);
       const { atMs, samples } = await collector.present(filterAlive(nodes), { signal });
-      const isSelected = (key: ServiceKey) => {
-        const { namespace, name } = splitServiceKey(key);
-        return (query.namespace ?? namespace) === namespace && (query.service ?? name) === name;
-      };
       const state = deps.state.get();
+      const isSelected = (key: ServiceKey) => {
+        const { namespace } = splitServiceKey(key);
+        if ((query.namespace ?? namespace) !== namespace) return false;
+        return (
+          query.service === undefined ||
+          listTrafficKeys(state, `${namespace}/${query.service}`).includes(key)
+        );
+      };
       const facts = { state, observations: deps.observations.get(), nodes, samples, isSelected };
       return {
         time: formatIsoTime(atMs),
@@ -86,16 +90,16 @@ function selectNodes({ nodes }: ClusterState, nameOrId: string | undefined): rea
 }
 
 function hasRoutes(
-  { services }: ClusterState,
+  state: ClusterState,
   query: { readonly object: string; readonly namespace?: string | undefined },
 ): boolean {
   const { kind, name } = splitObject(query.object);
+  const keys = kind === "service" ? listTrafficKeys(state, name) : [];
   const matches = (service: ServiceKey, route: string) =>
-    kind === "route"
-      ? route === name || route === `${name}/`
-      : kind === "service" && service === name;
-  return services
-    .entries()
-    .filter(([, { spec }]) => (query.namespace ?? spec.namespace) === spec.namespace)
-    .some(([key, { spec }]) => listHttpRouteNames(spec).some((route) => matches(key, route)));
+    kind === "route" ? route === name || route === `${name}/` : keys.includes(service);
+  return listRouteSeries(state)
+    .filter(({ service }) =>
+      [undefined, splitServiceKey(service).namespace].includes(query.namespace),
+    )
+    .some((each) => matches(each.service, each.name));
 }

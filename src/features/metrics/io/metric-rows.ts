@@ -11,6 +11,8 @@ import {
   type TrafficRow,
   type UsageRow,
 } from "../../../lib/stats/index.ts";
+import { findFrontend, parseFrontendKey } from "../../../model/state/frontends/frontend.ts";
+import { listCandidateServices } from "../../../model/state/frontends/select-pods.ts";
 import {
   type ClusterState,
   compareText,
@@ -18,7 +20,7 @@ import {
   nodeName,
   type Observations,
 } from "../../../model/state/index.ts";
-import { listHttpRouteNames } from "../../../proxy/index.ts";
+import { listRouteSeries, listTrafficKeys } from "../route-series.ts";
 import { sumTaskLimits } from "../task-limits.ts";
 import type { CurrentSample } from "./recorder.ts";
 
@@ -66,7 +68,9 @@ export const metricRowBuilders: Readonly<Record<string, (facts: MetricRowInputs)
       namespace: splitServiceKey(service).namespace,
       ...computeMetrics(
         sumUsage((tasks.get(service) ?? []).flatMap(({ usage }) => (usage ? [usage] : []))),
-        sumRouteTraffic(routes.get(service) ?? []),
+        sumRouteTraffic(
+          listTrafficKeys(facts.state, service).flatMap((key) => routes.get(key) ?? []),
+        ),
       ),
     }));
   },
@@ -90,13 +94,19 @@ export const metricRowBuilders: Readonly<Record<string, (facts: MetricRowInputs)
     return [...byName].map(([key, same]) => ({
       object: `route/${key.slice(key.indexOf(" ") + 1)}`,
       namespace: key.slice(0, key.indexOf(" ")),
-      services: [...new Set(same.map(({ service }) => splitServiceKey(service).name))].sort(
-        compareText,
-      ),
+      services: [
+        ...new Set(same.flatMap(({ service }) => listServiceNames(facts.state, service))),
+      ].sort(compareText),
       ...computeMetrics(undefined, sumRouteTraffic(same)),
     }));
   },
 };
+
+function listServiceNames(state: ClusterState, key: ServiceKey): readonly string[] {
+  const frontend = findFrontend(state, key);
+  if (frontend) return listCandidateServices(state, frontend).map(({ spec }) => spec.name);
+  return [(parseFrontendKey(key) ?? splitServiceKey(key)).name];
+}
 
 /** Includes running tasks that have no measurement. */
 function runningTasks({ state, observations, nodes, samples, isSelected }: MetricRowInputs) {
@@ -126,9 +136,7 @@ function collectRoutes({
     .map((node) => samples.get(node)?.routes)
     .filter((each) => each !== undefined);
   const none = measured.length > 0 ? [] : undefined;
-  const configured = [...state.services].flatMap(([service, { spec }]) =>
-    listHttpRouteNames(spec).map((name) => ({ service, name, row: none })),
-  );
+  const configured = listRouteSeries(state).map((series) => ({ ...series, row: none }));
   return [...configured, ...measured.flat()].filter(({ service }) => isSelected(service));
 }
 

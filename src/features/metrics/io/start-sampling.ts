@@ -15,8 +15,8 @@ import { kernelCounters } from "../../../lib/stats/io/kernel-counters.ts";
 import type { HostUsage } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { createHostMeter, type HostMeter } from "../../../node/report/host-usage.ts";
-import { listHttpRouteNames } from "../../../proxy/index.ts";
 import { serveUnary } from "../../../transport/index.ts";
+import { listRouteNames } from "../route-series.ts";
 import { metricsHandlers } from "./metrics-handlers.ts";
 import { MetricsRecorder } from "./recorder.ts";
 import { TrafficAccumulator } from "./traffic-accumulator.ts";
@@ -47,10 +47,7 @@ export function startMetricsSampling(context: NodeContext, agent: Agent): Metric
   const taskMeter = new TaskMeter(() => agent.containers, kernelCounters);
   const traffic = new TrafficAccumulator({
     proxy,
-    exists: ({ service, name }) => {
-      const spec = state.get().services.get(service)?.spec;
-      return spec !== undefined && listHttpRouteNames(spec).includes(name);
-    },
+    exists: ({ service, name }) => listRouteNames(state.get(), service).includes(name),
     clock,
   });
   const recorder = new MetricsRecorder({
@@ -66,7 +63,11 @@ export function startMetricsSampling(context: NodeContext, agent: Agent): Metric
 
   const call = serveUnary({ network, clock }, usageProtocol, async (request) => {
     const { encodeUsageResponse } = await import("./usage-codec.ts");
-    return encodeUsageResponse(request, { recorder, monotonicMs: clock.monotonic() });
+    return encodeUsageResponse(request, {
+      recorder,
+      state: state.get(),
+      monotonicMs: clock.monotonic(),
+    });
   });
 
   const queries = lazy(async () => {

@@ -7,6 +7,8 @@ import {
   type SeriesSelection,
   trafficWidth,
 } from "../../../lib/stats/index.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import { listTrafficKeys } from "../route-series.ts";
 import type { CurrentSample, MetricsRecorder } from "./recorder.ts";
 import { type UsageRequest, usageNameSchema } from "./usage-protocol.ts";
 
@@ -49,14 +51,22 @@ export type NodeHistory = {
 
 export function encodeUsageResponse(
   request: UsageRequest,
-  { recorder, monotonicMs }: { readonly recorder: MetricsRecorder; readonly monotonicMs: number },
+  {
+    recorder,
+    state,
+    monotonicMs,
+  }: {
+    readonly state: ClusterState;
+    readonly recorder: MetricsRecorder;
+    readonly monotonicMs: number;
+  },
 ): unknown {
   if (request.kind === "past") {
     const { history } = recorder;
     return {
       ageMs: monotonicMs - history.newestAtMs,
       points: history
-        .select(toSelection(request))
+        .select(toSelection(state, request))
         .map(({ usage, traffic }) => [
           usage ? encodeRow(usage) : null,
           traffic ? encodeTraffic(traffic) : null,
@@ -95,10 +105,10 @@ export function splitObject(object: string): { readonly kind: string; readonly n
   return { kind: object.slice(0, slash), name: object.slice(slash + 1) };
 }
 
-function toSelection({
-  object,
-  namespace,
-}: Extract<UsageRequest, { kind: "past" }>): SeriesSelection {
+function toSelection(
+  state: ClusterState,
+  { object, namespace }: Extract<UsageRequest, { kind: "past" }>,
+): SeriesSelection {
   const { kind, name } = splitObject(object);
   const namespaceOf = (key: ServiceKey) => splitServiceKey(key).namespace;
   const inNamespace = (matches: (subject: SeriesKey) => boolean) => (subject: SeriesKey) =>
@@ -108,7 +118,8 @@ function toSelection({
       return { isNode: true, route: inNamespace(() => true) };
     case "service": {
       const isOwn = inNamespace((subject) => subject.service === name);
-      return { task: isOwn, route: isOwn };
+      const keys = listTrafficKeys(state, name);
+      return { task: isOwn, route: inNamespace(({ service }) => keys.includes(service)) };
     }
     case "task": {
       const taskName = name.slice(name.indexOf("/") + 1);

@@ -5,9 +5,11 @@ import { type FieldChange, formatFieldChange } from "../../reasons/field-change.
 import { defaultAttachment, networkName } from "../network/network-names.ts";
 import { formatPortSpec } from "../network/port-claims.ts";
 import { mountSourcesOf } from "../pod.ts";
+import type { SandboxSpec } from "../pods/sandbox-spec.ts";
 import type { MountSpec, ServiceSpec, TaskTemplate } from "../service-spec.ts";
 import { redactDriverOption } from "../storage/volume-drivers.ts";
 import { compareField } from "./compare-field.ts";
+import { listPodLabels, listProjections, listVariables } from "./pod-fields.ts";
 import { renderHttps, renderRouteOptions } from "./render-ingress.ts";
 import { renderStrategy } from "./render-rollout.ts";
 
@@ -37,7 +39,7 @@ function toCanonicalJson(value: unknown): string {
  * histories end up in logs and on screens.
  */
 const privateFields =
-  /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|sandbox (?:source|annotations)|(?:container \S+ )?(?:environment|variables|lifecycle (?:\w+ action|post start|pre stop)|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
+  /^(?:service label|ingress \S+ (?:basic_auth|request_headers)|network \S+ label|extension|pod annotation|(?:container \S+ )?(?:environment|lifecycle (?:\w+ action|post start|pre stop)|label|command|entrypoint|post start|pre stop|health check test|volume (?:options|labels) at|engine logging options|engine storage options))(?: |$)/;
 
 /** `hasValues` also shows values that may be secret, such as variables and commands. */
 export type SpecDiffOptions = { readonly hasValues?: boolean };
@@ -75,6 +77,9 @@ export function compareSpecs(
     });
     if (change !== undefined) changes.push(change);
   }
+  // Some fields of a pod, such as hints without effect, are only in its source.
+  if (changes.length === 0 && before.template.sandbox?.source !== after.template.sandbox?.source)
+    changes.push({ field: "pod template", kind: "changed" });
   return changes;
 }
 
@@ -92,7 +97,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   const { template, mode, placement } = spec;
   const fields = new Map<string, string>();
   const set = (name: string, value: unknown) => flatten(fields, name, value);
-  const { pod, ...main } = template;
+  const { pod, sandbox, ...main } = template;
   set("image", template.image);
   set("mode", mode.kind);
   const { kind: _kind, ...amounts } = mode;
@@ -100,6 +105,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("autoscale", spec.autoscale);
   set("stopped", spec.isStopped);
   set("schedule", spec.schedule);
+  set("job", spec.batch);
   each(fields, "service label", Object.entries(spec.labels));
   each(
     fields,
@@ -113,6 +119,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
     set(`port ${formatPortSpec(port)} proxy protocol`, port.proxyProtocol);
   set("exposed ports", template.exposedPorts);
   addContainerFields(fields, "", main);
+  if (sandbox) addSandboxFields(fields, sandbox);
   set("main container", pod?.main);
   set("other containers", pod?.others.map(({ name }) => name).join(", "));
   for (const { name, ...other } of pod?.others ?? []) {
@@ -153,6 +160,13 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
     Object.entries(spec.extensions ?? {}).map(([key, value]) => [key, JSON.stringify(value)]),
   );
   return fields;
+}
+
+function addSandboxFields(fields: Map<string, string>, sandbox: SandboxSpec): void {
+  const { source: _source, naming: _naming, labels: _labels, annotations, ...rest } = sandbox;
+  each(fields, "pod label", listPodLabels(sandbox));
+  each(fields, "pod annotation", Object.entries(annotations));
+  flatten(fields, "pod", rest);
 }
 
 function addIngressFields(fields: Map<string, string>, { ingress }: ServiceSpec): void {
@@ -199,8 +213,12 @@ function addContainerFields(
     volumesFrom = [],
     volumeSources = [],
     values = [],
+    variables,
+    projections,
     ...rest
   } = settings;
+  each(fields, `${prefix}environment`, listVariables({ variables }));
+  each(fields, `${prefix}mount`, listProjections({ projections }));
   each(fields, `${prefix}environment`, Object.entries(environment));
   each(fields, `${prefix}label`, Object.entries(labels));
   each(

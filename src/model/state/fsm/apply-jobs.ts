@@ -4,6 +4,7 @@ import { isFarAhead, maxClockSkewMs, type ServiceKey } from "../../../lib/index.
 import { editMap, type MapDraft, withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode } from "../../spec/index.ts";
 import { runsAtMostOnce } from "../../spec/pods/pod-update.ts";
+import { runOnceAgainRemedy, runsOnlyOnce } from "../../spec/pods/run-once.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
@@ -25,8 +26,8 @@ export function triggerJob(
       `Service ${key} is a long-running service, not a job. To replace its tasks, restart it.`,
     );
   }
-  if (service.spec.batch && !service.spec.schedule) {
-    const message = `${key} runs only once. To run it again, delete it and apply its manifest.`;
+  if (runsOnlyOnce(service.spec)) {
+    const message = `${key} runs only once. ${runOnceAgainRemedy}`;
     return rejected(state, "invalid", message);
   }
   const runs = service.runs ?? [];
@@ -126,7 +127,9 @@ export function suspendSchedule(
     return rejected(
       state,
       "invalid",
-      `Service ${key} has no schedule (x-schedule). Add one to its Compose file, or name a scheduled job.`,
+      service.spec.owner
+        ? `${key} is a ${service.spec.owner.kind}, which has no schedule. Name a CronJob.`
+        : `Service ${key} has no schedule (x-schedule). Add one to its Compose file, or name a scheduled job.`,
     );
   }
   if (schedule.isSuspended === isSuspended) return accepted(state);

@@ -1,7 +1,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
-import { objectsInNamespace } from "../objects/stored-object.ts";
+import { findNamespaceObject, objectsInNamespace } from "../objects/stored-object.ts";
 import { withoutServices } from "./apply-services.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
@@ -11,14 +11,14 @@ export function removeNamespace(
   { namespace, expected }: CommandOf<"remove_namespace">,
 ): ApplyResult {
   const keys = servicesIn(state, namespace);
-  if (keys.length === 0 && !state.quotas.has(namespace) && expected === undefined) {
+  if (isNamespaceUnused(state, namespace) && expected === undefined) {
     return rejected(
       state,
       "not_found",
       `Namespace ${namespace} is empty or does not exist. See: skein ns ls`,
     );
   }
-  if (objectsInNamespace(state, namespace).size > 0) {
+  if (hasObjects(state, namespace)) {
     // Its claims and Secrets could not be kept, as this command promises for data.
     const message = `Namespace ${namespace} has Kubernetes objects. Remove services by name or file, or delete it all: kubectl delete namespace ${namespace}`;
     return rejected(state, "conflict", message);
@@ -30,6 +30,22 @@ export function removeNamespace(
   const quotas = new Map(state.quotas);
   quotas.delete(namespace);
   return accepted({ ...withoutServices(state, keys), quotas });
+}
+
+export function isNamespaceUnused(state: ClusterState, namespace: string): boolean {
+  return (
+    servicesIn(state, namespace).length === 0 &&
+    !state.quotas.has(namespace) &&
+    !hasObjects(state, namespace)
+  );
+}
+
+/** Its own Namespace object counts only if there is nothing else to remove. */
+function hasObjects(state: ClusterState, namespace: string): boolean {
+  if (objectsInNamespace(state, namespace).size > 0) return true;
+  return (
+    findNamespaceObject(state, namespace) !== undefined && servicesIn(state, namespace).length === 0
+  );
 }
 
 export function servicesIn({ services }: ClusterState, namespace: string): readonly ServiceKey[] {

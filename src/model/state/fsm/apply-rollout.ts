@@ -3,8 +3,10 @@ import { withEntry } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { activeRolloutSpec, type ClusterState, type Service } from "../cluster-state.ts";
 import { areRevisionsEquivalent } from "../revision-equivalence.ts";
+import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { addRevision, setRevisionFailed, templatesBefore } from "./apply-rollback.ts";
+import { applySpec } from "./apply-services.ts";
 import type { RolloutChange } from "./command.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
@@ -54,10 +56,8 @@ export function controlRollout(
     return rejected(state, "not_found", `Service ${key} not found. See: skein ls`);
   const conflict = checkExpectedVersion(state, key, expected);
   if (conflict !== undefined) return rejected(state, "conflict", conflict);
-  if (service.spec.update.pods !== undefined) {
-    const message = `${key} was created from a Kubernetes manifest. For a Deployment, use: kubectl rollout ${action}`;
-    return rejected(state, "conflict", message);
-  }
+  if (service.spec.owner !== undefined)
+    return controlWorkload(state, service, { service: key, action, nowMs });
   const isPaused = service.rollout === "paused";
   if (action === "pause" && isPaused) {
     return rejected(
@@ -92,6 +92,31 @@ export function controlRollout(
           resumedAtIndex: state.index,
           ...(awaitsPromotion ? { promotedRevision: service.revision } : {}),
         };
+  return accepted({ ...state, services: withEntry(state.services, key, next) });
+}
+
+/** A Deployment's pause is a part of its spec, so it also holds back later revisions. */
+function controlWorkload(
+  state: ClusterState,
+  service: Service,
+  { service: key, action, nowMs }: Omit<CommandOf<"steer_rollout">, "kind">,
+): ApplyResult {
+  const { owner, update } = service.spec;
+  if (owner?.kind !== "Deployment" || update.pods === undefined)
+    return rejected(
+      state,
+      "conflict",
+      `${key} is a ${owner?.kind}, and only a Deployment has a pause. Change its manifest instead.`,
+    );
+  const { isPaused: _before, ...rest } = update.pods;
+  const spec: Service["spec"] = {
+    ...service.spec,
+    mode: service.scaling
+      ? { kind: "replicated", replicas: desiredReplicas(service) }
+      : service.spec.mode,
+    update: { ...update, pods: action === "pause" ? { ...rest, isPaused: true } : rest },
+  };
+  const next = applySpec(service, spec, { state, nowMs });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 

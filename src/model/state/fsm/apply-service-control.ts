@@ -1,5 +1,6 @@
 import { withEntry } from "../../../lib/persistent-map.ts";
 import { isJobMode, type ServiceSpec } from "../../spec/index.ts";
+import { runOnceAgainRemedy, runsOnlyOnce } from "../../spec/pods/run-once.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { addRevision, markOutgoingRevision } from "./apply-rollback.ts";
@@ -26,21 +27,31 @@ export function controlService(
   if (action === "restart" && isStopped) {
     return rejected(state, "conflict", `${key} is stopped. Start it with: skein start ${key}`);
   }
+  const refusal = action === "restart" && explainNoRestart(key, service.spec);
+  if (refusal) return rejected(state, "conflict", refusal);
   if (isStopped === (action === "stop") && action !== "restart") return accepted(state);
   const next = applyAction(service, action, { state, nowMs });
   return accepted({ ...state, services: withEntry(state.services, key, next) });
 }
 
+/** A restart is a rollout, so it would replace no pod of these workloads. */
+function explainNoRestart(key: string, { update: { pods } }: ServiceSpec): string | undefined {
+  if (pods?.isPaused) return `${key} is paused. Resume it first: skein rollout resume ${key}`;
+  if (pods?.kind !== "on-delete") return undefined;
+  return `${key} replaces a pod only once it is deleted. Delete its pods with kubectl, or stop and start it.`;
+}
+
 function suggestJobCommand(
   key: string,
-  { spec: { schedule }, runs = [] }: Service,
+  { spec, runs = [] }: Service,
   action: CommandOf<"steer_service">["action"],
 ): string {
   if (action !== "stop") {
     const isActive = runs.some(({ state }) => state === "active");
+    if (!isActive && runsOnlyOnce(spec)) return runOnceAgainRemedy;
     return isActive ? "It is already running." : `Run it with: skein job run ${key}`;
   }
-  return schedule === undefined
+  return spec.schedule === undefined
     ? `It runs to completion. To cancel and remove it: skein rm ${key}`
     : `Suspend its schedule with: skein cron suspend ${key}`;
 }

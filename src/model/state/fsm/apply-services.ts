@@ -139,8 +139,8 @@ export function scaleService(
   const service = state.services.get(command.service);
   if (service === undefined)
     return rejected(state, "not_found", `Service ${command.service} not found. See: skein ls`);
-  if (service.spec.mode.kind !== "replicated") {
-    return rejected(state, "invalid", command.service + describeUnscalable(service.spec.mode));
+  if (service.spec.mode.kind !== "replicated" || service.spec.owner?.kind === "Pod") {
+    return rejected(state, "invalid", command.service + describeUnscalable(service.spec));
   }
   const { autoscale, owner } = service.spec;
   if (autoscale && !owner) return scaleManually(state, command, { service, autoscale });
@@ -159,7 +159,10 @@ export function scaleService(
   return accepted({ ...state, services });
 }
 
-function describeUnscalable({ kind }: ServiceSpec["mode"]): string {
+function describeUnscalable({ mode: { kind }, owner }: ServiceSpec): string {
+  if (owner?.kind === "Pod") return " is a single Pod and cannot be scaled. Use a Deployment.";
+  if (owner && kind === "replicated-job")
+    return " is a job and cannot be scaled. Change `parallelism` in its manifest instead.";
   return kind === "replicated-job"
     ? " is a job and cannot be scaled. Change `deploy.replicas` in its Compose file instead."
     : ` cannot be scaled: it runs one task on every node (mode ${kind}).`;

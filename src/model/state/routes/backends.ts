@@ -1,6 +1,6 @@
 // Relates the rules of route records to the services behind them.
 
-import { type ServiceKey, serviceKey } from "../../../lib/index.ts";
+import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { findFrontend, frontendKey, parseFrontendKey } from "../frontends/frontend.ts";
 import { listCandidateFrontends } from "../frontends/select-pods.ts";
@@ -13,15 +13,21 @@ export function findServiceBackend(state: ClusterState, key: ServiceKey): Servic
   return service?.spec.template.sandbox ? undefined : service;
 }
 
+/** Lists the frontends through which requests may reach a service. */
+export function listFrontendKeys(state: ClusterState, key: ServiceKey): readonly ServiceKey[] {
+  const own = splitServiceKey(key);
+  const names = findServiceBackend(state, frontendKey(own.namespace, own.name))
+    ? [own]
+    : listCandidateFrontends(state, key);
+  return names.map(({ namespace, name }) => frontendKey(namespace, name));
+}
+
 /** Lists the rules that lead to a service: its own, and those of route records. */
 export function listRulesOf(state: ClusterState, { spec }: Service): readonly HostRule[] {
   const byBackend = rulesByBackend(activeRules(state));
   if (byBackend.size === 0) return spec.ingress;
-  const names = findServiceBackend(state, frontendKey(spec.namespace, spec.name))
-    ? [spec]
-    : listCandidateFrontends(state, serviceKeyOf(spec));
-  const rules = names.flatMap(
-    ({ namespace, name }) => byBackend.get(frontendKey(namespace, name)) ?? [],
+  const rules = listFrontendKeys(state, serviceKeyOf(spec)).flatMap(
+    (key) => byBackend.get(key) ?? [],
   );
   return [...spec.ingress, ...new Set(rules)];
 }

@@ -32,12 +32,13 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
   const nameOf = ({ namespace, name }: LiveTask) =>
     of === "service" ? name : `${namespace}/${name}`;
   const textOf = (task: LiveTask) => searchableText.task(task, live.mirror);
+  const hasPods = tasks.some(({ pod }) => pod);
   const accessors = { textOf, hasProblem: hasTaskProblem, metricsFor };
   return (
     <Table
       label="Tasks"
       rows={filterAndSortRows(tasks, uiState.get(), accessors)}
-      depsOf={(task) => [stateOf(task).mark, metricsFor(task)]}
+      depsOf={(task) => [stateOf(task).mark, metricsFor(task), hasPods]}
       columns={[
         { title: "For logs", class: "select medium", cell: (task) => <SelectTask task={task} /> },
         {
@@ -51,6 +52,7 @@ export function TaskTable({ tasks, of }: TaskTableProps) {
             </Link>
           ),
         },
+        hasPods && { title: "Pod", class: "text widest quiet", cell: ({ pod }) => pod },
         { title: "State", class: "short", cell: (task) => <StatusText phrase={stateOf(task)} /> },
         of !== "node" && {
           title: "Node",

@@ -69,6 +69,7 @@ export function ServiceFrame({ route, children }: FrameProps) {
         line={
           <>
             <ServiceMarks service={service} />
+            {service.kind && <span>{service.kind}</span>}
             <span>
               revision <b>{revision}</b>
             </span>

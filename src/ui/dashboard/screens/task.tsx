@@ -136,6 +136,7 @@ function Details({ task }: { readonly task: TaskView }) {
   return (
     <PropertyList
       of={[
+        ["Pod", code(task.pod)],
         ["Image", code(shortenImageDigest(task.image))],
         ["Health", task.health === "none" ? "no check" : health],
         ["Restarts", task.status === "unknown" ? missingValue : task.restarts],

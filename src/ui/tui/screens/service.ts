@@ -78,6 +78,7 @@ function headerRows(service: LiveService, context: ScreenContext): readonly Row[
     },
     ...propertyRows(
       [
+        ["kind", service.kind ?? ""],
         ["revision", span(`${revision}, ${formatImageCell(image)}`)],
         ["endpoints", endpoints.join("  ")],
         ["updated", quiet(`${formatAgeCell(updatedAt, context.nowMs)} ago`)],

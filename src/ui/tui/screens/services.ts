@@ -73,6 +73,7 @@ export function serviceRows(
       { heading: "  SERVICE", cell: name },
       { heading: "TASKS", cell: (each) => tasksLine(each, context, width < 100 ? 8 : 16) },
       { heading: "STATE", minWidth: 20, cell: state },
+      { heading: "KIND", dropOrder: 1, cell: ({ kind = "" }) => [quiet(kind)] },
       {
         heading: "IMAGE",
         dropOrder: 3,

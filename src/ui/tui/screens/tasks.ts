@@ -99,6 +99,7 @@ function taskColumns(
       dropOrder: 6,
       cell: taskCell(({ node }) => (kind === "node" ? "" : node)),
     },
+    { heading: "POD", dropOrder: 1, cell: taskCell(({ pod = "" }) => pod) },
     {
       heading: "REV",
       dropOrder: 1,

@@ -2,9 +2,15 @@
 
 import type { EventView, RunView, ServiceView, TaskView } from "../../../../api/contract/index.ts";
 import {
+  cannotStart,
   haveFailedPermanently,
   type RolloutVerdict,
 } from "../../../../api/views/rollout/verdict.ts";
+import {
+  podExitRemedy,
+  runOnceAgainRemedy,
+  runsOnlyOnce,
+} from "../../../../model/spec/pods/run-once.ts";
 import type { RolloutContext } from "./context.ts";
 import { ServiceError } from "./errors.ts";
 import { formatUnreadyTask } from "./format-progress.ts";
@@ -43,6 +49,12 @@ export async function explainRolloutFailure(
     case "UpdateFailed":
       return await haltedError("was paused: new tasks failed");
     case "Paused":
+      if (service.spec.batch)
+        return new ServiceError(
+          name,
+          "failed",
+          `${name} is suspended. Change suspend or parallelism in its manifest.`,
+        );
       return await haltedError(`was paused manually; to continue: skein rollout resume ${key}`);
     case "BackingOff":
       return await withEvents(
@@ -120,7 +132,7 @@ function pendingError(
   const when = isBoundToData ? "the node with its data can run it" : "capacity is available";
   const summary =
     reason === "WaitingForDependency"
-      ? `Accepted, but ${name} has pending tasks; they start once its dependencies are ready.`
+      ? `Accepted, but ${name} has pending tasks; they start once its ${pending.some((each) => each.reason === "awaiting_claim") ? "claims" : "dependencies"} are ready.`
       : `Accepted, but ${name} has pending tasks; they are scheduled when ${when}.`;
   const lines = [summary, ...pending.map(({ message }) => message)];
   return new ServiceError(name, "not_placeable", lines.join("\n  "));
@@ -139,6 +151,8 @@ async function failedRunError(
   const logs = hasNoLogs ? "" : ` See: skein logs ${namespace}/${name}`;
   const reason = run.message.replace(/\.$/, "");
   const summary = `Run ${run.number} of ${name} failed: ${reason}.${logs}`;
+  if (runsOnlyOnce(spec))
+    return new ServiceError(name, "failed", `${summary}\n${runOnceAgainRemedy}`);
   const again = spec.removedAtEnd
     ? ""
     : `\nTo run it again unchanged: skein job run ${namespace}/${name}`;
@@ -151,12 +165,15 @@ function crashLoopError(service: ServiceView, tasks: readonly TaskView[]): Servi
   const exitsCleanly =
     service.spec.template.restart.condition === "any" &&
     tasks.every(({ exitCode }) => exitCode === 0);
-  const remedy = `\nAs in Swarm, a container that exits is restarted. If it should run only once, set: restart: "no"`;
+  const remedy = service.spec.owner
+    ? `\n${podExitRemedy}`
+    : `\nAs in Swarm, a container that exits is restarted. If it should run only once, set: restart: "no"`;
   return new ServiceError(service.name, "failed", exitsCleanly ? summary + remedy : summary);
 }
 
-function hasNeverRun({ status, exitCode, restarts }: TaskView): boolean {
-  return status === "failed" && exitCode === null && restarts === 0;
+function hasNeverRun(task: TaskView): boolean {
+  const { status, exitCode, restarts } = task;
+  return (status === "failed" || cannotStart(task)) && exitCode === null && restarts === 0;
 }
 
 function formatNextSteps(service: ServiceView, waiting: readonly TaskView[]): string {
@@ -167,7 +184,7 @@ function formatNextSteps(service: ServiceView, waiting: readonly TaskView[]): st
     : "The cluster keeps retrying.";
   const lines = waiting
     .slice(0, 5)
-    .map((task) => `\n  ${task.name} on ${task.node}: ${formatUnreadyTask(task)}`);
+    .map((task) => `\n  ${task.pod ?? task.name} on ${task.node}: ${formatUnreadyTask(task)}`);
   // A hook's output is in the task's message, not in its logs.
   const hasNoUsefulLogs = waiting.every(
     (task) => hasNeverRun(task) || task.failure?.reason === "hook_failed",

@@ -11,6 +11,9 @@ const pinnedByVolumeNotice =
 const anonymousVolumeNotice =
   "has an anonymous volume (from its image or the file), which starts empty on another node; name it under `volumes` if its data matters";
 
+/** By default, Kubernetes takes a pod for available as soon as it has started. */
+const minPodMonitorMs = 5_000;
+
 /** A monitoring period, which begins when all tasks of a revision are up. */
 type MonitorPeriod = {
   readonly sinceMs: number;
@@ -77,16 +80,15 @@ export class StabilityWatch {
 
   async #begin(service: ServiceView): Promise<MonitorPeriod> {
     const { name, version, spec } = service;
+    const monitorMs = Math.max(spec.update.monitorMs, spec.owner ? minPodMonitorMs : 0);
     const sinceMs = this.#context.now();
     const tasks = await this.#listTasks(service);
     const isOld = ({ createdAtIndex, createdAt, restarts }: TaskView) =>
       (createdAtIndex ?? 0) < version ||
-      (this.#untouched.has(name) &&
-        restarts === 0 &&
-        sinceMs - Date.parse(createdAt) >= spec.update.monitorMs);
+      (this.#untouched.has(name) && restarts === 0 && sinceMs - Date.parse(createdAt) >= monitorMs);
     const isProven = tasks.length === 0 || tasks.some((task) => isOld(task) && !isUnready(task));
     const isCompleted = tasks.every(({ status }) => status === "completed");
-    const durationMs = isProven || isCompleted ? 0 : spec.update.monitorMs;
+    const durationMs = isProven || isCompleted ? 0 : monitorMs;
     const restarts = new Map(tasks.map((task) => [task.id, task.restarts]));
     const period = { sinceMs, durationMs, restarts };
     this.#periods.set(name, period);

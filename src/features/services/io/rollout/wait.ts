@@ -2,6 +2,7 @@
 
 import type { ServiceView } from "../../../../api/contract/index.ts";
 import { withTicks } from "../../../../lib/io/with-ticks.ts";
+import { runsOnlyOnce } from "../../../../model/spec/pods/run-once.ts";
 import type { RolloutContext } from "./context.ts";
 import { RolloutError, ServiceError } from "./errors.ts";
 import { type FollowOptions, RolloutWatch } from "./rollout-watch.ts";
@@ -32,6 +33,7 @@ export async function waitForRollout(
     // A busy daemon may be slow to send its first view. That says nothing about the services.
     if (newest === undefined) continue;
     const services = newest.filter(({ name }) => remaining.has(name));
+    for (const { name } of services.filter(isAboutToExpire)) remaining.delete(name);
     // The final error repeats these, but it may be a long way off.
     for (const [error, failedAt] of unreported) {
       if (context.now() - failedAt < earlyReportDelayMs) continue;
@@ -54,6 +56,13 @@ export async function waitForRollout(
   throw new RolloutError(
     "unreachable",
     "The daemon is shutting down. The accepted change continues. See: skein ls",
+  );
+}
+
+/** Whether it is a Job that has succeeded and will delete itself, which is no conflict. */
+function isAboutToExpire({ spec, job }: ServiceView): boolean {
+  return (
+    runsOnlyOnce(spec) && spec.batch?.ttlMs !== undefined && job?.runs.at(-1)?.state === "succeeded"
   );
 }
 

@@ -1,0 +1,10 @@
+import type { ServiceSpec } from "../service-spec.ts";
+
+export const runOnceAgainRemedy = "To run it again, delete it and apply its manifest.";
+
+export const podExitRemedy = "A container that exits is restarted: to run it only once, use a Job.";
+
+/** Whether it is a Kubernetes Job, or a Pod that ends. Neither can have a second run. */
+export function runsOnlyOnce({ batch, schedule }: ServiceSpec): boolean {
+  return batch !== undefined && schedule === undefined;
+}
