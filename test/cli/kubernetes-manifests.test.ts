@@ -4,6 +4,7 @@ import type { ApiClient, ApiTransport } from "../../src/api/client/client.ts";
 import { sendHttpRequest } from "../../src/api/client/io/http-transport.ts";
 import { TransportError } from "../../src/api/client/io/transport-error.ts";
 import { down } from "../../src/cli/commands/deploy/down.ts";
+import { plan } from "../../src/cli/commands/deploy/plan.ts";
 import { up } from "../../src/cli/commands/deploy/up.ts";
 import { KubeHarness } from "../features/kubernetes/harness.ts";
 import { quietSession, statusWith } from "./views.ts";
@@ -28,7 +29,11 @@ function connect(t: Test, kube: KubeHarness, files: Parameters<Test["testdir"]>[
   };
   const call = async (name: string) => (name === "status" ? statusWith({ hasQuorum: true }) : []);
   const workingDirectory = t.testdir(files);
-  return async (command: typeof up | typeof down, file: string, flags: object = {}) => {
+  return async (
+    command: typeof up | typeof plan | typeof down,
+    file: string,
+    flags: object = {},
+  ) => {
     const output: string[] = [];
     const session = quietSession({ transport, call } as unknown as ApiClient, {
       workingDirectory,
@@ -51,6 +56,7 @@ t.test("up applies a directory, and down keeps claims unless asked", async (t) =
   t.equal(kube.cluster.state.objects, undefined);
   t.equal(await run(up, "k8s"), `created ${a}created ${data}`);
   t.equal(await run(up, "k8s"), `unchanged ${a}unchanged ${data}`);
+  t.equal(await run(plan, "new.yaml"), `would update ${a}`);
   t.equal(await run(up, "new.yaml"), `updated ${a}`);
   kube.cluster.put({ namespace: "shop" });
   t.throws(
@@ -72,10 +78,13 @@ t.test("a manifest gives the same objects however it was saved", async (t) => {
   }));
   const variants = {
     crlf: `\ufeff${text.replaceAll("\n", "\r\n")}`,
+    indented: text.replaceAll(/^(?=\w)/gm, "  "),
+    directive: `%YAML 1.1\n${text}`,
     json: JSON.stringify({ apiVersion: "v1", kind: "List", items }, undefined, "\t"),
   };
-  const run = connect(t, kube, { text, ...variants });
+  const run = connect(t, kube, { text, ...variants, bom: `\ufeff${config("a")}` });
   await run(up, "text");
+  t.equal(await run(up, "bom"), "unchanged ConfigMap shop/a\n");
   for (const name of Object.keys(variants))
     t.equal(await run(up, name), "unchanged ConfigMap shop/a\nunchanged ConfigMap shop/b\n", name);
 });

@@ -17,6 +17,7 @@ import { isHttpPort, renderRouteKeys } from "../../model/spec/index.ts";
 import { hostRouteName } from "../../model/spec/network/ingress-patterns.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
 import { parseFrontendKey } from "../../model/state/frontends/frontend.ts";
+import { listPortsPublishedFor } from "../../model/state/frontends/select-pods.ts";
 import {
   isScaledToZero,
   isServing,
@@ -165,7 +166,11 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
 /** Returns undefined if no service publishes the port. */
 function explainPublishedPort({ state, observations }: ClusterFacts, url: URL, port: number) {
   const claims = [...state.services].flatMap(([key, service]) =>
-    [...service.spec.ports, ...service.spec.template.hostPorts]
+    [
+      ...service.spec.ports,
+      ...service.spec.template.hostPorts,
+      ...listPortsPublishedFor(state, service),
+    ]
       .filter((each) => isHttpPort(each, port))
       .map(({ address }) => ({ key, service, address })),
   );
