@@ -26,9 +26,7 @@ function authorizeHistory(request: RouteRequest<"figureHistory">, scope: TokenSc
   const [kind, first = ""] = object.split("/");
   if (kind === "task" || kind === "service") scope.requireNamespace(first);
   if (kind !== "route" || namespace !== undefined || scope.isWholeCluster) return;
-  const isShared = scope.othersSpecs.some(({ ingress }) =>
-    ingress.some(({ host }) => host === first),
-  );
+  const isShared = scope.listUses({ kind: "host", name: first }, "others").length > 0;
   if (isShared || !isOwnHost(first, scope)) throw scope.forbidden("so name one of them");
 }
 
