@@ -460,6 +460,8 @@ const mayImport = {
   "cli/rollout": ["lib", "api/contract", "cli/session", "cli/output", "features/services"],
   "cli/deploy": [
     "lib",
+    "transport",
+    "api/client",
     "model/spec",
     "compose/load",
     "compose",
@@ -482,7 +484,7 @@ const mayImport = {
     "features/file-sync",
   ],
   "cli/upgrade": ["lib", "api/contract", "features/file-sync", "features/upgrade", "cli/session"],
-  "cli/hints": ["lib", "api/contract", "cli/session", "cli/project"],
+  "cli/hints": ["lib", "model/spec", "api/contract", "cli/session", "cli/project"],
   "cli/commands": [
     "lib",
     "transport",

@@ -13,7 +13,11 @@ import { KubeCluster, kubeClusterUnavailable } from "./cluster.ts";
 const timeout = 600_000;
 t.setTimeout(timeout);
 
-const shell = (script: string) => ({ image: "skein-test/web:1", command: ["sh", "-c", script] });
+const shell = (script: string) => ({
+  image: "skein-test/web:1",
+  imagePullPolicy: "Never",
+  command: ["sh", "-c", script],
+});
 const server = shell(
   "echo started; mkdir -p /w; echo ok > /w/index.html; exec busybox httpd -f -p 8000 -h /w",
 );
@@ -78,7 +82,10 @@ t.test(
         },
       },
       batch("brief", "true", { ttlSecondsAfterFinished: 0 }),
-      { ...cronJob({ schedule: "0 0 29 2 *" }), metadata: { name: "rare" } },
+      {
+        ...cronJob({ schedule: "0 0 29 2 *", jobTemplate: { spec: batch("", "true").spec } }),
+        metadata: { name: "rare" },
+      },
       pod(server),
     );
     t.match(healthy, /site: port 30080 of every node.*exit 0/s);
@@ -90,7 +97,7 @@ t.test(
     t.match(await cluster.skein("why", `default/${name}`), `site.1 (${name})`);
 
     const broken = await up(
-      deployment("site", { image: "skein-test/none:1", imagePullPolicy: "Never" }),
+      deployment("site", { image: "skein-test/none:1" }),
       deployment("keyless", { envFrom: [{ secretRef: { name: "absent" } }] }),
       deployment(
         "diskless",

@@ -94,7 +94,8 @@ function formatServiceTable(services: readonly ServiceView[], nowMs: number): st
       formatReplicaCount(service) + (service.rollout === "paused" ? " (update paused)" : ""),
       String(service.updated),
       shortImage(service.image),
-      service.address ?? "-",
+      // Pods are reached by the addresses of their Services.
+      service.spec.owner ? "-" : (service.address ?? "-"),
       formatEndpoints(service, { urlsMax: 4 }).join(","),
       formatAge(service.createdAt, nowMs),
     ]),

@@ -60,8 +60,10 @@ function formatExplanation(view: WhyView, { job, spec }: ServiceView, nowMs: num
     formatScaling(view),
     ...view.tasks.map((task) => formatTask(task, view.events, nowMs)),
     ...view.pending.map(formatPendingTask),
-    "One more task:\n",
-    ...nodes,
+    // The verdicts of the nodes do not consider claims.
+    ...(view.pending.some(({ reason }) => reason === "awaiting_claim")
+      ? []
+      : ["One more task:\n", ...nodes]),
   ].join("");
 }
 

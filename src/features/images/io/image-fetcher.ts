@@ -8,6 +8,7 @@ import type { FailureDetails } from "../../../model/reasons/schemas.ts";
 import { listImageBlobs } from "../../../model/spec/image-manifest.ts";
 import { isPlatformCompatible } from "../../../model/spec/images/platform.ts";
 import { parseImageFingerprint, withoutPin } from "../../../model/spec/index.ts";
+import { containersOf } from "../../../model/spec/pod.ts";
 import { isNeverPulled } from "../image-uses.ts";
 import { type ImageDeps, localNodeName } from "./image-deps.ts";
 import type { ImageHolder, ImagePeer } from "./image-peers.ts";
@@ -64,10 +65,20 @@ export class ImageFetcher {
     }
     if (sources.length > 0) return await this.#fetchFromAny(image, sources, options);
     if (holders[0] !== undefined) throw platformMismatchError(image, holders[0].platform, platform);
+    // A Kubernetes manifest builds nothing.
+    const isForPod = state
+      .get()
+      .services.values()
+      .some(
+        ({ spec }) =>
+          spec.owner &&
+          containersOf(spec.template).some(({ template }) => template.image === image),
+      );
+    const rebuild = isForPod ? "" : "; or rebuild it: skein up --build";
     const summary = `No machine that answers has this build of ${withoutPin(image)}.`;
     throw unavailableError(
       image,
-      `${summary}${errorText} On a host that has it, run: skein image push ${withoutPin(image)}; or rebuild it: skein up --build`,
+      `${summary}${errorText} On a host that has it, run: skein image push ${withoutPin(image)}${rebuild}`,
       { summary, imageProblem: "not_pushed" },
     );
   }
