@@ -60,7 +60,7 @@ function setLongTimeout(
 ): void {
   const remainingMs = ms - longestTimerMs;
   const next = remainingMs > 0 ? () => setLongTimeout(remainingMs, done, onTimer) : done;
-  onTimer(setTimeout(next, Math.min(ms, longestTimerMs)));
+  onTimer(setTimeout(next, Math.min(Math.max(ms, 0), longestTimerMs)));
 }
 
 /** The pending sleeps that have slack. */
