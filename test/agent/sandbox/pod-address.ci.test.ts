@@ -17,12 +17,12 @@ const servers = `
   udp.bind(7, () => tcp.listen(7, "0.0.0.0", () => console.log("ready")));`;
 
 // A connected UDP socket drops a reply from any other address or port.
-const client = `
+const client = (address: string) => `
   const udp = dgram.createSocket("udp4", () => {
     udp.close();
-    net.connect(7, "${addresses.bridge}").pipe(process.stdout);
+    net.connect(7, "${address}").pipe(process.stdout);
   });
-  udp.connect(7, "${addresses.bridge}", () => udp.send("?"));`;
+  udp.connect(7, "${address}", () => udp.send("?"));`;
 
 async function startNamespace(t: Test) {
   const child = spawn("unshare", ["--net", process.execPath, "-e", servers]);
@@ -58,10 +58,23 @@ for (const [tool, broken] of [
       "-ec",
       `${bringUp(addresses.bridge)}; ip route add default via 192.0.2.1 metric 100`,
     );
+    // A new namespace inherits these from a hardened host.
+    const harden = "cd /proc/sys/net/ipv4/conf/all; echo 1 | tee rp_filter arp_ignore arp_announce";
+    for (const each of [host, pod]) each.run("sh", "-ec", harden);
     await t.rejects(addPodAddress(host.pid, addresses), /Cannot find the address/);
     await addPodAddress(pod.pid, addresses);
     await addPodAddress(pod.pid, addresses);
-    t.equal(host.run(process.execPath, "-e", client), addresses.pod);
+    t.equal(host.run(process.execPath, "-e", client(addresses.bridge)), addresses.pod);
+    for (const each of [host, pod]) each.run("ip", "neighbour", "flush", "all");
+    t.equal(pod.run(process.execPath, "-e", client("192.0.2.1")), "192.0.2.1");
+    t.same(
+      pod
+        .run("ip", "-4", "-o", "address")
+        .replaceAll(/ +/g, " ")
+        .match(/\w+ inet \S+/g),
+      ["lo inet 127.0.0.1/8", `eth0 inet ${addresses.pod}/32`],
+      "a server finds no other address to advertise",
+    );
     t.match(pod.run("ip", "route"), /^(?:.* src 198\.18\.0\.9 .*\n){2}$/);
   });
 }

@@ -45,10 +45,10 @@ export async function addPodAddress(pid: number, addresses: Addresses): Promise<
   await using namespace = await open(`/proc/${pid}/ns/net`);
   const path = `/proc/${process.pid}/fd/${namespace.fd}`;
   const run = (script: string) => runTool("nsenter", [`--net=${path}`, "sh", "-c", script]);
-  const found = await run(
-    "ip -4 -o address; ip -4 route; command -v nft; command -v iptables; true",
-  );
-  if (!found.includes(` inet ${addresses.bridge}/`))
+  const found = await run("ip -4 route show table all; command -v nft; command -v iptables; true");
+  const localRoutes = found.matchAll(/^local (\S+) dev ([\w.-]+)/gm);
+  const device = localRoutes.find(([, address]) => address === addresses.bridge)?.[2];
+  if (device === undefined)
     throw new Error(`Cannot find the address ${addresses.bridge} in the pod's sandbox.`);
   const attempts = [
     ...(/\/nft$/m.test(found) ? [formatNftCommand(addresses)] : []),
@@ -59,12 +59,30 @@ export async function addPodAddress(pid: number, addresses: Addresses): Promise<
   const routes = found.matchAll(/^((?:default via )?[\d./]+ dev [\w.-]+)(?:.*( metric \d+))?/gm);
   const steps = [
     `{ ${attempts.join(" || ")}; }`,
-    `ip address replace ${addresses.pod}/32 dev lo`,
+    `ip address replace ${addresses.pod}/32 dev ${device}`,
     ...routes.map(
       ([, route, metric = ""]) => `ip route replace ${route}${metric} src ${addresses.pod}`,
     ),
+    formatHideCommand(addresses.bridge, device),
   ];
   await run(steps.join(" && "));
+}
+
+/**
+ * Turns the bridge address into a local route. Clustered servers advertise an address that they
+ * find on an interface, and other nodes cannot reach this one. It stays if ARP cannot be set to
+ * answer for it, and to send no request from the pod's address, which the host may discard.
+ */
+function formatHideCommand(bridge: string, device: string): string {
+  const settings = [
+    ...["all", device].flatMap((name) => [`conf/${name}/arp_ignore`, `conf/${name}/arp_announce`]),
+    `neigh/${device}/ucast_solicit`,
+  ].map((path) => `echo 0 > /proc/sys/net/ipv4/${path}`);
+  const steps = [
+    `ip route replace local ${bridge} dev ${device} metric 1`,
+    `ip address flush dev ${device} to ${bridge}`,
+  ];
+  return `if ${settings.join(" && ")}; then ${steps.join(" && ")}; fi`;
 }
 
 /** The priorities are after the usual ones, so that the pod's own rules come first. */
