@@ -57,7 +57,8 @@ function reasonOf(container: IContainerStatus | undefined): string | undefined {
 }
 
 function formatRestarts(pod: Pod, nowMs: number): string {
-  const statuses = allStatuses(pod);
+  // Init containers that have done their work no longer count.
+  const statuses = allStatuses(pod).filter((each) => !(each.ready && each.state?.terminated));
   const count = statuses.reduce((sum, { restartCount }) => sum + restartCount, 0);
   const last = statuses
     .flatMap(({ lastState }) => lastState?.terminated?.finishedAt ?? [])

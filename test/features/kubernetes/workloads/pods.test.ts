@@ -150,7 +150,7 @@ t.test("the phase and columns of a Pod follow its containers", async (t) => {
     [{ startedAtMs: 0 }, { waitReason: "initializing" }, "Pending 0/1 Init:0/1 0"],
     [crashing, { waitReason: "initializing" }, "Pending 0/1 Init:CrashLoopBackOff 2 (0s ago)"],
     [{ exit }, { waitReason: "start_failed", failure }, "Pending 0/1 ErrImagePull 0"],
-    [{ exit, isReady: true }, { startedAtMs: 0 }, "Running 0/1 Running 0"],
+    [{ exit, isReady: true, restarts: 1 }, { startedAtMs: 0 }, "Running 0/1 Running 0"],
     [{ exit }, crashing, "Running 0/1 CrashLoopBackOff 2 (0s ago)"],
     [
       { exit },
