@@ -74,13 +74,11 @@ export class ImageFetcher {
           spec.owner &&
           containersOf(spec.template).some(({ template }) => template.image === image),
       );
-    const rebuild = isForPod ? "" : "; or rebuild it: skein up --build";
     const summary = `No machine that answers has this build of ${withoutPin(image)}.`;
-    throw unavailableError(
-      image,
-      `${summary}${errorText} On a host that has it, run: skein image push ${withoutPin(image)}${rebuild}`,
-      { summary, imageProblem: "not_pushed" },
-    );
+    const push = `${summary}${errorText} On a host that has it, run: skein image push ${withoutPin(image)}`;
+    const rebuild = isForPod ? "" : "; or rebuild it: skein up --build";
+
+    throw unavailableError(image, push + rebuild, { summary, imageProblem: "not_pushed" });
   }
 
   async #isInRegistry(image: string, options: Abortable): Promise<boolean> {
