@@ -78,6 +78,12 @@ class ObjectWorld {
     await this.#awaitNone(() =>
       cluster.hasPendingRequests ? "a request is pending" : checkReplication(cluster),
     );
+    // A workload cannot be repaired while its tombstone has the name.
+    await this.#awaitNone(() =>
+      cluster.committed.objects?.values().some((each) => each.awaitedService)
+        ? "a deleted workload still awaits its pods"
+        : undefined,
+    );
     for (const area of areas) {
       const { leader } = cluster;
       if (!leader?.daemon) throw new Error("there is no leader after healing");
