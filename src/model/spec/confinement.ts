@@ -1,7 +1,7 @@
 import { allow, type FieldRules, findRefused } from "./field-rules.ts";
 import { mountsOf } from "./pod.ts";
 import type { ActionSpec, ProbeSpec } from "./pods/lifecycle-spec.ts";
-import { type SchedulingSpec } from "./pods/scheduling-spec.ts";
+import type { SchedulingSpec } from "./pods/scheduling-spec.ts";
 import type {
   EngineOptions,
   IngressRule,
