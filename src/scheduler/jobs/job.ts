@@ -72,6 +72,9 @@ export function planJob(draft: PlanDraft, key: ServiceKey, service: Service, mod
   else if (ttlMs !== undefined) removeEnded(draft, key, runs, ttlMs);
 }
 
+/** Watches merge changes, so a job that is removed at once would never be seen to end. */
+const minTtlMs = 5_000;
+
 /** Removes a finished job after a delay, so that clients can still read its result. */
 function removeEnded(
   draft: PlanDraft,
@@ -81,7 +84,7 @@ function removeEnded(
 ): void {
   const last = runs.at(-1);
   if (last === undefined || runs.some(({ state }) => state === "active")) return;
-  const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + ttlMs;
+  const removeAtMs = (last.endedAtMs ?? last.startedAtMs) + Math.max(ttlMs, minTtlMs);
   if (!draft.view.hasPassed(removeAtMs)) draft.wakeAt(removeAtMs);
   else draft.remove(key);
 }
