@@ -14,6 +14,7 @@ import {
 } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { type Abortable, codeOf } from "../../../../lib/index.ts";
+import { syncDirectory } from "../../../../lib/io/atomic-file.ts";
 
 /** O_PATH: pins a file without opening it, which could block on a pipe or affect a device. */
 const pinFlags = 0o10000000 | constants.O_NOFOLLOW;
@@ -49,7 +50,10 @@ async function openChild(path: string, mode: number): Promise<FileHandle> {
   try {
     if ((await child.stat()).isSymbolicLink())
       throw new Error(`the symlink ${basename(path)} leads outside the volume, or nowhere`);
-    if (isNew) await chmod(pathOfHandle(child), mode & 0o7777);
+    if (!isNew) return child;
+    await chmod(pathOfHandle(child), mode & 0o7777);
+    // The application syncs its files, but cannot reach the entry of its mount's root.
+    await syncDirectory(dirname(path));
     return child;
   } catch (error) {
     await child.close();
