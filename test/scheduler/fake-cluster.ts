@@ -336,8 +336,8 @@ export class FakeCluster {
       });
     if (claims.length === 0 || this.state.storage === undefined) return true;
     const command = { kind: "claim_storage", taskId: task.id, claims } as const;
-    const { state, outcome } = apply(this.state, this.state.index + 1, command);
-    this.state = state;
+    const { outcome } = apply(this.state, this.state.index + 1, command);
+    if (outcome.kind === "accepted") this.submit(command);
     return outcome.kind === "accepted";
   }
 

@@ -102,9 +102,8 @@ const expectedRejections = {
     token_invalid: [6],
     not_found: [9],
     quota_exceeded: [15],
-    conflict: [16, 29, 73, 74, 122],
-    stale: [97],
-    invalid: [127, 128, 129],
+    conflict: [16, 29, 76, 77, 140],
+    invalid: [145, 146, 147],
   },
 };
 
