@@ -182,7 +182,9 @@ async function time(
 function application(name: string, replicas: number): readonly object[] {
   const [metadata, labels] = [{ name }, { app: name }];
   const envFrom = [{ configMapRef: metadata }, { secretRef: metadata }];
-  const containers = [{ name, image: testImage, envFrom, ports: [{ containerPort: 80 }] }];
+  const containers = [
+    { name, image: testImage, imagePullPolicy: "Never", envFrom, ports: [{ containerPort: 80 }] },
+  ];
   const template = { metadata: { labels }, spec: { nodeSelector: { disk: "none" }, containers } };
   return [
     { apiVersion: "v1", kind: "ConfigMap", metadata, data: { MODE: "test" } },
