@@ -123,7 +123,6 @@ function updateDownwards(
  */
 function isStuck(draft: PlanDraft, service: Service, pod: Task): boolean {
   if (draft.view.isReady(pod) || !draft.view.isAlive(pod.nodeId)) return false;
-  return (
-    !hasCompletedRevision(service, pod) || draft.tasksOf(pod.service).at(-1)?.slot === pod.slot
-  );
+  const highest = draft.tasksOf(pod.service).findLast((task) => !draft.view.hasEnded(task));
+  return !hasCompletedRevision(service, pod) || highest?.slot === pod.slot;
 }
