@@ -53,6 +53,7 @@ export const requirementGroups: readonly (readonly [
     {
       D1: "Pods: containers as one unit",
       D2: "Phases: Pending, Running, Succeeded, Failed, Unknown",
+      D3: "A Deployment shows its ReplicaSets with their counts",
       D4: "Services that are rolled out",
       D5: "Global services: one per node, also on nodes that join later",
       D6: "Jobs that run to completion, with retries",
@@ -132,11 +133,14 @@ export const requirementGroups: readonly (readonly [
       J7: "Promotion deploys exactly the image that was tested",
       K1: "A volume keeps its data through updates and restarts",
       K2: "A task runs where its data is, or says why it waits",
+      K3: "Storage classes for local disks, NFS and plugins behave alike",
+      K4: "A claim binds, and its reclaim policy is honored",
     },
   ],
   [
     "Applications and users",
     {
+      M1: "One manifest with a Service, a Deployment and an Ingress serves requests",
       M2: "Tasks are listed, of all namespaces or of one",
       M3: "A shell in a container from any node, with resize, Ctrl-C and its exit code",
       M4: "The logs of all replicas in one stream, through their replacement",
