@@ -49,17 +49,24 @@ export function matchesObjectName(object: EventObject, text: string): boolean {
   const { name, namespace, service, id } = object;
   if (text === name || text === service || text === id || text === formatEventObject(object))
     return true;
-  // A Kubernetes kind may be written as for kubectl: `secret/db`, or `secret/shop/db`.
-  const kind = object.kind.toLowerCase();
-  if (
-    kind !== object.kind &&
-    [`${kind}/${name}`, `${kind}/${namespace}/${name}`].includes(text.toLowerCase())
-  )
-    return true;
+  if (matchesApiObject(object, text)) return true;
   return (
     namespace !== undefined &&
     (text === `${namespace}/${name}` || text === `${namespace}/${service}`)
   );
+}
+
+/**
+ * A Kubernetes kind may be written as for kubectl: `secret/db`, or `secret/shop/db`. The record of a
+ * list has the name `*`, and matches every object that the list could have included.
+ */
+function matchesApiObject({ kind, namespace, name }: EventObject, text: string): boolean {
+  if (kind === kind.toLowerCase()) return false;
+  const [, wantedKind, wantedNamespace, wantedName] =
+    /^(\w+)\/(?:([^/]+)\/)?([^/]+)$/.exec(text.toLowerCase()) ?? [];
+  const isInScope =
+    [namespace, undefined].includes(wantedNamespace) || (name === "*" && !namespace);
+  return wantedKind === kind.toLowerCase() && isInScope && [wantedName, "*"].includes(name);
 }
 
 /** Collects events in any order, deduplicates them and keeps the newest. */

@@ -177,3 +177,9 @@ t.test("an audit record is selected by kind and name", async (t) => {
     texts.slice(0, 2),
   );
 });
+
+t.test("the audit trail of a Secret includes the lists that could have returned it", async (t) => {
+  const matches = (namespace?: string) =>
+    matchesObjectName({ kind: "Secret", name: "*", namespace }, "secret/shop/db");
+  t.strictSame([matches("shop"), matches(), matches("blog")], [true, true, false]);
+});
