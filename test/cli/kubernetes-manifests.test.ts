@@ -38,6 +38,7 @@ function connect(t: Test, kube: KubeHarness, files: Parameters<Test["testdir"]>[
     const session = quietSession({ transport, call } as unknown as ApiClient, {
       workingDirectory,
       namespace: "shop",
+      note: (text) => /^warning: \S+:\d/.test(text) && output.push(text),
       print: (text) => output.push(text),
     });
     await command(session, { file: [file], detach: true, ...flags });
@@ -115,3 +116,16 @@ t.test(
     await t.rejects(kube.get("ConfigMap", "a", "shop"), /404/);
   },
 );
+
+t.test("a warning takes the earlier objects of the files into account", async (t) => {
+  await using kube = await KubeHarness.start();
+  const classless = claim.replace("spec: {", "spec: {storageClassName: fast, ");
+  const storageClass =
+    "apiVersion: storage.k8s.io/v1\nkind: StorageClass\nmetadata: {name: fast}\nprovisioner: skein/local\n";
+  const run = connect(t, kube, {
+    classless,
+    classed: `${storageClass}---\n${classless.replace("name: data", "name: more")}`,
+  });
+  t.match(await run(up, "classless"), /^warning: classless:1: .*no class fast/);
+  t.notMatch(await run(up, "classed"), "warning");
+});

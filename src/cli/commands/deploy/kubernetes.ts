@@ -89,11 +89,15 @@ async function applyAll(session: Session, options: Options, items: readonly Item
   const plan = await forEach(items, async (item) => {
     const isNew = item.object.kind === "Namespace" && missing.has(nameOf(item.object));
     const isUnchecked = options.dryRun && missing.has(namespaceOf(item.object));
-    const action = isUnchecked ? "create" : await planItem(session, api, item);
-    return { ...item, action: isNew ? "create" : action } as const;
+    const checked = isUnchecked ? undefined : await planItem(api, item);
+    const action = isNew ? "create" : (checked?.action ?? "create");
+    return { ...item, action, warnings: checked?.warnings ?? [] };
   });
   await forEach(plan, async ({ action, ...item }) => {
-    if (!options.dryRun) await api.apply(item);
+    // The dry run did not see the objects before this one, so its warnings may no longer apply.
+    const { warnings } = options.dryRun ? item : await api.apply(item);
+    for (const text of warnings)
+      session.note(`warning: ${item.place}: ${describe(item)}: ${text}\n`);
     const verb = options.dryRun && action !== "none" ? `would ${action}` : pastTense[action];
     if (session.output !== "json") session.print(`${verb} ${describe(item)}\n`);
   });
@@ -186,16 +190,18 @@ async function findMissingNamespaces(api: ObjectClient, items: readonly Item[]) 
   return missing;
 }
 
-async function planItem({ note }: Session, api: ObjectClient, item: Item) {
+async function planItem(api: ObjectClient, item: Item) {
   const live = await api.find(item.path);
   const { object, warnings } = await api.apply(item, { isDryRun: true });
-  for (const warning of warnings) note(`warning: ${item.place}: ${describe(item)}: ${warning}\n`);
-  if (live === undefined) return "create";
+  if (live === undefined) return { action: "create", warnings } as const;
   const content = ({ metadata, ...rest }: KubeObject) => [
     { ...rest, status: undefined },
     { ...metadata, resourceVersion: undefined, managedFields: undefined },
   ];
-  return sameValue(content(live), content(object)) ? "none" : "update";
+  return {
+    action: sameValue(content(live), content(object)) ? "none" : "update",
+    warnings,
+  } as const;
 }
 
 async function findWorkloads({ client, signal }: Session, items: readonly Item[]) {
