@@ -71,7 +71,14 @@ export async function listEntries(operation: Operation) {
 export async function withContent(operation: Operation, entry: Entry): Promise<Entry | undefined> {
   const { resource, caller, backend } = operation;
   const { object, stored } = entry;
-  if (!stored || !resource.stored?.load || caller.grant.role === "viewer") return entry;
+  if (!stored || !resource.stored?.load) return entry;
+  if (caller.grant.role === "viewer") {
+    operation.findings.warn(
+      "",
+      `The data of a ${resource.kind} is left out, because it needs the role deploy.`,
+    );
+    return entry;
+  }
   try {
     return { stored, object: await resource.stored.load(object, stored, caller) };
   } catch (error) {

@@ -166,3 +166,12 @@ t.test("repeating an apply with metadata that the server drops changes nothing",
   kube.cluster.now += 5_000;
   t.strictSame(await kube.apply({ ...namespace("a"), metadata }), first);
 });
+
+t.test("a viewer is told that a ConfigMap's data is left out", async (t) => {
+  await using kube = await KubeHarness.start();
+  const object = await kube.apply({ ...account("a"), kind: "ConfigMap", data: { key: "value" } });
+  const token = kube.createToken({ role: "viewer" });
+  const { body, warnings } = await kube.request("GET", kube.pathOf(object), { token });
+  t.equal(body.data, undefined);
+  t.match(warnings, /left out/);
+});
