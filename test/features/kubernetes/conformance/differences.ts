@@ -71,7 +71,11 @@ export const differences: readonly Difference[] = [
     text: "In a strategic merge patch, `null` always means absent. Inside a new or replacing value, Kubernetes reads it as zero.",
     excuses: ({ step, found }) =>
       /:null/.test(JSON.stringify(step.body)) &&
-      found.some((line) => /: undefined instead of "0?"$/.test(line)),
+      found.some((line) => /: undefined instead of "0?"$/.test(line)) &&
+      // The extra value also has a manager, and may count as a generation.
+      found.every((line) =>
+        /: undefined instead of | of .*Update|\.metadata\.generation/.test(line),
+      ),
   },
   {
     text: "Scaling a ReplicationController keeps its managers as for a Deployment. Kubernetes duplicates an entry, and later loses it.",
@@ -191,8 +195,9 @@ export const differences: readonly Difference[] = [
   },
   {
     text: "A list item without a name is managed like any other. Kubernetes fails, or forgets all managers of the object.",
-    excuses: ({ kind, skein }) =>
+    excuses: ({ kind, real, skein, found }) =>
       kind === "ServiceAccount" &&
+      (real.code === 500 || found.every((line) => / of .*(Update|Apply)/.test(line))) &&
       Object.keys(skein.values).some((path) => path.includes('[name=""]')),
   },
 ];
