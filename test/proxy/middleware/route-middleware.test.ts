@@ -340,6 +340,6 @@ t.test(
       [0, 0, 1],
     );
     t.strictSame(publishedPorts, []);
-    t.equal(downgradePlan(4, fullPlan), fullPlan);
+    t.strictSame(downgradePlan(4, fullPlan), fullPlan);
   },
 );
