@@ -3,9 +3,9 @@
 import { type ContainerRuntime, containerLabels } from "../../agent/runtime/index.ts";
 import { chooseRuntime } from "../../agent/runtime/io/choose-runtime.ts";
 import { emptyImage } from "../../agent/runtime/io/docker/volumes/helper-containers.ts";
+import { pauseImage } from "../../agent/runtime/sandbox.ts";
 import { hasUserTag, listPlainTags } from "../../features/images/io/image-gc.ts";
 import { ImageLedger } from "../../features/images/io/image-ledger.ts";
-import { TaskDirectories } from "../../features/volumes/io/pods/task-directories.ts";
 import { silentLogger as logger, type NodeId } from "../../lib/index.ts";
 import { systemClock as clock } from "../../lib/io/system.ts";
 import { resolveNodePaths } from "../../node/paths.ts";
@@ -49,12 +49,8 @@ export class RuntimeResources {
         await runtime.remove(id, { volumeOwner: taskId, signal });
       }),
     );
-    const directories = new TaskDirectories(this.#settings.dataDirectory);
-    for (const task of directories.list()) await directories.remove(task, { signal });
-    await runtime.images?.remove(`${emptyImage.repo}:${emptyImage.tag}`, {
-      withParents: false,
-      signal,
-    });
+    for (const image of [`${emptyImage.repo}:${emptyImage.tag}`, pauseImage])
+      await runtime.images?.remove(image, { withParents: false, signal });
   }
 
   /**

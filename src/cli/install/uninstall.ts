@@ -13,6 +13,7 @@ import { isRemoved, markRemoved } from "../../node/identity/removal.ts";
 import type { Paths } from "../../node/paths.ts";
 import {
   podFilesPath,
+  podScratchPath,
   resolveNodePaths,
   sharedMemoryPath,
   systemDataDirectory,
@@ -241,7 +242,7 @@ function planCleanup(
 /** Precedes a purge, which would otherwise descend into whatever a pod has left mounted. */
 function planPodCleanup({ signal }: Session, data: string): readonly InstallStep[] {
   const directories = new TaskDirectories(data);
-  if (directories.list().length === 0) return [];
+  if (!existsSync(podScratchPath(data))) return [];
   const description = "unmount the volumes of its pods, and remove their emptyDirs";
   return [{ description, apply: () => directories.removeAll({ signal }) }];
 }

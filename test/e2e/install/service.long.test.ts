@@ -382,3 +382,52 @@ t.test(
     await host.must("test ! -e /usr/local/lib/skein");
   },
 );
+
+const podManifests = `
+apiVersion: v1
+kind: Secret
+metadata: {name: app}
+stringData: {KEY: hidden}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: app}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: app}
+spec:
+  containers:
+    - name: app
+      image: hello:1
+      imagePullPolicy: Never
+      envFrom: [{secretRef: {name: app}}]
+      volumeMounts:
+        - {name: claim, mountPath: /data, subPath: part}
+        - {name: host, mountPath: /host, subPath: part}
+        - {name: scratch, mountPath: /scratch, subPath: part}
+  volumes:
+    - {name: claim, persistentVolumeClaim: {claimName: app}}
+    - {name: host, hostPath: {path: /srv}}
+    - {name: scratch, emptyDir: {}}
+`;
+
+t.test(
+  "a pod's data survives a reboot and a reinstall, and a purge spares its host path",
+  { ...options },
+  async (t) => {
+    const a = await useHosts(t)("a");
+    await a.must("mkdir /srv/part; echo own >/srv/part/file");
+    const clean = await snapshot(a);
+    await a.must(`${npx} install; echo '${podManifests}' | skein up -f -`, "ann");
+    await a.must("skein exec app sh -c 'echo kept >/data/file'");
+    const read = "skein exec app sh -c 'echo $KEY $(busybox cat /data/file /host/file)'";
+    await a.reboot();
+    t.equal(await a.eventually(read), "hidden kept own");
+    await a.must(`sudo skein uninstall --yes; ${npx} install`, "ann");
+    t.equal(await a.eventually(read), "hidden kept own");
+    await a.must(withReply("a", "sudo skein uninstall --purge"), "ann");
+    t.strictSame(await findTraces(a, clean), []);
+  },
+);

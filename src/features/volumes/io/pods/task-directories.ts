@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { chmod, chown, mkdir, realpath, rmdir, writeFile } from "node:fs/promises";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { isPathWithin, readMounts } from "../../../../agent/runtime/io/mount-table.ts";
 import type { FileOwner } from "../../../../agent/runtime/user-remap.ts";
 import { type Abortable, type TaskId, taskId } from "../../../../lib/index.ts";
@@ -104,6 +104,9 @@ export class TaskDirectories {
   /** For a node that leaves, after its containers were removed. */
   async removeAll(options: Abortable): Promise<void> {
     for (const task of this.list()) await this.remove(task, options);
+    // Another daemon on this host may still use the parent.
+    for (const path of [this.#mounts, dirname(this.#mounts)])
+      await rmdir(path).catch(() => undefined);
   }
 
   async #onDisk(task: TaskId): Promise<string> {
