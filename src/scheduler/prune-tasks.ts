@@ -56,6 +56,8 @@ function holdsDeletedClaim({ view }: PlanDraft, task: Task): boolean {
 }
 
 function isNeeded(draft: PlanDraft, service: Service, task: Task): boolean {
+  // A pod of an earlier workload of this name says nothing about this one, but holds its claims.
+  if (task.pod !== undefined) return false;
   return (
     isRecentFailure(draft, service, task) ||
     explainsEmptySlot(draft, service, task) ||
