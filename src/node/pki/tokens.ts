@@ -87,10 +87,8 @@ export function verifyApiToken(
     matchesSecret(candidate, hashSecret(secret)) ||
     (isForMetrics && isValidProof(candidate, secret, metricsProofAudience)) ||
     isValidProof(candidate, secret, self);
-  if (token !== undefined && !isForMetrics && isValidProof(token, secret, metricsProofAudience))
+  if (token !== undefined && isHolder(token)) return checkTokenValidity(token, nowMs);
+  if (token !== undefined && isValidProof(token, secret, metricsProofAudience))
     return { summary: "The token is valid for /metrics only.", mayBeAdmin: true };
-  if (token === undefined || !isHolder(token)) {
-    return { summary: "The token is not known to this cluster, or was revoked.", mayBeAdmin: true };
-  }
-  return checkTokenValidity(token, nowMs);
+  return { summary: "The token is not known to this cluster, or was revoked.", mayBeAdmin: true };
 }
