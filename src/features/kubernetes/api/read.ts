@@ -28,7 +28,8 @@ export async function catchUp({ backend, caller: { signal }, findings }: Operati
 
 /** The named object without redaction, and the view that it is from. */
 export async function findEntry({ projection, resource, namespace, name, caller }: Operation) {
-  return await projection.read(resource, caller, (cache, view) => ({
+  const only = { kind: resource.kind, namespace, name };
+  return await projection.read(resource, { signal: caller.signal, only }, (cache, view) => ({
     entry: cache.get(namespace, name),
     view,
   }));

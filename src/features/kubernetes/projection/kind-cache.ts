@@ -1,8 +1,10 @@
 // The current objects of one kind, and their recent changes.
 
-import { diffMaps } from "../../../lib/persistent-map.ts";
+import { diffMaps, pickEntries } from "../../../lib/persistent-map.ts";
 import {
   noObjects,
+  type ObjectName,
+  objectKey,
   objectsOfKind,
   type StoredObject,
 } from "../../../model/state/objects/stored-object.ts";
@@ -71,9 +73,12 @@ export class KindCache {
     return this.#history.slice(this.#history.findLastIndex((each) => each.version <= version) + 1);
   }
 
-  /** Rebuilds the objects whose inputs have changed. */
-  update(view: View): void {
-    this.#updateStored(view);
+  /**
+   * Rebuilds the objects whose inputs have changed. With `only`, the status of other stored objects
+   * may stay outdated.
+   */
+  update(view: View, only?: ObjectName): void {
+    this.#updateStored(view, only);
     this.#updateDerived(view);
     const excess = this.#history.length - Math.max(minHistory, this.#entries.size);
     if (excess > 0) this.#horizon = this.#history.splice(0, excess).at(-1)?.version;
@@ -84,7 +89,7 @@ export class KindCache {
     this.#history = [];
   }
 
-  #updateStored(view: View): void {
+  #updateStored(view: View, only: ObjectName | undefined): void {
     const resource = this.#resource;
     const objects = objectsOfKind(view.state, resource.kind);
     const rebuild = (key: string, stored: StoredObject) => {
@@ -96,7 +101,8 @@ export class KindCache {
       if (after === undefined) this.#dropGroup(this.#storedGroups, key);
       else rebuild(key, after);
     }
-    if (resource.stored?.inputs) for (const [key, stored] of objects) rebuild(key, stored);
+    const checked = only ? pickEntries(objects, [objectKey(only)]) : objects;
+    if (resource.stored?.inputs) for (const [key, stored] of checked) rebuild(key, stored);
     this.#stored = objects;
   }
 

@@ -1,6 +1,7 @@
 // Keeps a cache for each kind that clients have read recently.
 
 import { type Abortable, raceAbort } from "../../../lib/index.ts";
+import type { ObjectName } from "../../../model/state/objects/stored-object.ts";
 import type { Backend } from "../backend.ts";
 import type { Resource, View } from "../resource.ts";
 import { KindCache } from "./kind-cache.ts";
@@ -36,10 +37,13 @@ export class Projection {
     return this.#listeners.size;
   }
 
-  /** Calls `use` with a cache that matches the view. Neither may be kept for later. */
+  /**
+   * Calls `use` with a cache that matches the view. Neither may be kept for later. A caller that
+   * needs `only` one object does not pay for the status of the others.
+   */
   async read<T>(
     resource: Resource,
-    { signal }: Abortable,
+    { signal, only }: Abortable & { readonly only?: ObjectName },
     use: (cache: KindCache, view: View) => T,
   ): Promise<T> {
     if (this.#versions.isExhausted) {
@@ -51,8 +55,8 @@ export class Projection {
     if (kind.ready !== undefined) await raceAbort(kind.ready, signal);
     const view = this.#backend.view();
     if (kind.seen?.state !== view.state || kind.seen.observations !== view.observations) {
-      kind.cache.update({ ...view, recheck: () => this.#recheck(kind) });
-      kind.seen = view;
+      kind.cache.update({ ...view, recheck: () => this.#recheck(kind) }, only);
+      kind.seen = only ? undefined : view;
     }
     return use(kind.cache, view);
   }

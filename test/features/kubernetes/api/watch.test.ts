@@ -1,5 +1,6 @@
 import t from "tap";
 import { type Document, KubeHarness } from "../harness.ts";
+import { workload } from "../workloads/manifests.ts";
 import { account, accounts, openWatch } from "./watch-client.ts";
 
 const summary = ({ type, object }: Document) => `${type} ${object.metadata.name}`;
@@ -87,4 +88,17 @@ t.test("every kind keeps its cache between reads, so that its watches do not exp
   await using kube = await KubeHarness.start();
   for (const { kind } of kube.resources)
     t.strictSame((await kube.get(kind, "")).metadata, (await kube.get(kind, "")).metadata, kind);
+});
+
+t.test("reading one object neither hides nor loses a change in another's status", async (t) => {
+  await using kube = await KubeHarness.start();
+  await kube.apply(...["a", "b"].map((name) => workload("Deployment", {}, { name })));
+  kube.run();
+  const { metadata, status } = await kube.get("Deployment", "a");
+  t.equal(status.readyReplicas, 1);
+  const next = await openWatch(
+    kube,
+    `/apis/apps/v1/deployments?resourceVersion=${metadata.resourceVersion}`,
+  );
+  t.has((await next()).object, { metadata: { name: "b" }, status: { readyReplicas: 1 } });
 });
