@@ -29,6 +29,7 @@ export class HelperContainers {
   /** The ids of the helpers in use, from before their creation until after their removal. */
   readonly #open = new Set<string>();
   #mayHaveOrphans = true;
+  #lastImport: Promise<string> | undefined;
   #sweeping: Promise<void> | undefined;
 
   constructor(engine: DockerEngine, nodeId: NodeId) {
@@ -70,11 +71,16 @@ export class HelperContainers {
         const options = { _query: {}, _body, abortSignal };
         return this.#engine.docker.createContainer(options);
       });
+    const earlierImport = this.#lastImport;
+    await earlierImport?.catch(() => undefined);
     return await create().catch(async (error: unknown) => {
       if (!isImageMissing(error)) throw error;
-      await this.#call(errorPrefix, async () =>
-        text(await this.#engine.docker.importImage(Readable.from([emptyArchive()]), emptyImage)),
-      );
+      // A second import would take the tag, and leave the first image dangling.
+      if (this.#lastImport === earlierImport)
+        this.#lastImport = this.#call(errorPrefix, async () =>
+          text(await this.#engine.docker.importImage(Readable.from([emptyArchive()]), emptyImage)),
+        );
+      await this.#lastImport;
       return await create();
     });
   }
