@@ -8,6 +8,7 @@ import { versionAt } from "../projection/versions.ts";
 import type { Compiled, StoredKind } from "../resource.ts";
 import { objectError, type StatusError } from "../status.ts";
 import { checkSupport } from "../support/check-support.ts";
+import { parseTime } from "../time.ts";
 import { visibleTo } from "./authorize.ts";
 import { hasFinalizers, setServerFields, validateMetadata } from "./metadata.ts";
 import { auditRead, findEntry } from "./read.ts";
@@ -102,7 +103,7 @@ async function commit(
     ...(service && { spec: service }),
     basedOn: current?.stored?.version ?? 0,
     ...(findings.warnings.size > 0 && { warnings: [...findings.warnings] }),
-    nowMs: builtInSince ? Date.parse(builtInSince) : transaction.nowMs,
+    nowMs: builtInSince ? parseTime(builtInSince) : transaction.nowMs,
   });
 }
 
