@@ -159,6 +159,18 @@ const mayImport = {
     "api/server",
     "node",
   ],
+  "features/replication": [
+    "lib",
+    "transport",
+    "model/reasons",
+    "model/spec",
+    "model/state",
+    "agent/runtime",
+    "api/contract",
+    "api/server",
+    "node",
+    "features/events",
+  ],
   "features/volumes": [
     "lib",
     "transport",

@@ -263,6 +263,12 @@ export const specRules: FieldRules<ServiceSpec> = {
   volumes: {
     "*": {
       isExternal: "allowed",
+      replication: {
+        copies: allow("count", "intervalMs", "failover", "maxLossMs"),
+        snapshots: allow("hourly", "daily", "weekly"),
+      },
+      // The daemon would connect to any address, or write to any directory.
+      backup: () => "`x-backup`",
       export: {
         directory: () => "`x-export.directory`",
         ...allow("cron", "timezone", "keep", "stops"),

@@ -11,6 +11,7 @@ import { lifecycleSpec } from "./pods/lifecycle-spec.ts";
 import { podMountFields, podMountKinds } from "./pods/mount-spec.ts";
 import { podUpdateSpec } from "./pods/pod-update-spec.ts";
 import { ownerSpec, sandboxSpec } from "./pods/sandbox-spec.ts";
+import { protectionFields } from "./storage/protection-spec.ts";
 import { maxOwnerId, type ValueMount } from "./storage/stored-value-spec.ts";
 
 /**
@@ -130,6 +131,7 @@ const volumeSettings = z.strictObject({
       stops: optionalTrue,
     })
     .optional(),
+  ...protectionFields,
 });
 
 const mountSpec = z.strictObject({

@@ -13,6 +13,7 @@ import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { AddressTable } from "./network/address-table.ts";
 import type { StoredObjects } from "./objects/stored-object.ts";
+import type { VolumeGroups } from "./replication/volume-group.ts";
 import type { StoredValues } from "./secrets/stored-values.ts";
 import type { Task } from "./task.ts";
 import type { StorageRecords, VolumeLock } from "./volumes/storage-record.ts";
@@ -195,6 +196,8 @@ export type ClusterState = {
   readonly volumeHomes: ReadonlyMap<string, NodeId>;
   /** Absent if there are none. */
   readonly volumeLocks?: readonly VolumeLock[];
+  /** By id. Absent if there are none. */
+  readonly volumeGroups?: VolumeGroups;
   /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */

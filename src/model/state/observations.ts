@@ -6,6 +6,7 @@ import type { NodeWarning, PendingReason } from "../reasons/schemas.ts";
 import type { WarningFields } from "../reasons/warning.ts";
 import type { NodeDevices } from "../spec/index.ts";
 import type { StateDigest } from "./fsm/state-digest.ts";
+import type { ReplicationReport } from "./replication/replication-report.ts";
 import type { TaskStatus } from "./task.ts";
 import type { StorageProbe } from "./volumes/storage-record.ts";
 
@@ -68,6 +69,7 @@ export type NodeReport = {
    * the leader learns of negative results, except for storage that was restored from a backup.
    */
   readonly volumes?: readonly StorageProbe[];
+  readonly replication?: ReplicationReport;
   readonly tasks: readonly TaskStatus[];
   /** Sequence number of this node's latest event. Subscribers use it to fetch what they missed. */
   readonly eventsHead?: number;

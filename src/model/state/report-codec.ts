@@ -20,6 +20,7 @@ import {
   type NodeReport,
 } from "./observations.ts";
 import { maxOnsetKeyLength, maxOnsets } from "./onsets.ts";
+import { replicationReportSchema } from "./replication/replication-report.ts";
 import { sameValue } from "./same-value.ts";
 import { maxListeningPorts, type TaskStatus } from "./task.ts";
 import { maxProbeNameLength, maxProbes } from "./volumes/probed-storage.ts";
@@ -185,6 +186,7 @@ const reportSchema = z.object({
     )
     .max(maxProbes)
     .optional(),
+  replication: replicationReportSchema.exactOptional(),
   tasks: z.array(statusSchema),
   eventsHead: z.int().nonnegative().optional(),
   portAddresses: z.record(z.string().max(64), z.boolean()).optional(),

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { labelSelectorSchema } from "../../spec/pods/label-selector.ts";
 import { pathTypeSpec } from "../../spec/pods/mount-spec.ts";
+import { protectionFields } from "../../spec/storage/protection-spec.ts";
 import { nodeIdSchema } from "../fsm/id-schemas.ts";
 
 const text = z.string();
@@ -59,6 +60,7 @@ const volumeRecordSchema = z.object({
   isReleased: flag,
   /** The node that first prepared it for a task. */
   usedOn: nodeIdSchema.optional(),
+  ...protectionFields,
 });
 
 const classRecordSchema = z.object({
@@ -68,6 +70,7 @@ const classRecordSchema = z.object({
   provisions: z.object(driver).optional(),
   nodes,
   deletesData: flag,
+  ...protectionFields,
 });
 
 /** The claims that each slot of the object's service gets. */

@@ -8,6 +8,7 @@ import type { ClusterState, Service } from "../cluster-state.ts";
 import type { HttpsState } from "../https.ts";
 import type { AddressTable } from "../network/address-table.ts";
 import { objectKey, type StoredObject } from "../objects/stored-object.ts";
+import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { StoredValues } from "../secrets/stored-values.ts";
 import type { StorageRecords } from "../volumes/storage-record.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
@@ -43,6 +44,7 @@ type StoredState = {
   readonly volumeHomes?: Entries<ClusterState["volumeHomes"]>;
   readonly storage?: Entries<StorageRecords>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
+  readonly volumeGroups?: readonly VolumeGroup[];
   /** Absent if no namespace has a quota. */
   readonly quotas?: Entries<ClusterState["quotas"]>;
   readonly addresses?: Omit<AddressTable, "services"> & {
@@ -75,6 +77,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     volumeHomes: [...state.volumeHomes],
     ...(state.storage && { storage: [...state.storage] }),
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
+    ...(state.volumeGroups && { volumeGroups: [...state.volumeGroups.values()] }),
     ...(state.quotas.size === 0 ? {} : { quotas: [...state.quotas] }),
     ...(state.addresses && {
       addresses: { ...state.addresses, services: [...state.addresses.services] },
@@ -122,6 +125,9 @@ export function decodeState(bytes: Uint8Array): {
     volumeHomes: new Map(stored.volumeHomes ?? []),
     ...(stored.storage && { storage: persistentMap(stored.storage) }),
     ...(stored.volumeLocks && { volumeLocks: stored.volumeLocks }),
+    ...(stored.volumeGroups && {
+      volumeGroups: persistentMap(stored.volumeGroups.map((each) => [each.id, each])),
+    }),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === clusterVersionOf({}) ? {} : { rules }),
     ...(stored.owners && {

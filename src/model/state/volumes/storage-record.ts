@@ -96,4 +96,6 @@ export type VolumeLock = {
   readonly nodes: readonly NodeId[];
   /** Follows "is being": `copied from n1 to n2`. */
   readonly purpose: string;
+  /** The volume group whose operation holds it. Only the end of that operation releases it. */
+  readonly group?: string;
 };

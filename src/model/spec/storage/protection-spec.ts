@@ -1,0 +1,50 @@
+// The settings that protect a volume's data: standby copies, snapshots and off-site backups.
+
+import { z } from "zod";
+
+export const maxCopies = 5;
+
+const positive = z.int().positive();
+const natural = z.int().nonnegative();
+
+const copiesSpec = z.strictObject({
+  /** Includes the primary. 1 gives snapshots without a standby. */
+  count: positive.max(maxCopies),
+  intervalMs: positive,
+  failover: z.enum(["auto", "manual"]),
+  /** A standby that lags by more is promoted only if the operator accepts the loss. */
+  maxLossMs: positive,
+});
+
+/** How many of the last hours, days and weeks keep a snapshot. */
+const retentionSpec = z.strictObject({ hourly: natural, daily: natural, weekly: natural });
+
+/** The settings of a volume that lives in a pool. */
+export const replicationSpec = z.strictObject({ copies: copiesSpec, snapshots: retentionSpec });
+
+const backupSpec = z.strictObject({
+  /** A restic repository: `s3:…`, `sftp:…` or an absolute path. */
+  repository: z.string().min(1),
+  /** The cluster-wide name of the secret with its password and credentials. */
+  secret: z.string().min(1),
+  cron: z.string(),
+  timezone: z.string(),
+  keepMs: positive,
+  /** Stops the tasks of a volume without snapshots while it is read. */
+  stops: z.literal(true).optional(),
+});
+
+/** The fields that a service's volume settings, persistent volumes and storage classes share. */
+export const protectionFields = {
+  replication: replicationSpec.optional(),
+  backup: backupSpec.optional(),
+};
+
+export type ReplicationSpec = z.infer<typeof replicationSpec>;
+export type BackupSpec = z.infer<typeof backupSpec>;
+export type Protection = z.infer<z.ZodObject<typeof protectionFields>>;
+
+export const defaultReplication: ReplicationSpec = {
+  copies: { count: 1, intervalMs: 5_000, failover: "auto", maxLossMs: 60_000 },
+  snapshots: { hourly: 6, daily: 2, weekly: 0 },
+};

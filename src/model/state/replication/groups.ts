@@ -1,0 +1,75 @@
+// Queries over volume groups.
+
+import type { ClusterState } from "../cluster-state.ts";
+import type { Task } from "../task.ts";
+import { storageOfTask } from "../volumes/storage-mounts.ts";
+import type { SnapshotRef, VolumeGroup, VolumeGroups } from "./volume-group.ts";
+
+const noGroups: VolumeGroups = new Map();
+const indexes = new WeakMap<VolumeGroups, VolumeGroups>();
+
+export function groupsOf({ volumeGroups }: ClusterState): VolumeGroups {
+  return volumeGroups ?? noGroups;
+}
+
+/** The group whose pool has a volume's data. */
+export function groupOfVolume(state: ClusterState, volume: string): VolumeGroup | undefined {
+  const group = groupForVolume(state, volume);
+  return group?.volumes.includes(volume) ? group : undefined;
+}
+
+/** Like {@link groupOfVolume}, but also while its conversion runs, or after that has failed. */
+export function groupForVolume(state: ClusterState, volume: string): VolumeGroup | undefined {
+  const index = indexes.getOrInsertComputed(groupsOf(state), (groups) => {
+    const entries = (list: (group: VolumeGroup) => readonly string[]) =>
+      groups.values().flatMap((group) => list(group).map((name) => [name, group] as const));
+    return new Map([...entries(joiningVolumes), ...entries(({ volumes }) => volumes)]);
+  });
+  return index.get(volume);
+}
+
+/** The volumes of a conversion that is running or has failed. */
+export function joiningVolumes(group: VolumeGroup): readonly string[] {
+  const { operation, outcome, volumes } = group;
+  const request =
+    operation?.request ?? (outcome?.error === undefined ? undefined : outcome.request);
+  if (request?.kind !== "convert" || isDeleted(group)) return [];
+  return request.volumes.filter((name) => !volumes.includes(name));
+}
+
+/** The groups whose data a task mounts, also after its service was removed. */
+export function groupsOfTask(state: ClusterState, task: Task): readonly VolumeGroup[] {
+  if (state.volumeGroups === undefined) return [];
+  const names = task.held?.storage ?? storageOfTask(state, task).map(({ name }) => name);
+  return [...new Set(names.flatMap((name) => groupOfVolume(state, name) ?? []))];
+}
+
+/** A deleted group stays until its nodes have deleted their pools, with all snapshots. */
+export function isDeleted({ primary, retired, volumes, epoch }: VolumeGroup): boolean {
+  return volumes.length === 0 && (epoch > 0 || retired.includes(primary));
+}
+
+type SnapshotId = Pick<SnapshotRef, "epoch" | "sequence">;
+
+export function snapshotName({ epoch, sequence }: SnapshotId): string {
+  return `${epoch}-${sequence}`;
+}
+
+/** Orders snapshots from old to new. */
+export function compareSnapshots(a: SnapshotId, b: SnapshotId): number {
+  return a.epoch - b.epoch || a.sequence - b.sequence;
+}
+
+/** The snapshot from which an epoch started, by default the current one. */
+export function originOf(group: VolumeGroup, epoch = group.epoch): SnapshotRef | undefined {
+  return group.origins.find((origin) => origin.epoch === epoch)?.snapshot;
+}
+
+/** Whether the current data descends from a snapshot. False if that is too long ago to tell. */
+export function isAncestor(group: VolumeGroup, snapshot: SnapshotId): boolean {
+  if (snapshot.epoch === group.epoch) return true;
+  let origin = originOf(group);
+  while (origin !== undefined && origin.epoch > snapshot.epoch)
+    origin = originOf(group, origin.epoch);
+  return origin?.epoch === snapshot.epoch && snapshot.sequence <= origin.sequence;
+}

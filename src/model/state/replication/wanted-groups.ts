@@ -1,0 +1,111 @@
+// Derives from the services which volumes belong in one pool, and with which policy.
+
+import { isSharedVolume, type ServiceSpec, storageKind } from "../../spec/index.ts";
+import type { Protection, ReplicationSpec } from "../../spec/storage/protection-spec.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import {
+  allStorageMounts,
+  isExternalVolume,
+  perNodeSlot,
+  type StorageMount,
+} from "../volumes/storage-mounts.ts";
+import { groupOfVolume } from "./groups.ts";
+
+/** Volumes that replicas mount together, of which at least one asks for a pool or is in one. */
+export type WantedGroup = {
+  readonly namespace: string;
+  readonly volumes: readonly string[];
+  /** Absent if the volumes are in a pool, but no service asks for that any more. */
+  readonly policy: ReplicationSpec | undefined;
+  readonly services: readonly ServiceSpec[];
+  /** All storage of these replicas, including what cannot be in a pool. */
+  readonly mounts: readonly StorageMount[];
+};
+
+/** The protection that a service or persistent volume asks for. */
+export function protectionOf(spec: ServiceSpec, mount: StorageMount): Protection {
+  return mount.binding?.volume.record ?? spec.volumes?.[mount.spec?.source ?? ""] ?? {};
+}
+
+/** Whether a mount is a plain named volume of the cluster that is on one node. */
+export function canBePooled(spec: ServiceSpec, mount: StorageMount): boolean {
+  if (mount.kind !== "volume" || mount.spec === undefined || isSharedVolume(mount.spec))
+    return false;
+  if (mount.slot === perNodeSlot || mount.name.includes("{{")) return false;
+  return storageKind(mount.spec.driver) === "engine" && !isExternalVolume(spec, mount.name);
+}
+
+const cache = new WeakMap<ClusterState, readonly WantedGroup[]>();
+
+export function wantedGroups(state: ClusterState): readonly WantedGroup[] {
+  return cache.getOrInsertComputed(state, deriveGroups);
+}
+
+export function wantedGroupOf(state: ClusterState, volume: string): WantedGroup | undefined {
+  return wantedGroups(state).find(({ volumes }) => volumes.includes(volume));
+}
+
+type Replica = {
+  readonly spec: ServiceSpec;
+  readonly mounts: readonly StorageMount[];
+  readonly pooled: readonly StorageMount[];
+};
+
+function deriveGroups(state: ClusterState): readonly WantedGroup[] {
+  const uses = listReplicas(state).flatMap((replica) =>
+    replica.pooled.map((mount) => ({ replica, mount })),
+  );
+  const usesByVolume = Map.groupBy(uses, ({ mount }) => mount.name);
+  const seen = new Set<string>();
+  const groups: WantedGroup[] = [];
+  for (const { replica, mount } of uses) {
+    if (seen.has(mount.name)) continue;
+    if (!protectionOf(replica.spec, mount).replication && !groupOfVolume(state, mount.name))
+      continue;
+    const volumes = new Set([mount.name]);
+    const replicas = new Set<Replica>();
+    for (const name of volumes) {
+      seen.add(name);
+      for (const use of usesByVolume.get(name) ?? []) {
+        replicas.add(use.replica);
+        for (const each of use.replica.pooled) volumes.add(each.name);
+      }
+    }
+    const policies = [...replicas].flatMap(({ spec, pooled }) =>
+      pooled.flatMap((each) => protectionOf(spec, each).replication ?? []),
+    );
+    groups.push({
+      namespace: replica.spec.namespace,
+      volumes: [...volumes].sort(),
+      policy: policies.length === 0 ? undefined : policies.reduce(stricterPolicy),
+      services: [...new Set([...replicas].map(({ spec }) => spec))],
+      mounts: [...replicas].flatMap(({ mounts }) => mounts),
+    });
+  }
+  return groups;
+}
+
+function listReplicas(state: ClusterState): readonly Replica[] {
+  const bySlot = Map.groupBy(allStorageMounts(state), ({ service, slot }) => `${service}#${slot}`);
+  return [...bySlot.values()].flatMap((mounts) => {
+    const spec = mounts[0] && state.services.get(mounts[0].service)?.spec;
+    if (spec === undefined || spec.removedAtEnd) return [];
+    return { spec, mounts, pooled: mounts.filter((mount) => canBePooled(spec, mount)) };
+  });
+}
+
+function stricterPolicy(a: ReplicationSpec, b: ReplicationSpec): ReplicationSpec {
+  return {
+    copies: {
+      count: Math.max(a.copies.count, b.copies.count),
+      intervalMs: Math.min(a.copies.intervalMs, b.copies.intervalMs),
+      failover: a.copies.failover === "manual" ? "manual" : b.copies.failover,
+      maxLossMs: Math.min(a.copies.maxLossMs, b.copies.maxLossMs),
+    },
+    snapshots: {
+      hourly: Math.max(a.snapshots.hourly, b.snapshots.hourly),
+      daily: Math.max(a.snapshots.daily, b.snapshots.daily),
+      weekly: Math.max(a.snapshots.weekly, b.snapshots.weekly),
+    },
+  };
+}
