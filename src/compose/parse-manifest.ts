@@ -139,8 +139,8 @@ export function compileManifest(
   if (opened === undefined) return undefined;
   const { top, loaded, environment } = opened;
   const namespace = chooseNamespace(top, options);
-  const volumes = compileVolumes(top, namespace);
   const declaredFiles = compileFiles(top, namespace, loaded.environments);
+  const volumes = compileVolumes(top, namespace, declaredFiles.secrets);
   const profiles = findActiveProfiles(top, options);
   const inactive = new Diagnostics({ allowIgnored: true, isInactive: true });
   const diagnosticsFor = (service: Tree) => (isActive(service, profiles) ? diagnostics : inactive);

@@ -6,6 +6,7 @@ import {
   type ServiceSpec,
   type TaskTemplate,
 } from "../../model/spec/index.ts";
+import { withProtectionOf } from "../../model/spec/storage/protection.ts";
 import type { Service } from "../../model/state/index.ts";
 import { ApiError } from "../contract/problem.ts";
 
@@ -18,7 +19,8 @@ type PromotionOptions = {
 /**
  * Combines the source's images, by digest, with the settings of the target namespace. Without
  * `isWhole`, an existing target gets only the images. It always keeps its replicas, autoscaling,
- * ports, host names and networks, since a name such as `db` depends on the namespace.
+ * ports, host names and networks, since a name such as `db` depends on the namespace, and the
+ * copies and backups of its volumes.
  */
 export function buildPromotedSpec(
   source: Service,
@@ -48,7 +50,7 @@ export function buildPromotedSpec(
   const { network, autoscale } = (target ?? source).spec;
   const moved = renameStoredValues(renameVolumes(spec, namespace), namespace);
   return {
-    ...(target ? keepTargetPorts(target.spec, moved) : moved),
+    ...withProtectionOf(target?.spec, target ? keepTargetPorts(target.spec, moved) : moved),
     mode: (target ?? source).spec.mode,
     ...(network && { network }),
     ...(autoscale && { autoscale }),

@@ -1,9 +1,9 @@
 import { openEnvelope } from "../../features/secrets/io/envelope.ts";
 import { derivePassphraseKeys } from "../../features/secrets/io/passphrase.ts";
 import {
-  ingressSecretsOf,
   mapValueMounts,
   type ServiceSpec,
+  unmountedSecretsOf,
   valueMountsOf,
 } from "../../model/spec/index.ts";
 import { storedValueKey, type ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
@@ -32,7 +32,7 @@ export async function prepareStoredValueRestore(
   const available = new Set(decrypted.map(storedValueKey));
   const uses = backup.services.flatMap((spec) => [
     ...valueMountsOf(spec.template),
-    ...ingressSecretsOf(spec),
+    ...unmountedSecretsOf(spec),
   ]);
   const locked = new Set(backup.values?.map(storedValueKey)).difference(available);
   await requireInCluster(session, new Set(uses.map(storedValueKey)).difference(available), locked);

@@ -3,8 +3,8 @@
 import { omitDefault, omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
 import type { FileSpec, Json, Manifest } from "../../model/spec/service-spec.ts";
 import {
-  ingressSecretsOf,
   resolveValueTarget,
+  unmountedSecretsOf,
   valueMountsOf,
 } from "../../model/spec/storage/stored-value-mounts.ts";
 import type { ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
@@ -21,7 +21,7 @@ export function filesToRender(
   );
   const uses = [
     ...manifest.services.flatMap(({ template }) => valueMountsOf(template)),
-    ...manifest.services.flatMap(ingressSecretsOf),
+    ...manifest.services.flatMap(unmountedSecretsOf),
     ...(manifest.secrets ?? [])
       .filter(({ key }) => buildSecrets?.includes(key))
       .map(({ name }) => ({ kind: "secret", name })),

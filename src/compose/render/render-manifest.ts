@@ -17,8 +17,8 @@ export type RenderedManifest = Pick<Manifest, "namespace" | "services"> &
  */
 export function renderManifest(manifest: RenderedManifest): Readonly<Record<string, Json>> {
   const { namespace, services, containerNames, extensions = {} } = manifest;
-  const volumes = new VolumeRenderer(namespace, services);
   const files = filesToRender(manifest);
+  const volumes = new VolumeRenderer(namespace, services, files.secrets);
   const networks = new NetworkRenderer(namespace, services);
   return {
     "x-namespace": namespace,

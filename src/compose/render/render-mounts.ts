@@ -1,8 +1,11 @@
 import { omitDefault, omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
+import { renderProtection } from "../../model/spec/diff/render-protection.ts";
 import { mountsOf } from "../../model/spec/pod.ts";
 import { formatTmpfsOptions } from "../../model/spec/service-queries.ts";
-import type { Json, MountSpec, ServiceSpec } from "../../model/spec/service-spec.ts";
+import type { FileSpec, Json, MountSpec, ServiceSpec } from "../../model/spec/service-spec.ts";
 import { mountsAsWritten } from "../../model/spec/storage/local-mounts.ts";
+import { defaultBackup, defaultMaxLossMs } from "../../model/spec/storage/protection.ts";
+import { defaultReplication, type Protection } from "../../model/spec/storage/protection-spec.ts";
 import { defaultKeptExports } from "../schema/volume-keys.ts";
 
 type Keys = Readonly<Record<string, Json>>;
@@ -11,7 +14,7 @@ type Keys = Readonly<Record<string, Json>>;
 export class VolumeRenderer {
   readonly #declared = new Map<string, { readonly key: string; readonly keys: Keys }>();
 
-  constructor(namespace: string, services: readonly ServiceSpec[]) {
+  constructor(namespace: string, services: readonly ServiceSpec[], secrets: readonly FileSpec[]) {
     const named = services
       .flatMap(({ template }) => mountsAsWritten(mountsOf(template)))
       .filter(({ kind, source }) => kind === "volume" && source !== undefined);
@@ -23,7 +26,7 @@ export class VolumeRenderer {
       let key = short.replace(/[^A-Za-z0-9._-]/g, "-") || "volume";
       while (taken.has(key)) key += "-";
       taken.add(key);
-      const keys = renderDeclaration(name, byName.get(name) ?? [], services);
+      const keys = renderDeclaration(name, byName.get(name) ?? [], services, secrets);
       const isImplied = name === `${namespace}_${key}` && !("external" in keys);
       this.#declared.set(name, { key, keys: isImplied ? keys : { name, ...keys } });
     }
@@ -74,10 +77,14 @@ function renderDeclaration(
   name: string,
   mounts: readonly MountSpec[],
   services: readonly ServiceSpec[],
+  secrets: readonly FileSpec[],
 ): Keys {
   const { driver, isShared, volumeLabels } = mounts[0] ?? {};
-  const { isExternal, export: exported } =
-    services.flatMap(({ volumes }) => volumes?.[name] ?? [])[0] ?? {};
+  const {
+    isExternal,
+    export: exported,
+    ...protection
+  } = services.flatMap(({ volumes }) => volumes?.[name] ?? [])[0] ?? {};
   const areLabelsEqual =
     new Set(mounts.map((each) => JSON.stringify(each.volumeLabels))).size === 1;
   return omitEmpty({
@@ -95,5 +102,30 @@ function renderDeclaration(
         directory: exported.directory,
         stop: exported.stops,
       }),
+    ...renderProtectionKeys(protection, secrets),
+  });
+}
+
+function renderProtectionKeys(protection: Protection, secrets: readonly FileSpec[]): Keys {
+  const { count, intervalMs = 0 } = protection.replication?.copies ?? {};
+  const all = renderProtection(protection);
+  const defaults = renderProtection({
+    replication: {
+      ...defaultReplication,
+      copies: { ...defaultReplication.copies, maxLossMs: defaultMaxLossMs(intervalMs) },
+    },
+    backup: { ...defaultBackup, repository: "", secret: "" },
+  });
+  const changed = (key: keyof typeof all) => {
+    const known = new Map(Object.entries(defaults[key] ?? {}));
+    const entries = Object.entries(all[key] ?? {});
+    return Object.fromEntries(entries.filter(([name, value]) => value !== known.get(name)));
+  };
+  const copies = { count, ...changed("x-copies") };
+  const secret = secrets.find(({ name }) => name === protection.backup?.secret);
+  return omitEmpty({
+    "x-copies": Object.keys(copies).length === 1 ? count : copies,
+    "x-snapshots": changed("x-snapshots"),
+    "x-backup": { ...changed("x-backup"), ...(secret && { secret: secret.key }) },
   });
 }

@@ -57,6 +57,9 @@ export type SectionName =
   | "external"
   | "volume"
   | "x-export"
+  | "x-copies"
+  | "x-snapshots"
+  | "x-backup"
   | "value_use"
   | "config"
   | "secret";

@@ -60,7 +60,14 @@ import {
   serviceKeys,
 } from "./service-keys.ts";
 import { modelsNote } from "./unsupported-keys.ts";
-import { mountImageKeys, volumeKeys, xExportKeys } from "./volume-keys.ts";
+import {
+  mountImageKeys,
+  volumeKeys,
+  xBackupKeys,
+  xCopiesKeys,
+  xExportKeys,
+  xSnapshotsKeys,
+} from "./volume-keys.ts";
 
 const topKeys: SectionSchema = {
   name: supported(
@@ -232,6 +239,9 @@ export const keyTable: Readonly<Record<SectionName, SectionSchema>> = withExtens
   external: externalKeys,
   volume: volumeKeys,
   "x-export": xExportKeys,
+  "x-copies": xCopiesKeys,
+  "x-snapshots": xSnapshotsKeys,
+  "x-backup": xBackupKeys,
   value_use: fileReferenceKeys,
   config: configKeys,
   secret: secretKeys,

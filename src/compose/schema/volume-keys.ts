@@ -1,8 +1,25 @@
-// Key schema of the top-level `volumes` and their scheduled exports.
+// Key schema of the top-level `volumes`, with their exports, copies and backups.
 
-import { boolean, integer, pairs, type SectionSchema, supported, text } from "./key-schema.ts";
+import {
+  maxKeptSnapshots,
+  minBackupKeepMs,
+  minIntervalMs,
+} from "../../model/spec/storage/protection.ts";
+import { maxCopies } from "../../model/spec/storage/protection-spec.ts";
+import {
+  boolean,
+  choice,
+  duration,
+  integer,
+  pairs,
+  type SectionSchema,
+  section,
+  supported,
+  text,
+} from "./key-schema.ts";
 
 export const defaultKeptExports = 7;
+export const failoverModes = ["auto", "manual"] as const;
 
 export const volumeKeys: SectionSchema = {
   name: supported(text, "shared", "The volume's own name. Default: `NAMESPACE_KEY`."),
@@ -31,6 +48,73 @@ export const volumeKeys: SectionSchema = {
     { kind: "short", section: "x-export", shape: "CRON" },
     "'@daily'",
     "Writes the volume to an archive on a schedule. Changing it restarts nothing.",
+  ),
+  "x-copies": supported(
+    { kind: "short", section: "x-copies", shape: "COUNT" },
+    "2",
+    "Keeps the volume on this many nodes, so that its service can fail over. Replication is asynchronous: a failover loses the last writes. Adding it to an existing volume stops its tasks once.",
+  ),
+  "x-snapshots": supported(
+    section("x-snapshots"),
+    "{hourly: 24, daily: 7}",
+    "The snapshots to keep. Without `x-copies`, it implies `x-copies: 1`.",
+  ),
+  "x-backup": supported(
+    section("x-backup"),
+    "{to: 's3:https://s3.example.com/shop', secret: backup}",
+    "Uploads encrypted backups with restic on a schedule. Changing it restarts nothing.",
+  ),
+};
+
+export const xCopiesKeys: SectionSchema = {
+  count: supported(
+    integer(1, maxCopies),
+    "3",
+    "The primary plus its standbys. 1 gives only snapshots. Default 2.",
+  ),
+  every: supported(
+    duration(minIntervalMs),
+    "10s",
+    "How often changes are sent to the standbys. Default 5s.",
+  ),
+  failover: supported(
+    choice(failoverModes),
+    "manual",
+    "`auto`, the default, promotes a standby when the primary fails, and stops the volume's tasks while their node has no quorum. With fewer than three voters it acts as `manual`.",
+  ),
+  max_loss: supported(
+    duration(minIntervalMs),
+    "5m",
+    "A standby that lags by more is not promoted automatically. At least twice `every`. Default: 1m, or three times `every` if that is more.",
+  ),
+};
+
+const kept = integer(0, maxKeptSnapshots);
+
+export const xSnapshotsKeys: SectionSchema = {
+  hourly: supported(kept, "24", "The number of hours that keep a snapshot. Default 6."),
+  daily: supported(kept, "7", "The number of days. Default 2."),
+  weekly: supported(kept, "4", "The number of weeks. Default 0."),
+};
+
+export const xBackupKeys: SectionSchema = {
+  to: supported(
+    text,
+    "'s3:https://s3.example.com/shop'",
+    "The repository, without credentials: `s3:https://HOST/BUCKET`, `sftp:USER@HOST:/PATH`, or an absolute path on the volume's node. Required.",
+  ),
+  secret: supported(
+    text,
+    "backup",
+    "The secret with the repository's password and credentials: a key of the top-level `secrets`, or else the name of a secret in the cluster. Required.",
+  ),
+  cron: supported(text, "'30 2 * * *'", "The schedule, as in `x-schedule`. Default `@hourly`."),
+  timezone: supported(text, "Europe/Berlin", "Default `UTC`."),
+  keep: supported(duration(minBackupKeepMs), "90d", "How long backups are kept. Default 30d."),
+  stop: supported(
+    boolean,
+    "true",
+    "Stops the tasks of a volume without snapshots while it is read. Default false.",
   ),
 };
 

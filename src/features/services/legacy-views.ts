@@ -28,8 +28,12 @@ export function specForRelease(spec: ServiceSpec, release: LegacyRelease): Servi
     ...template.pod,
     others: template.pod.others.map((each) => ({ ...each, volumeSources: undefined })),
   };
+  const volumes = Object.entries(spec.volumes ?? {}).map(
+    ([name, { replication: _replication, backup: _backup, ...known }]) => [name, known],
+  );
   return {
     ...spec,
+    ...(spec.volumes && { volumes: Object.fromEntries(volumes) }),
     balance: balance && { ...balance, locality: undefined },
     template: { ...template, pod, volumeSources: undefined },
   };

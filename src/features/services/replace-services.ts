@@ -4,7 +4,7 @@ import { rejectionError } from "../../api/contract/problem.ts";
 import type { SubmitOrQueue } from "../../api/server/commit.ts";
 import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";
 import { serviceKey } from "../../lib/index.ts";
-import { coversPort, ingressSecretsOf, type ServiceSpec } from "../../model/spec/index.ts";
+import { coversPort, type ServiceSpec, unmountedSecretsOf } from "../../model/spec/index.ts";
 import { toRetiredSpec } from "../../model/state/admission/admit.ts";
 import {
   apply,
@@ -74,7 +74,7 @@ function separateSteps(
   const removeFirst = simulate(state, [guardedRemove, put]);
   if (removeFirst.refusal?.code === "quota_exceeded") throw removeFirst.refusal;
   const losesCertificate = put.specs
-    .flatMap(ingressSecretsOf)
+    .flatMap(unmountedSecretsOf)
     .some((value) => findStoredValue(state, value) && !findStoredValue(removeFirst.state, value));
   if (removeFirst.refusal !== undefined || losesCertificate) throw emptyFirst.refusal;
   return removeFirst.steps;

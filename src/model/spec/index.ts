@@ -118,10 +118,11 @@ export { dataPaths, hostPathOf, networkShareId, rendezvousPaths } from "./storag
 export { isLocalMount } from "./storage/local-mounts.ts";
 export { normalizeLocalPath } from "./storage/posix-paths.ts";
 export {
+  backupSecretsOf,
   certificateSecretsOf,
-  ingressSecretsOf,
   mapValueMounts,
   resolveValueTarget,
+  unmountedSecretsOf,
   valueMountsOf,
 } from "./storage/stored-value-mounts.ts";
 export {

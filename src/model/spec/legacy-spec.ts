@@ -2,6 +2,7 @@
 
 import { containersOf } from "./pod.ts";
 import type { ServiceSpec } from "./service-spec.ts";
+import { hasProtectedVolume } from "./storage/protection.ts";
 import { hasSwarmTemplate } from "./templates/swarm-templates.ts";
 
 /**
@@ -142,5 +143,6 @@ function findMisinterpretedField(spec: ServiceSpec): string | undefined {
  */
 export function withoutStorageHints(spec: ServiceSpec): ServiceSpec {
   const { volumes = {}, requiredPaths: _paths, ...plain } = spec;
-  return Object.values(volumes).some((options) => options.export !== undefined) ? spec : plain;
+  const isExported = Object.values(volumes).some((options) => options.export !== undefined);
+  return isExported || hasProtectedVolume(spec) ? spec : plain;
 }

@@ -45,12 +45,20 @@ export function compileCron(
     if (!section.has("cron")) section.reject("cron", "a schedule such as `0 3 * * *`");
     return undefined;
   }
+  checkCron(section, { cron, timezone });
+  return { cron, timezone, section };
+}
+
+/** Reports an invalid `cron` or `timezone` of a section. */
+export function checkCron(
+  section: Section,
+  { cron, timezone }: Pick<ScheduleSpec, "cron" | "timezone">,
+): void {
   const parsed = parseCron(cron);
   if (parsed.kind === "invalid") section.reject("cron", "a schedule", parsed.message);
   if (!isTimeZone(timezone)) {
     section.reject("timezone", "the name of a time zone such as `Europe/Berlin`");
   }
-  return { cron, timezone, section };
 }
 
 /** Compiles a job's completions, parallelism and retries. */

@@ -1,12 +1,18 @@
 // Compiles the top-level `volumes`, and the storage settings of the services that mount them.
 
-import type { MountSpec, ServiceSpec, VolumeSettings } from "../../../model/spec/service-spec.ts";
+import type {
+  FileSpec,
+  MountSpec,
+  ServiceSpec,
+  VolumeSettings,
+} from "../../../model/spec/service-spec.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 import { defaultKeptExports } from "../../schema/volume-keys.ts";
 import { compileLabels } from "../container/compile-environment.ts";
 import { compileCron } from "../deploy/compile-job.ts";
 import { readExternal } from "../external.ts";
+import { compileProtection } from "./compile-protection.ts";
 
 type DeclaredVolume = {
   readonly name: string;
@@ -20,7 +26,11 @@ export type Volumes = ReadonlyMap<string, DeclaredVolume>;
 
 type Storage = Pick<ServiceSpec, "volumes" | "requiredPaths">;
 
-export function compileVolumes(top: Section, namespace: string): Volumes {
+export function compileVolumes(
+  top: Section,
+  namespace: string,
+  secrets: readonly FileSpec[],
+): Volumes {
   const volumes = new Map<string, DeclaredVolume>();
   for (const { name: key, section } of top.named("volumes", (key) => `in volume \`${key}\``)) {
     const { isExternal, name = isExternal ? key : `${namespace}_${key}` } = readExternal(section);
@@ -32,7 +42,11 @@ export function compileVolumes(top: Section, namespace: string): Volumes {
       ...(Object.keys(volumeLabels).length > 0 && { volumeLabels }),
       ...(section.boolean("x-shared") && { isShared: true }),
     };
-    const policy = { ...(isExternal && { isExternal }), ...(exported && { export: exported }) };
+    const policy = {
+      ...(isExternal && { isExternal }),
+      ...(exported && { export: exported }),
+      ...compileProtection(section, secrets),
+    };
     volumes.set(key, { name, mount, policy });
   }
   return volumes;

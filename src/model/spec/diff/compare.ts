@@ -11,6 +11,7 @@ import { redactDriverOption } from "../storage/volume-drivers.ts";
 import { compareField } from "./compare-field.ts";
 import { listPodLabels, listProjections, listVariables } from "./pod-fields.ts";
 import { renderHttps, renderRouteOptions } from "./render-ingress.ts";
+import { renderProtection } from "./render-protection.ts";
 import { renderStrategy } from "./render-rollout.ts";
 
 /**
@@ -132,8 +133,8 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("rollback", spec.rollback);
   set("balance", spec.balance);
   set("failover", spec.failover);
-  for (const [name, settings] of Object.entries(spec.volumes ?? {}))
-    set(`volume ${name}`, settings);
+  for (const [name, { replication, backup, ...settings }] of Object.entries(spec.volumes ?? {}))
+    set(`volume ${name}`, { ...settings, ...renderProtection({ replication, backup }) });
   set("paths that must exist", spec.requiredPaths);
   each(
     fields,

@@ -34,9 +34,14 @@ export function certificateSecretsOf({ https }: Pick<IngressRule, "https">): rea
 }
 
 /**
- * The certificate secrets of all ingress rules of a service. No container gets them, and the
- * current version always applies.
+ * The secrets of a service's certificates and backups. No container gets them, and the current
+ * version always applies.
  */
-export function ingressSecretsOf({ ingress }: ServiceSpec): readonly StoredValueName[] {
-  return ingress.flatMap(certificateSecretsOf).map((name) => ({ kind: "secret", name }));
+export function unmountedSecretsOf(spec: ServiceSpec): readonly StoredValueName[] {
+  const names = [...spec.ingress.flatMap(certificateSecretsOf), ...backupSecretsOf(spec)];
+  return names.map((name) => ({ kind: "secret", name }));
+}
+
+export function backupSecretsOf({ volumes = {} }: ServiceSpec): readonly string[] {
+  return Object.values(volumes).flatMap(({ backup }) => backup?.secret ?? []);
 }

@@ -7,11 +7,11 @@ import {
   containersOf,
   defaultAttachment,
   formatPortClaim,
-  ingressSecretsOf,
   mountsOf,
   networkName,
   type PortSpec,
   type ServiceSpec,
+  unmountedSecretsOf,
   valueMountsOf,
 } from "../../spec/index.ts";
 import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
@@ -37,7 +37,7 @@ export function resourceUses(spec: ServiceSpec): readonly ResourceUse[] {
     const uses: ResourceUse[] = [
       ...volumeUses(spec),
       ...valueMountsOf(template).map(({ kind, name }) => ({ kind, name })),
-      ...ingressSecretsOf(spec).map(({ name }) => ({ kind: "secret", name }) as const),
+      ...unmountedSecretsOf(spec).map(({ name }) => ({ kind: "secret", name }) as const),
       ...networkUses(spec),
       ...images.map(
         (image) => ({ kind: "image", name: resolveTemplatedName(image, spec) }) as const,
@@ -103,9 +103,11 @@ function volumeUses(spec: ServiceSpec): readonly ResourceUse[] {
         ? uses(source, (!readOnly || delivery !== undefined) && "write")
         : [],
     ),
-    ...Object.entries(spec.volumes ?? {}).flatMap(([source, settings]) =>
-      uses(source, settings.export !== undefined && "export"),
-    ),
+    ...Object.entries(spec.volumes ?? {}).flatMap(([source, settings]) => [
+      ...uses(source, (settings.export ?? settings.backup) !== undefined && "export"),
+      // Copies move the data and stop its writers, which a reader must not cause.
+      ...(settings.replication ? uses(source, "write") : []),
+    ]),
   ];
 }
 

@@ -6,6 +6,7 @@ import {
   volumeSourcesOf,
 } from "../../spec/index.ts";
 import { hasPodSettings } from "../../spec/pods/pod-settings.ts";
+import { hasProtectedVolume } from "../../spec/storage/protection.ts";
 import type { ClusterNode, ClusterState, Token } from "../cluster-state.ts";
 import type { Observations } from "../observations.ts";
 import type { Command } from "./command.ts";
@@ -146,6 +147,11 @@ const versionGates: readonly {
     rules: storageMinVersion,
     name: "`volumes_from` outside a pod",
     appliesTo: inSomeService(({ template }) => volumeSourcesOf(template).length > 0),
+  },
+  {
+    rules: storageMinVersion,
+    name: "A volume with `x-copies`, `x-snapshots` or `x-backup`",
+    appliesTo: inSomeService(hasProtectedVolume),
   },
   {
     rules: storageMinVersion,

@@ -34,7 +34,11 @@ const referencesOf = deriveFromMap<ServiceKey, Service, References>(
       }
     };
     for (const { before, after } of changes) {
-      if (before?.templates === after?.templates && before?.spec.ingress === after?.spec.ingress)
+      if (
+        before?.templates === after?.templates &&
+        before?.spec.ingress === after?.spec.ingress &&
+        before?.spec.volumes === after?.spec.volumes
+      )
         continue;
       if (after) count(after, 1);
       if (before) count(before, -1);

@@ -5,10 +5,10 @@ import { loginName, registryOf } from "../../spec/images/registry-login.ts";
 import {
   containerImages,
   containersOf,
-  ingressSecretsOf,
   mapValueMounts,
   type ServiceSpec,
   type TaskTemplate,
+  unmountedSecretsOf,
   valueMountsOf,
 } from "../../spec/index.ts";
 import { type ClusterState, compareText, templateOf } from "../cluster-state.ts";
@@ -40,14 +40,14 @@ export function templateValueReferences(
   return [...valueMountsOf(template), ...logins.map((name) => ({ kind: "login", name }) as const)];
 }
 
-/** The stored values that a service's ingress rules and the given templates refer to. */
+/** The stored values that a service's ingress rules, its backups and the given templates refer to. */
 export function serviceValueReferences(
   spec: ServiceSpec,
   templates: readonly TaskTemplate[],
 ): readonly ValueReference[] {
   return [
     ...templates.flatMap((each) => templateValueReferences(spec.namespace, each)),
-    ...ingressSecretsOf(spec),
+    ...unmountedSecretsOf(spec),
   ];
 }
 

@@ -6,10 +6,11 @@ import { type DeployContext, DeployError } from "../../../../api/client/deploy-c
 import type { ParseManifestOptions } from "../../../../compose/parse-manifest.ts";
 import { messageOf } from "../../../../lib/index.ts";
 import {
+  backupSecretsOf,
   type FileSpec,
-  ingressSecretsOf,
   type Manifest,
   mapValueMounts,
+  unmountedSecretsOf,
   valueMountsOf,
 } from "../../../../model/spec/index.ts";
 import {
@@ -43,11 +44,11 @@ export async function stageSecrets(
   const used = new Set(
     manifest.services.flatMap(({ template }) => valueMountsOf(template)).map(storedValueKey),
   );
-  // Secrets of ingress rules are not staged, because no revision references their versions.
-  const usedByIngress = new Set(manifest.services.flatMap(ingressSecretsOf).map(storedValueKey));
+  // Secrets of certificates and backups are not staged, because no revision references their versions.
+  const unmounted = new Set(manifest.services.flatMap(unmountedSecretsOf).map(storedValueKey));
   const declared = (["config", "secret"] as const)
     .flatMap((kind) => manifest[`${kind}s`].map((file) => ({ ...file, kind })))
-    .filter((file) => used.has(storedValueKey(file)) || usedByIngress.has(storedValueKey(file)));
+    .filter((file) => used.has(storedValueKey(file)) || unmounted.has(storedValueKey(file)));
   // All are read before any is stored.
   const contents = new Map<Declared, Buffer>();
   const problems: string[] = [];
@@ -91,10 +92,8 @@ export async function stageSecrets(
     const { version, before } = await put(isDryRun);
     versions.set(storedValueKey(file), version);
     // No service changes, so the output would not mention it otherwise.
-    if (!isStaged && before !== undefined && version !== before.version) {
-      const what = `${storedValueKey(file)} of a certificate ${isDryRun ? "would be" : "is"} replaced`;
-      context.note(`notice: the ${what}; this changes no service, and needs no action\n`);
-    }
+    if (!isStaged && before !== undefined && version !== before.version)
+      context.note(describeReplacement(manifest, file, isDryRun));
     const others = before?.usedBy.filter((service) => !own.has(service)) ?? [];
     if (!isStaged || version === before?.version || others.length === 0) continue;
     context.note(
@@ -109,6 +108,13 @@ export async function stageSecrets(
     ...manifest,
     services: manifest.services.map((spec) => mapValueMounts(spec, withVersion)),
   };
+}
+
+function describeReplacement({ services }: Manifest, file: Declared, isDryRun: boolean): string {
+  const replaced = `${isDryRun ? "would be" : "is"} replaced`;
+  return services.flatMap(backupSecretsOf).includes(file.name)
+    ? `warning: the ${storedValueKey(file)} of a backup ${replaced}. Keep the previous password: an existing repository opens only with it\n`
+    : `notice: the ${storedValueKey(file)} of a certificate ${replaced}; this changes no service, and needs no action\n`;
 }
 
 function describeSource({ source }: FileSpec): string {

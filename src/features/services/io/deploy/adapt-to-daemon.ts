@@ -6,6 +6,7 @@ import {
   withoutDiscovery,
   withoutStorageHints,
 } from "../../../../model/spec/index.ts";
+import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
 
 /**
  * Adapts service specs to a 0.1 daemon, which would reject a network with an obscure schema error,
@@ -18,9 +19,15 @@ export async function adaptToDaemon(
   if (!submitted.some(needsDiscovery) && findNewerSetting(submitted) === undefined)
     return [...submitted];
   const { version, node } = await context.client.call("status", { signal: context.signal });
+  const daemon = `${node.name} runs Skein ${version}`;
+  if (/^0\.[12]\./.test(version) && submitted.some(hasProtectedVolume)) {
+    throw new DeployError(
+      "conflict",
+      `${daemon}, which does not support \`x-copies\`, \`x-snapshots\` or \`x-backup\`. Upgrade all nodes first.`,
+    );
+  }
   if (!version.startsWith("0.1.")) return [...submitted];
   const specs = withoutDiscovery(submitted.map(withoutStorageHints));
-  const daemon = `${node.name} runs Skein ${version}`;
   if (specs === undefined) {
     throw new DeployError(
       "conflict",

@@ -1,0 +1,115 @@
+// Compiles `x-copies`, `x-snapshots` and `x-backup` of a volume.
+
+import { durationLiteral } from "../../../lib/units.ts";
+import { readInteger } from "../../../model/spec/scalars.ts";
+import type { FileSpec } from "../../../model/spec/service-spec.ts";
+import {
+  defaultBackup,
+  defaultMaxLossMs,
+  findRepositoryProblem,
+  minMaxLossMs,
+} from "../../../model/spec/storage/protection.ts";
+import {
+  type BackupSpec,
+  defaultReplication,
+  maxCopies,
+  type Protection,
+  type ReplicationSpec,
+} from "../../../model/spec/storage/protection-spec.ts";
+import { isStoredValueName } from "../../../model/spec/storage/stored-value-spec.ts";
+import { Section } from "../../load/section.ts";
+import { failoverModes } from "../../schema/volume-keys.ts";
+import { checkCron } from "../deploy/compile-job.ts";
+import { resolveDeclaredName } from "./compile-file-references.ts";
+
+export function compileProtection(volume: Section, secrets: readonly FileSpec[]): Protection {
+  const replication = (volume.has("x-copies") || volume.has("x-snapshots")) && {
+    copies: compileCopies(volume),
+    snapshots: compileRetention(volume.child("x-snapshots")),
+  };
+  const section = volume.child("x-backup");
+  const backup = section && compileBackup(section, secrets);
+  return { ...(replication && { replication }), ...(backup && { backup }) };
+}
+
+function compileCopies(volume: Section): ReplicationSpec["copies"] {
+  const defaults = defaultReplication.copies;
+  const given = volume.short("x-copies");
+  if (given === undefined) return defaults;
+  if (!(given instanceof Section)) {
+    const count = readInteger(given.text, { minimum: 1, maximum: maxCopies });
+    if (count === undefined)
+      volume.reject(
+        "x-copies",
+        `a whole number from 1 to ${maxCopies}`,
+        "write `2` for one standby",
+      );
+    return { ...defaults, count: count ?? 1 };
+  }
+  const intervalMs = given.durationMs("every") ?? defaults.intervalMs;
+  const maxLossMs = given.durationMs("max_loss") ?? defaultMaxLossMs(intervalMs);
+  if (maxLossMs < minMaxLossMs(intervalMs))
+    given.reject(
+      "max_loss",
+      `at least ${durationLiteral(minMaxLossMs(intervalMs))}`,
+      "raise it, or lower `every`: a standby lags by one interval plus one transfer",
+    );
+  return {
+    count: given.integer("count") ?? 2,
+    intervalMs,
+    failover: given.choice("failover", failoverModes) ?? defaults.failover,
+    maxLossMs,
+  };
+}
+
+function compileRetention(section: Section | undefined): ReplicationSpec["snapshots"] {
+  const { hourly, daily, weekly } = defaultReplication.snapshots;
+  return {
+    hourly: section?.integer("hourly") ?? hourly,
+    daily: section?.integer("daily") ?? daily,
+    weekly: section?.integer("weekly") ?? weekly,
+  };
+}
+
+function compileBackup(section: Section, secrets: readonly FileSpec[]): BackupSpec | undefined {
+  const repository = compileRepository(section);
+  const secret = compileSecret(section, secrets);
+  const settings = {
+    cron: section.text("cron") ?? defaultBackup.cron,
+    timezone: section.text("timezone") ?? defaultBackup.timezone,
+    keepMs: section.durationMs("keep") ?? defaultBackup.keepMs,
+    ...(section.boolean("stop") && { stops: true as const }),
+  };
+  checkCron(section, settings);
+  return repository && secret ? { repository, secret, ...settings } : undefined;
+}
+
+function compileRepository(section: Section): string | undefined {
+  if (!section.has("to"))
+    section.reject("to", "the address of a repository", "add `to: s3:https://HOST/BUCKET`");
+  const address = section.text("to");
+  const found = address && findRepositoryProblem(address);
+  if (found)
+    section.diagnostics.problem(
+      section.positionOf("to"),
+      `\`x-backup.to\` ${found.problem}`,
+      found.remedy,
+    );
+  return address;
+}
+
+/** A name that the file does not declare is that of a secret in the cluster. */
+function compileSecret(section: Section, declared: readonly FileSpec[]): string | undefined {
+  const text = section.text("secret");
+  const [{ diagnostics }, position] = [section, section.positionOf("secret")];
+  if (text !== undefined && declared.some(({ key }) => key === text))
+    return resolveDeclaredName({ text, position }, { kind: "secret", declared, diagnostics });
+  // The value is not quoted, since it may be the password itself.
+  if (text === undefined ? !section.has("secret") : !isStoredValueName("secret", text))
+    diagnostics.problem(
+      position,
+      "`x-backup.secret` must name the secret with the repository's password",
+      "write a key of the top-level `secrets`, or the name of a secret in the cluster",
+    );
+  return text;
+}

@@ -1,0 +1,66 @@
+// Limits of the settings that protect a volume, and queries over them. It loads no schema.
+
+import { mountsOf } from "../pod.ts";
+import type { ServiceSpec } from "../service-spec.ts";
+
+export const minIntervalMs = 1_000;
+export const maxKeptSnapshots = 200;
+export const minBackupKeepMs = 3_600_000;
+export const defaultBackup = { cron: "@hourly", timezone: "UTC", keepMs: 30 * 86_400_000 };
+
+/** A healthy standby lags by one interval plus one transfer. */
+export function minMaxLossMs(intervalMs: number): number {
+  return 2 * intervalMs;
+}
+
+export function defaultMaxLossMs(intervalMs: number): number {
+  return Math.max(60_000, 3 * intervalMs);
+}
+
+/** Whether a service has `x-copies`, `x-snapshots` or `x-backup` on one of its volumes. */
+export function hasProtectedVolume({ volumes = {} }: ServiceSpec): boolean {
+  return Object.values(volumes).some(({ replication, backup }) => replication ?? backup);
+}
+
+/** Returns `spec` with the protection that `source` gives to the same volumes, in place of its own. */
+export function withProtectionOf(source: ServiceSpec | undefined, spec: ServiceSpec): ServiceSpec {
+  if (!hasProtectedVolume(spec) && !(source && hasProtectedVolume(source))) return spec;
+  const { volumes: own, ...rest } = spec;
+  const names = mountsOf(spec.template).flatMap((mount) => mount.source ?? []);
+  const volumes = names.sort().flatMap((name) => {
+    const { replication: _replication, backup: _backup, ...others } = own?.[name] ?? {};
+    const { replication, backup } = source?.volumes?.[name] ?? {};
+    const settings = { ...others, ...(replication && { replication }), ...(backup && { backup }) };
+    return Object.keys(settings).length === 0 ? [] : [[name, settings] as const];
+  });
+  return volumes.length === 0 ? rest : { ...rest, volumes: Object.fromEntries(volumes) };
+}
+
+const host = String.raw`(?:\w[\w.-]*|\[[\da-fA-F:.]+\])`;
+const user = String.raw`(?:\w[\w.@-]*@)?`;
+const repositoryForms = [
+  String.raw`s3:(?:https?://)?${host}(?::\d+)?/[^\s/?#][^\s?#]*`,
+  String.raw`sftp:${user}\w[\w.-]*:.+`,
+  String.raw`sftp://${user}${host}(?::\d+)?/.+`,
+  "/+[^/].*",
+];
+
+/**
+ * Says what is wrong with the address of a backup repository, as the predicate of a sentence. It
+ * never quotes the address, which may contain a password.
+ */
+export function findRepositoryProblem(
+  address: string,
+): { readonly problem: string; readonly remedy: string } | undefined {
+  if (/^s3:.*[@?]|^sftp:(?:\/\/)?[^/:@]*:(?!\d*\/).*@/.test(address))
+    return {
+      problem: "contains credentials, which every reader of the service would see",
+      remedy: "move them into the backup's secret",
+    };
+  const isKnown = repositoryForms.some((form) => new RegExp(`^${form}$`).test(address));
+  if (isKnown && !/\p{Cc}/u.test(address)) return undefined;
+  return {
+    problem: "is not the address of a backup repository",
+    remedy: "write `s3:https://HOST/BUCKET`, `sftp:USER@HOST:/PATH` or an absolute path",
+  };
+}

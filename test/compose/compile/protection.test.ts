@@ -1,0 +1,92 @@
+import t from "tap";
+import { renderManifest, renderManifestText } from "../../../src/compose/render/render-manifest.ts";
+import { specForRelease } from "../../../src/features/services/legacy-views.ts";
+import {
+  findNewerSetting,
+  formatSpecDiff,
+  withoutStorageHints,
+} from "../../../src/model/spec/index.ts";
+import { findRepositoryProblem } from "../../../src/model/spec/storage/protection.ts";
+import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
+import { matchWhole } from "../../match-whole.ts";
+import { findProblems, parseValid, webFile } from "../parse.ts";
+
+const file = (keys: string) =>
+  `${webFile("volumes: ['data:/data']")}name: shop\nvolumes: {data: {${keys}}}\nsecrets: {key: {file: ./key}}\n`;
+
+function compile(keys: string) {
+  const [service] = parseValid(file(keys)).services;
+  if (service === undefined) throw new Error("The service is missing.");
+  return service;
+}
+
+const settings = (keys: string) => compile(keys).volumes?.["shop_data"];
+
+t.test("`x-copies` has defaults, and leaves the task template unchanged", async (t) => {
+  const full =
+    "x-copies: {count: 2, every: 5s, failover: auto, max_loss: 1m}, x-snapshots: {hourly: 6, daily: 2}";
+  t.strictSame(compile("x-copies: 2"), compile(full));
+  t.strictSame(compile(full).template, compile("").template);
+  t.strictSame(renderManifest(parseValid(file(full)))["volumes"], { data: { "x-copies": 2 } });
+  t.strictSame(settings("x-snapshots: {}"), { replication: defaultReplication });
+  t.equal(settings("x-copies: {every: 10m}")?.replication?.copies.maxLossMs, 1_800_000);
+});
+
+t.test("`x-backup.secret` is a secret of the file, or else one of the cluster", async (t) => {
+  t.equal(settings("x-backup: {to: /b, secret: key}")?.backup?.secret, "shop_key");
+  t.equal(settings("x-backup: {to: /b, secret: other}")?.backup?.secret, "other");
+});
+
+t.test("the protection keys round-trip through export", async (t) => {
+  for (const keys of [
+    "x-snapshots: {hourly: 0, weekly: 3}",
+    "x-copies: {count: 1, every: 25s, max_loss: 1m, failover: manual}",
+    "x-backup: {to: /b, secret: other}",
+    "x-copies: 3, x-backup: {to: /b, secret: key, cron: '@daily', timezone: Asia/Tokyo, keep: 7d, stop: true}",
+  ]) {
+    const manifest = parseValid(file(keys));
+    const { namespace, services } = manifest;
+    for (const source of [manifest, { namespace, services }])
+      t.strictSame(parseValid(renderManifestText(source)).services, services, keys);
+  }
+});
+
+t.test("a diff names the protection keys as the file does", async (t) => {
+  t.strictSame(formatSpecDiff(compile("x-copies: 2"), compile("x-copies: 3")), [
+    "volume shop_data x-copies count 2 -> 3",
+  ]);
+});
+
+t.test("protection is hidden from old clients, and never dropped for old daemons", async (t) => {
+  const spec = compile("x-copies: 2, x-backup: {to: /b, secret: key}");
+  t.strictSame(specForRelease(spec, "0.2").volumes, { shop_data: {} });
+  t.ok(findNewerSetting([withoutStorageHints(spec)]));
+});
+
+t.test("invalid protection keys are rejected, without quoting a password", async (t) => {
+  for (const [keys, problem] of [
+    ["x-copies: 0", "from 1 to 5"],
+    ["x-copies: true", "from 1 to 5"],
+    ["x-copies: {every: 1m, max_loss: 1m}", "at least 120s"],
+    ["x-backup: {secret: key}", "`x-backup.to` must be"],
+    ["x-backup: {to: /b}", "must name the secret"],
+    ["x-backup: {to: /b, secret: hunter2!}", "must name the secret"],
+    ["x-backup: {to: /b, secret: key, cron: often}", "a schedule"],
+    ["x-backup: {to: /b, secret: key, keep: 30}", "`x-backup.keep` must be"],
+    ["x-backup: {to: 's3:https://id:hunter2@example.com/b', secret: key}", "contains credentials"],
+    ["x-backup: {to: 'rest:https://id:hunter2@example.com', secret: key}", "is not the address"],
+  ] as const) {
+    const problems = findProblems(file(keys));
+    matchWhole(t, problems, [problem]);
+    t.notMatch(problems.join(), /hunter2/);
+  }
+});
+
+t.test("a repository is S3, SFTP or an absolute path", async (t) => {
+  const valid =
+    "s3:example.com/b s3:http://[::1]:9000/b/c sftp:box:b sftp:me@box:/a@b sftp://me@box:23//b /mnt/b";
+  for (const address of valid.split(" ")) t.notOk(findRepositoryProblem(address), address);
+  const invalid =
+    "b ./b / s3://b s3:https://example.com s3:example.com/b?key=1 sftp:box sftp:-v:/b sftp:me:pw@box:/b sftp://me:pw@box/b rclone:a:b /a\nb";
+  for (const address of invalid.split(" ")) t.ok(findRepositoryProblem(address), address);
+});
