@@ -1,25 +1,25 @@
 // Backs up and restores HTTPS state: the local CA, the ACME account and certificates.
 
-import type { SavedHttps } from "../../api/contract/network/certificate-backup.ts";
+import type { SavedHttps } from "../../../../api/contract/network/certificate-backup.ts";
+import { codeOf } from "../../../../lib/index.ts";
+import type { ServiceSpec } from "../../../../model/spec/index.ts";
+import type { Envelope } from "../../../../model/state/index.ts";
 import {
   accountKey,
   authorityKey,
   certificateKey,
   type SealedName,
-} from "../../features/secrets/index.ts";
-import { openEnvelope } from "../../features/secrets/io/envelope.ts";
-import type { PassphraseLock } from "../../features/secrets/io/passphrase.ts";
-import { codeOf } from "../../lib/index.ts";
-import type { ServiceSpec } from "../../model/spec/index.ts";
-import type { Envelope } from "../../model/state/index.ts";
-import type { Session } from "../session/session.ts";
+} from "../../../secrets/index.ts";
+import { openEnvelope } from "../../../secrets/io/envelope.ts";
+import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
+import type { BackupContext, RestoreContext } from "./context.ts";
 
 export const httpsKeysLabel = "the HTTPS keys";
 /** Batch size per request, and therefore per Raft log entry. */
 const maxCertificates = 50;
 
 export async function saveHttps(
-  { client, signal }: Session,
+  { client, signal }: BackupContext,
   lock: PassphraseLock | undefined,
 ): Promise<SavedHttps & { readonly isLeftOut?: boolean | undefined }> {
   const body = lock === undefined ? {} : { publicKey: lock.publicKey };
@@ -32,7 +32,7 @@ export function hasHttpsKeys({ https }: SavedHttps): boolean {
 
 /** Restores HTTPS state. Call it before restoring services, which would order new certificates. */
 export async function restoreHttps(
-  { client, signal, note }: Session,
+  { client, signal, note }: RestoreContext,
   { https, services }: SavedHttps & { readonly services: readonly ServiceSpec[] },
   seed: Uint8Array | undefined,
 ): Promise<void> {

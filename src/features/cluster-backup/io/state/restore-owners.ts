@@ -1,6 +1,6 @@
-import { codeOf, messageOf } from "../../lib/index.ts";
-import { type Ownership, resourceKey } from "../../model/state/admission/resource.ts";
-import type { Session } from "../session/session.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { type Ownership, resourceKey } from "../../../../model/state/admission/resource.ts";
+import type { RestoreContext } from "./context.ts";
 
 const batchSize = 1_000;
 
@@ -9,7 +9,7 @@ const batchSize = 1_000;
  * restored: until then, a resource belongs to whichever of its users was restored first.
  */
 export async function prepareOwnerRestore(
-  { client, signal, note }: Session,
+  { client, signal, note }: RestoreContext,
   saved: readonly Ownership[] = [],
 ) {
   const list = async () => {

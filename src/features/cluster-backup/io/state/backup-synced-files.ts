@@ -2,12 +2,12 @@
 
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
-import { uploadMissingBlobs } from "../../features/file-sync/io/deploy/upload.ts";
-import type { BlobRef } from "../../lib/blob-ref.ts";
-import { codeOf, messageOf } from "../../lib/index.ts";
-import { formatBytes } from "../../lib/units.ts";
-import { mountsOf, type ServiceSpec } from "../../model/spec/index.ts";
-import type { Session } from "../session/session.ts";
+import type { BlobRef } from "../../../../lib/blob-ref.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { formatBytes } from "../../../../lib/units.ts";
+import { mountsOf, type ServiceSpec } from "../../../../model/spec/index.ts";
+import { uploadMissingBlobs } from "../../../file-sync/io/deploy/upload.ts";
+import type { BackupContext, RestoreContext } from "./context.ts";
 
 /** Keeps the base64-encoded blobs within the file size that `restore` accepts. */
 const maxBytes = 160 * 2 ** 20;
@@ -21,7 +21,7 @@ export type SavedBlobs = z.infer<typeof savedBlobsSchema>;
  * directory cannot displace the others.
  */
 export async function saveBlobs(
-  { client, signal, note }: Session,
+  { client, signal, note }: BackupContext,
   services: readonly ServiceSpec[],
 ): Promise<SavedBlobs> {
   const saved: Record<string, string> = {};
@@ -55,36 +55,36 @@ export async function saveBlobs(
  * Selects the services whose files are in the backup. Nothing is uploaded until `store` is called.
  */
 export function prepareBlobRestore(
-  session: Session,
+  context: RestoreContext,
   { pieces: blobs = {}, services }: SavedBlobs & { readonly services: readonly ServiceSpec[] },
 ): { readonly services: readonly ServiceSpec[]; store(): Promise<void> } {
   const { whole = [], lacking = [] } = Object.groupBy(services, (spec) =>
     collectBlobs(spec).every(({ digest }) => digest in blobs) ? "whole" : "lacking",
   );
   for (const spec of lacking) {
-    session.note(
+    context.note(
       `warning: ${qualifiedName(spec)} is not restored because its files are not in the backup. In its project: skein up\n`,
     );
   }
   const store = async () => {
-    for (const spec of whole) await restoreBlobs(session, collectBlobs(spec), blobs);
+    for (const spec of whole) await restoreBlobs(context, collectBlobs(spec), blobs);
   };
   return { services: whole, store };
 }
 
 /** Stores blobs on a quorum. `saved` has their content in base64, by digest. */
 export async function restoreBlobs(
-  session: Session,
+  context: RestoreContext,
   blobs: BlobRef[],
   saved: Readonly<Record<string, string>>,
 ): Promise<void> {
   if (blobs.length === 0) return;
   const decode = ({ digest }: BlobRef) => Buffer.from(saved[digest] ?? "", "base64");
   await uploadMissingBlobs(
-    session,
+    context,
     blobs.map((blob) => ({ ...blob, bytes: decode(blob) })),
   );
-  await session.client.call("spreadContent", { body: { pieces: blobs }, signal: session.signal });
+  await context.client.call("spreadContent", { body: { pieces: blobs }, signal: context.signal });
 }
 
 function collectBlobs({ template }: ServiceSpec): BlobRef[] {

@@ -1,18 +1,15 @@
 // Saves secrets, configs and registry credentials into a backup.
 
-import { isUtf8 } from "node:buffer";
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
-import type { StoredValueView } from "../../api/contract/index.ts";
-import { savedHttpsSchema } from "../../api/contract/network/certificate-backup.ts";
-import { readSecretFile } from "../../features/secrets/io/deploy/read-secret-file.ts";
-import { derivePassphraseKeys, type PassphraseLock } from "../../features/secrets/io/passphrase.ts";
-import { codeOf } from "../../lib/index.ts";
-import { type ServiceSpec, valueMountsOf } from "../../model/spec/index.ts";
-import { storedValueKinds } from "../../model/spec/storage/stored-value-spec.ts";
-import { CliError } from "../session/cli-error.ts";
-import type { Session } from "../session/session.ts";
+import type { StoredValueView } from "../../../../api/contract/index.ts";
+import { savedHttpsSchema } from "../../../../api/contract/network/certificate-backup.ts";
+import { codeOf } from "../../../../lib/index.ts";
+import { type ServiceSpec, valueMountsOf } from "../../../../model/spec/index.ts";
+import { storedValueKinds } from "../../../../model/spec/storage/stored-value-spec.ts";
+import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
 import { hasHttpsKeys, httpsKeysLabel, saveHttps } from "./backup-https.ts";
+import type { BackupContext } from "./context.ts";
 
 const savedValueSchema = z.object({
   kind: z.enum(storedValueKinds),
@@ -37,7 +34,6 @@ export const savedValuesSchema = savedHttpsSchema.extend({
 
 export type SavedValue = z.infer<typeof savedValueSchema>;
 export type SavedValues = z.infer<typeof savedValuesSchema>;
-export type PassphraseFlags = { readonly passphraseFile?: string };
 
 export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRASE";
 
@@ -45,7 +41,7 @@ export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRA
  * Saves the current versions and those that `services` reference. Sealed ones need a passphrase.
  */
 export async function saveStoredValues(
-  session: Session,
+  context: BackupContext,
   services: readonly ServiceSpec[],
   lock: PassphraseLock | undefined,
 ): Promise<SavedValues> {
@@ -53,22 +49,22 @@ export async function saveStoredValues(
   const referenced = new Set(uses.map(({ kind, name, version }) => `${kind} ${name} ${version}`));
   const values: SavedValue[] = [];
   const omitted = new Set<string>();
-  for (const view of await fetchStoredValues(session)) {
+  for (const view of await fetchStoredValues(context)) {
     const { kind, name, labels, goesWithUsers } = view;
     for (const each of view.versions.toReversed()) {
       const { version, isTemplate } = each;
       const isCurrent = version === view.version;
       if (!isCurrent && !referenced.has(`${kind} ${name} ${version}`)) continue;
-      const body = await fetchBody(session, { ...view, ...each }, lock);
+      const body = await fetchBody(context, { ...view, ...each }, lock);
       if (body === undefined) omitted.add(`${kind} ${name}`);
       else values.push({ kind, name, version, isCurrent, isTemplate, goesWithUsers, labels, body });
     }
   }
-  const { isLeftOut, ...https } = await saveHttps(session, lock);
+  const { isLeftOut, ...https } = await saveHttps(context, lock);
   if (isLeftOut) omitted.add(httpsKeysLabel);
   if (omitted.size > 0) {
     const names = [...omitted].join(", ");
-    session.note(
+    context.note(
       `warning: not backed up without a passphrase (${passphraseRemedy}): ${names}\nTo include them, back up again with one.\n`,
     );
   }
@@ -78,7 +74,7 @@ export async function saveStoredValues(
 }
 
 async function fetchBody(
-  { client, signal }: Session,
+  { client, signal }: BackupContext,
   { kind, name, version, piece: blob }: StoredValueView & StoredValueView["versions"][number],
   lock: PassphraseLock | undefined,
 ): Promise<SavedValue["body"] | undefined> {
@@ -91,30 +87,10 @@ async function fetchBody(
 export async function fetchStoredValues({
   client,
   signal,
-}: Session): Promise<readonly StoredValueView[]> {
+}: BackupContext): Promise<readonly StoredValueView[]> {
   return await client.call("listValues", { signal }).catch((error: unknown) => {
     // An older daemon lacks the route.
     if (codeOf(error) === "not_found") return [];
     throw error;
   });
-}
-
-export async function createLock(session: Session, flags: PassphraseFlags) {
-  const passphrase = await readPassphrase(session, flags);
-  return passphrase === undefined ? undefined : derivePassphraseKeys(passphrase).lock;
-}
-
-export async function readPassphrase(
-  session: Session,
-  { passphraseFile: file }: PassphraseFlags,
-): Promise<string | undefined> {
-  if (file === undefined) return session.environment["SKEIN_BACKUP_PASSPHRASE"] || undefined;
-  const bytes = await readSecretFile(session, file, { what: "the passphrase", maxBytes: 4_096 });
-  // Invalid UTF-8 bytes would all decode to U+FFFD, so use hex for binary files.
-  const passphrase = isUtf8(bytes) ? bytes.toString().replace(/\r?\n$/, "") : bytes.toString("hex");
-  if (passphrase !== "") return passphrase;
-  throw new CliError(
-    "usage",
-    `The passphrase file ${file} is empty. Put the passphrase in it, or name another file.`,
-  );
 }

@@ -1,13 +1,13 @@
-import { codeOf, messageOf } from "../../lib/index.ts";
-import { mountsOf } from "../../model/spec/index.ts";
-import type { Session } from "../session/session.ts";
-import type { BackupContent } from "./backup-file.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import { mountsOf } from "../../../../model/spec/index.ts";
+import type { BackupContent } from "./backup-format.ts";
+import type { RestoreContext } from "./context.ts";
 
 const batchSize = 500;
 
 /** Restores the storage records. Call it before the services, so that none starts without its data. */
 export async function restoreStorageRecords(
-  { client, signal, note }: Session,
+  { client, signal, note }: RestoreContext,
   { storage, services }: Pick<BackupContent, "storage" | "services">,
 ): Promise<void> {
   const warnUnrecorded = (cause: string) =>

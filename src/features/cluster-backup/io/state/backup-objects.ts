@@ -2,17 +2,20 @@
 
 import { buffer } from "node:stream/consumers";
 import { z } from "zod";
-import { resealKey } from "../../features/secrets/io/envelope.ts";
-import type { PassphraseLock } from "../../features/secrets/io/passphrase.ts";
-import { secretObjectKey } from "../../features/secrets/sealed-name.ts";
-import type { BlobRef } from "../../lib/blob-ref.ts";
-import { codeOf, messageOf } from "../../lib/index.ts";
-import { type SavedObject, savedObjectSchema } from "../../model/state/objects/object-commands.ts";
-import { describeObject } from "../../model/state/objects/stored-object.ts";
-import type { Session } from "../session/session.ts";
+import type { BlobRef } from "../../../../lib/blob-ref.ts";
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import {
+  type SavedObject,
+  savedObjectSchema,
+} from "../../../../model/state/objects/object-commands.ts";
+import { describeObject } from "../../../../model/state/objects/stored-object.ts";
+import { resealKey } from "../../../secrets/io/envelope.ts";
+import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
+import { secretObjectKey } from "../../../secrets/sealed-name.ts";
 import { passphraseRemedy } from "./backup-secrets.ts";
 import { restoreBlobs } from "./backup-synced-files.ts";
 import { splitIntoBatches } from "./batches.ts";
+import type { BackupContext, RestoreContext } from "./context.ts";
 
 const batchLength = 100;
 
@@ -25,7 +28,7 @@ export const savedObjectsSchema = z.object({
 export type SavedObjects = z.infer<typeof savedObjectsSchema>;
 
 export async function saveObjects(
-  { client, signal, note }: Session,
+  { client, signal, note }: BackupContext,
   lock: PassphraseLock | undefined,
 ) {
   const warnOn = (code: string, what: string) => (error: unknown) => {
@@ -62,11 +65,11 @@ export async function saveObjects(
 
 /** Checks for conflicts. Nothing changes until `store` is called, which needs the storage records. */
 export async function prepareObjectRestore(
-  session: Session,
+  context: RestoreContext,
   { objects = [], objectBlobs = {} }: SavedObjects,
   seed: Uint8Array | undefined,
 ) {
-  const { client, signal, note, print, output } = session;
+  const { client, signal, note, print, output } = context;
   const isLocked = ({ record }: SavedObject) =>
     !seed && record?.type === "values" && record.sealedKey;
   const locked = objects.filter(isLocked).map(({ object }) => describeObject(object));
@@ -88,7 +91,7 @@ export async function prepareObjectRestore(
   );
   const store = async () => {
     for (const batch of batches) {
-      await restoreBlobs(session, batch.flatMap(blobsOf), objectBlobs);
+      await restoreBlobs(context, batch.flatMap(blobsOf), objectBlobs);
       const { created } = await send(batch, false);
       if (output !== "json") for (const name of created) print(`+ ${name}\n`);
     }

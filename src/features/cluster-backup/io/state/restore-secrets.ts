@@ -1,14 +1,16 @@
-import { openEnvelope } from "../../features/secrets/io/envelope.ts";
-import { derivePassphraseKeys } from "../../features/secrets/io/passphrase.ts";
+import { CodedError } from "../../../../lib/index.ts";
 import {
   mapValueMounts,
   type ServiceSpec,
   unmountedSecretsOf,
   valueMountsOf,
-} from "../../model/spec/index.ts";
-import { storedValueKey, type ValueMount } from "../../model/spec/storage/stored-value-spec.ts";
-import { CliError } from "../session/cli-error.ts";
-import type { Session } from "../session/session.ts";
+} from "../../../../model/spec/index.ts";
+import {
+  storedValueKey,
+  type ValueMount,
+} from "../../../../model/spec/storage/stored-value-spec.ts";
+import { openEnvelope } from "../../../secrets/io/envelope.ts";
+import { derivePassphraseKeys } from "../../../secrets/io/passphrase.ts";
 import { hasHttpsKeys, httpsKeysLabel, restoreHttps } from "./backup-https.ts";
 import {
   fetchStoredValues,
@@ -16,6 +18,7 @@ import {
   type SavedValue,
   type SavedValues,
 } from "./backup-secrets.ts";
+import type { RestoreContext } from "./context.ts";
 
 type DecryptedValue = Omit<SavedValue, "body"> & { readonly data: string };
 
@@ -24,7 +27,7 @@ type DecryptedValue = Omit<SavedValue, "body"> & { readonly data: string };
  * called. If the backup lacks a secret, services use this cluster's secret of the same name.
  */
 export async function prepareStoredValueRestore(
-  session: Session,
+  context: RestoreContext,
   backup: SavedValues & { readonly services: readonly ServiceSpec[] },
   seed: Uint8Array | undefined,
 ): Promise<{ readonly services: readonly ServiceSpec[]; store(): Promise<void> }> {
@@ -35,15 +38,15 @@ export async function prepareStoredValueRestore(
     ...unmountedSecretsOf(spec),
   ]);
   const locked = new Set(backup.values?.map(storedValueKey)).difference(available);
-  await requireInCluster(session, new Set(uses.map(storedValueKey)).difference(available), locked);
+  await requireInCluster(context, new Set(uses.map(storedValueKey)).difference(available), locked);
   if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysLabel);
   if (locked.size > 0) {
     const names = [...locked].join(", ");
-    session.note(
+    context.note(
       `warning: not restored without the passphrase (${passphraseRemedy}): ${names}\nRestore with the passphrase, or create them again.\n`,
     );
   }
-  await putValues(session, decrypted, { dryRun: true });
+  await putValues(context, decrypted, { dryRun: true });
   const resolveVersion = (use: ValueMount) => {
     const { version: _version, ...current } = use;
     return available.has(storedValueKey(use)) ? use : current;
@@ -51,8 +54,8 @@ export async function prepareStoredValueRestore(
   return {
     services: backup.services.map((spec) => mapValueMounts(spec, resolveVersion)),
     store: async () => {
-      await putValues(session, decrypted, { dryRun: false });
-      await restoreHttps(session, backup, seed);
+      await putValues(context, decrypted, { dryRun: false });
+      await restoreHttps(context, backup, seed);
     },
   };
 }
@@ -60,7 +63,7 @@ export async function prepareStoredValueRestore(
 export function deriveSeed({ lock }: SavedValues, passphrase?: string): Uint8Array | undefined {
   const keys = lock && passphrase ? derivePassphraseKeys(passphrase, lock.salt) : undefined;
   if (keys !== undefined && keys.lock.publicKey !== lock?.publicKey) {
-    throw new CliError(
+    throw new CodedError(
       "usage",
       "Wrong passphrase for this backup. Give the one that it was taken with. Nothing was changed.",
     );
@@ -76,26 +79,26 @@ function decryptValues({ values = [] }: SavedValues, seed?: Uint8Array): Decrypt
 }
 
 async function requireInCluster(
-  session: Session,
+  context: RestoreContext,
   needed: ReadonlySet<string>,
   locked: ReadonlySet<string>,
 ): Promise<void> {
   if (needed.size === 0) return;
   const missing = needed.difference(
-    new Set((await fetchStoredValues(session)).map(storedValueKey)),
+    new Set((await fetchStoredValues(context)).map(storedValueKey)),
   );
   if (missing.size === 0) return;
   const remedy = missing.isSubsetOf(locked)
     ? `Give its passphrase (${passphraseRemedy}), or create them`
     : "It was taken without a passphrase, so create them";
-  throw new CliError(
+  throw new CodedError(
     "usage",
     `The services of the backup need: ${[...missing].join(", ")}. ${remedy} first (skein secret set NAME FILE). Nothing was changed.`,
   );
 }
 
 async function putValues(
-  { client, signal, output, print }: Session,
+  { client, signal, output, print }: RestoreContext,
   values: readonly DecryptedValue[],
   { dryRun }: { readonly dryRun: boolean },
 ): Promise<void> {

@@ -1,0 +1,153 @@
+// Recreates the desired state of a backup in a cluster.
+
+import type { Change, NamespaceView } from "../../api/contract/index.ts";
+import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
+import { prepareObjectRestore } from "../../features/cluster-backup/io/state/backup-objects.ts";
+import { prepareBlobRestore } from "../../features/cluster-backup/io/state/backup-synced-files.ts";
+import { splitIntoBatches } from "../../features/cluster-backup/io/state/batches.ts";
+import { prepareOwnerRestore } from "../../features/cluster-backup/io/state/restore-owners.ts";
+import { prepareStoredValueRestore } from "../../features/cluster-backup/io/state/restore-secrets.ts";
+import { restoreStorageRecords } from "../../features/cluster-backup/io/state/restore-storage.ts";
+import type { ServiceSpec } from "../../model/spec/index.ts";
+import { voterCounts } from "../../model/state/voter-counts.ts";
+import { describeChanges } from "../output/format-changes.ts";
+import { CliError } from "../session/cli-error.ts";
+import type { Session } from "../session/session.ts";
+
+type Quota = NamespaceView["quota"];
+
+/** Checks for conflicts. Nothing changes until `store` is called, which returns the changes to follow. */
+export async function prepareRestore(
+  session: Session,
+  content: BackupContent,
+  seed: Uint8Array | undefined,
+) {
+  const files = prepareBlobRestore(session, content);
+  const values = await prepareStoredValueRestore(
+    session,
+    { ...content, services: files.services },
+    seed,
+  );
+  const { services } = values;
+  const batches = splitIntoBatches(services);
+  const jobs: string[] = [];
+  for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
+  const objects = await prepareObjectRestore(session, content, seed);
+  const quotas = await findMissingQuotas(session, content);
+  const owners = await prepareOwnerRestore(session, content.owners);
+  // A backup cannot tell whether the results of a job survived in its volume.
+  if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
+  const store = async () => {
+    await files.store();
+    await values.store();
+    await restoreStorageRecords(session, content);
+    const changes: Change[] = [];
+    for (const batch of batches) {
+      const { client, signal } = session;
+      const body = { services: batch, dryRun: false };
+      const applied = await client.call("applyServices", {
+        query: { queue: "false" },
+        body,
+        signal,
+      });
+      if (session.output === "json") session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
+      else session.print(describeChanges(applied, false));
+      changes.push(...applied.changes);
+    }
+    await objects.store();
+    await owners.store();
+    await restoreSettings(session, { quotas, maxVoters: content.maxVoters });
+    // The outcome of a job that already existed does not belong to this restore.
+    const isOldJob = ({ action, namespace, name }: Change) =>
+      action === "none" &&
+      services.some(
+        (each) => each.namespace === namespace && each.name === name && isImmediateJob(each),
+      );
+    return changes.filter((change) => !isOldJob(change));
+  };
+  return { store };
+}
+
+/**
+ * Dry-runs the services and returns the jobs that would start immediately.
+ *
+ * @throws CliError if a service exists with a different spec
+ */
+async function checkServices(
+  { client, signal }: Session,
+  services: readonly ServiceSpec[],
+): Promise<readonly string[]> {
+  const body = { services: [...services], dryRun: true };
+  const { changes } = await client.call("applyServices", { body, signal });
+  const other = changes.find(({ action }) => action === "update");
+  if (other !== undefined) {
+    const key = `${other.namespace}/${other.name}`;
+    throw new CliError(
+      "conflict",
+      `Service ${key} already exists with a different spec. Restore into a new cluster, or remove it first: skein rm ${key}`,
+    );
+  }
+  const nameOf = (service: { readonly namespace: string; readonly name: string }) =>
+    `${service.namespace}/${service.name}`;
+  const created = new Set(changes.filter(({ action }) => action === "create").map(nameOf));
+  return services
+    .filter(isImmediateJob)
+    .map(nameOf)
+    .filter((name) => created.has(name));
+}
+
+function isImmediateJob({ mode, schedule, isStopped }: ServiceSpec): boolean {
+  return mode.kind.endsWith("-job") && schedule === undefined && isStopped !== true;
+}
+
+/**
+ * Returns the quotas that are not set yet.
+ *
+ * @throws CliError if a namespace has a different quota
+ */
+async function findMissingQuotas(
+  { client, signal }: Session,
+  { quotas }: BackupContent,
+): Promise<ReadonlyMap<string, Quota>> {
+  const missing = new Map(Object.entries(quotas));
+  if (missing.size === 0) return missing;
+  for (const { namespace, quota } of await client.call("listNamespaces", { signal })) {
+    const other = missing.get(namespace);
+    if (other === undefined || Object.keys(quota).length === 0) continue;
+    if (!isSameQuota(quota, other)) {
+      throw new CliError(
+        "conflict",
+        `Namespace ${namespace} already has a different quota. Restore into a new cluster, or remove the quota first: skein ns quota ${namespace} --none`,
+      );
+    }
+    missing.delete(namespace);
+  }
+  return missing;
+}
+
+function isSameQuota(left: Quota, right: Quota): boolean {
+  const amounts = ["cpuMillis", "memoryBytes", "tasks", "services"] as const;
+  return amounts.every((amount) => left[amount] === right[amount]);
+}
+
+async function restoreSettings(
+  session: Session,
+  {
+    quotas,
+    maxVoters,
+  }: { readonly quotas: ReadonlyMap<string, Quota>; readonly maxVoters: number | null },
+): Promise<void> {
+  const { client, signal, output } = session;
+  const print = (text: string) => {
+    if (output !== "json") session.print(text);
+  };
+  // Set quotas after the services, so that services that already exceeded them are restored.
+  for (const [namespace, quota] of quotas) {
+    await client.call("setQuota", { params: { namespace }, body: quota, signal });
+    print(`quota of namespace ${namespace} set\n`);
+  }
+  const count = voterCounts.find((allowed) => allowed === maxVoters);
+  if (count === undefined) return;
+  await client.call("setMaxVoters", { body: { maxVoters: count }, signal });
+  print(`maximum number of voters set to ${count}\n`);
+}
