@@ -143,6 +143,8 @@ function describeClusterCommand(
     case "claim_storage":
     case "mark_storage":
     case "mark_volume":
+    case "create_volume_group":
+    case "update_volume_group":
     case "reset_storage":
     case "adopt_storage":
     case "alias_storage":

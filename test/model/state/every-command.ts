@@ -1,5 +1,6 @@
 import { nodeId, serviceKey, taskId } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
+import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import type { CommandOf } from "../../../src/model/state/apply-result.ts";
 import {
   type ClusterState,
@@ -8,6 +9,7 @@ import {
   scalingVersion,
 } from "../../../src/model/state/index.ts";
 import { findObject, recordsOf } from "../../../src/model/state/objects/stored-object.ts";
+import { groupForVolume } from "../../../src/model/state/replication/groups.ts";
 import { clusterNode, serviceSpec, task, template } from "../../builders.ts";
 import { objectFields } from "./objects/builders.ts";
 
@@ -235,6 +237,28 @@ const script: Script = {
     },
   ],
   unlock_volumes: () => [{ id: "l1", home: second }],
+  create_volume_group: () => [
+    { namespace, volumes: [volume], policy: defaultReplication, primary: second },
+  ],
+  update_volume_group: (state) => {
+    const { id: group = "", operation: { id: operation = 0 } = {} } =
+      groupForVolume(state, volume) ?? {};
+    const snapshot = { epoch: 0, sequence: 1, atMs: nowMs };
+    const configuration = { policy: defaultReplication, standbys: [first], leaseMs: 25_000 };
+    return [
+      { group, epoch: 0, change: { kind: "stop", operation } },
+      { group, epoch: 0, change: { kind: "promote", operation, node: second, snapshot } },
+      { group, epoch: 1, change: { kind: "activate" } },
+      { group, epoch: 1, change: { kind: "configure", ...configuration } },
+      { group, epoch: 1, change: { kind: "confirm_fence", leaseMs: 25_000 } },
+      { group, epoch: 1, change: { kind: "set_in_sync", before: [], nodes: [first] } },
+      {
+        group,
+        epoch: 1,
+        change: { kind: "begin", request: { kind: "failover", candidates: [first] } },
+      },
+    ];
+  },
   remove_services: () => [{ services: [db] }],
   forget_volume: () => [{ volume, nodeId: second }],
   remove_value: () => [{ value }],

@@ -106,7 +106,7 @@ export class VolumeLocks {
       holder,
       volumes: [volume = ""],
       purpose,
-    } of state.get().volumeLocks ?? []) {
+    } of state.get().volumeLocks?.filter(({ group }) => group === undefined) ?? []) {
       if (
         holder === self ? this.#held.has(id) : !(isLeader.get() && isNodeDown(this.#deps, holder))
       )

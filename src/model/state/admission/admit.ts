@@ -90,6 +90,10 @@ export function admit(
       return checkNamespace(tenant, command.namespace) ?? checkQuotaKept(state, command.namespace);
     case "lock_volumes":
       return firstDenial(command.lock.volumes, (name) => checkStorage(tenant, name));
+    case "update_volume_group":
+      return firstDenial(state.volumeGroups?.get(command.group)?.volumes ?? [], (name) =>
+        checkStorage(tenant, name),
+      );
     case "release_owner":
       return checkOwner(tenant, command.resource);
     case "reset_storage":

@@ -42,7 +42,7 @@ export function unlockVolumes(
   { id, home, standsInFor }: CommandOf<"unlock_volumes">,
 ): ApplyResult {
   const { volumeLocks = [] } = state;
-  const lock = volumeLocks.find((each) => each.id === id);
+  const lock = volumeLocks.find((each) => each.id === id && each.group === undefined);
   if (lock === undefined || (home !== undefined && !state.nodes.has(home))) {
     return rejected(
       state,
@@ -166,7 +166,7 @@ function afterDeletion(
   return imageVolumes.length === 0 ? [] : [{ ...location, imageVolumes }];
 }
 
-function withLocks(
+export function withLocks(
   { volumeLocks: _before, ...state }: ClusterState,
   volumeLocks: readonly VolumeLock[],
 ): ClusterState {

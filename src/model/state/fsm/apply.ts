@@ -7,6 +7,7 @@ import type { ClusterState } from "../cluster-state.ts";
 import { reconcilePublications } from "../frontends/frontend-rules.ts";
 import { checkMeteredQuotas } from "../objects/metered-quota.ts";
 import { setQuota } from "../quota.ts";
+import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
 import { markVolume, reconcileClaims } from "./apply-claims.ts";
@@ -36,6 +37,7 @@ import { stopTask } from "./apply-stop-task.ts";
 import { applyStorage, reconcileStorage } from "./apply-storage.ts";
 import { putValue, reconcileStoredValues, removeValue } from "./apply-stored-values.ts";
 import { updateTasks } from "./apply-tasks.ts";
+import { createVolumeGroup, updateVolumeGroup } from "./apply-volume-groups.ts";
 import { forgetVolume, lockVolumes, unlockVolumes } from "./apply-volumes.ts";
 import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 import type { Command } from "./command.ts";
@@ -48,7 +50,8 @@ import { pruneTemplates } from "./prune-templates.ts";
  * between releases.
  */
 export function apply(before: ClusterState, index: number, command: Command): ApplyResult {
-  const applied = reconcileObjects(before, applyCommand({ ...before, index }, command));
+  const result = reconcileGroups(before, command, applyCommand({ ...before, index }, command));
+  const applied = reconcileObjects(before, result);
   const cause = toServiceCommand(command);
   const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
   const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
@@ -104,6 +107,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
     case "alias_storage":
     case "restore_storage":
       return applyStorage(state, command);
+    case "create_volume_group":
+      return createVolumeGroup(state, command);
+    case "update_volume_group":
+      return updateVolumeGroup(state, command);
     case "mark_volume":
       return markVolume(state, command);
     case "put_token":

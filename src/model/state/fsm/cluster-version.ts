@@ -141,7 +141,7 @@ const versionGates: readonly {
   {
     rules: storageMinVersion,
     name: "A storage record",
-    appliesTo: ({ kind }) => kind.endsWith("_storage"),
+    appliesTo: ({ kind }) => kind.endsWith("_storage") || kind.endsWith("_volume_group"),
   },
   {
     rules: storageMinVersion,

@@ -9,6 +9,7 @@ import type { TokenAuthority } from "../authority.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { objectCommandSchemas } from "../objects/object-commands.ts";
+import { groupCommandSchemas } from "../replication/group-commands.ts";
 import { schedulingCommandSchemas } from "../scheduling/scheduling-commands.ts";
 import { maxListeningPorts } from "../task.ts";
 import { validateNamespaceName, validateServiceName } from "../validate-names.ts";
@@ -264,6 +265,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...objectCommandSchemas,
   ...schedulingCommandSchemas,
   ...storageCommandSchemas,
+  ...groupCommandSchemas,
   auditCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),
   z.object({

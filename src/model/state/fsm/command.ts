@@ -15,6 +15,7 @@ import type {
 import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
+import type { GroupCommand } from "../replication/group-commands.ts";
 import { type SchedulingCommand } from "../scheduling/scheduling-commands.ts";
 import type { StoredValueName, ValueBody } from "../secrets/stored-values.ts";
 import type { Task } from "../task.ts";
@@ -157,6 +158,7 @@ export type Command =
   | ObjectCommand
   | SchedulingCommand
   | StorageCommand
+  | GroupCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }
   /** The scheduler's plan. It is rejected as stale if a service in `basedOn` has changed. */

@@ -31,6 +31,8 @@ const changeSchema = z.discriminatedUnion("kind", [
   z.object({ kind: z.literal("set_in_sync"), before: nodeListSchema, nodes: nodeListSchema }),
   /** From a retired node, once it has deleted its pool. */
   z.object({ kind: z.literal("forget_copy"), node: nodeIdSchema }),
+  /** From the leader, for a group whose first conversion is no longer wanted on its node. */
+  z.object({ kind: z.literal("discard") }),
   /** From the leader or an operator. */
   z.object({
     kind: z.literal("begin"),

@@ -1,5 +1,6 @@
 // Queries over volume groups.
 
+import type { NodeId } from "../../../lib/index.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import { storageOfTask } from "../volumes/storage-mounts.ts";
@@ -45,8 +46,27 @@ export function groupsOfTask(state: ClusterState, task: Task): readonly VolumeGr
 }
 
 /** A deleted group stays until its nodes have deleted their pools, with all snapshots. */
-export function isDeleted({ primary, retired, volumes, epoch }: VolumeGroup): boolean {
-  return volumes.length === 0 && (epoch > 0 || retired.includes(primary));
+export function isDeleted({ volumes, epoch }: VolumeGroup): boolean {
+  return volumes.length === 0 && epoch > 0;
+}
+
+export function locationOn({ storage }: ClusterState, volume: string, node: NodeId) {
+  return storage?.get(volume)?.locations.find(({ nodeId }) => nodeId === node);
+}
+
+/** Whether a task cannot have started, because it mounts a new volume that is not in the pool yet. */
+export function awaitsPool(state: ClusterState, group: VolumeGroup, task: Task): boolean {
+  const joining = joiningVolumes(group);
+  return storageOfTask(state, task).some(({ name }) => {
+    const location = locationOn(state, name, group.primary);
+    return joining.includes(name) && !location?.hasData && location?.users.length === 0;
+  });
+}
+
+/** `volume shop_data`. Users know a group by its first volume. */
+export function describeGroup(group: VolumeGroup): string {
+  const [name] = [...group.volumes, ...joiningVolumes(group)];
+  return name === undefined ? `volume group ${group.id}` : `volume ${name}`;
 }
 
 type SnapshotId = Pick<SnapshotRef, "epoch" | "sequence">;

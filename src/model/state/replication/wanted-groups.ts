@@ -1,6 +1,6 @@
 // Derives from the services which volumes belong in one pool, and with which policy.
 
-import { isSharedVolume, type ServiceSpec, storageKind } from "../../spec/index.ts";
+import { isSharedVolume, oneOffOrigin, type ServiceSpec, storageKind } from "../../spec/index.ts";
 import type { Protection, ReplicationSpec } from "../../spec/storage/protection-spec.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import {
@@ -10,6 +10,7 @@ import {
   type StorageMount,
 } from "../volumes/storage-mounts.ts";
 import { groupOfVolume } from "./groups.ts";
+import type { VolumeGroup } from "./volume-group.ts";
 
 /** Volumes that replicas mount together, of which at least one asks for a pool or is in one. */
 export type WantedGroup = {
@@ -35,6 +36,7 @@ export function canBePooled(spec: ServiceSpec, mount: StorageMount): boolean {
   return storageKind(mount.spec.driver) === "engine" && !isExternalVolume(spec, mount.name);
 }
 
+const indexes = new WeakMap<readonly WantedGroup[], ReadonlyMap<string, WantedGroup>>();
 const cache = new WeakMap<ClusterState, readonly WantedGroup[]>();
 
 export function wantedGroups(state: ClusterState): readonly WantedGroup[] {
@@ -42,7 +44,24 @@ export function wantedGroups(state: ClusterState): readonly WantedGroup[] {
 }
 
 export function wantedGroupOf(state: ClusterState, volume: string): WantedGroup | undefined {
-  return wantedGroups(state).find(({ volumes }) => volumes.includes(volume));
+  const index = indexes.getOrInsertComputed(
+    wantedGroups(state),
+    (groups) => new Map(groups.flatMap((group) => group.volumes.map((name) => [name, group]))),
+  );
+  return index.get(volume);
+}
+
+/** The services that mount a group's volumes, and all storage of those replicas. */
+export function usersOfGroup(
+  state: ClusterState,
+  { volumes }: VolumeGroup,
+): Pick<WantedGroup, "services" | "mounts" | "policy"> {
+  const parts = [...new Set(volumes.flatMap((name) => wantedGroupOf(state, name) ?? []))];
+  return {
+    services: parts.flatMap(({ services }) => services),
+    mounts: parts.flatMap(({ mounts }) => mounts),
+    policy: strictestPolicy(parts.flatMap(({ policy }) => policy ?? [])),
+  };
 }
 
 type Replica = {
@@ -77,7 +96,7 @@ function deriveGroups(state: ClusterState): readonly WantedGroup[] {
     groups.push({
       namespace: replica.spec.namespace,
       volumes: [...volumes].sort(),
-      policy: policies.length === 0 ? undefined : policies.reduce(stricterPolicy),
+      policy: strictestPolicy(policies),
       services: [...new Set([...replicas].map(({ spec }) => spec))],
       mounts: [...replicas].flatMap(({ mounts }) => mounts),
     });
@@ -89,9 +108,14 @@ function listReplicas(state: ClusterState): readonly Replica[] {
   const bySlot = Map.groupBy(allStorageMounts(state), ({ service, slot }) => `${service}#${slot}`);
   return [...bySlot.values()].flatMap((mounts) => {
     const spec = mounts[0] && state.services.get(mounts[0].service)?.spec;
-    if (spec === undefined || spec.removedAtEnd) return [];
+    // A one-off job must not pull the other volumes that it mounts into a group.
+    if (spec === undefined || spec.removedAtEnd || oneOffOrigin(spec) !== undefined) return [];
     return { spec, mounts, pooled: mounts.filter((mount) => canBePooled(spec, mount)) };
   });
+}
+
+function strictestPolicy(policies: readonly ReplicationSpec[]): ReplicationSpec | undefined {
+  return policies.length === 0 ? undefined : policies.reduce(stricterPolicy);
 }
 
 function stricterPolicy(a: ReplicationSpec, b: ReplicationSpec): ReplicationSpec {

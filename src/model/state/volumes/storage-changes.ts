@@ -5,6 +5,7 @@ import { editMap } from "../../../lib/persistent-map.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { volumesWithSource } from "../claims/claims.ts";
 import { type ClusterNode, type ClusterState } from "../cluster-state.ts";
+import { groupOfVolume } from "../replication/groups.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { currentUsers, storageOf } from "./storage.ts";
@@ -47,6 +48,7 @@ function chooseEvictions(state: ClusterState, storage: StorageRecords): readonly
   const unused = [...storage].filter(
     ([name, { locations }]) =>
       !mounted.has(name) &&
+      groupOfVolume(state, name) === undefined &&
       volumesWithSource(state, name).length === 0 &&
       locations.every((each) => currentUsers(state, each).length === 0),
   );

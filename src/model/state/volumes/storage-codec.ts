@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
+import { volumeGroupSchema } from "../replication/volume-group.ts";
 import { lossCauses, storageKinds } from "./storage-record.ts";
 
 const name = z.string().min(1).max(4_096);
@@ -83,5 +84,9 @@ export const storageCommandSchemas = [
     from: name.optional(),
     name: name.optional(),
   }),
-  z.object({ kind: z.literal("restore_storage"), records: z.array(storageRecordSchema) }),
+  z.object({
+    kind: z.literal("restore_storage"),
+    records: z.array(storageRecordSchema),
+    groups: z.array(volumeGroupSchema).optional(),
+  }),
 ] as const;

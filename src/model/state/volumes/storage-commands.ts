@@ -1,4 +1,5 @@
 import type { NodeId, TaskId } from "../../../lib/index.ts";
+import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { ImageVolume, StorageClaim, StorageKind, StorageRecord } from "./storage-record.ts";
 
 /** The commands that change storage records. */
@@ -47,4 +48,5 @@ export type StorageCommand =
   | {
       readonly kind: "restore_storage";
       readonly records: readonly (StorageRecord & { readonly name: string })[];
+      readonly groups?: readonly VolumeGroup[];
     };

@@ -1,0 +1,94 @@
+// Decides whether the tasks of a volume group could run on another node.
+
+import type { NodeId } from "../../../lib/index.ts";
+import { formatBytes } from "../../../lib/units.ts";
+import { networkShareId } from "../../spec/index.ts";
+import { matchesSelector } from "../../spec/pods/label-selector.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import { describeUnmetConstraint, findUnmetConstraint } from "../constraints.ts";
+import { memberStatus, type Observations } from "../observations.ts";
+import { selectableLabels } from "../scheduling/node-labels.ts";
+import { findLocation, isSharedWith } from "../volumes/storage.ts";
+import type { StorageMount } from "../volumes/storage-mounts.ts";
+import { locationOn } from "./groups.ts";
+import {
+  initialPoolBytes,
+  maxPoolsPerNode,
+  type PoolStatus,
+  type ReplicationReport,
+} from "./replication-report.ts";
+import type { VolumeGroup } from "./volume-group.ts";
+import { usersOfGroup } from "./wanted-groups.ts";
+
+type Cluster = { readonly state: ClusterState; readonly observations: Observations };
+
+/** Storage outside the pool that keeps the group's services on their node. */
+export function findPinnedStorage(
+  state: ClusterState,
+  group: VolumeGroup,
+): StorageMount | undefined {
+  return usersOfGroup(state, group).mounts.find((mount) => {
+    const location = group.volumes.includes(mount.name) ? undefined : findLocation(state, mount);
+    return (
+      location?.nodeId === group.primary &&
+      !isSharedWith(state, mount.name, location, networkShareId)
+    );
+  });
+}
+
+export function poolStatusOf(
+  { reports }: Observations,
+  { id }: VolumeGroup,
+  node: NodeId,
+): PoolStatus | undefined {
+  return reports.get(node)?.replication?.pools.find(({ group }) => group === id);
+}
+
+/** Why a node cannot take over a group's tasks now, as a clause about the node. */
+export function standbyProblem(
+  cluster: Cluster,
+  group: VolumeGroup,
+  id: NodeId,
+): string | undefined {
+  const { state, observations } = cluster;
+  const status = memberStatus(observations, id);
+  const problem = placementProblem(cluster, group, id);
+  if (problem !== undefined) return problem;
+  if (status !== "alive") return status === "left" ? "it has shut down" : `it is ${status}`;
+  if (state.nodes.get(id)?.isCordoned) return "it is cordoned";
+  if (group.retired.includes(id)) return "it is still deleting an earlier copy";
+  if (poolStatusOf(observations, group, id) !== undefined) return undefined;
+  const usedBytes = poolStatusOf(observations, group, group.primary)?.usedBytes ?? 0;
+  return newPoolProblem(observations.reports.get(id)?.replication, usedBytes);
+}
+
+/** The part of {@link standbyProblem} that does not pass by itself. */
+export function placementProblem(
+  { state, observations }: Cluster,
+  group: VolumeGroup,
+  id: NodeId,
+): string | undefined {
+  const node = state.nodes.get(id);
+  if (node === undefined) return "it was removed";
+  if (node.eligibility !== "active") return "it is draining";
+  const known = { node, report: observations.reports.get(id) };
+  const { services, mounts } = usersOfGroup(state, group);
+  const unmet = services.map((spec) => findUnmetConstraint(spec, known)).find(Boolean);
+  if (unmet !== undefined) return describeUnmetConstraint(unmet, known);
+  const isOutside = ({ binding }: StorageMount) =>
+    binding?.volume.record.nodes?.every((each) => !matchesSelector(each, selectableLabels(known)));
+  if (mounts.some(isOutside)) return "it is outside the volume's node affinity";
+  const other = group.volumes.find((name) => id !== group.primary && locationOn(state, name, id));
+  return other && `it has another replica's data of ${other}`;
+}
+
+/** Why a node with this report cannot get another pool for this much data, as a clause. */
+export function newPoolProblem(report: ReplicationReport | undefined, dataBytes: number) {
+  if (report === undefined) return "it has not yet reported whether it supports snapshots";
+  if (report.unsupported !== undefined) return report.unsupported.replace(/\.$/, "");
+  if (report.pools.length >= maxPoolsPerNode)
+    return `it has the maximum of ${maxPoolsPerNode} pools`;
+  const neededBytes = initialPoolBytes(dataBytes);
+  if (report.freeBytes >= neededBytes) return undefined;
+  return `it needs ${formatBytes(neededBytes)} of disk space for a pool, but has ${formatBytes(report.freeBytes)}`;
+}
