@@ -2,6 +2,8 @@ import type { NodeId } from "../../lib/index.ts";
 import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
 import { activeRolloutSpec, type ClusterState, templateOf } from "./cluster-state.ts";
 import { staticHostPorts } from "./held-resources.ts";
+import { groupsOf } from "./replication/groups.ts";
+import { usersOfGroup } from "./replication/wanted-groups.ts";
 import { areRevisionsEquivalent } from "./revision-equivalence.ts";
 import type { Task, TaskStatus } from "./task.ts";
 import { tasksOnNode } from "./task-indexes.ts";
@@ -32,7 +34,7 @@ export function imagesToPrefetch(
   return [...imagesOf(template).difference(known)];
 }
 
-/** Returns the images to prefetch for all tasks of a node. */
+/** Returns the images to prefetch for all tasks and standby copies of a node. */
 export function imagesToPrefetchOnNode(
   state: ClusterState,
   node: NodeId,
@@ -42,6 +44,12 @@ export function imagesToPrefetchOnNode(
   const known = new Map(statuses.map((status) => [status.taskId, status]));
   for (const task of tasksOnNode(state, node)) {
     for (const image of imagesToPrefetch(state, task, known.get(task.id))) images.add(image);
+  }
+  // A failover must not depend on a registry, or on the failed node's copy of a built image.
+  for (const group of groupsOf(state).values()) {
+    if (!group.standbys.includes(node)) continue;
+    for (const { template } of usersOfGroup(state, group).services)
+      for (const image of imagesOf(template)) images.add(image);
   }
   return images;
 }

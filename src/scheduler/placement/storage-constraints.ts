@@ -20,6 +20,7 @@ import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import { awaitSoleUse, claimConstraints } from "./claim-constraints.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
+import { poolConstraints } from "./pool-constraints.ts";
 import { awaitPreviousWriters } from "./previous-writers.ts";
 import { findStorageSharers, findVolumeSharers } from "./shared-volumes.ts";
 import {
@@ -145,8 +146,9 @@ function locateMount(
   if (locations.length > 0) return [recordedConstraint(view, mount, locations)];
   const claimant = usages.claimantOf(mount);
   if (claimant !== undefined) return [pinToData(view, mount.name, [claimant])];
+  if (mount.kind === "image" || mount.isRoaming) return [];
   if (mount.kind !== "path")
-    return mount.kind === "image" || mount.isRoaming ? [] : findVolume(view, replica, mount);
+    return [...findVolume(view, replica, mount), ...poolConstraints(view, mount)];
   // On nodes outside a volume's affinity, the path holds other data.
   if (mount.binding?.volume.record.nodes) return [];
   return findPath(view, replica, { name: mount.name, mount: mount.spec, data: mount });

@@ -1,0 +1,85 @@
+// Begins automatic failovers, and takes every failover through fencing and the choice of a standby.
+
+import { memberStatus } from "../../../model/state/index.ts";
+import {
+  failoverCandidates,
+  failoverProblem,
+  isPrimaryLost,
+} from "../../../model/state/replication/failover-rules.ts";
+import type { GroupChange } from "../../../model/state/replication/group-commands.ts";
+import { compareSnapshots } from "../../../model/state/replication/groups.ts";
+import type {
+  GroupOperation,
+  OperationRequest,
+  VolumeGroup,
+} from "../../../model/state/replication/volume-group.ts";
+import { isDown, mayRetry } from "./conditions.ts";
+import type { PlanInput } from "./plan-input.ts";
+
+/** How long an offer waits for better ones. */
+const offerWaitMs = 5_000;
+/** How long the failover waits for any offer. */
+const offerTimeoutMs = 60_000;
+
+type Failover = GroupOperation & {
+  readonly request: Extract<OperationRequest, { kind: "failover" }>;
+};
+
+export function planFailover(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
+  const { operation } = group;
+  if (operation?.request.kind !== "failover" || operation.phase === "promoting")
+    return planBegin(input, group);
+  const failover = { ...operation, request: operation.request };
+  if (operation.isAutomatic && hasReturned(input, group))
+    return { kind: "abort", operation: operation.id, error: "The primary came back in time." };
+  if (operation.phase === "choosing") return choose(input, group, failover);
+  return isFenced(input, group, failover) ? { kind: "fenced", operation: operation.id } : undefined;
+}
+
+function planBegin(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
+  const { isActive, operation, primary } = group;
+  const cannotActivate = !isActive && operation === undefined;
+  if (!isDown(input, primary) && !isPrimaryLost(input.state, group) && !cannotActivate)
+    return undefined;
+  // Before an epoch is active, the standbys in sync have all its data, so the policy plays no part.
+  if (isActive && failoverProblem(input, group) !== undefined) return undefined;
+  const candidates = isActive
+    ? failoverCandidates(input, group)
+    : group.inSync.filter((node) => memberStatus(input.observations, node) === "alive");
+  if (candidates.length === 0 || !mayRetry(input, group, "failover")) return undefined;
+  return { kind: "begin", request: { kind: "failover", candidates }, isAutomatic: true };
+}
+
+function hasReturned({ state, observations }: PlanInput, group: VolumeGroup): boolean {
+  const isAlive = memberStatus(observations, group.primary) === "alive";
+  return isAlive && group.isActive && !isPrimaryLost(state, group);
+}
+
+/** Whether the primary can no longer write, without its own word for it. */
+function isFenced(input: PlanInput, { primary, fence }: VolumeGroup, { id, request }: Failover) {
+  const { state, observations, hasLasted } = input;
+  const isMember = state.nodes.has(primary);
+  const isAlive = isMember && memberStatus(observations, primary) === "alive";
+  if (request.isPrimaryOff && !isAlive) return true;
+  // Removing a node asserts that it is off. A lease is awaited all the same, if there is one.
+  if (!fence?.isConfirmed) return !isMember;
+  // The watchdog needs the engine to end the containers.
+  if (isAlive && observations.reports.get(primary)?.isEngineSilent) return false;
+  return hasLasted(`operation ${id} is fencing`, fence.leaseMs);
+}
+
+function choose(
+  { hasLasted }: PlanInput,
+  { inSync }: VolumeGroup,
+  { id, request, offers = [] }: Failover,
+): GroupChange | undefined {
+  const [best] = offers
+    .flatMap(({ node, snapshot }) => (snapshot === undefined ? [] : { node, snapshot }))
+    .filter(({ node }) => request.acceptsLoss || inSync.includes(node))
+    .sort((a, b) => compareSnapshots(b.snapshot, a.snapshot));
+  const waitMs = best === undefined ? offerTimeoutMs : offerWaitMs;
+  const isComplete = offers.length === request.candidates.length;
+  if (!isComplete && !hasLasted(`operation ${id} is choosing`, waitMs)) return undefined;
+  if (best !== undefined) return { kind: "promote", operation: id, ...best };
+  return { kind: "abort", operation: id, error: "No standby offered a usable copy." };
+}

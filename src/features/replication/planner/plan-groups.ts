@@ -1,0 +1,82 @@
+// The leader's decisions about volume groups, as a pure function of the cluster.
+
+import { defaultReplication } from "../../../model/spec/storage/protection-spec.ts";
+import { memberStatus, sameValue } from "../../../model/state/index.ts";
+import { groupLeaseMs, isPrimaryLost } from "../../../model/state/replication/failover-rules.ts";
+import {
+  type GroupChange,
+  type GroupCommand,
+  updateGroup,
+} from "../../../model/state/replication/group-commands.ts";
+import { groupsOf, isDeleted } from "../../../model/state/replication/groups.ts";
+import { findPinnedStorage } from "../../../model/state/replication/standby-rules.ts";
+import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
+import { usersOfGroup, wantedGroups } from "../../../model/state/replication/wanted-groups.ts";
+import { chooseMoveTarget, chooseStandbys } from "./choose-standbys.ts";
+import { isDown, mayRetry } from "./conditions.ts";
+import { planConversion, planNewGroup } from "./plan-conversions.ts";
+import { planFailover } from "./plan-failover.ts";
+import type { PlanInput } from "./plan-input.ts";
+
+/** Returns at most one command for each group. */
+export function planGroups(input: PlanInput): readonly GroupCommand[] {
+  const updates = [...groupsOf(input.state).values()].flatMap((group) => {
+    const change = isDeleted(group) ? undefined : planGroup(input, group);
+    return change === undefined ? [] : updateGroup(group, change);
+  });
+  const created = wantedGroups(input.state).flatMap((wanted) => planNewGroup(input, wanted) ?? []);
+  return [...updates, ...created];
+}
+
+function planGroup(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
+  const { state, observations } = input;
+  const failover = planFailover(input, group);
+  if (failover !== undefined) return failover;
+  if (group.operation !== undefined) return planAbort(input, group);
+  if (group.epoch === 0) return planConversion(input, group);
+  // While the primary is in doubt, every standby and the lease that it confirmed must stay.
+  const isAlive = memberStatus(observations, group.primary) === "alive";
+  if (!isAlive || !group.isActive || isPrimaryLost(state, group)) return undefined;
+  return planConfiguration(input, group) ?? planConversion(input, group) ?? planDrain(input, group);
+}
+
+/** Ends a planned operation that cannot complete, or whose cause has gone. */
+function planAbort(input: PlanInput, { operation, primary }: VolumeGroup): GroupChange | undefined {
+  if (operation?.phase !== "preparing" && operation?.phase !== "stopping") return undefined;
+  const { id, request, isAutomatic, phase } = operation;
+  const { nodes } = input.state;
+  const down = [primary, ...("to" in request ? [request.to] : [])].find((node) =>
+    isDown(input, node),
+  );
+  if (down !== undefined)
+    return { kind: "abort", operation: id, error: `${nodes.get(down)?.name} went down.` };
+  const isDrain = isAutomatic && request.kind === "move" && phase === "preparing";
+  if (!isDrain || nodes.get(primary)?.eligibility === "drain") return undefined;
+  return { kind: "abort", operation: id, error: "The drain was cancelled." };
+}
+
+function planConfiguration(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
+  const { state, voters } = input;
+  const { services, policy: wanted } = usersOfGroup(state, group);
+  // Removing a service keeps the copies. Removing the setting from a service drops them.
+  const unwanted = services.length > 0 && { copies: defaultReplication.copies };
+  const policy = wanted ?? { ...group.policy, ...unwanted };
+  const standbys = chooseStandbys(input, group, policy.copies.count - 1);
+  // A lease costs availability, which only a possible failover makes up for.
+  const needed = findPinnedStorage(state, group)
+    ? undefined
+    : groupLeaseMs(policy, services, voters);
+  // The tasks of a removed service may still be stopping, and keep their time for that.
+  const leaseMs = services.length === 0 ? group.fence?.leaseMs : needed;
+  const before = { policy: group.policy, standbys: group.standbys, leaseMs: group.fence?.leaseMs };
+  if (sameValue(before, { policy, standbys, leaseMs })) return undefined;
+  return { kind: "configure", policy, standbys, ...(leaseMs !== undefined && { leaseMs }) };
+}
+
+function planDrain(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
+  const { state } = input;
+  if (state.nodes.get(group.primary)?.eligibility !== "drain") return undefined;
+  if (findPinnedStorage(state, group) || !mayRetry(input, group, "move")) return undefined;
+  const to = chooseMoveTarget(input, group);
+  return to && { kind: "begin", request: { kind: "move", to }, isAutomatic: true };
+}

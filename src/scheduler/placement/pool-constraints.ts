@@ -1,0 +1,32 @@
+// Places a new volume with copies or snapshots on a node that can have a pool.
+
+import { findLocation, type StorageMount } from "../../model/state/index.ts";
+import { newPoolProblem } from "../../model/state/replication/standby-rules.ts";
+import { wantedGroupOf } from "../../model/state/replication/wanted-groups.ts";
+import type { SchedulerView } from "../scheduler-view.ts";
+import type { StorageConstraint } from "./storage-search.ts";
+
+/** For a mount without a location. Each cause excludes the nodes that have it. */
+export function poolConstraints(view: SchedulerView, { name }: StorageMount): StorageConstraint[] {
+  const wanted = wantedGroupOf(view.state, name);
+  const isLocated = (mount: StorageMount) =>
+    wanted?.volumes.includes(mount.name) && findLocation(view.state, mount) !== undefined;
+  if (wanted === undefined || wanted.mounts.some(isLocated)) return [];
+  const nodes = view.nodesInOrder.map(({ node: { id } }) => {
+    const report = view.report(id)?.replication;
+    const isAwaited = report === undefined;
+    return {
+      id,
+      isAwaited,
+      cause: isAwaited && view.assumesAcks ? undefined : newPoolProblem(report, 0),
+    };
+  });
+  return [...Map.groupBy(nodes, ({ cause }) => cause)].flatMap(([cause, [first]]) => {
+    if (cause === undefined) return [];
+    return {
+      nodes: nodes.filter((each) => each.cause !== cause).map(({ id }) => id),
+      why: `the volume ${name} needs a pool, and ${cause}`,
+      ...(first?.isAwaited && { wait: "locating_storage" as const }),
+    };
+  });
+}
