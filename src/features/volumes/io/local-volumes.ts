@@ -19,7 +19,7 @@ import {
   nodeName,
   volumeLocationNodes,
 } from "../../../model/state/index.ts";
-import { removalRefusal } from "../deletion.ts";
+import { isLeftoverCopy, removalRefusal } from "../deletion.ts";
 import { volumeView } from "../volume-views.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
 
@@ -66,6 +66,17 @@ export class LocalVolumes {
     return await Array.fromAsync(volumes, (each) =>
       this.#buildView(each, users.get(each.name) ?? [], options),
     );
+  }
+
+  /** @throws Error unless this node has the volume's current and complete data. */
+  async requireCurrent(name: string, options: Abortable): Promise<VolumeView> {
+    const [view] = await this.views(name, options);
+    if (view === undefined || view.status === "lost")
+      throw new Error("Its data is missing. Restore or reset the volume.");
+    if (view.status === "incomplete")
+      throw new Error("It is an incomplete copy. Repeat the copy or import.");
+    if (isLeftoverCopy(view)) throw new Error("It is no longer the current copy.");
+    return view;
   }
 
   /** @throws ApiError `conflict` if the volume is in use. */

@@ -2,18 +2,11 @@
 
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import {
-  type Abortable,
-  codeOf,
-  isFarAhead,
-  messageOf,
-  type NodeId,
-  pluralize,
-} from "../../../lib/index.ts";
+import { type Abortable, codeOf, isFarAhead, type NodeId, pluralize } from "../../../lib/index.ts";
 import { createAtomic, createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
-import { nextDueMs, parseCron, type VolumeSettings } from "../../../model/spec/index.ts";
+import { type VolumeSettings } from "../../../model/spec/index.ts";
 import {
   allStorageMounts,
   isLocalVolume,
@@ -23,12 +16,12 @@ import {
   volumeLocationNodes,
   volumesOfTask,
 } from "../../../model/state/index.ts";
-import { isLeftoverCopy } from "../deletion.ts";
+import { type CronJob, CronRunner } from "../cron-runner.ts";
 import { dataLineage, expiredArchives } from "../export-retention.ts";
 import { inspectArchiveFile, writeArchiveFile } from "./archive-file.ts";
 import type { VolumeContext } from "./find-volumes.ts";
 import type { LocalVolumes } from "./local-volumes.ts";
-import { activeTasks, jobRefusal, nodesSharing } from "./volume-locks.ts";
+import { findReadBlocker, nodesSharing } from "./volume-locks.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
 type Plan = NonNullable<VolumeSettings["export"]> & {
@@ -38,17 +31,6 @@ type Plan = NonNullable<VolumeSettings["export"]> & {
   readonly sinceMs: number;
 };
 
-/** An export that is due and has not succeeded yet. */
-type Pending = {
-  /** Monotonic, ms. */
-  readonly notBeforeMs: number;
-  readonly failures: number;
-};
-
-/** Few, because each attempt may stop the tasks. After the last, the next due time is awaited. */
-const retryDelaysMs = [60_000, 300_000, 1_500_000];
-/** An export waits for a busy volume without limit, but is reported as failed after this time. */
-const busyWarningMs = 600_000;
 const maxCauseLength = 150;
 const stamp = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar\.gz$/;
 
@@ -56,22 +38,20 @@ const stamp = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.tar\.gz$/;
 export class ScheduledExports {
   readonly #context: VolumeContext;
   readonly #local: LocalVolumes;
-  /** By plan: the time up to which due exports have been handled; wall clock, ms. */
-  #doneUntilMs = new Map<string, number>();
-  readonly #pending = new Map<string, Pending>();
-  /** By plan: why the last export on this node failed. */
-  readonly #failures = new Map<string, string>();
+  readonly #runner: CronRunner;
 
   constructor(context: VolumeContext, local: LocalVolumes) {
     this.#context = context;
     this.#local = local;
+    this.#runner = new CronRunner(context.clock);
   }
 
   /** Shown in `skein status`, because backup events are rarely read until the backup is needed. */
   warnings(): readonly NodeWarning[] {
-    if (this.#failures.size === 0) return [];
+    const { failures } = this.#runner;
+    if (failures.size === 0) return [];
     return [...this.#plans()].flatMap(([key, { volume }]) => {
-      const cause = this.#failures.get(key)?.replace(/\.$/, "");
+      const cause = failures.get(key)?.slice(0, maxCauseLength).replace(/\.$/, "");
       const subject = `the last export of the volume ${volume} has failed.`;
       return cause === undefined
         ? []
@@ -81,30 +61,10 @@ export class ScheduledExports {
     });
   }
 
-  /** Runs the exports that are due. One export covers any number of missed times. */
   async runDue(options: Abortable): Promise<void> {
-    const { clock, isSettled } = this.#context;
-    if (!isSettled.get()) return;
-    const doneUntilMs = new Map<string, number>();
-    for (const [key, plan] of this.#plans()) {
-      const markMs = this.#doneUntilMs.get(key);
-      const afterMs =
-        markMs === undefined || isFarAhead(markMs, clock.now())
-          ? await this.#lastExportMs(plan)
-          : markMs;
-      const parsed = parseCron(plan.cron);
-      const dueMs =
-        parsed.kind === "valid" ? nextDueMs(parsed.cron, plan.timezone, afterMs) : undefined;
-      const nowMs = clock.now();
-      const isDue = dueMs !== undefined && dueMs <= nowMs;
-      if (isDue) this.#enqueue(key, plan);
-      await this.#attempt(key, plan, options);
-      doneUntilMs.set(key, isDue ? nowMs : afterMs);
-    }
-    this.#doneUntilMs = doneUntilMs;
-    for (const byPlan of [this.#failures, this.#pending]) {
-      for (const key of byPlan.keys()) if (!doneUntilMs.has(key)) byPlan.delete(key);
-    }
+    if (!this.#context.isSettled.get()) return;
+    const jobs = [...this.#plans()].map(([key, plan]) => [key, this.#toJob(plan)] as const);
+    await this.#runner.runDue(new Map(jobs), options);
   }
 
   /** Returns the plans of all nodes. A shared volume is exported by only one of them. */
@@ -141,77 +101,42 @@ export class ScheduledExports {
     );
   }
 
-  #enqueue(key: string, plan: Plan): void {
-    const { self, clock, isLeader } = this.#context;
-    if (plan.node === self) {
-      const notBeforeMs = Math.min(
-        this.#pending.get(key)?.notBeforeMs ?? Infinity,
-        clock.monotonic(),
-      );
-      this.#pending.set(key, { notBeforeMs, failures: 0 });
-      return;
-    }
-    this.#pending.delete(key);
-    this.#failures.delete(key);
-    if (isLeader.get() && isNodeDown(this.#context, plan.node))
-      this.#reportFailure(key, plan, "The node is not responding.");
-  }
-
-  async #attempt(key: string, plan: Plan, options: Abortable): Promise<void> {
-    const { self, clock, recordEvent } = this.#context;
-    const pending = this.#pending.get(key);
-    if (pending === undefined || pending.notBeforeMs > clock.monotonic() || plan.node !== self)
-      return;
-    const busy = this.#findBlocker(plan);
-    if (busy !== undefined) {
-      const isLate = clock.monotonic() - pending.notBeforeMs > busyWarningMs;
-      if (isLate && !this.#failures.has(key)) this.#reportFailure(key, plan, busy);
-      return;
-    }
-    this.#pending.delete(key);
-    try {
-      const path = await this.#export(plan, options);
-      const extra = (await this.#rotate(plan, path)) - plan.keep;
-      const kept =
-        extra > 0
-          ? ` Its data was reset or has shrunk, so rotation keeps ${pluralize(extra, "older archive")}.`
-          : "";
-      this.#failures.delete(key);
+  #toJob(plan: Plan): CronJob {
+    const { self, state, isLeader, recordEvent } = this.#context;
+    const { volume, node, cron, timezone } = plan;
+    const onFailure = (cause: string) =>
       recordEvent(
-        "VolumeExported",
-        plan.volume,
-        `${plan.volume} on ${this.#local.node} was exported to ${path}.${kept}`,
+        "VolumeExportFailed",
+        volume,
+        `${volume} on ${nodeName(state.get(), node)} was not exported; earlier archives are kept, and the export will be tried again. ${cause}`,
       );
-    } catch (error) {
-      options.signal.throwIfAborted();
-      const delayMs = retryDelaysMs[pending.failures];
-      if (delayMs !== undefined)
-        this.#pending.set(key, {
-          notBeforeMs: clock.monotonic() + delayMs,
-          failures: pending.failures + 1,
-        });
-      this.#reportFailure(key, plan, messageOf(error));
-    }
+    const reportIfDown = () => {
+      if (isLeader.get() && isNodeDown(this.#context, node))
+        onFailure("The node is not responding.");
+    };
+    return {
+      cron,
+      timezone,
+      lastRunMs: () => this.#lastExportMs(plan),
+      onDueElsewhere: node === self ? undefined : reportIfDown,
+      findBlocker: () => findReadBlocker(this.#context, plan),
+      run: (options) => this.#exportAndRotate(plan, options),
+      onFailure,
+    };
   }
 
-  #reportFailure(key: string, { volume, node }: Plan, cause: string): void {
-    const { self, state, recordEvent } = this.#context;
-    if (node === self) this.#failures.set(key, cause.slice(0, maxCauseLength));
-    recordEvent(
-      "VolumeExportFailed",
-      volume,
-      `${volume} on ${nodeName(state.get(), node)} was not exported; earlier archives are kept, and the export will be tried again. ${cause}`,
+  async #exportAndRotate(plan: Plan, options: Abortable): Promise<void> {
+    const path = await this.#export(plan, options);
+    const extra = (await this.#rotate(plan, path)) - plan.keep;
+    const kept =
+      extra > 0
+        ? ` Its data was reset or has shrunk, so rotation keeps ${pluralize(extra, "older archive")}.`
+        : "";
+    this.#context.recordEvent(
+      "VolumeExported",
+      plan.volume,
+      `${plan.volume} on ${this.#local.node} was exported to ${path}.${kept}`,
     );
-  }
-
-  /** Both causes end with a change of the state, which triggers the next attempt. */
-  #findBlocker({ volume, node, stops }: Plan): string | undefined {
-    const lock = this.#context.state
-      .get()
-      .volumeLocks?.find(({ volumes, nodes }) => volumes.includes(volume) && nodes.includes(node));
-    if (lock !== undefined) return `It is being ${lock.purpose}.`;
-    const where = { volumes: [volume], nodes: nodesSharing(this.#context, volume, node) };
-    return stops ? jobRefusal(activeTasks(this.#context, where)) : undefined;
   }
 
   async #export(plan: Plan, options: Abortable): Promise<string> {
@@ -229,12 +154,7 @@ export class ScheduledExports {
   }
 
   async #checkSource({ volume, stops }: Plan, options: Abortable): Promise<void> {
-    const [view] = await this.#local.views(volume, options);
-    if (view === undefined || view.status === "lost")
-      throw new Error("Its data is missing. Restore or reset the volume.");
-    if (view.status === "incomplete")
-      throw new Error("It is an incomplete copy. Repeat the copy or import.");
-    if (isLeftoverCopy(view)) throw new Error("It is no longer the current copy.");
+    const view = await this.#local.requireCurrent(volume, options);
     if (stops && view.kind === "memory") {
       throw new Error("It is in memory and would be empty after a stop: remove `stop`.");
     }
@@ -279,14 +199,14 @@ export class ScheduledExports {
   }
 
   /**
-   * Returns the time of the newest archive, or now if there is none. It is never before the
+   * Returns the time of the newest archive, or Infinity if there is none. It is never before the
    * service's creation, so that after a restore the empty volume does not immediately replace an
    * archive.
    */
   async #lastExportMs(plan: Plan): Promise<number> {
-    const { self, clock } = this.#context;
+    const { self } = this.#context;
     const [newest] = plan.node === self ? await this.#archives(plan).catch(() => []) : [];
-    return Math.min(Math.max(newest?.atMs ?? Infinity, plan.sinceMs), clock.now());
+    return Math.max(newest?.atMs ?? Infinity, plan.sinceMs);
   }
 
   /** Lists archives, newest first. Any that a wrong clock has dated in the future come last. */

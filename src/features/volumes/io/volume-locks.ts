@@ -190,6 +190,20 @@ export function nodesSharing(
   return isShared ? [...state.get().nodes.keys()] : [node];
 }
 
+/** Why an export or backup has to wait. Both causes end with a change of the state. */
+export function findReadBlocker(
+  deps: VolumeDeps,
+  read: { readonly volume: string; readonly node: NodeId; readonly stops?: boolean | undefined },
+): string | undefined {
+  const { volume, node, stops } = read;
+  const lock = deps.state
+    .get()
+    .volumeLocks?.find(({ volumes, nodes }) => volumes.includes(volume) && nodes.includes(node));
+  if (lock !== undefined) return `It is being ${lock.purpose}.`;
+  const where = { volumes: [volume], nodes: nodesSharing(deps, volume, node) };
+  return stops ? jobRefusal(activeTasks(deps, where)) : undefined;
+}
+
 /** A lock stops no job, so it cannot be taken while one of these tasks belongs to a job. */
 export function jobRefusal(tasks: readonly Task[]): string | undefined {
   const job = tasks.find(({ run }) => run !== undefined);
