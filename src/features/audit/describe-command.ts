@@ -147,6 +147,7 @@ function describeClusterCommand(
     case "update_volume_group":
     case "reset_storage":
     case "adopt_storage":
+    case "record_backup":
     case "alias_storage":
     case "restore_storage":
     case "recover":

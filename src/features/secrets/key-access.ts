@@ -1,6 +1,7 @@
-// Decides which secrets a node may decrypt: those that its tasks and its proxy need.
+// Decides which secrets a node may decrypt: those that its tasks, backups and proxy need.
 
 import type { NodeId } from "../../lib/index.ts";
+import { backupSecretsOn } from "../../model/state/backups/volume-backups.ts";
 import {
   type ClusterState,
   findValueVersion,
@@ -37,6 +38,10 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
       const body = findValueVersion(state, reference)?.body;
       if (body?.kind === "sealed") keys.add(body.key);
     }
+  }
+  for (const name of backupSecretsOn(state, node)) {
+    const body = findValueVersion(state, { kind: "secret", name })?.body;
+    if (body?.kind === "sealed") keys.add(body.key);
   }
   // Every node serves every host name.
   for (const { record } of state.https?.hosts.values() ?? []) {

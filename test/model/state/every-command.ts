@@ -214,6 +214,13 @@ const script: Script = {
   suspend_schedule: () => [{ service: job, isSuspended: true, nowMs }],
   bind_volume: () => [{ taskId: writer.id, volume }],
   claim_storage: () => [{ taskId: writer.id, claims: [{ name: volume, hasData: true }] }],
+  record_backup: ({ clusterId: cluster }) => [
+    {
+      name: volume,
+      nodeId: first,
+      status: { lineage: "a1", cluster, repository: "/mnt/backup", sinceMs: nowMs },
+    },
+  ],
   mark_storage: () => [{ name: volume, nodeId: first, isMissing: true }],
   reset_storage: () => [{ name: volume, nodes: [first] }],
   adopt_storage: () => [

@@ -205,7 +205,7 @@ export function findReadBlocker(
 }
 
 /** A lock stops no job, so it cannot be taken while one of these tasks belongs to a job. */
-export function jobRefusal(tasks: readonly Task[]): string | undefined {
+function jobRefusal(tasks: readonly Task[]): string | undefined {
   const job = tasks.find(({ run }) => run !== undefined);
   return job && `The job ${job.service} is using the volume. Wait until it has finished.`;
 }

@@ -54,6 +54,8 @@ export function applyStorage(state: ClusterState, command: StorageCommand): Appl
       return claimStorage(state, command);
     case "mark_storage":
       return markStorage(state, command);
+    case "record_backup":
+      return recordBackup(state, command);
     case "reset_storage":
       return rejectIfLocked(state, command.name) ?? resetStorage(state, command);
     case "adopt_storage":
@@ -139,6 +141,7 @@ export function applyClaim(
         users,
         hasData: hasData || before?.hasData === true,
         ...details,
+        ...(before?.backup && { backup: before.backup }),
       };
   const locations =
     before === undefined
@@ -169,6 +172,21 @@ function markStorage(state: ClusterState, command: CommandOf<"mark_storage">): A
       ...(imageVolumes && { imageVolumes }),
     };
   });
+  return accepted(withRecords(state, [[name, { ...record, locations }]]));
+}
+
+function recordBackup(state: ClusterState, command: CommandOf<"record_backup">): ApplyResult {
+  const { name, nodeId, lineage, status } = command;
+  const record = storageOf(state).get(name);
+  if (!record?.locations.some((each) => each.nodeId === nodeId && each.backup?.lineage === lineage))
+    return rejected(
+      state,
+      "stale",
+      `Volume ${name} was moved or reset in the meantime. Try again.`,
+    );
+  const locations = record.locations.map((each) =>
+    each.nodeId === nodeId ? { ...each, backup: status } : each,
+  );
   return accepted(withRecords(state, [[name, { ...record, locations }]]));
 }
 

@@ -104,6 +104,7 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
     case "mark_storage":
     case "reset_storage":
     case "adopt_storage":
+    case "record_backup":
     case "alias_storage":
     case "restore_storage":
       return applyStorage(state, command);

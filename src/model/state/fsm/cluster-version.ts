@@ -141,7 +141,8 @@ const versionGates: readonly {
   {
     rules: storageMinVersion,
     name: "A storage record",
-    appliesTo: ({ kind }) => kind.endsWith("_storage") || kind.endsWith("_volume_group"),
+    appliesTo: ({ kind }) =>
+      kind.endsWith("_storage") || kind === "record_backup" || kind.endsWith("_volume_group"),
   },
   {
     rules: storageMinVersion,

@@ -65,7 +65,8 @@ export function relocate(
     volume,
     users,
     imageVolumes,
-  }: Pick<StorageLocation, "slot" | "volume" | "users" | "imageVolumes">,
+    backup,
+  }: Pick<StorageLocation, "backup" | "slot" | "volume" | "users" | "imageVolumes">,
   { id, name }: ClusterNode,
 ): StorageLocation {
   return {
@@ -75,6 +76,7 @@ export function relocate(
     nodeName: name,
     users,
     hasData: true,
+    ...(backup && { backup }),
     ...(imageVolumes && {
       imageVolumes: imageVolumes.map(({ identity: _identity, ...each }) => each),
     }),

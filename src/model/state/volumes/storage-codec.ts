@@ -1,6 +1,7 @@
 // Schemas of storage records and of the storage commands in the Raft log.
 
 import { z } from "zod";
+import { backupStatusSchema } from "../backups/backup-status.ts";
 import { nodeIdSchema, serviceKeySchema, taskIdSchema } from "../fsm/id-schemas.ts";
 import { volumeGroupSchema } from "../replication/volume-group.ts";
 import { lossCauses, storageKinds } from "./storage-record.ts";
@@ -47,6 +48,7 @@ export const storageRecordSchema = z.object({
       users: z.array(serviceKeySchema),
       hasData: z.boolean(),
       lost: z.enum(lossCauses).optional(),
+      backup: backupStatusSchema.optional(),
       ...details,
     }),
   ),
@@ -64,6 +66,13 @@ export const storageCommandSchemas = [
     nodeId: nodeIdSchema,
     isMissing: z.boolean(),
     identities: z.array(z.object({ source: name, identity: name })).optional(),
+  }),
+  z.object({
+    kind: z.literal("record_backup"),
+    name,
+    nodeId: nodeIdSchema,
+    lineage: name.optional(),
+    status: backupStatusSchema,
   }),
   z.object({ kind: z.literal("reset_storage"), name, nodes: z.array(nodeIdSchema) }),
   z.object({

@@ -1,4 +1,5 @@
 import type { NodeId, TaskId } from "../../../lib/index.ts";
+import type { BackupStatus } from "../backups/backup-status.ts";
 import type { VolumeGroup } from "../replication/volume-group.ts";
 import type { ImageVolume, StorageClaim, StorageKind, StorageRecord } from "./storage-record.ts";
 
@@ -18,6 +19,15 @@ export type StorageCommand =
       readonly isMissing: boolean;
       /** For volumes and paths whose identity is not recorded, as after a move. */
       readonly identities?: readonly { readonly source: string; readonly identity: string }[];
+    }
+  /** Sets the status of the off-site backups of a node's data. */
+  | {
+      readonly kind: "record_backup";
+      readonly name: string;
+      readonly nodeId: NodeId;
+      /** The lineage that the data is expected to have now. */
+      readonly lineage?: string;
+      readonly status: BackupStatus;
     }
   /** Discards the locations on these nodes, so that their users start empty. Deletes no files. */
   | { readonly kind: "reset_storage"; readonly name: string; readonly nodes: readonly NodeId[] }

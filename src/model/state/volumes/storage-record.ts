@@ -1,4 +1,5 @@
 import type { NodeId, ServiceKey } from "../../../lib/index.ts";
+import type { BackupStatus } from "../backups/backup-status.ts";
 
 /**
  * Storage records by name. The names of the kinds cannot collide:
@@ -51,6 +52,7 @@ export type StorageLocation = {
   readonly lost?: (typeof lossCauses)[number];
   /** A node that imported a backup while this one was down. It takes over if this one is removed. */
   readonly replacement?: NodeId;
+  readonly backup?: BackupStatus;
 } & LocationDetails;
 
 /** The part of a location that only its node can determine. */

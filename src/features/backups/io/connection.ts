@@ -1,0 +1,69 @@
+// Turns a repository's address and credentials into the arguments and environment of restic.
+
+import { randomUUID } from "node:crypto";
+import { closeSync, openSync, readlinkSync, unlinkSync, writeFileSync } from "node:fs";
+import type { Credentials } from "../credentials.ts";
+import { BackupError } from "../errors.ts";
+
+const hostAlias = "repository";
+const sshOptions = [
+  "BatchMode=yes",
+  "IdentitiesOnly=yes",
+  "PreferredAuthentications=publickey",
+  "StrictHostKeyChecking=yes",
+  "GlobalKnownHostsFile=/dev/null",
+  "UpdateHostKeys=no",
+  "CheckHostIP=no",
+  `HostKeyAlias=${hostAlias}`,
+  "ConnectTimeout=30",
+  "ServerAliveInterval=30",
+  "LogLevel=ERROR",
+];
+
+/** The result is valid until `files` is disposed. No argument contains a credential. */
+export function prepareConnection(
+  address: string,
+  credentials: Credentials,
+  files: DisposableStack,
+) {
+  const { CA_CERTIFICATE, SSH_PRIVATE_KEY = "", SSH_HOST_KEY = "", ...variables } = credentials;
+  const args = CA_CERTIFICATE ? ["--cacert", createMemoryFile(CA_CERTIFICATE, files)] : [];
+  if (address.startsWith("sftp:")) {
+    const options = [
+      ...sshOptions,
+      `IdentityFile=${createMemoryFile(SSH_PRIVATE_KEY, files)}`,
+      `UserKnownHostsFile=${createMemoryFile(formatKnownHosts(SSH_HOST_KEY, address), files)}`,
+    ].map((option) => `-o${option}`);
+    const command = `ssh -F /dev/null ${options.join(" ")} -s ${sshDestination(address)} sftp`;
+    args.push("--option", `sftp.command=${command}`);
+  }
+  return { args, env: { ...variables, RESTIC_REPOSITORY: address } };
+}
+
+function sshDestination(address: string): string {
+  const [, login = "", port = "22"] =
+    /^sftp:\/\/([^/]+?)(?::(\d+))?\//.exec(address) ?? /^sftp:([^:]+):/.exec(address) ?? [];
+  return `-p ${port} -- ${login.replace(/[[\]]/g, "")}`;
+}
+
+/** Accepts public keys, and the lines of `ssh-keyscan` or `known_hosts`. */
+function formatKnownHosts(text: string, address: string): string {
+  const keys = text.match(/(?:ssh|ecdsa)-[\w-]+ AAAA[\w+/=]+/g);
+  if (keys !== null) return keys.map((key) => `${hostAlias} ${key}`).join("\n");
+  throw new BackupError(
+    "invalid",
+    `SSH_HOST_KEY in the secret for ${address} is not a public key. Copy it from /etc/ssh/ssh_host_ed25519_key.pub on the server.`,
+  );
+}
+
+/**
+ * Returns the path of a file in memory that has no name, so that not even a crash leaves it behind.
+ * It leads through this process, because ssh closes inherited descriptors.
+ */
+function createMemoryFile(text: string, files: DisposableStack): string {
+  const path = `/dev/shm/skein-${randomUUID()}`;
+  const descriptor = files.adopt(openSync(path, "wx", 0o600), closeSync);
+  unlinkSync(path);
+  writeFileSync(descriptor, `${text.replaceAll("\\n", "\n").trim()}\n`);
+  return `/proc/${readlinkSync("/proc/self")}/fd/${descriptor}`;
+}

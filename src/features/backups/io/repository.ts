@@ -1,0 +1,282 @@
+// The operations on a restic repository, alike for restic 0.14 and later.
+
+import { execFile } from "node:child_process";
+import { lstatSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
+import { promisify } from "node:util";
+import { z } from "zod";
+import { type Abortable, backoffMs, type Clock, codeOf } from "../../../lib/index.ts";
+import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
+import { toolEnvironment } from "../../../lib/io/run-tool.ts";
+import { findRepositoryProblem } from "../../../model/spec/storage/protection.ts";
+import { type Credentials, parseCredentials, redactCredentials } from "../credentials.ts";
+import { BackupError } from "../errors.ts";
+import { type RepositorySnapshot, snapshotListSchema } from "../repository-snapshot.ts";
+import { prepareConnection } from "./connection.ts";
+import { checkRepositoryDirectory } from "./repository-directory.ts";
+import { findResticProblem, type ResticResult, resticVersion, runRestic } from "./restic.ts";
+
+type RepositoryOptions = {
+  readonly address: string;
+  /** A password, or KEY=VALUE lines. */
+  readonly secret: string;
+  /** For encrypted metadata and temporary files. Without it, nothing is cached. */
+  readonly cacheDirectory?: string;
+  readonly clock: Clock;
+  readonly program?: string;
+};
+
+type EnsureRequest = {
+  /** The id that the repository had before. Another one, or none, is then an error. */
+  readonly knownId: string | undefined;
+  /** Excludes other nodes. Two concurrent runs of `restic init` would mix their keys. */
+  readonly lock: (options: Abortable) => Promise<AsyncDisposable>;
+};
+
+type BackupRequest = Pick<RepositorySnapshot, "host" | "tags" | "atMs"> & {
+  /** A file or directory. It is the snapshot's only top-level entry, under its base name. */
+  readonly path: string;
+  /** The snapshot whose unchanged files are not read again. */
+  readonly parent?: string | undefined;
+};
+
+type RunOptions = Abortable & { readonly cwd?: string; readonly stallMs?: number };
+
+const defaultStallMs = 600_000;
+const openStallMs = 30_000;
+const lockRetries = 5;
+const incompleteStatus = 3;
+const maxCauseLength = 300;
+
+/** restic 0.14 exits with 1 for all of these, and suggests a missing repository after any error. */
+const absent =
+  /unable to open config file: .*(?:no such file or directory|(?:file|key|bucket|config>) does not exist)/;
+const locked = /repository is already locked/;
+const remedies = [
+  [/wrong password/, "The password is wrong. Set RESTIC_PASSWORD to the one it was created with."],
+  [
+    /Host key verification failed/,
+    "The server's key is not SSH_HOST_KEY. Verify it, and update the secret.",
+  ],
+  [
+    /Load key|Permission denied \(/,
+    "The login failed. Check the user, and that SSH_PRIVATE_KEY is authorized and has no passphrase.",
+  ],
+  [
+    /signed by unknown authority/,
+    "Its certificate has an unknown issuer. Add CA_CERTIFICATE to the secret.",
+  ],
+] as const;
+
+const summarySchema = z.object({ snapshot_id: z.string(), total_bytes_processed: z.number() });
+
+/** Recreates holes, which restic 0.14 fills. It skips programs, which would lose capabilities. */
+const digHoles = `find . -type f -size +64k ! -perm /111 -exec sh -c '
+  for f; do t=$(stat -c %y "$f"); fallocate --dig-holes "$f"; touch -m -d "$t" "$f"; done' sh {} + 2>/dev/null; true`;
+
+/** Methods throw {@link BackupError}. Reading takes no lock, so that none can block a restore. */
+export class Repository {
+  readonly address: string;
+  readonly #options: RepositoryOptions;
+  readonly #credentials: Credentials;
+
+  constructor(options: RepositoryOptions) {
+    const found = findRepositoryProblem(options.address);
+    if (found) throw new BackupError("invalid", `The address ${found.problem}: ${found.remedy}.`);
+    this.address = options.address;
+    this.#options = options;
+    this.#credentials = parseCredentials(options.secret, options.address);
+  }
+
+  /** Checks this host's programs, the connection and the password. Returns the repository's id. */
+  async open({ signal }: Abortable): Promise<string> {
+    const problem = await findResticProblem(this.address, { ...this.#options, signal });
+    if (problem !== undefined) throw new BackupError("invalid", problem);
+    const config = await this.#run(["cat", "config", "--no-lock"], {
+      signal,
+      stallMs: openStallMs,
+    });
+    return z.object({ id: z.string() }).parse(JSON.parse(config)).id;
+  }
+
+  /** Like {@link open}, but creates a repository that has never existed. */
+  async ensure({ knownId, lock }: EnsureRequest, options: Abortable): Promise<string> {
+    const id = await this.#findId(options);
+    if (knownId !== undefined && id !== knownId) {
+      const change = id === undefined ? "has disappeared" : "was replaced by another";
+      throw new BackupError(
+        "conflict",
+        `The repository ${this.address} with the earlier backups ${change}. Check its disk or bucket.`,
+        { reason: "repository_replaced" },
+      );
+    }
+    if (id !== undefined) return id;
+    if (this.address.startsWith("/")) await checkRepositoryDirectory(this.address);
+    await using _lock = await lock(options);
+    if ((await this.#findId(options)) === undefined) await this.#run(["init"], options);
+    return await this.open(options);
+  }
+
+  /** Oldest first. With `waitsForLock`, it also shows that no exclusive lock would block a backup. */
+  async snapshots(
+    { host, waitsForLock }: { readonly host?: string; readonly waitsForLock?: boolean },
+    options: Abortable,
+  ): Promise<readonly RepositorySnapshot[]> {
+    const flags = [...(host ? [`--host=${host}`] : []), ...(waitsForLock ? [] : ["--no-lock"])];
+    const list = await this.#run(["snapshots", "--json", ...flags], options);
+    return snapshotListSchema.parse(JSON.parse(list) ?? []).sort((a, b) => a.atMs - b.atMs);
+  }
+
+  /** Fails if a file is unreadable. Files that are deleted meanwhile are left out. */
+  async backup(request: BackupRequest, { signal }: Abortable) {
+    const { path, host, tags, atMs, parent } = request;
+    const args = [
+      "backup",
+      "--json",
+      `--host=${host}`,
+      `--time=${new Date(atMs).toISOString().replace("T", " ").slice(0, -1)}`,
+      ...Object.entries(tags).map(([key, value]) => `--tag=${key}=${encodeURIComponent(value)}`),
+      parent === undefined ? "--force" : `--parent=${parent}`,
+      `./${basename(path)}`,
+    ];
+    const cwd = dirname(path);
+    const result = await this.#runUnlocked(args, { cwd, signal });
+    if (result.status !== 0 && result.status !== incompleteStatus) throw this.#toError(result);
+    const summary = summarySchema.parse(JSON.parse(result.stdout.trim().split("\n").at(-1) ?? ""));
+    const id = summary.snapshot_id.slice(0, 8);
+    const unread = result.status === 0 ? undefined : findUnreadFile(result.stderr, cwd);
+    if (unread === undefined) return { id, bytes: summary.total_bytes_processed };
+    const outcome = await this.forget([id], { signal }).then(
+      () => "was discarded",
+      () => "is incomplete",
+    );
+    throw new BackupError(
+      "invalid",
+      `Cannot read ${unread}, so backup ${id} ${outcome}. Check that file and its disk.`,
+    );
+  }
+
+  /** Writes a snapshot's entry into `target`, and compares the files with their checksums. */
+  async restore(id: string, target: string, { signal }: Abortable): Promise<void> {
+    const hasSparse = (await resticVersion({ ...this.#options, signal })) >= 15;
+    const flags = ["--no-lock", "--verify", ...(hasSparse ? ["--sparse"] : [])];
+    await this.#run(["restore", id, `--target=${target}`, ...flags], { signal });
+    if (hasSparse) return;
+    await promisify(execFile)("sh", ["-c", digHoles], {
+      cwd: target,
+      env: toolEnvironment(),
+      signal,
+    });
+  }
+
+  /** Deletes snapshots. Their space is freed by {@link prune}. */
+  async forget(ids: readonly string[], options: Abortable): Promise<void> {
+    const batchSize = 1_000;
+    for (let start = 0; start < ids.length; start += batchSize)
+      await this.#run(["forget", ...ids.slice(start, start + batchSize)], options);
+  }
+
+  async prune(options: Abortable): Promise<void> {
+    await this.#run(["prune"], options);
+  }
+
+  /** Verifies the structure, and reads one part of the data. Parts count from 1. */
+  async check(subset: { readonly part: number; readonly parts: number }, options: Abortable) {
+    await this.#run(["check", `--read-data-subset=${subset.part}/${subset.parts}`], options);
+  }
+
+  #findId(options: Abortable): Promise<string | undefined> {
+    return this.open(options).catch((error: unknown) => {
+      if (codeOf(error) === "not_found") return undefined;
+      throw error;
+    });
+  }
+
+  async #run(args: readonly string[], options: RunOptions): Promise<string> {
+    const result = await this.#runUnlocked(args, options);
+    if (result.status !== 0) throw this.#toError(result);
+    return result.stdout;
+  }
+
+  /** Removes stale locks, and waits about a minute for live ones. */
+  async #runUnlocked(args: readonly string[], options: RunOptions): Promise<ResticResult> {
+    for (let retry = 0; ; retry += 1) {
+      const result = await this.#spawn(args, options);
+      if (result.status === 0 || !locked.test(result.stderr) || retry === lockRetries)
+        return result;
+      // Jitter, because nodes that lock at the same time make each other fail.
+      const delayMs = backoffMs(retry, { initialMs: 2_000, maxMs: 30_000 }) * (0.5 + Math.random());
+      await this.#options.clock.sleep(delayMs, options);
+      await this.#spawn(["unlock"], options);
+    }
+  }
+
+  async #spawn(args: readonly string[], options: RunOptions): Promise<ResticResult> {
+    const { cacheDirectory, clock, program } = this.#options;
+    const { cwd, stallMs = defaultStallMs } = options;
+    using files = new DisposableStack();
+    const connection = prepareConnection(this.address, this.#credentials, files);
+    if (cacheDirectory) createDirectorySync(cacheDirectory);
+    const cache = cacheDirectory
+      ? [`--cache-dir=${cacheDirectory}`, "--cleanup-cache"]
+      : ["--no-cache"];
+    const all = ["--quiet", ...cache, ...connection.args, ...args];
+    const env = { ...connection.env, TMPDIR: cacheDirectory };
+    return await runRestic({ program, args: all, env, cwd, stallMs, clock }, options);
+  }
+
+  #toError({ status, stderr }: ResticResult): BackupError {
+    const { address } = this;
+    if (absent.test(stderr))
+      return new BackupError(
+        "not_found",
+        `There is no backup repository at ${address}. Check the address.`,
+      );
+    if (locked.test(stderr)) {
+      const holder = / by PID \d+ on \S+/.exec(stderr)?.[0] ?? "";
+      return new BackupError(
+        "conflict",
+        `The repository ${address} is locked${holder}. Try again later: the lock of a lost host expires after 30 minutes.`,
+        { reason: "repository_locked" },
+      );
+    }
+    const remedy = remedies.find(([pattern]) => pattern.test(stderr))?.[1];
+    if (remedy)
+      return new BackupError("invalid", `Cannot open the repository ${address}. ${remedy}`);
+    const cause = summarizeErrors(redactCredentials(stderr, this.#credentials));
+    const isStalled = status === "stalled";
+    return new BackupError(
+      isStalled ? "timed_out" : "unreachable",
+      `restic ${isStalled ? "made no progress" : "failed"} on ${address} (${cause || status}). Check the repository, its server and the secret.`,
+    );
+  }
+}
+
+/** Returns the first line, which tends to have the cause, and the fatal one. */
+function summarizeErrors(stderr: string): string {
+  const lines = stderr
+    .replace(/^\{.*?"message":"((?:\\.|[^"\\])*)".*$/gm, "$1")
+    .trim()
+    .split("\n");
+  const chosen = new Set([lines[0], lines.find((line) => line.startsWith("Fatal: ")) ?? lines[0]]);
+  return [...chosen].join("; ").replace("Fatal: ", "").slice(0, maxCauseLength);
+}
+
+/** Finds a file that restic could not read, for another reason than that it was deleted. */
+function findUnreadFile(stderr: string, cwd: string): string | undefined {
+  return stderr
+    .split("\n")
+    .filter(
+      (line) => line.startsWith('{"message_type":"error"') && !/no such file|"Err":2\b/.test(line),
+    )
+    .map((line) => resolve(cwd, z.object({ item: z.string() }).parse(JSON.parse(line)).item))
+    .find((path) => !isDeleted(path));
+}
+
+function isDeleted(path: string): boolean {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false }) === undefined;
+  } catch {
+    return false;
+  }
+}

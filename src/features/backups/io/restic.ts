@@ -1,0 +1,129 @@
+// Runs the restic program at a low priority, and ends it when it is cancelled or stalls.
+
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
+import { type Abortable, abortOnDispose, type Clock, onAbort } from "../../../lib/index.ts";
+import { toolEnvironment } from "../../../lib/io/run-tool.ts";
+import { lazy } from "../../../lib/lazy.ts";
+
+type Program = { /** Default: `restic` on the PATH. */ readonly program?: string | undefined };
+
+type Invocation = Program & {
+  readonly args: readonly string[];
+  /** Nothing but PATH is inherited. */
+  readonly env: NodeJS.ProcessEnv;
+  readonly cwd?: string | undefined;
+  readonly stallMs: number;
+  readonly clock: Clock;
+};
+
+export type ResticResult = {
+  readonly status: number | "killed" | "stalled";
+  readonly stdout: string;
+  readonly stderr: string;
+};
+
+/** Lock refreshes and retried requests stay below this. */
+const minProgressBytes = 256 * 1024;
+const maxStderrLength = 2 ** 20;
+/** The time that restic gets to remove its lock. */
+const interruptGraceMs = 5_000;
+
+function output(command: readonly string[], options?: Abortable): Promise<string | undefined> {
+  const settings = { env: toolEnvironment(), timeout: 30_000, signal: options?.signal };
+  return promisify(execFile)("env", command, settings).then(
+    ({ stdout }) => stdout,
+    () => void options?.signal.throwIfAborted(),
+  );
+}
+
+/** The wrappers that work on this host. The first ends restic if the daemon is killed. */
+const findWrappers = lazy(async () => {
+  const wrappers = [
+    ["setpriv", "--pdeathsig", "INT"],
+    ["nice", "-n", "10"],
+    ["ionice", "-c", "2", "-n", "7"],
+  ];
+  const results = await Promise.all(wrappers.map((each) => output([...each, "true"])));
+  return wrappers.filter((_, index) => results[index] !== undefined).flat();
+});
+
+/** 14 for restic 0.14, 100 for 1.0, and 0 if it is not installed. */
+export async function resticVersion(options: Abortable & Program): Promise<number> {
+  const line = await output([options.program ?? "restic", "version"], options);
+  const [, major = 0, minor = 0] = /^restic (\d+)\.(\d+)/.exec(line ?? "") ?? [];
+  return 100 * Number(major) + Number(minor);
+}
+
+/** Says what this host lacks to use a repository, with the remedy. */
+export async function findResticProblem(
+  address: string,
+  options: Abortable & Program,
+): Promise<string | undefined> {
+  const version = await resticVersion(options);
+  if (version === 0) return "restic is not installed. Install it, as with `apt install restic`.";
+  if (version < 14) return `restic 0.${version} is too old. Install 0.14 or newer.`;
+  if (address.startsWith("sftp:") && (await output(["ssh", "-V"], options)) === undefined)
+    return "ssh is not installed. Install it, as with `apt install openssh-client`.";
+  return undefined;
+}
+
+/** Settles only after restic has exited, so that the caller may then delete what it used. */
+export async function runRestic(
+  invocation: Invocation,
+  { signal }: Abortable,
+): Promise<ResticResult> {
+  const { program = "restic", args, env, cwd, clock } = invocation;
+  const command = [...(await findWrappers()), program, ...args];
+  signal.throwIfAborted();
+  const child = spawn("env", command, {
+    cwd,
+    env: { ...toolEnvironment(), TZ: "UTC", ...env },
+    stdio: ["ignore", "pipe", "pipe"],
+    // Without a terminal, ssh cannot take over that of a daemon in the foreground.
+    detached: true,
+  });
+  using cleanup = new DisposableStack();
+  const running = { signal: abortOnDispose(cleanup) };
+  const stop = async () => {
+    child.kill("SIGINT");
+    await clock.sleep(interruptGraceMs, running);
+    child.kill("SIGKILL");
+  };
+  cleanup.use(onAbort(signal, () => void stop().catch(() => undefined)));
+  let isStalled = false;
+  untilStalled(child.pid, invocation, running)
+    .then(() => {
+      isStalled = true;
+      return stop();
+    })
+    .catch(() => undefined);
+  let stderr = "";
+  child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
+    stderr = (stderr + chunk).slice(-maxStderrLength);
+  });
+  const [stdout] = await Promise.all([text(child.stdout), once(child, "close")]);
+  signal.throwIfAborted();
+  return { status: isStalled ? "stalled" : (child.exitCode ?? "killed"), stdout, stderr };
+}
+
+/**
+ * Watches the kernel's I/O counters, since few commands of restic 0.14 report progress. Rejects on
+ * a kernel that has none.
+ */
+async function untilStalled(
+  pid: number | undefined,
+  { clock, stallMs }: Invocation,
+  options: Abortable,
+) {
+  for (let before = 0; ; ) {
+    await clock.sleep(stallMs, options);
+    const counters = (await readFile(`/proc/${pid}/io`, "utf8")).matchAll(/^[rw]char: (\d+)/gm);
+    const bytes = counters.reduce((sum, [, count]) => sum + Number(count), 0);
+    if (bytes - before < minProgressBytes) return;
+    before = bytes;
+  }
+}

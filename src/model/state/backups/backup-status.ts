@@ -1,0 +1,30 @@
+// The replicated status of scheduled off-site backups. See decision 64.
+
+import { z } from "zod";
+
+export const maxBackupErrorLength = 600;
+
+const id = z.string().regex(/^[\w-]{1,64}$/);
+const error = z.string().max(maxBackupErrorLength);
+const resultSchema = z.object({ atMs: z.number(), error: error.optional() });
+
+/** All times are from the wall clock of the node that ran the backup. */
+export const backupStatusSchema = z.object({
+  /** Identifies the data in the repository. A reset ends it; a move or a restore does not. */
+  lineage: id,
+  /** The id of the cluster that wrote this status. It differs in a restored record. */
+  cluster: z.string(),
+  repository: z.string(),
+  /** Known once the repository was opened. It shows when one has vanished or was replaced. */
+  repositoryId: id.optional(),
+  /** Since when backups to this repository are expected. */
+  sinceMs: z.number(),
+  /** `atMs` is the time of the data, not of the upload's end. */
+  success: z.object({ atMs: z.number(), id, bytes: z.number() }).optional(),
+  /** The last attempt, if it failed. */
+  failure: z.object({ atMs: z.number(), error }).optional(),
+  prune: resultSchema.optional(),
+  check: resultSchema.optional(),
+});
+
+export type BackupStatus = Readonly<z.infer<typeof backupStatusSchema>>;
