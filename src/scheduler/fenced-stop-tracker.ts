@@ -13,7 +13,7 @@ export class FencedStopTracker {
   ages({ tasks, services }: ClusterState, monotonicMs: number): ReadonlyMap<TaskId, number> {
     const ages = new Map<TaskId, number>();
     for (const task of stoppedTasks({ tasks }).values()) {
-      if (services.get(task.service)?.spec.failover?.isFenced !== true) continue;
+      if (!task.claimLeaseMs && !services.get(task.service)?.spec.failover?.isFenced) continue;
       const sinceMs = this.#sinceMs.get(task.id) ?? monotonicMs;
       this.#sinceMs.set(task.id, sinceMs);
       ages.set(task.id, monotonicMs - sinceMs);

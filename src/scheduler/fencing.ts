@@ -1,7 +1,7 @@
 // The scheduler's side of failover: waiting out fencing leases, and keeping originals for
 // `keep-original`.
 
-import { splitServiceKey } from "../lib/index.ts";
+import { type ServiceKey, splitServiceKey } from "../lib/index.ts";
 import { leaseMs } from "../model/spec/index.ts";
 import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import type { Service, Task } from "../model/state/index.ts";
@@ -37,6 +37,19 @@ export function mayRunUnobserved(draft: PlanDraft, { spec }: Service, task: Task
   return remainingMs > 0;
 }
 
+/** Stops the lost tasks that hold a claim under a lease, which then starts to run out. */
+export function revokeClaimLeases(draft: PlanDraft, key: ServiceKey): void {
+  for (const task of draft.runningTasks(key))
+    if (task.claimLeaseMs && draft.view.isLost(task)) draft.stopLost(task);
+}
+
+/** Requests a pass for when the lease of a stopped task's claims ends. */
+export function awaitClaimLeases(draft: PlanDraft, key: ServiceKey): void {
+  for (const task of draft.stoppedTasks(key))
+    if (task.claimLeaseMs)
+      draft.wakeAt(draft.view.now + task.claimLeaseMs - draft.view.stoppedForMs(task));
+}
+
 /** Whether a lost task keeps its slot in case its node reconnects. */
 export function mayReturn({ spec }: Service, task: Task, cause: LeavingCause): boolean {
   return (
@@ -68,7 +81,8 @@ export function stableName(spec: Service["spec"], slot: number): string | undefi
 
 /**
  * Finds a stopped pod that has a slot's name and may still run, even one of a removed service. Only
- * its node's confirmation, the node's removal or a forced deletion frees the name.
+ * its node's confirmation, the node's removal, a forced deletion or a failover of its volumes frees
+ * the name.
  */
 export function findNamesake(
   draft: PlanDraft,

@@ -11,6 +11,7 @@ import {
   type Task,
 } from "../model/state/index.ts";
 import { maxRetainedFailures, recentFailures } from "./failures.ts";
+import { awaitClaimLeases } from "./fencing.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { isRestorable } from "./rollout/pod-slots.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
@@ -35,6 +36,7 @@ export function pruneStoppedTasks(
   known: Service | undefined,
 ): void {
   const service = known === undefined || hasNoReplicas(known) ? undefined : known;
+  awaitClaimLeases(draft, key);
   const ended = draft
     .tasksOf(key)
     .filter((task) => task.desired === "stopped" && draft.view.hasEnded(task));

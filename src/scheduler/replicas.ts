@@ -9,7 +9,7 @@ import {
   slotsWithData,
   type Task,
 } from "../model/state/index.ts";
-import { mayRunUnobserved } from "./fencing.ts";
+import { mayRunUnobserved, revokeClaimLeases } from "./fencing.ts";
 import { pinningVolumes } from "./placement/shared-volumes.ts";
 import { countByNode, type PlanDraft } from "./plan-draft.ts";
 import { isRestorable } from "./rollout/pod-slots.ts";
@@ -28,6 +28,7 @@ export function prepareSlots(
     stopMisplacedGlobals(draft, key, slots);
     return slots;
   }
+  revokeClaimLeases(draft, key);
   stopExcessReplicas(draft, key, service);
   const occupied = occupiedSlots(draft, key, service);
   return [...occupied, ...vacantSlots(draft, key, service, occupied)];

@@ -21,7 +21,9 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../model/state/index.ts";
+import { podIdentity } from "../model/state/objects/pod-identity.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
+import { groupsOfTask } from "../model/state/replication/groups.ts";
 import { findPriority } from "../model/state/scheduling/priority-classes.ts";
 import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
 import { ReadSet } from "./read-set.ts";
@@ -320,10 +322,11 @@ export class SchedulerView {
   }
 
   /**
-   * Whether a stopped task's node has applied the stop and confirmed that the task no longer runs.
+   * Whether a stopped task's node has applied the stop and confirmed that the task no longer runs,
+   * or fencing has ended it.
    */
   hasEnded(task: Task): boolean {
-    if (this.node(task.nodeId) === undefined) return true;
+    if (this.node(task.nodeId) === undefined || this.#isFencedOut(task)) return true;
     const report = this.report(task.nodeId);
     // A report from before the stop, or from a node without its engine, may omit a running task.
     if (report === undefined || task.stoppedAtIndex === undefined) return false;
@@ -338,6 +341,15 @@ export class SchedulerView {
     const status = this.status(task);
     if (status === undefined || !this.#isReachable(task)) return false;
     return status.phase !== "completed" && status.phase !== "failed";
+  }
+
+  /** Whether a stopped pod on an unreachable node has lost its lease, or its volumes to a failover. */
+  #isFencedOut(task: Task): boolean {
+    if (task.desired === "running" || this.isAlive(task.nodeId)) return false;
+    if (task.claimLeaseMs && this.stoppedForMs(task) >= task.claimLeaseMs) return true;
+    const groups = groupsOfTask(this.#input.state, task);
+    if (groups.length === 0 || podIdentity(this.state, task) === undefined) return false;
+    return groups.every(({ primary }) => primary !== task.nodeId);
   }
 
   #isReachable(task: Task): boolean {

@@ -1,4 +1,5 @@
-import type { ServiceSpec } from "./service-spec.ts";
+import { stopTimeMs } from "./pod.ts";
+import type { ServiceSpec, TaskTemplate } from "./service-spec.ts";
 
 /**
  * Lease timing for fencing. A node runs a fenced task only while it holds a lease. Each successful
@@ -24,4 +25,17 @@ export const minFenceAfterMs = fenceNoticeMs + fenceMarginMs + fenceSlackMs;
 export function leaseMs({ failover }: Pick<ServiceSpec, "failover">): number | undefined {
   if (failover?.isFenced !== true || failover.afterMs === undefined) return undefined;
   return failover.afterMs - fenceNoticeMs;
+}
+
+/** The shortest lease within which a task can ride out an election and still stop gracefully. */
+export function minLeaseMs(template: TaskTemplate): number {
+  // The containers of a sandbox share one grace period.
+  const stopMs = template.sandbox ? template.stopGracePeriodMs : stopTimeMs(template);
+  return fenceSlackMs + stopMs + fenceMarginMs;
+}
+
+/** The part of a lease that is reserved for a graceful stop. A short lease cuts the stop short. */
+export function fencedStopMs(template: TaskTemplate | undefined, lease: number): number {
+  const usedMs = Math.min(lease, template ? minLeaseMs(template) : lease);
+  return Math.max(0, usedMs - fenceSlackMs - fenceMarginMs);
 }

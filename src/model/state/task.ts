@@ -36,6 +36,8 @@ export type Task = {
   readonly stopReason?: string;
   /** Replaces the template's grace period for this stop. */
   readonly stopGraceMs?: number;
+  /** The lease that its claims on shared storage require. It never changes. */
+  readonly claimLeaseMs?: number;
   /** The proposer's wall-clock time. */
   readonly createdAtMs: number;
   /** Log index of its creation. Absent in older tasks. */

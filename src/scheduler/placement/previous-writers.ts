@@ -10,13 +10,13 @@ import {
   fullTaskName,
   replicaStorage,
   type Service,
-  type StorageMount,
   serviceKeyOf,
   storageMounts,
   storageOf,
   storageOfTask,
   type Task,
 } from "../../model/state/index.ts";
+import { isExclusiveClaim } from "../../model/state/volumes/storage-mounts.ts";
 import { isUpToDate, type SchedulerView } from "../scheduler-view.ts";
 import type { NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
@@ -41,16 +41,6 @@ export function exclusiveStorage(
   ];
 }
 
-/**
- * Only `ReadWriteMany` is consent to an overlap. Otherwise a successor might corrupt the files, or
- * wait forever for a lock that its predecessor holds.
- */
-function isExclusiveClaim({ binding, isWritten }: StorageMount): boolean {
-  const modes = binding?.claim.record.accessModes;
-  if (modes === undefined) return false;
-  return modes.includes("ReadWriteOncePod") || (isWritten && !modes.includes("ReadWriteMany"));
-}
-
 /** Whether a task has a claim that the service's newest revision cannot use beside it. */
 export function blocksSuccessor(view: SchedulerView, { spec }: Service, task: Task): boolean {
   if (claimSpecsOf(spec.template).length === 0) return false;
@@ -72,19 +62,34 @@ export function awaitPreviousWriters(
     ({ kind }) => kind === "image",
   );
   return [...exclusiveStorage(view.state, service, template, slot), ...anonymous].flatMap(
-    ({ name, kind, isShared }) => {
+    ({ name, kind, isShared, binding }) => {
+      const isSharedClaim = isShared && binding !== undefined;
       const writer = usages
         .writersOf(name)
         .filter((task) => isShared || only === undefined || task.nodeId === only)
-        .find((task) => isPredecessor(view, task, name, request) && mayWrite(view, task, service));
+        .find((task) =>
+          isSharedClaim && view.isLost(task)
+            ? task.result === undefined && !view.hasEnded(task)
+            : isPredecessor(view, task, name, request) && mayWrite(view, task, service),
+        );
       if (writer === undefined) return [];
       const what = kind === "image" ? "its anonymous volumes" : name;
       const why = `${fullTaskName(view.state, writer)} on ${view.nodeNameOf(writer)} has to stop writing to ${what} first`;
+      if (isSharedClaim && view.isLost(writer)) return [awaitLostWriter(view, writer, why)];
       const isOwn = writer.service === serviceKeyOf(service.spec);
       const isStopping = (writer.desired === "stopped" || isOwn) && !view.isLost(writer);
       return [{ nodes: [], why, ...(isStopping && { wait: "awaiting_stop" as const }) }];
     },
   );
+}
+
+/** Only its lease, its node or the operator can end an unreachable writer of a shared claim. */
+function awaitLostWriter(view: SchedulerView, writer: Task, why: string): StorageConstraint {
+  const next =
+    writer.claimLeaseMs === undefined || view.isAlive(writer.nodeId)
+      ? "Its node cannot confirm that. Bring it back or, if it is switched off, remove it or delete the pod by force"
+      : "Its node is down, so it stops when its lease ends";
+  return { nodes: [], why: `${why}. ${next}`, wait: "awaiting_claim" };
 }
 
 /** Distinguishes a predecessor from a service that shares the storage on purpose. */

@@ -13,6 +13,7 @@ import {
 import type { ClusterState } from "../cluster-state.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
+import { chooseClaimLease } from "../task-lease.ts";
 import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
 import { volumesOfTask } from "../volumes/volume-uses.ts";
 import { applyRunChanges, countInterruptions, withAttemptCounted } from "./apply-jobs.ts";
@@ -58,7 +59,12 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     const others = siblings.getOrInsertComputed(task.service, remainingOf);
     const problem = checkNewTask(task, state, others) ?? checkVolumeLocks(task, state);
     if (problem !== undefined) return rejected(state, "stale", problem);
-    tasks.set(task.id, { ...task, createdAtIndex: state.index });
+    const claimLeaseMs = chooseClaimLease(state, task);
+    tasks.set(task.id, {
+      ...task,
+      createdAtIndex: state.index,
+      ...(claimLeaseMs && { claimLeaseMs }),
+    });
     others.push(task);
   }
   const volumeHomes = updateLegacyLocations(state, command.create);

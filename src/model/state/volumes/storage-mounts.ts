@@ -124,6 +124,16 @@ export function claimedStorage(
   );
 }
 
+/**
+ * Only `ReadWriteMany` is consent to an overlap. Otherwise a successor might corrupt the files, or
+ * wait forever for a lock that its predecessor holds.
+ */
+export function isExclusiveClaim({ binding, isWritten }: StorageMount): boolean {
+  const modes = binding?.claim.record.accessModes;
+  if (modes === undefined) return false;
+  return modes.includes("ReadWriteOncePod") || (isWritten && !modes.includes("ReadWriteMany"));
+}
+
 /** All storage of a replica. */
 export function replicaStorage(
   state: ClusterState,

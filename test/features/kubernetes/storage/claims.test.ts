@@ -161,8 +161,64 @@ t.test("ReadWriteOncePod admits one pod, also while its node is unreachable", as
   const [next = node, ...more] = [...nodesOf(api, "a"), ...nodesOf(api, "b")];
   t.same([next === node, more], [false, []], "a drain moves it");
   api.cluster.setMember(next, "failed");
-  api.run(60_000);
+  api.run(45_000);
   t.same([...nodesOf(api, "a"), ...nodesOf(api, "b")], []);
+  api.run();
+  t.equal([...nodesOf(api, "a"), ...nodesOf(api, "b")].length, 1, "after its lease");
+});
+
+/** Deploys a writer of an NFS claim, and cuts its node off. */
+async function partitionWriter(api: KubeHarness, accessModes = ["ReadWriteOnce"]) {
+  await api.apply(
+    storageClass("manual", nfs),
+    claim("data", { ...manual, accessModes }),
+    deployment("web", "data"),
+  );
+  api.run();
+  const [writer] = api.cluster.serving(keyOf("web"));
+  if (writer === undefined) throw new Error("The pod does not run.");
+  api.cluster.setMember(writer.nodeId, "failed");
+  return writer;
+}
+
+t.test("the successor of a partitioned writer on shared storage waits for its lease", async (t) => {
+  const changes: Record<string, (api: KubeHarness) => Promise<unknown>> = {
+    unchanged: async () => {},
+    updated: (api) => api.apply(deployment("web", "data", { container: { image: "app:2" } })),
+    recreated: (api) =>
+      api.delete("Deployment", "web").then(() => api.apply(deployment("web", "data"))),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    await using api = await KubeHarness.start();
+    t.equal((await partitionWriter(api)).claimLeaseMs, 45_000);
+    await change(api);
+    api.run(44_000);
+    t.same(nodesOf(api, "web"), [], name);
+    api.run(15_000);
+    t.equal(nodesOf(api, "web").length, 1, name);
+  }
+});
+
+t.test(
+  "a partitioned writer without a lease is replaced only on the operator's word",
+  async (t) => {
+    await using api = await KubeHarness.start();
+    api.cluster.submit({ kind: "set_max_voters", maxVoters: 1 });
+    const { id: taskId, service } = await partitionWriter(api);
+    api.run(300_000);
+    t.same(nodesOf(api, "web"), []);
+    t.match(pendingOf(api, "web"), { message: "delete the pod by force" });
+    api.cluster.submit({ kind: "stop_task", service, taskId, isForced: true, nowMs: 0 });
+    api.run();
+    t.equal(nodesOf(api, "web").length, 1);
+  },
+);
+
+t.test("a partitioned writer of a ReadWriteMany claim is replaced at once", async (t) => {
+  await using api = await KubeHarness.start();
+  t.equal((await partitionWriter(api, ["ReadWriteMany"])).claimLeaseMs, undefined);
+  api.run(15_000);
+  t.equal(nodesOf(api, "web").length, 1);
 });
 
 t.test(
