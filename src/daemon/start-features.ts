@@ -37,7 +37,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
   const { images, volumes, workload, forKubernetes } = startWorkloadFeatures(context, events);
-  const agent = await startNodeAgent(context, {
+  const { agent } = await startNodeAgent(context, {
     gate,
     prestart: workload.prestart,
     sandboxPrestart: workload.sandboxPrestart,

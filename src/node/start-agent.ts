@@ -13,7 +13,7 @@ import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
 import type { StartGate } from "../proxy/controller/start-gate.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
 import type { PrestartHook } from "./feature.ts";
-import { startFenceWatch } from "./fencing/fence-watch.ts";
+import { type FenceWatch, startFenceWatch } from "./fencing/fence-watch.ts";
 import { connectWatchdog } from "./fencing/watchdog-client.ts";
 import { wildcardHost } from "./settings.ts";
 
@@ -47,7 +47,7 @@ type AgentHooks = Required<Pick<AgentOptions, "ensureImage" | "onIncident">> & {
 export async function startNodeAgent(
   context: NodeContext,
   { ensureImage, onIncident, prestart, sandboxPrestart, gate }: AgentHooks,
-): Promise<Agent> {
+): Promise<{ readonly agent: Agent; readonly fence: FenceWatch }> {
   const { self, state, observations, isSettled, raft, proxy, runtime, clock, resources } = context;
   const logger = context.logger.child({ part: "agent" });
   const draining = resources.use(
@@ -82,7 +82,7 @@ export async function startNodeAgent(
         await fence.confirmLease(request.taskId, options);
       },
     });
-  return resources.use(
+  const agent = resources.use(
     await startAgent({
       self,
       clusterId: context.credentials.clusterId,
@@ -111,4 +111,5 @@ export async function startNodeAgent(
       logger,
     }),
   );
+  return { agent, fence };
 }

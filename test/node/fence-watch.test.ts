@@ -1,8 +1,10 @@
 import t from "tap";
 import { Cell, nodeId, silentLogger, taskId } from "../../src/lib/index.ts";
-import { fenceMarginMs, leaseMs } from "../../src/model/spec/index.ts";
+import { fenceMarginMs, leaseMs, type ServiceSpec } from "../../src/model/spec/index.ts";
+import { defaultReplication } from "../../src/model/spec/storage/protection-spec.ts";
 import { storageMinVersion } from "../../src/model/state/fsm/cluster-version.ts";
 import type { ClusterState } from "../../src/model/state/index.ts";
+import type { VolumeGroup } from "../../src/model/state/replication/volume-group.ts";
 import { settleTimeoutMs, watchSettled } from "../../src/node/consensus/settled.ts";
 import { startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
 import { type Deadlines, startWatchdog } from "../../src/node/fencing/watchdog.ts";
@@ -30,8 +32,15 @@ class FenceHarness implements AsyncDisposable {
     sinceMs,
     found = new Map(),
     rules = storageMinVersion,
-  }: { hasQuorum?: boolean; sinceMs?: number; found?: Deadlines; rules?: number } = {}) {
-    const put = { kind: "put_services", specs: [serviceSpec({ failover })], nowMs: 0 } as const;
+    spec = serviceSpec({ failover }),
+  }: {
+    hasQuorum?: boolean;
+    sinceMs?: number;
+    found?: Deadlines;
+    rules?: number;
+    spec?: ServiceSpec;
+  } = {}) {
+    const put = { kind: "put_services", specs: [spec], nowMs: 0 } as const;
     const known = applyAll([put], clusterOf("n1"));
     this.state = new Cell<ClusterState>({
       ...known,
@@ -57,6 +66,27 @@ class FenceHarness implements AsyncDisposable {
       clock: this.clock,
       logger: silentLogger,
     });
+  }
+
+  /** Puts the volume `data` into a group with this lease. */
+  setGroup(leaseMs: number, fields: Partial<VolumeGroup> = {}): VolumeGroup {
+    const group: VolumeGroup = {
+      id: "g",
+      namespace: "default",
+      volumes: ["data"],
+      policy: defaultReplication,
+      epoch: 1,
+      origins: [],
+      isActive: true,
+      primary: self,
+      standbys: [],
+      inSync: [],
+      retired: [],
+      fence: { leaseMs, isConfirmed: false },
+      ...fields,
+    };
+    this.state.set({ ...this.state.get(), volumeGroups: new Map([[group.id, group]]) });
+    return group;
   }
 
   get isFencedOff(): boolean {
@@ -164,6 +194,78 @@ t.test("A fenced task", async (t) => {
     harness.hasQuorum = true;
     await harness.clock.advance(3_000);
     t.equal(harness.isFencedOff, false);
+  });
+});
+
+t.test("A lease", async (t) => {
+  t.test("outlives a restart of the daemon", async (t) => {
+    const found = new Map([[taskId("t1"), 30_000]]);
+    await using harness = new FenceHarness({ hasQuorum: false, found });
+    t.equal(await harness.untilFencedOff(300_000), 30_000 - graceMs);
+  });
+
+  t.test("outlives its service, also if an unfenced one takes the name", async (t) => {
+    await using harness = new FenceHarness();
+    await harness.clock.advance(2_000);
+    const before = harness.held;
+    const remove = { kind: "remove_services", services: [task().service] } as const;
+    const put = { kind: "put_services", specs: [serviceSpec()], nowMs: 0 } as const;
+    harness.state.set(applyAll([remove, put], harness.state.get()));
+    await harness.clock.advance(300_000);
+    t.strictSame([harness.held, harness.isFencedOff], [before, true]);
+  });
+});
+
+t.test("The lease of a volume group", async (t) => {
+  const plain = serviceSpec();
+  const mounts = [{ kind: "volume" as const, source: "data", target: "/data", readOnly: false }];
+  const spec = { ...plain, template: { ...plain.template, mounts } };
+
+  t.test(
+    "is set and shortened without a stop, and enforced once the watchdog has it",
+    async (t) => {
+      await using harness = new FenceHarness({ spec });
+      await harness.clock.advance(100_000);
+      harness.latencyMs = 1_500;
+      for (const leaseMs of [120_000, 25_000]) {
+        harness.isWatchdogDown = true;
+        const group = harness.setGroup(leaseMs);
+        t.equal(await harness.untilFencedOff(20_000), Infinity);
+        t.notOk(harness.watch.enforcesLease(group, leaseMs));
+        harness.isWatchdogDown = false;
+        await harness.clock.advance(10_000);
+        t.ok(harness.watch.enforcesLease(group, leaseMs));
+      }
+    },
+  );
+
+  t.test(
+    "applies if it is the shorter one, and runs out from the start of a failover",
+    async (t) => {
+      await using harness = new FenceHarness({ spec: { ...spec, failover } });
+      harness.setGroup(25_000);
+      await harness.clock.advance(5_000);
+      const request = { kind: "failover", candidates: [] } as const;
+      harness.setGroup(25_000, { operation: { id: 1, request, phase: "fencing" } });
+      t.ok((await harness.untilFencedOff(300_000)) <= 25_000 - fenceMarginMs - graceMs);
+    },
+  );
+
+  t.test("covers a task that was already stopping", async (t) => {
+    await using harness = new FenceHarness({ spec });
+    const stopped = task({ desired: "stopped", stoppedAtIndex: 9 });
+    harness.state.set({ ...harness.state.get(), tasks: new Map([[stopped.id, stopped]]) });
+    const group = harness.setGroup(25_000);
+    await harness.clock.advance(30_000);
+    t.ok(harness.watch.enforcesLease(group, 25_000));
+    t.ok((harness.held.get(stopped.id) ?? Infinity) < 25_000);
+  });
+
+  t.test("does not stop a task whose grace period is longer", async (t) => {
+    const template = { ...spec.template, stopGracePeriodMs: 600_000 };
+    await using harness = new FenceHarness({ spec: { ...spec, template } });
+    harness.setGroup(25_000);
+    t.equal(await harness.untilFencedOff(60_000), Infinity);
   });
 });
 

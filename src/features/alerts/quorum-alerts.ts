@@ -3,6 +3,7 @@
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { type NodeId, pluralize } from "../../lib/index.ts";
 import { compareText, memberStatus, nodeName } from "../../model/state/index.ts";
+import { leaseOfTask } from "../../model/state/task-lease.ts";
 import { commandAction, doctorAction, startDaemonAction } from "./actions.ts";
 import { type AlertCandidate, clusterSubject, nodeSubject } from "./alert.ts";
 import { type AlertContext, unreachableSinceMs } from "./context.ts";
@@ -122,9 +123,7 @@ function noQuorumAlert(context: AlertContext): AlertCandidate {
 /** Names the fenced services, which do not keep running without a quorum. */
 function describeFencedServices({ state, taskObservations }: AlertContext): string {
   const keys = [...taskObservations].flatMap(([key, all]) =>
-    state.services.get(key)?.spec.failover?.isFenced && all.some(({ task }) => shouldRun(task))
-      ? [key]
-      : [],
+    all.some(({ task }) => shouldRun(task) && leaseOfTask(state, task) !== undefined) ? [key] : [],
   );
   if (keys.length === 0) return "";
   const names = formatShortList(keys.sort(compareText));

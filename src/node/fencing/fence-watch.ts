@@ -6,16 +6,18 @@ import {
   CodedError,
   deadline,
   filterChanges,
-  type NodeId,
   type ReadableCell,
   startController,
   type TaskId,
   whenCell,
 } from "../../lib/index.ts";
-import { fenceMarginMs, leaseMs, stopTimeMs } from "../../model/spec/index.ts";
+import { fencedStopMs, fenceMarginMs } from "../../model/spec/fencing-lease.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
-import type { ClusterState, Task } from "../../model/state/index.ts";
+import type { Task } from "../../model/state/index.ts";
 import { tasksOnNode, templateOf } from "../../model/state/index.ts";
+import { groupsOfTask } from "../../model/state/replication/groups.ts";
+import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
+import { leaseOfTask, mayRenewLease } from "../../model/state/task-lease.ts";
 import { settleTimeoutMs } from "../consensus/settled.ts";
 import type { NodeContext } from "../context.ts";
 import type { WatchdogClient } from "./watchdog.ts";
@@ -36,7 +38,12 @@ export type FenceWatch = AsyncDisposable & {
    * @throws CodedError `no_lease`
    */
   confirmLease(id: TaskId, options: Abortable): Promise<void>;
+  /** Whether the watchdog ends every task of a group on this node within this lease. */
+  enforcesLease(group: Pick<VolumeGroup, "id">, leaseMs: number): boolean;
 };
+
+/** A granted lease. A change of the duration takes effect with the next renewal. */
+type Lease = { readonly durationMs: number; readonly killAtMs: number };
 
 /** The lease renewal interval. */
 const renewMs = 1_000;
@@ -46,7 +53,6 @@ const renewTimeoutMs = 2_000;
  * last committed state, or the agent would start tasks without a lease.
  */
 const firstLeaseTimeoutMs = settleTimeoutMs - 1_000;
-const defaultGraceMs = 10_000;
 /** The deadline of a forgotten task is enforced for as long as a start may be in flight. */
 const retentionMs = 120_000;
 
@@ -59,9 +65,12 @@ const retentionMs = 120_000;
 export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   const { self, state, barrier, watchdog, clock, logger } = options;
   const fencedOff = new Cell<ReadonlySet<TaskId>>(new Set());
-  const renewedAtMs = new Map<TaskId, number>();
+  const leases = new Map<TaskId, Lease>();
   const startedAtMs = options.sinceMs ?? clock.monotonic();
-  const needsLease = () => fencedTasks(state.get(), self).some(({ id }) => !renewedAtMs.has(id));
+  const localTasks = () => tasksOnNode(state.get(), self);
+  /** The tasks that may have a container. If one becomes fenced, it gets time for a first lease. */
+  const started = new Set(localTasks().map(({ id }) => id));
+  const waitingSinceMs = new Map(fencedTasks().map(({ id }) => [id, startedAtMs]));
   const deadlines = new Cell(watchdog.found);
   /** The deadlines that the watchdog has acknowledged. */
   const held = new Cell(watchdog.found);
@@ -71,44 +80,71 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   // deadlines.
   const usesWatchdog = () => clusterVersionOf(state.get()) >= storageMinVersion;
 
-  /** When the task must have stopped. Undefined if this daemon has not obtained a lease for it. */
-  function killAtMs(task: Task): number | undefined {
-    const service = state.get().services.get(task.service);
-    const lease = service === undefined ? 0 : (leaseMs(service.spec) ?? 0);
-    const renewedAt = renewedAtMs.get(task.id);
-    return renewedAt === undefined ? undefined : renewedAt + lease - fenceMarginMs;
+  /** A task keeps its lease when its service is removed. */
+  function durationOf(task: Task): number | undefined {
+    return leaseOfTask(state.get(), task) ?? (task.held && leases.get(task.id)?.durationMs);
+  }
+
+  /** Lists this node's tasks that need a lease, including those that are stopping. */
+  function fencedTasks(): readonly (Task & Pick<Lease, "durationMs">)[] {
+    return localTasks().flatMap((task) => {
+      const durationMs = task.result ? undefined : durationOf(task);
+      return durationMs === undefined ? [] : { ...task, durationMs };
+    });
+  }
+
+  function needsLease(): boolean {
+    return fencedTasks().some(({ id, durationMs }) => leases.get(id)?.durationMs !== durationMs);
   }
 
   /** When the task must begin to stop. */
-  function stopAtMs(task: Task): number {
-    const atMs = killAtMs(task);
-    if (atMs === undefined) return startedAtMs + firstLeaseTimeoutMs;
-    const template = templateOf(state.get(), task);
-    return atMs - (template === undefined ? defaultGraceMs : stopTimeMs(template));
+  function stopAtMs(task: Task & Pick<Lease, "durationMs">): number {
+    const lease = leases.get(task.id);
+    const stopMs = fencedStopMs(templateOf(state.get(), task), (lease ?? task).durationMs);
+    if (lease !== undefined) return lease.killAtMs - stopMs;
+    const sinceMs = waitingSinceMs.getOrInsert(
+      task.id,
+      started.has(task.id) ? clock.monotonic() : startedAtMs,
+    );
+    const inheritedMs = watchdog.found.get(task.id) ?? -Infinity;
+    return Math.max(sinceMs + firstLeaseTimeoutMs, inheritedMs - stopMs);
   }
 
   function isObsolete(id: TaskId, atMs: number): boolean {
     const task = state.get().tasks.get(id);
-    const service = task && state.get().services.get(task.service);
-    if (service === undefined) return clock.monotonic() > atMs + retentionMs;
-    return leaseMs(service.spec) === undefined;
+    if (task === undefined || task.result) return clock.monotonic() > atMs + retentionMs;
+    return task.held === undefined && durationOf(task) === undefined;
   }
 
   function updateDeadlines(): void {
     const next = new Map([...deadlines.get()].filter(([id, atMs]) => !isObsolete(id, atMs)));
-    for (const task of fencedTasks(state.get(), self)) {
-      const atMs = killAtMs(task);
-      if (atMs !== undefined) next.set(task.id, atMs);
+    for (const { id, desired, durationMs } of fencedTasks()) {
+      const lease = leases.get(id);
+      if (lease !== undefined) next.set(id, lease.killAtMs);
+      // It was already stopping when it became fenced, and may still write.
+      else if (desired === "stopped")
+        next.getOrInsert(id, clock.monotonic() + durationMs - fenceMarginMs);
     }
     deadlines.set(next);
   }
 
+  function enforcesLease({ id }: Pick<VolumeGroup, "id">, leaseMs: number): boolean {
+    const latestMs = clock.monotonic() + leaseMs - fenceMarginMs;
+    const isEnforced = (task: Task) =>
+      (durationOf(task) ?? Infinity) <= leaseMs &&
+      [held, deadlines].every((each) => (each.get().get(task.id) ?? Infinity) <= latestMs);
+    return localTasks()
+      .filter((task) => groupsOfTask(state.get(), task).some((group) => group.id === id))
+      .every((task) => task.result !== undefined || isEnforced(task));
+  }
+
   async function confirmLease(id: TaskId, { signal }: Abortable): Promise<void> {
+    started.add(id);
     for (;;) {
-      const task = fencedTasks(state.get(), self).find((each) => each.id === id);
+      const task = fencedTasks().find((each) => each.id === id);
       if (task === undefined) return;
       // Do not use `fencedOff`, which is stale in a daemon that has just resumed.
-      if (!renewedAtMs.has(id) || stopAtMs(task) <= clock.monotonic()) {
+      if (!leases.has(id) || stopAtMs(task) <= clock.monotonic()) {
         throw new CodedError(
           "no_lease",
           `The fenced task ${id} has no valid lease. Its start is retried once this node reaches the quorum.`,
@@ -123,11 +159,11 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   /** Updates `fencedOff`, and returns the time of the next check. */
   function updateFencedOff(): number {
     const now = clock.monotonic();
-    const tasks = fencedTasks(state.get(), self);
+    const tasks = fencedTasks();
     const expired = tasks.filter((task) => stopAtMs(task) <= now).map(({ id }) => id);
     const next = new Set(expired);
     if (next.symmetricDifference(fencedOff.get()).size > 0) {
-      const newlyExpired = expired.filter((id) => renewedAtMs.has(id) && !fencedOff.get().has(id));
+      const newlyExpired = expired.filter((id) => leases.has(id) && !fencedOff.get().has(id));
       if (newlyExpired.length > 0)
         logger.warn(
           { tasks: newlyExpired },
@@ -145,8 +181,10 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     try {
       await barrier({ signal: limit.signal });
       hasRenewed = true;
-      for (const task of fencedTasks(state.get(), self)) {
-        if (task.desired === "running") renewedAtMs.set(task.id, before);
+      for (const task of fencedTasks()) {
+        const { id, durationMs } = task;
+        if (mayRenewLease(state.get(), task))
+          leases.set(id, { durationMs, killAtMs: before + durationMs - fenceMarginMs });
       }
     } catch {
       // The leases are not renewed, and keep running out.
@@ -154,8 +192,10 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   }
 
   async function reconcile({ signal }: Abortable): Promise<void> {
-    const known = new Set(fencedTasks(state.get(), self).map(({ id }) => id));
-    for (const id of renewedAtMs.keys()) if (!known.has(id)) renewedAtMs.delete(id);
+    const known = new Set(fencedTasks().map(({ id }) => id));
+    for (const byTask of [leases, waitingSinceMs])
+      for (const id of byTask.keys()) if (!known.has(id)) byTask.delete(id);
+    for (const id of started) if (!state.get().tasks.has(id)) started.delete(id);
     if (known.size > 0 || deadlines.get().size > 0) {
       await renewLeases(updateFencedOff(), signal);
       if (hasRenewed && usesWatchdog()) updateDeadlines();
@@ -195,6 +235,7 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
   return {
     fencedOff,
     confirmLease,
+    enforcesLease,
     [Symbol.asyncDispose]: async () => {
       await Promise.all([controller, sender].map((each) => each[Symbol.asyncDispose]()));
     },
@@ -202,11 +243,3 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
 }
 
 const idleMs = 60_000;
-
-/** Lists this node's tasks that need a lease, including those that are stopping. */
-function fencedTasks({ tasks, services }: ClusterState, self: NodeId): readonly Task[] {
-  return tasksOnNode({ tasks }, self).filter((task) => {
-    const service = services.get(task.service);
-    return service !== undefined && leaseMs(service.spec) !== undefined;
-  });
-}

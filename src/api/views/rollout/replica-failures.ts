@@ -21,6 +21,7 @@ import {
   taskRecoveryMs,
   templateOf,
 } from "../../../model/state/index.ts";
+import { leaseOfTask } from "../../../model/state/task-lease.ts";
 
 /** A task in a crash loop has recovered only after it has run for this long. */
 const stableMs = 10_000;
@@ -286,7 +287,7 @@ function diagnoseSlowStart(
   // A health check has its own deadline, and a restart delay is intended.
   if (status?.phase === "running" || status?.retryAtMs !== undefined) return undefined;
   // A fenced task must not run without a quorum.
-  if (state.services.get(task.service)?.spec.failover?.isFenced && !log.hasQuorum) return undefined;
+  if (!log.hasQuorum && leaseOfTask(state, task) !== undefined) return undefined;
   const sinceMs = Math.max(task.createdAtMs, status?.sinceMs ?? startedAtMs);
   return nowMs - sinceMs < startTimeoutMs
     ? undefined
