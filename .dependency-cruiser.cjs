@@ -560,6 +560,7 @@ const mayImport = {
     "features/services",
   ],
   "cli/install": [
+    "features/replication",
     "features/volumes",
     "lib",
     "transport",

@@ -20,6 +20,9 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     "musl-tools": "/usr/bin/musl-gcc",
   },
   full: {
+    postgresql: "/usr/lib/postgresql",
+    sqlite3: "/usr/bin/sqlite3",
+    "btrfs-progs": "mkfs.btrfs",
     "docker-compose": "/usr/bin/docker-compose",
     pebble: "/usr/bin/pebble",
     prometheus: "/usr/bin/prometheus",

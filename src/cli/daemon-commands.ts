@@ -16,6 +16,10 @@ export function addDaemonCommand(program: Command, skein: LaunchInfo): void {
       "--data-dir <DIR>",
       "where state is kept (default: /var/lib/skein; without root ~/.local/share/skein)",
     )
+    .option(
+      "--pool-dir <DIR>",
+      "a btrfs mount point for replicated volumes (default: image files in the data directory)",
+    )
     .option("--listen <ADDR:PORT>", "the cluster port (default: *:7946, all addresses)")
     .option("--advertise <ADDR:PORT>", "the address that other nodes connect to, when behind NAT")
     .option("--join <ADDR,…>", "members to join through")

@@ -67,6 +67,11 @@ export function podScratchPath(dataDirectory: string): string {
   return join(dataDirectory, "skein-pod-scratch");
 }
 
+/** The images and mount points of volume pools. */
+export function poolsPath(dataDirectory: string): string {
+  return join(dataDirectory, "skein-pools");
+}
+
 export function resolveNodePaths(dataDirectory: string): Paths {
   const run = dataDirectory === systemDataDirectory ? "/run/skein" : dataDirectory;
   const remoteApiSocket = join(run, "skein-remote.sock");

@@ -30,6 +30,14 @@ const settingsSchema = z.strictObject({
     .toLowerCase()
     .regex(namePattern, "must be at most 63 lower-case letters, digits and dashes"),
   dataDirectory: z.string().min(1),
+  /** The mount point of a btrfs file system that stores new pools in place of image files. */
+  poolDirectory: z
+    .string()
+    .startsWith(
+      "/",
+      "--pool-dir: must be the absolute path at which a btrfs file system is mounted",
+    )
+    .optional(),
   /** `host` defaults to {@link everyAddress}. */
   listen: z.object({ host: z.string(), port: z.number().int().min(0).max(65_535) }),
   /** The address at which other nodes reach this one. Detected if absent. */
@@ -130,6 +138,7 @@ export type Settings = Readonly<z.infer<typeof settingsSchema>>;
 export type DaemonFlags = {
   readonly name?: string;
   readonly dataDir?: string;
+  readonly poolDir?: string;
   readonly listen?: string;
   readonly advertise?: string;
   readonly join?: string;
@@ -239,6 +248,7 @@ function httpsSetting(
 
 function optionalSettings(flags: DaemonFlags, environment: NodeJS.ProcessEnv) {
   const all = {
+    poolDirectory: flags.poolDir ?? environment["SKEIN_POOL_DIR"],
     issuer: flags.issuer ?? environment["SKEIN_ISSUER"],
     issuerEmail: flags.issuerEmail ?? environment["SKEIN_ISSUER_EMAIL"],
     issuerEabKid: flags.issuerEabKid ?? environment["SKEIN_ISSUER_EAB_KID"],

@@ -40,6 +40,7 @@ import type { RunningPackage } from "./install.ts";
 import { forceHint, formatRemovalHint, leaveCluster } from "./leave-cluster.ts";
 import { planGroupRemoval } from "./operator-group.ts";
 import { installPaths } from "./paths.ts";
+import { planPoolCleanup } from "./pool-cleanup.ts";
 import { type MemberIds, RuntimeResources } from "./runtime-resources.ts";
 import { applySteps, formatSteps, type InstallStep, removeWithFolder } from "./steps.ts";
 import {
@@ -98,6 +99,8 @@ export async function uninstall(
   }
   if (member) steps.push(...planCleanup(settings, member, resources));
   if (resources || flags.purge) steps.push(...planPodCleanup(session, paths.data));
+  const pools = await planPoolCleanup(session, settings, flags);
+  steps.push(...pools.steps);
   if (flags.purge) steps.push(...planPurge(paths.data, resources, volumes));
   steps.push(...(await planUserCacheRemoval(settings)), ...(await planGroupRemoval(settings)));
   steps.push(...(await planServiceRemoval()));
@@ -124,6 +127,7 @@ export async function uninstall(
   if (unit !== undefined && existsSync(unit)) session.print(`Kept: ${unit}, disabled\n`);
   if (flags.purge) return;
   session.print(volumes.map((name) => `Kept: volume ${name}\n`).join(""));
+  session.print(pools.paths.map((path) => `Kept: pool ${path}\n`).join(""));
   if (resources !== undefined) session.print("Kept: the images of its services\n");
   if (isRemoved(paths.data))
     session.print(`Before this host joins a cluster again, move ${paths.data} away.\n`);

@@ -1,6 +1,6 @@
 // The interface to a node's pools. A pool has one group's writable data and its snapshots.
 
-import type { Abortable } from "../../lib/index.ts";
+import { type Abortable, CodedError } from "../../lib/index.ts";
 import type { SnapshotRef } from "../../model/state/replication/volume-group.ts";
 
 export type Snapshot = SnapshotRef & {
@@ -10,6 +10,12 @@ export type Snapshot = SnapshotRef & {
   /** Retention spares it. `diverged`: it has writes that a failover or restore left out. */
   readonly hold?: "manual" | "diverged" | undefined;
 };
+
+/**
+ * - `pool_broken`: it cannot be mounted, its file is gone, or the kernel has made it read-only.
+ * - `pool_unavailable`: the host is not set up for it, which says nothing about its data.
+ */
+export class PoolError extends CodedError<"pool_broken" | "pool_unavailable"> {}
 
 export type PoolUsage = { readonly sizeBytes: number; readonly usedBytes: number };
 
@@ -59,8 +65,10 @@ export interface Pool {
 export interface PoolStore {
   /** `unsupported` says what the host lacks, with the remedy. */
   probe(options: Abortable): Promise<{ readonly unsupported?: string; readonly freeBytes: number }>;
+  /** The bytes that a directory would take in a pool. */
+  measure(directory: string, options: Abortable): Promise<number>;
   list(options: Abortable): Promise<readonly string[]>;
-  /** Mounts a pool if necessary. Undefined if it does not exist. */
+  /** Mounts a pool if necessary. Undefined if it does not exist. Throws {@link PoolError}. */
   open(group: string, options: Abortable): Promise<Pool | undefined>;
   create(group: string, sizeBytes: number, options: Abortable): Promise<Pool>;
   remove(group: string, options: Abortable): Promise<void>;
