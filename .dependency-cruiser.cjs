@@ -53,7 +53,15 @@ const mayImport = {
   ],
   "api/contract": ["lib", "model/reasons", "model/spec", "model/state"],
   "api/client": ["lib", "model/reasons", "api/contract"],
-  "api/views": ["lib", "model/reasons", "model/spec", "model/state", "proxy", "api/contract"],
+  "api/views": [
+    "lib",
+    "model/reasons",
+    "model/spec",
+    "model/state",
+    "scheduler",
+    "proxy",
+    "api/contract",
+  ],
   "api/server": [
     "lib",
     "transport/blobs",
@@ -160,6 +168,7 @@ const mayImport = {
     "node",
   ],
   "features/replication": [
+    "scheduler",
     "lib",
     "transport",
     "model/reasons",

@@ -25,6 +25,12 @@ export {
   type NodeVerdict,
   type ServiceExplanation,
 } from "./explain/why.ts";
+export {
+  copyProblem,
+  failoverCandidates,
+  failoverProblem,
+  standbyProblem,
+} from "./placement/standby-feasibility.ts";
 export type { Plan, PlanInput } from "./plan.ts";
 export {
   type SchedulerLoop,

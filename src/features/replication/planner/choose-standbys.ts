@@ -4,13 +4,10 @@ import type { NodeId } from "../../../lib/index.ts";
 import { maxCopies } from "../../../model/spec/storage/protection-spec.ts";
 import { memberStatus, serviceKeyOf, tasksOnNode } from "../../../model/state/index.ts";
 import { groupsOf } from "../../../model/state/replication/groups.ts";
-import {
-  placementProblem,
-  poolStatusOf,
-  standbyProblem,
-} from "../../../model/state/replication/standby-rules.ts";
+import { placementProblem, poolStatusOf } from "../../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import { usersOfGroup } from "../../../model/state/replication/wanted-groups.ts";
+import { copyProblem, standbyProblem } from "../../../scheduler/index.ts";
 import type { PlanInput } from "./plan-input.ts";
 
 /** A standby that returns within this time catches up. After it, another node gets a full copy. */
@@ -22,8 +19,15 @@ export function chooseStandbys(input: PlanInput, group: VolumeGroup, count: numb
   const { standbys, inSync } = group;
   const fit = standbys.filter((node) => !needsReplacement(input, group, node));
   if (fit.length < count && standbys.length < maxStandbys) {
-    const others = usableNodes(input, group).filter((node) => !standbys.includes(node));
-    return [...standbys, ...rank(input, group, others).slice(0, 1)];
+    const others = rank(
+      input,
+      group,
+      usableNodes(input, group).filter((node) => !standbys.includes(node)),
+    );
+    const best = others.find((node) => standbyProblem(input, group, node) === undefined);
+    // A copy on a node that cannot run the tasks still saves the data.
+    const added = best ?? (standbys.length < count ? others[0] : undefined);
+    return added === undefined ? standbys : [...standbys, added];
   }
   if (standbys.length <= count) return standbys;
   const ready = fit.filter(
@@ -40,7 +44,7 @@ export function chooseMoveTarget(input: PlanInput, group: VolumeGroup): NodeId |
     node === failed,
     !inSync.includes(node),
     !standbys.includes(node),
-  ])[0];
+  ]).find((node) => standbyProblem(input, group, node) === undefined);
 }
 
 function needsReplacement(input: PlanInput, group: VolumeGroup, node: NodeId): boolean {
@@ -53,7 +57,7 @@ function needsReplacement(input: PlanInput, group: VolumeGroup, node: NodeId): b
 
 function usableNodes(input: PlanInput, group: VolumeGroup): readonly NodeId[] {
   return [...input.state.nodes.keys()].filter(
-    (node) => node !== group.primary && standbyProblem(input, group, node) === undefined,
+    (node) => node !== group.primary && copyProblem(input, group, node) === undefined,
   );
 }
 

@@ -1,11 +1,7 @@
 // Begins automatic failovers, and takes every failover through fencing and the choice of a standby.
 
 import { memberStatus } from "../../../model/state/index.ts";
-import {
-  failoverCandidates,
-  failoverProblem,
-  isPrimaryLost,
-} from "../../../model/state/replication/failover-rules.ts";
+import { isPrimaryLost } from "../../../model/state/replication/failover-rules.ts";
 import type { GroupChange } from "../../../model/state/replication/group-commands.ts";
 import { compareSnapshots } from "../../../model/state/replication/groups.ts";
 import type {
@@ -13,6 +9,7 @@ import type {
   OperationRequest,
   VolumeGroup,
 } from "../../../model/state/replication/volume-group.ts";
+import { failoverCandidates, failoverProblem } from "../../../scheduler/index.ts";
 import { isDown, mayRetry } from "./conditions.ts";
 import type { PlanInput } from "./plan-input.ts";
 

@@ -6,7 +6,7 @@ import { networkShareId } from "../../spec/index.ts";
 import { matchesSelector } from "../../spec/pods/label-selector.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { describeUnmetConstraint, findUnmetConstraint } from "../constraints.ts";
-import { memberStatus, type Observations } from "../observations.ts";
+import { type Observations } from "../observations.ts";
 import { selectableLabels } from "../scheduling/node-labels.ts";
 import { findLocation, isSharedWith } from "../volumes/storage.ts";
 import type { StorageMount } from "../volumes/storage-mounts.ts";
@@ -44,25 +44,7 @@ export function poolStatusOf(
   return reports.get(node)?.replication?.pools.find(({ group }) => group === id);
 }
 
-/** Why a node cannot take over a group's tasks now, as a clause about the node. */
-export function standbyProblem(
-  cluster: Cluster,
-  group: VolumeGroup,
-  id: NodeId,
-): string | undefined {
-  const { state, observations } = cluster;
-  const status = memberStatus(observations, id);
-  const problem = placementProblem(cluster, group, id);
-  if (problem !== undefined) return problem;
-  if (status !== "alive") return status === "left" ? "it has shut down" : `it is ${status}`;
-  if (state.nodes.get(id)?.isCordoned) return "it is cordoned";
-  if (group.retired.includes(id)) return "it is still deleting an earlier copy";
-  if (poolStatusOf(observations, group, id) !== undefined) return undefined;
-  const usedBytes = poolStatusOf(observations, group, group.primary)?.usedBytes ?? 0;
-  return newPoolProblem(observations.reports.get(id)?.replication, usedBytes);
-}
-
-/** The part of {@link standbyProblem} that does not pass by itself. */
+/** Why a node is no place for a group until the operator changes something, as a clause. */
 export function placementProblem(
   { state, observations }: Cluster,
   group: VolumeGroup,

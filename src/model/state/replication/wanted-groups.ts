@@ -1,8 +1,12 @@
 // Derives from the services which volumes belong in one pool, and with which policy.
 
+import type { ServiceKey } from "../../../lib/index.ts";
+import { filterIndex } from "../../../lib/map-index.ts";
 import { isSharedVolume, oneOffOrigin, type ServiceSpec, storageKind } from "../../spec/index.ts";
 import type { Protection, ReplicationSpec } from "../../spec/storage/protection-spec.ts";
-import type { ClusterState } from "../cluster-state.ts";
+import type { PersistentVolume } from "../claims/claims.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { recordsOf } from "../objects/stored-object.ts";
 import {
   allStorageMounts,
   isExternalVolume,
@@ -36,11 +40,22 @@ export function canBePooled(spec: ServiceSpec, mount: StorageMount): boolean {
   return storageKind(mount.spec.driver) === "engine" && !isExternalVolume(spec, mount.name);
 }
 
+const servicesWithPools = filterIndex<ServiceKey, Service>(({ spec }) =>
+  Object.values(spec.volumes ?? {}).some(({ replication }) => replication !== undefined),
+);
+const volumesWithPools = filterIndex<string, PersistentVolume>(
+  ({ record }) => record.replication !== undefined,
+);
+const noGroups: readonly WantedGroup[] = [];
 const indexes = new WeakMap<readonly WantedGroup[], ReadonlyMap<string, WantedGroup>>();
 const cache = new WeakMap<ClusterState, readonly WantedGroup[]>();
 
 export function wantedGroups(state: ClusterState): readonly WantedGroup[] {
-  return cache.getOrInsertComputed(state, deriveGroups);
+  const isUsed =
+    state.volumeGroups !== undefined ||
+    servicesWithPools(state.services).size > 0 ||
+    volumesWithPools(recordsOf(state, "volume")).size > 0;
+  return isUsed ? cache.getOrInsertComputed(state, deriveGroups) : noGroups;
 }
 
 export function wantedGroupOf(state: ClusterState, volume: string): WantedGroup | undefined {
