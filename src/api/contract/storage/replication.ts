@@ -1,0 +1,93 @@
+// API contract for protected volumes: their copies, snapshots, moves, failovers and restores.
+
+import { z } from "zod";
+
+const time = z.string();
+/** An error as a node reported it. It is hidden from viewers. */
+const message = z.string().optional();
+/** The total is an estimate. */
+const transfer = z.object({ sentBytes: z.number(), totalBytes: z.number().optional() }).optional();
+
+const copySchema = z.object({
+  node: z.string(),
+  /** `primary`, `standby`, or `retired` until the node has deleted it. */
+  role: z.string(),
+  isReachable: z.boolean(),
+  /** A standby that the primary last found to be within `maxLossMs`. */
+  isInSync: z.boolean(),
+  /** Null for the primary, before the first complete copy, and while the primary is down. */
+  lagMs: z.number().nullable(),
+  /** The time of its newest snapshot, as last reported. */
+  snapshotAt: time.nullable(),
+  /** The pool can grow by `hostFreeBytes`. Null while the node is unreachable. */
+  pool: z
+    .object({ sizeBytes: z.number(), usedBytes: z.number(), hostFreeBytes: z.number() })
+    .nullable(),
+  /** The number of its snapshots with writes that the current data lacks, as last reported. */
+  diverged: z.number(),
+  transfer,
+  message,
+});
+
+const operationSchema = z.object({
+  id: z.number(),
+  /** `convert`, `move`, `restore` or `failover`. */
+  kind: z.string(),
+  /** The next primary, if that is decided. */
+  to: z.string().optional(),
+  isAutomatic: z.boolean(),
+});
+
+export const protectedVolumeSchema = z.object({
+  name: z.string(),
+  namespace: z.string(),
+  services: z.array(z.string()),
+  /** The other volumes in its pool. They move, fail over and are restored with it. */
+  groupedWith: z.array(z.string()),
+  /**
+   * - `plain`: it has backups, but no pool.
+   * - `pending`: it is not in a pool yet.
+   * - `single`: it has snapshots, and asks for no standby.
+   * - `seeding`: a standby is receiving its first copy.
+   * - `protected`: all standbys are in sync.
+   * - `degraded`: a copy is missing, lags or has an error.
+   * - `waiting`: the primary is down or has lost its data.
+   * - `converting`, `moving`, `restoring`, `failing_over`: see `operation`.
+   */
+  state: z.string(),
+  /** Explains `pending`, `seeding`, `degraded` and `waiting`, as a clause. */
+  cause: z.string().optional(),
+  /** The error behind `cause`. */
+  message,
+  primary: z.string().nullable(),
+  /** Includes the primary. */
+  desiredCopies: z.number(),
+  /** The primary comes first. Empty without a pool. */
+  copies: z.array(copySchema),
+  /** Absent without a pool, and if no standby is asked for. */
+  failover: z
+    .object({
+      /** The effective mode: `auto` or `manual`. */
+      mode: z.string(),
+      /** Why it is `manual` although `auto` was asked for, as a clause. */
+      cause: z.string().optional(),
+      maxLossMs: z.number(),
+      /** The best reachable standby. A failover would now lose its lag. */
+      candidate: copySchema
+        .pick({ node: true, isInSync: true, lagMs: true, snapshotAt: true })
+        .nullable(),
+    })
+    .optional(),
+  /** Why it cannot leave its draining primary, as a clause. */
+  drainObstacle: z.string().optional(),
+  /** The time of the snapshot from which the last operation continued. */
+  resumedFrom: time.optional(),
+  /** `phase` is `preparing`, `stopping`, `fencing`, `choosing` or `promoting`. */
+  operation: operationSchema.extend({ phase: z.string(), transfer }).optional(),
+  /** The last operation that ended. It has failed if it has a message. */
+  outcome: operationSchema.extend({ message }).optional(),
+  backup: z.object({ repository: z.string(), lastAt: time.nullable(), message }).optional(),
+});
+
+export type ProtectedVolumeView = z.infer<typeof protectedVolumeSchema>;
+export type VolumeCopyView = z.infer<typeof copySchema>;
