@@ -12,7 +12,7 @@ import {
   nodeName,
   storageOf,
 } from "../../model/state/index.ts";
-import { failoverProblem, isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
+import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import {
   groupForVolume,
   groupOfVolume,
@@ -20,17 +20,14 @@ import {
   locationOn,
   originOf,
 } from "../../model/state/replication/groups.ts";
-import {
-  findPinnedStorage,
-  poolStatusOf,
-  standbyProblem,
-} from "../../model/state/replication/standby-rules.ts";
+import { findPinnedStorage, poolStatusOf } from "../../model/state/replication/standby-rules.ts";
 import type { GroupOperation, VolumeGroup } from "../../model/state/replication/volume-group.ts";
 import {
   protectionOf,
   wantedGroupOf,
   wantedGroups,
 } from "../../model/state/replication/wanted-groups.ts";
+import { failoverProblem, standbyProblem } from "../../scheduler/index.ts";
 import type { ProtectedVolumeView, VolumeCopyView } from "../contract/storage/replication.ts";
 import type { ClusterFacts } from "./service-views.ts";
 
