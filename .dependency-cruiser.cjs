@@ -192,6 +192,7 @@ const mayImport = {
     "api/server",
     "node",
     "features/events",
+    "features/replication",
   ],
   "features/backups": [
     "lib",

@@ -161,6 +161,11 @@ export class StorageEngine {
       find: (name, options) => call(options, () => disk.find(name)?.volume),
       size: (name, options) => call(options, () => disk.find(name)?.writes.size),
       hasPath: (path, options) => call(options, () => disk.find(path) !== undefined),
+      markSuperseded: (name, options) =>
+        call(
+          options,
+          () => void Object.assign(disk.find(name)?.volume ?? {}, { isSuperseded: true }),
+        ),
       makePath: (path, options) => call(options, () => void disk.ensure(path)),
       users: (options) => call(options, () => this.#users()),
       probe: (source, options) => call(options, () => this.probe(source)),

@@ -292,7 +292,7 @@ export class ActionRunner {
     const code = codeOf(error);
     // A failed start may quote the command. With these fields, a debug bundle redacts the line.
     const failure = action.kind === "start" ? toStartFailure(error) : { message };
-    logger.warn(
+    logger[code === "storage_pending" ? "debug" : "warn"](
       { task: taskId, action: action.kind, code, ...failure },
       "action failed; if this persists, see `skein status`",
     );
@@ -313,7 +313,8 @@ export class ActionRunner {
 
   /** Whether a start failed for a transient reason unrelated to the task. */
   #isTransient(taskId: TaskId, code: string | undefined): boolean {
-    if (code !== "engine_unreachable") return code === "stopped" || code === "no_lease";
+    if (code !== "engine_unreachable")
+      return code === "stopped" || code === "no_lease" || code === "storage_pending";
     const now = this.#options.clock.monotonic();
     const sinceMs = this.#engineErrorSinceMs.get(taskId) ?? now;
     this.#engineErrorSinceMs.set(taskId, sinceMs);

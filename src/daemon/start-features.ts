@@ -88,7 +88,7 @@ function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
   const secrets = startSecrets(context);
   const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
-  const volumes = startVolumes(context, events, fileSync.beforeFilling);
+  const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling });
   const registries = startRegistries(context, secrets.open, (set, options) =>
     secrets.valueSets.open(set, options),
   );

@@ -23,6 +23,8 @@ export type Volume = {
   readonly labels: StringMap;
   /** Its directory in the engine's mount namespace, or empty if it has none. */
   readonly mountpoint: string;
+  /** See {@link VolumeStore.markSuperseded}. */
+  readonly isSuperseded?: true;
 };
 
 /** A container that mounts a volume, whether or not Skein created it. */
@@ -42,6 +44,8 @@ export type VolumeUser = {
 /** An existing volume or path. All fields are absent if the daemon cannot see its files. */
 export type StorageState = {
   readonly isEmpty?: true;
+  /** No task may start on these files. */
+  readonly isSuperseded?: true;
   /** It does not survive a reboot: a socket, or a directory in memory. */
   readonly isEphemeral?: true;
   /** Changes when the directory is deleted and recreated, or its disk is unmounted. */
@@ -82,6 +86,8 @@ export interface VolumeStore {
   probe(source: string, options: ProbeOptions): Promise<StorageState | undefined>;
   /** Creates a missing path as an empty directory owned by root. */
   makePath(path: string, options: Abortable): Promise<void>;
+  /** Records on the host that a volume's data lives on elsewhere. The mark ends with the volume. */
+  markSuperseded(name: string, options: Abortable): Promise<void>;
   /** Succeeds if the volume does not exist. Fails while any container mounts it. */
   remove(name: string, options: Abortable): Promise<void>;
   /**

@@ -54,6 +54,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   VolumeCopied: true,
   VolumeImported: true,
   VolumeWorkFailed: false,
+  VolumeNotReady: false,
   VolumeExported: true,
   VolumeExportFailed: false,
   VolumeLost: true,

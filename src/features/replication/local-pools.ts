@@ -31,6 +31,13 @@ export interface LocalPools {
   accessVolume(volume: string, options: Abortable): Promise<VolumeAccess>;
   /** Why the data of a group whose primary is this node is lost. Undefined unless that is certain. */
   findDamage(group: string, options: Abortable): Promise<string | undefined>;
+  /** The writable data of a pool, whatever this node's role. Undefined if it is absent or broken. */
+  findLive(
+    group: string,
+    options: Abortable,
+  ): Promise<{ readonly epoch: number; pathOf(volume: string): string } | undefined>;
+  /** Grows a pool so that this much more fits. */
+  reserve(group: string, bytes: number, options: Abortable): Promise<void>;
   /** Oldest first. Empty if this node has no pool for the group. */
   listSnapshots(group: string, options: Abortable): Promise<readonly Snapshot[]>;
   /** On the primary: takes a snapshot that retention spares, on the standbys too. */

@@ -21,6 +21,7 @@ import {
   sameValue,
   selectFromServices,
 } from "../../model/state/index.ts";
+import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { StorageGuard, type StorageGuardOptions } from "./storage-guard.ts";
 
 /** A volume or directory that was created or deleted manually is noticed within this time. */
@@ -76,6 +77,8 @@ export function startStorageControllers(options: Options) {
         startFailures,
         holdsVolumes,
       ]),
+      // A pool that breaks or returns.
+      ...(reports.get(self)?.replication?.pools.map(({ error }) => error) ?? []),
       // The probes of other nodes decide whether restored data is adopted.
       probeCounts(reports),
     ];
@@ -112,7 +115,8 @@ async function probeAll(options: Options, { signal }: Abortable): Promise<Storag
   const volumes = names.every(isPath) ? [] : ((await store?.list({ signal })) ?? []);
   const probes = new Map<string, StorageProbe>();
   for (const name of names) {
-    const isListed = volumes.some((each) => each.name === name) && !isIncomplete(name);
+    const mayExist = volumes.some((each) => each.name === name) || groupOfVolume(state.get(), name);
+    const isListed = mayExist && !isIncomplete(name);
     const probe = () => store?.probe(name, { signal, allowsCached: true });
     // A node cannot serve a path that it cannot read, and placement must not wait for it.
     const found = isPath(name)

@@ -9,6 +9,7 @@ import {
 } from "../../agent/runtime/index.ts";
 import type { Abortable, NodeId, ReadableCell } from "../../lib/index.ts";
 import { networkShareId, storageKind } from "../../model/spec/index.ts";
+import { originalSuffix } from "../../model/spec/storage/pool-names.ts";
 import {
   allStorageMounts,
   applyClaim,
@@ -76,6 +77,7 @@ export class StorageGuard {
           return describeLoss(state, name, { lost: "missing", ...location });
         }
       }
+      if (found?.isSuperseded) return describeSuperseded(name, nodeName(state, self));
       if (here.length === 0 && this.#isOutdated(mount, found)) {
         return `the copy of volume ${name} on ${nodeName(state, self)} is outdated`;
       }
@@ -361,9 +363,14 @@ export function recordedContainer(state: ClusterState, task: Task, name = ""): s
  * ends the wait: a different one may be half restored, or newly initialized.
  */
 export function holdsData(location: StorageLocation, found: StorageState | undefined): boolean {
-  if (found === undefined) return false;
+  if (found === undefined || found.isSuperseded) return false;
   if (location.shareId === networkShareId) return found.shareId === networkShareId;
   if (location.identity === undefined || found.identity === undefined)
     return !(location.lost && found.isEmpty);
   return location.identity === found.identity || !(location.lost || found.isEmpty);
+}
+
+/** Says why the original of a pooled volume cannot be used, and what to do. */
+export function describeSuperseded(name: string, node: string): string {
+  return `${node} still has the outdated files that volume ${name} had before it got a pool. They are listed as ${name}${originalSuffix}: export that volume if you need them, and remove it`;
 }

@@ -14,6 +14,7 @@ import {
   runsPerNode,
   storageKind,
 } from "../../model/spec/index.ts";
+import { originalSuffix } from "../../model/spec/storage/pool-names.ts";
 import { findVolumeHolder } from "../../model/state/claims/claims.ts";
 import {
   type ClusterState,
@@ -28,6 +29,7 @@ import {
   tasksWithVolumes,
   usesOfVolume,
 } from "../../model/state/index.ts";
+import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { holdsData } from "./storage-guard.ts";
 
 /** A node's local information about one volume. */
@@ -88,6 +90,27 @@ export function volumeView(state: ClusterState, node: NodeId, local: LocalVolume
       .map(({ name, isRunning }) => ({ name, isRunning })),
     sizeBytes: null,
   };
+}
+
+/** The view of a volume that a pool has superseded. Its own name now means the data in the pool. */
+export function originalView(state: ClusterState, node: NodeId, local: LocalVolume): VolumeView {
+  const { name } = local.volume;
+  const volume = { ...local.volume, name: name + originalSuffix };
+  const view = volumeView(state, node, { volume, users: local.users, isIncomplete: false });
+  return {
+    ...view,
+    status: local.users.some((user) => user.isRunning || !user.isOwn) ? "used" : "left",
+    services: [],
+    originalOf: name,
+    isOutdated: true,
+    ...findSuccessors(state, node, name),
+  };
+}
+
+/** Whether a node is the primary or a standby of a volume. */
+export function hasPooledCopy(state: ClusterState, volume: string, node: NodeId): boolean {
+  const group = groupOfVolume(state, volume);
+  return group !== undefined && (group.primary === node || group.standbys.includes(node));
 }
 
 /** A row for each lost volume that no engine lists in its place. */

@@ -11,6 +11,7 @@ import type {
   ServiceSpec,
   TaskTemplate,
 } from "./service-spec.ts";
+import { poolVolumePrefix } from "./storage/pool-names.ts";
 import { resolveTemplatedName, sampleName } from "./templates/resolve-name.ts";
 
 /**
@@ -334,12 +335,12 @@ export function findPrivilegedSettings(
   return [...new Set([...findRefused(specRules, { ...spec, template }), ...volumes])];
 }
 
-/** Whether the name is neither a path nor that of a shared copy, in any task. */
+/** Whether the name is neither a path nor that of a shared copy or a pool, in any task. */
 function isPlainVolume(resolved: string): boolean {
   const [start = "", ...placeholders] = resolved.split("{{");
-  const mayBeCopy =
-    start.startsWith(syncVolumePrefix) ||
-    (placeholders.length > 0 && syncVolumePrefix.startsWith(start));
+  const mayBeCopy = [syncVolumePrefix, poolVolumePrefix].some(
+    (prefix) => start.startsWith(prefix) || (placeholders.length > 0 && prefix.startsWith(start)),
+  );
   return !mayBeCopy && /^\w[\w.-]*$/.test(sampleName(resolved));
 }
 

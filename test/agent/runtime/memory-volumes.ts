@@ -30,6 +30,8 @@ export function memoryVolumes(ownLabels = {}) {
       if (!volumes.has(name)) return paths.has(name) ? {} : undefined;
       return files.has(name) ? {} : { isEmpty: true };
     },
+    markSuperseded: async (name) =>
+      void Object.assign(volumes.get(name) ?? {}, { isSuperseded: true }),
     makePath: async (path) => void paths.add(path),
     remove: async (name) => void (volumes.delete(name) && files.delete(name)),
     async *read(name) {

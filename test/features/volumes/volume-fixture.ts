@@ -79,7 +79,7 @@ export async function createVolumeFixture(
       dataDirectory: directory,
     });
     t.teardown(() => running[Symbol.asyncDispose]());
-    return { id, filled, ...engine, ...running };
+    return { id, filled, ...running, ...engine };
   }
   const [a, b, c] = [start(members.a), start(members.b), start(members.c)];
   const waitForEvents = (count: number) =>

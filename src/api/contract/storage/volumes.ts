@@ -17,8 +17,15 @@ export const volumeViewSchema = z.object({
    * - `unused`.
    * - `incomplete`: a copy or import is running or was interrupted.
    * - `lost`: the recorded data is missing.
+   * - `standby`: it receives the snapshots of the primary.
    */
   status: z.string(),
+  /** For a copy in a pool: `primary`, `standby`, or `orphan` for a pool that the cluster does not use. */
+  role: z.string().optional(),
+  /** For `orphan`: the volumes in the pool. */
+  contains: z.array(z.string()).optional(),
+  /** The volume whose files this had before they were copied into a pool. */
+  originalOf: z.string().optional(),
   /** For `unused`: a redeployed service would use another node's copy. */
   wasLeft: z.literal(true).optional(),
   /** The cluster does not have its current data in this copy, even if a container mounts it. */
@@ -54,6 +61,8 @@ export const volumeListSchema = z.object({
   volumes: z.array(volumeViewSchema),
   /** Recorded volumes that no longer exist. */
   lost: z.array(volumeViewSchema).optional(),
+  /** The primaries and standbys that the cluster has recorded on the nodes in `unanswered`. */
+  unreachable: z.array(volumeViewSchema).optional(),
   /** Nodes whose volumes are missing from the list. */
   unanswered: z.array(z.object({ node: z.string(), message: z.string() })),
 });

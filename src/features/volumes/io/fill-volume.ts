@@ -59,7 +59,11 @@ export class VolumeFiller {
       );
     const isIncomplete = local.isIncomplete(name);
     // The remains of an interrupted copy can be deleted at once, because its original exists.
-    if (kind === "engine" && (found === undefined || (isIncomplete && compare))) {
+    if (
+      kind === "engine" &&
+      !local.isPooled(name) &&
+      (found === undefined || (isIncomplete && compare))
+    ) {
       if (found !== undefined) await local.erase(name, options);
       return await this.#fillNew(found ? this.#definitionOf(found) : definition, options);
     }
@@ -112,7 +116,7 @@ export class VolumeFiller {
     const [deps, local, name] = [this.#deps, this.#local, this.#name];
     const { content } = deps;
     const archive = prefixTarEntries(".", this.#expected.record(this.#options.archive));
-    const { digest } = await content.put(archive, options);
+    const { digest, size } = await content.put(archive, options);
     await using staged = new AsyncDisposableStack();
     staged.defer(() => content.drop(digest));
     staged.use(content.hold([digest]));
@@ -122,7 +126,8 @@ export class VolumeFiller {
     if (mustErase) await this.#testImport(() => content.read(digest), options);
     options.signal.throwIfAborted();
     // The following steps cannot be undone, so they continue if the client disconnects.
-    if (mustErase) await this.#recreate(volume, before);
+    if (local.isPooled(name)) await local.empty(volume, size, deps);
+    else if (mustErase) await this.#recreate(volume, before);
     else await local.markIncomplete(name);
     await local.store.write(name, content.read(digest), deps);
     await this.#verify(deps);

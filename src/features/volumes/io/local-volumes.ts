@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   containerLabels,
@@ -7,23 +7,32 @@ import {
   type VolumeUser,
 } from "../../../agent/runtime/index.ts";
 import { ApiError, type VolumeView } from "../../../api/contract/index.ts";
+import { rejectionError } from "../../../api/contract/problem.ts";
 import { type Abortable, Cell } from "../../../lib/index.ts";
 import {
   createDirectorySync,
   removeFileSync,
   writeFileInPlaceSync,
 } from "../../../lib/io/atomic-file.ts";
+import { poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
 import {
   locationsOfVolume,
   maxProbeNameLength,
   nodeName,
   volumeLocationNodes,
 } from "../../../model/state/index.ts";
+import { groupOfVolume, locationOn } from "../../../model/state/replication/groups.ts";
 import { isLeftoverCopy, removalRefusal } from "../deletion.ts";
-import { volumeView } from "../volume-views.ts";
+import { describeSuperseded } from "../storage-guard.ts";
+import { originalView, volumeView } from "../volume-views.ts";
+import type { PooledVolumes } from "./pools/pooled-volumes.ts";
+import { resolveOriginal, routeVolumes } from "./route-volumes.ts";
+import { runTool } from "./run-tool.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
 
 const maxOfferedPaths = 50;
+
+type LazyPools = { isInUse(): boolean; load(): Promise<PooledVolumes> };
 
 /** Lists and removes the volumes of this node, and tracks which are incomplete. */
 export class LocalVolumes {
@@ -33,8 +42,11 @@ export class LocalVolumes {
   readonly offeredPaths = new Cell<ReadonlyMap<string, number>>(new Map());
   readonly #deps: VolumeDeps;
   readonly #marks: string;
+  readonly #pooled: LazyPools | undefined;
 
-  constructor(deps: VolumeDeps) {
+  /** Without `pooled`, every name means a plain volume. */
+  constructor(deps: VolumeDeps, pooled?: LazyPools) {
+    this.#pooled = pooled;
     this.#deps = deps;
     this.#marks = join(deps.dataDirectory, "incomplete-volumes");
   }
@@ -43,7 +55,13 @@ export class LocalVolumes {
     return nodeName(this.#deps.state.get(), this.#deps.self);
   }
 
+  /** Takes the names by which users know volumes. */
   get store(): VolumeStore {
+    const [engine, pooled] = [this.#engine, this.#pooled];
+    return pooled ? routeVolumes(engine, this.#deps, pooled.load) : engine;
+  }
+
+  get #engine(): VolumeStore {
     const { volumes } = this.#deps.runtime;
     if (volumes !== undefined) return volumes;
     throw new ApiError(
@@ -55,13 +73,28 @@ export class LocalVolumes {
   /** Lists all volumes, or only the named one. */
   async views(name: string | undefined, options: Abortable): Promise<VolumeView[]> {
     if (this.#deps.runtime.volumes === undefined) return [];
+    const pooled = this.#pooled?.isInUse() ? await this.#pooled.load() : undefined;
+    await pooled?.markOriginals(options);
+    const copies = (await pooled?.views(name, options)) ?? [];
+    const plain = (await this.#plainViews(name, options))
+      .filter(
+        (view) => view.name === (name ?? view.name) && !view.name.startsWith(poolVolumePrefix),
+      )
+      .filter((view) => !copies.some((copy) => copy.name === view.name));
+    return [...copies, ...plain];
+  }
+
+  async #plainViews(name: string | undefined, options: Abortable): Promise<VolumeView[]> {
+    const engine = this.#engine;
     const found =
-      name === undefined ? await this.store.list(options) : [await this.store.find(name, options)];
+      name === undefined
+        ? await engine.list(options)
+        : [await engine.find(await resolveOriginal(engine, name, options), options)];
     // A mark blocks tasks even if its volume is gone, so it is listed to let the user remove it.
     const lost = this.#listIncomplete()
       .filter((each) => each === (name ?? each) && !found.some((volume) => volume?.name === each))
       .map((name) => ({ name, driver: "local", options: {}, labels: {}, mountpoint: "" }));
-    const users = Map.groupBy(await this.store.users(options), ({ volume }) => volume);
+    const users = Map.groupBy(await engine.users(options), ({ volume }) => volume);
     const volumes = [...found, ...lost].filter((each) => each !== undefined);
     return await Array.fromAsync(volumes, (each) =>
       this.#buildView(each, users.get(each.name) ?? [], options),
@@ -94,19 +127,53 @@ export class LocalVolumes {
         `${subject} is being ${lock.purpose}. Try again when that has finished.`,
       );
     const refusal =
-      (view.services.length > 0 || view.heldBy) && removalRefusal([view], { hasNode: true });
+      (view.services.length > 0 || view.heldBy || view.role) &&
+      removalRefusal([view], { hasNode: true });
     if (refusal) throw new ApiError("conflict", refusal);
     await this.erase(name, options);
-    await this.markComplete(name);
+    // In a pool, the files stay until the volume is forgotten, which also ends the mark.
+    if (view.role === undefined) await this.markComplete(name);
     recordEvent("VolumeRemoved", name, `${subject} was removed.`);
     if (state.get().storage !== undefined || volumeLocationNodes(state.get(), name).has(self)) {
-      await submit({ kind: "forget_volume", volume: name, nodeId: self }, options);
+      const outcome = await submit({ kind: "forget_volume", volume: name, nodeId: self }, options);
+      if (outcome.kind === "rejected" && view.role) throw rejectionError(outcome);
     }
   }
 
   async erase(name: string, options: Abortable): Promise<void> {
+    const original = await resolveOriginal(this.#engine, name, options);
+    if (original !== name) return await new LocalVolumes(this.#deps).erase(original, options);
     await this.removeExitedContainers(name, options);
     await this.store.remove(name, options);
+  }
+
+  isPooled(name: string): boolean {
+    return this.#epochOf(name) !== "";
+  }
+
+  /** The volumes through which to fill one. Lost data of a pool is replaced by a plain volume. */
+  async forFilling(name: string, options: Abortable): Promise<LocalVolumes> {
+    const { state, self, catchUp } = this.#deps;
+    if (this.#pooled?.isInUse()) await catchUp(options);
+    const isReplaced =
+      groupOfVolume(state.get(), name) &&
+      (!this.isPooled(name) || locationOn(state.get(), name, self)?.lost);
+    const local = isReplaced ? new LocalVolumes(this.#deps) : this;
+    const found = await local.store.find(name, options);
+    if (!found?.isSuperseded) return local;
+    throw new ApiError("conflict", `${describeSuperseded(found.name, this.node)}.`);
+  }
+
+  /** Marks a volume incomplete, and deletes its files in place. A pool keeps them in a snapshot. */
+  async empty(
+    { name, mountpoint }: Volume,
+    neededBytes: number,
+    options: Abortable,
+  ): Promise<void> {
+    if (this.isPooled(name))
+      await (await this.#pooled?.load())?.prepareFill(name, neededBytes, options);
+    await this.markIncomplete(name);
+    await runTool(["find", "-H", mountpoint, "-mindepth", "1", "-delete"], options);
   }
 
   /** Removes the exited task containers that would keep the engine from removing the volume. */
@@ -142,14 +209,15 @@ export class LocalVolumes {
 
   /** The mark is a file, because it must survive the daemon and volume labels are immutable. */
   isIncomplete(name: string): boolean {
-    return existsSync(this.#markPath(name));
+    const path = this.#markPath(name);
+    return existsSync(path) && readFileSync(path, "utf8") === this.#epochOf(name);
   }
 
   async markIncomplete(name: string): Promise<void> {
     await this.#deps.beforeFilling(name, this.#deps);
     createDirectorySync(this.#marks);
     // In place: a temporary file would be listed as the mark of another volume.
-    writeFileInPlaceSync(this.#markPath(name), "");
+    if (!this.isIncomplete(name)) writeFileInPlaceSync(this.#markPath(name), this.#epochOf(name));
   }
 
   async markComplete(name: string): Promise<void> {
@@ -157,7 +225,14 @@ export class LocalVolumes {
   }
 
   #listIncomplete(): readonly string[] {
-    return existsSync(this.#marks) ? readdirSync(this.#marks).map(decodeURIComponent) : [];
+    const names = existsSync(this.#marks) ? readdirSync(this.#marks).map(decodeURIComponent) : [];
+    return names.filter((name) => this.isIncomplete(name));
+  }
+
+  /** Empty for a plain volume. A mark in a pool ends with its epoch, since no snapshot has those files. */
+  #epochOf(name: string): string {
+    const group = this.#pooled && groupOfVolume(this.#deps.state.get(), name);
+    return group?.primary === this.#deps.self ? `${group.id} ${group.epoch}` : "";
   }
 
   #markPath(name: string): string {
@@ -167,10 +242,12 @@ export class LocalVolumes {
   async #buildView(volume: Volume, users: readonly VolumeUser[], options: Abortable) {
     const { state, self } = this.#deps;
     const { name } = volume;
+    if (volume.isSuperseded)
+      return originalView(state.get(), self, { volume, users, isIncomplete: false });
     const hasIdentity = locationsOfVolume(state.get(), name).some(
       ({ nodeId, identity }) => nodeId === self && identity !== undefined,
     );
-    const probe = hasIdentity ? await this.store.probe(name, options) : undefined;
+    const probe = hasIdentity ? await this.#engine.probe(name, options) : undefined;
     return volumeView(state.get(), self, {
       volume,
       users,

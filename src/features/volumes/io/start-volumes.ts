@@ -4,21 +4,30 @@ import { existsSync } from "node:fs";
 import { bindHandlers } from "../../../api/server/handler.ts";
 import {
   type Abortable,
+  assert,
   filterChanges,
   messageOf,
   startController,
+  type TaskId,
   whenCell,
 } from "../../../lib/index.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import { volumeOwnership } from "../../../model/state/admission/owners.ts";
 import type { Ownership } from "../../../model/state/admission/resource.ts";
-import { nodeName, usesOfVolume } from "../../../model/state/index.ts";
+import {
+  type ClusterState,
+  nodeName,
+  storageOfTask,
+  usesOfVolume,
+} from "../../../model/state/index.ts";
 import { recordsOf } from "../../../model/state/objects/stored-object.ts";
+import { protectionOf } from "../../../model/state/replication/wanted-groups.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { type PrestartHook } from "../../../node/feature.ts";
 import { podScratchPath } from "../../../node/paths.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { startStorageControllers } from "../storage-controllers.ts";
+import type { FillVolume } from "./fill-directory.ts";
 import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
 import { LocalVolumes } from "./local-volumes.ts";
 import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
@@ -35,7 +44,7 @@ const resyncMs = 30_000;
 export function startVolumes(
   context: NodeContext,
   events: EventRecorder,
-  beforeFilling: VolumeDeps["beforeFilling"],
+  others: Pick<VolumeDeps, "beforeFilling" | "pools">,
 ) {
   const { self, state, paths, raft, logger, resources } = context;
   const recordEvent: VolumeDeps["recordEvent"] = (reason, name, message) =>
@@ -53,7 +62,7 @@ export function startVolumes(
     runVolumes({
       ...context,
       recordEvent,
-      beforeFilling,
+      ...others,
       catchUp: (options) => raft.barrier(options),
       dataDirectory: paths.data,
       logger: logger.child({ part: "volumes" }),
@@ -66,7 +75,21 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
   const shutdown = new AbortController();
   const deps = { ...base, signal: shutdown.signal };
   const { state, observations, isLeader, isSettled, runtime, clock, logger } = deps;
-  const local = new LocalVolumes(deps);
+  let hasPools = false;
+  const loadPools = lazy(async () => {
+    const [{ pools }, engine] = [deps, runtime.volumes];
+    assert(pools && engine, "pools are used only with a replicator and a container engine");
+    hasPools = true;
+    const { startPooledStorage } = await import("./pools/start-pooled-storage.ts");
+    const isIncomplete = (name: string): boolean => local.isIncomplete(name);
+    return startPooledStorage({ ...deps, pools, engine, isIncomplete }, common);
+  });
+  const usesPools = () => hasPools || state.get().volumeGroups !== undefined;
+  const local: LocalVolumes = new LocalVolumes(deps, {
+    isInUse: usesPools,
+    load: async () => (await loadPools()).volumes,
+  });
+  const store = runtime.volumes && local.store;
   const locks = new VolumeLocks(deps);
   const context = { ...deps, locks, peers: serveVolumes(deps, local) };
   const exports = new ScheduledExports(context, local);
@@ -104,7 +127,7 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
   const { guard, probes } = running.use(
     startStorageControllers({
       ...deps,
-      store: runtime.volumes,
+      store,
       isIncomplete: (name) => local.isIncomplete(name),
       offeredPaths: local.offeredPaths,
     }),
@@ -116,6 +139,12 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     (hook: "resolveClaims" | "holdVolumes" | "bindPaths"): PrestartHook =>
     async (request, options) =>
       request.pod ? await (await loadPods())[hook](request, options) : request;
+  const forPools =
+    (hook: "awaitPools" | "mountPools"): PrestartHook =>
+    async (request, options) =>
+      store && (usesPools() || asksForPool(state.get(), request.taskId))
+        ? await (await loadPools()).mounts[hook](request, options)
+        : request;
   const hadPods = existsSync(podScratchPath(deps.dataDirectory));
   whenCell(state, (now) => hadPods || recordsOf(now, "volume").size > 0, deps)
     .then(loadPods, () => undefined)
@@ -123,15 +152,21 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
       logger.error({ error: messageOf(error) }, "cannot start the storage of pods"),
     );
   running.defer(() => shutdown.abort());
-  const prepare = prepareMounts(context, local, guard);
+  const prepare = chain(forPools("awaitPools"), prepareMounts(context, local, guard));
+  const fillVolume: FillVolume = async (...request) =>
+    (await import("./fill-directory.ts")).fillFromDirectory(context, local)(...request);
 
   return {
     probes,
     warnings: () => exports.warnings(),
     prestart: chain(forPods("resolveClaims"), prepare),
-    sandboxPrestart: chain(forPods("holdVolumes"), prepare),
+    sandboxPrestart: chain(chain(forPods("holdVolumes"), prepare), forPools("mountPools")),
     claimStorage: claimStorage(context, guard),
-    bindPaths: forPods("bindPaths"),
+    bindPaths: chain(forPods("bindPaths"), forPools("mountPools")),
+    store,
+    fillVolume,
+    loadReplicationHost: async () =>
+      store ? (await loadPools()).host : (await import("./pools/volume-host.ts")).hostWithoutEngine,
     handlers: {
       ...bindHandlers(volumeHandlers, context),
       ...bindHandlers(storageHandlers, context),
@@ -139,6 +174,14 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     discoverOwners: (options: Abortable) => discoverOwners(context, options),
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+function asksForPool(state: ClusterState, id: TaskId): boolean {
+  const task = state.tasks.get(id);
+  const spec = task && state.services.get(task.service)?.spec;
+  return (
+    !!spec && storageOfTask(state, task).some((mount) => protectionOf(spec, mount).replication)
+  );
 }
 
 function chain(first: PrestartHook, second: PrestartHook): PrestartHook {

@@ -2,6 +2,7 @@ import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { EventDraft } from "../../events/index.ts";
+import type { LocalPools } from "../../replication/local-pools.ts";
 
 /** The dependencies of the volumes feature. */
 export type VolumeDeps = Pick<
@@ -24,6 +25,8 @@ export type VolumeDeps = Pick<
   readonly recordEvent: (reason: EventDraft["reason"], volume: string, message: string) => void;
   /** Called before a copy or import replaces a volume's files. */
   readonly beforeFilling: (volume: string, options: Abortable) => Promise<void>;
+  /** Absent if the node runs no replicator. The first call loads it. */
+  readonly pools?: LocalPools;
   readonly dataDirectory: string;
   /** Aborts when the daemon stops. */
   readonly signal: AbortSignal;

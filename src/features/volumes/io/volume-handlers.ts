@@ -1,7 +1,5 @@
 // API handlers that list, remove, copy, export and import volumes.
 
-import { containerLabels } from "../../../agent/runtime/index.ts";
-import { anonymousLabel } from "../../../agent/runtime/volume-store.ts";
 import { ApiError, type VolumeStep, type VolumeView } from "../../../api/contract/index.ts";
 import { rejectionError } from "../../../api/contract/problem.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
@@ -14,27 +12,19 @@ import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
 import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
-import {
-  type ClusterState,
-  definitionsOfVolume,
-  locationNodeName,
-  locationsOfVolume,
-  recordNameOf,
-  storageOf,
-} from "../../../model/state/index.ts";
+import { locationNodeName, locationsOfVolume } from "../../../model/state/index.ts";
 import { removalRefusal } from "../deletion.ts";
-import { explainUnusedImport, findReplacedNode } from "../import-effect.ts";
 import { runVolumeCopy } from "./copy-volume.ts";
 import {
   findNode,
   findSourceVolume,
   inferVolumeNode,
   listClusterVolumes,
-  listNodeVolumes,
   refuseForeignUser,
   type VolumeContext,
   volumeNotFoundError,
 } from "./find-volumes.ts";
+import { buildDefinition, lockForImport } from "./import-volume.ts";
 import { activeTasks, nodesSharing } from "./volume-locks.ts";
 import { asApiError } from "./volume-rpc.ts";
 
@@ -218,26 +208,18 @@ async function* importVolume(
     body.node ??
     (await inferVolumeNode(context, volume, "--node", { signal, isReplaced: replace }))?.id;
   const node = findNode(context, targetNode ?? context.self);
-  const where = { volumes: [volume], nodes: nodesSharing(context, volume, node.id) };
-  const [existing] = await listNodeVolumes(context, node, { name: volume }, { signal });
-  if (existing !== undefined) refuseForeignUser(existing);
-  if (!replace && existing?.status === "used" && activeTasks(context, where).length > 0) {
-    throw new ApiError(
-      "conflict",
-      `The volume ${volume} on ${node.name} is in use. To stop its tasks and replace its files, add --replace.`,
-    );
-  }
   const definition = buildDefinition(context.state.get(), volume);
-  const facts = () => ({ state: context.state.get(), observations: context.observations.get() });
   const common = {
     volume,
     node: node.name,
     totalBytes: blobs.reduce((sum, { size }) => sum + size, 0),
   };
-  await using lock = await context.locks.acquire(
-    { ...where, purpose: "imported" },
+  await using lock = await lockForImport(
+    context,
+    { volume, node, replace, purpose: "imported" },
     { author, signal },
   );
+  let warning: string | undefined;
   try {
     yield { step: "stopping", ...common, services: lock.services };
     await lock.waitUntilStopped();
@@ -248,7 +230,7 @@ async function* importVolume(
     )) {
       yield { ...progress, ...common };
     }
-    await lock.releaseTo(node.id, findReplacedNode(facts(), volume, node.id));
+    warning = await lock.commit();
   } catch (error) {
     context.recordEvent(
       "VolumeWorkFailed",
@@ -262,19 +244,5 @@ async function* importVolume(
     volume,
     `${volume} on ${node.name} was imported from an archive.`,
   );
-  const warning = explainUnusedImport(facts(), volume, node);
   yield { step: "done", ...common, services: lock.services, ...(warning && { warning }) };
-}
-
-/** Returns the driver and labels that the volume's services expect it to have. */
-function buildDefinition(state: ClusterState, name: string) {
-  const { driver, volumeLabels } = definitionsOfVolume(state, name)[0] ?? {};
-  const storage = recordNameOf(state, name);
-  const { kind, namespace } = storageOf(state).get(storage) ?? {};
-  const labels = {
-    ...volumeLabels,
-    ...(namespace && { "skein.namespace": namespace }),
-    ...(kind === "image" && { [anonymousLabel]: "", [containerLabels.service]: storage }),
-  };
-  return { name, driver: driver?.name, options: driver?.options, labels, isForeign: false };
 }

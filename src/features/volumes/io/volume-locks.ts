@@ -11,6 +11,7 @@ import {
   definitionsOfVolume,
   fullTaskName,
   nodeName,
+  type Observations,
   recordNameOf,
   statusOf,
   type Task,
@@ -127,7 +128,9 @@ export class VolumeLocks {
   ): Promise<void> {
     const { state, observations, clock } = this.#deps;
     const remaining = () =>
-      tasksWithVolumes(state.get(), scope).filter((task) => !this.#hasEnded(task));
+      tasksWithVolumes(state.get(), scope).filter(
+        (task) => !hasTaskEnded(observations.get(), task),
+      );
     const times = remaining()
       .flatMap((task) => templateOf(state.get(), task) ?? [])
       .map(stopTimeMs);
@@ -150,23 +153,23 @@ export class VolumeLocks {
     }
   }
 
-  #hasEnded(task: Task): boolean {
-    const observations = this.#deps.observations.get();
-    const report = observations.reports.get(task.nodeId);
-    if (report === undefined || report.isEngineSilent) return false;
-    const hasAppliedStop =
-      task.result !== undefined || report.appliedIndex >= (task.stoppedAtIndex ?? Infinity);
-    return (
-      hasAppliedStop &&
-      ["completed", "failed", undefined].includes(statusOf(observations, task)?.phase)
-    );
-  }
-
   async #submit(command: Command, options: Abortable): Promise<void> {
     const outcome = await this.#deps.submit(command, options);
     if (outcome.kind === "rejected") throw rejectionError(outcome);
     await whenCell(this.#deps.state, ({ index }) => index >= outcome.index, options);
   }
+}
+
+/** Whether a task's node has confirmed that it has no running container, and will start none. */
+export function hasTaskEnded(observations: Observations, task: Task): boolean {
+  const report = observations.reports.get(task.nodeId);
+  if (report === undefined || report.isEngineSilent) return false;
+  const hasAppliedStop =
+    task.result !== undefined || report.appliedIndex >= (task.stoppedAtIndex ?? Infinity);
+  return (
+    hasAppliedStop &&
+    ["completed", "failed", undefined].includes(statusOf(observations, task)?.phase)
+  );
 }
 
 /** Returns the tasks that should be running with any of these volumes. */

@@ -65,7 +65,7 @@ export function serveVolumes(deps: VolumeDeps, local: LocalVolumes) {
     list: serveVolumeRpc(deps, volumeProtocols.list, async function* ({ name, withSize }, options) {
       const views = await local.views(name, options);
       for (const view of withSize ? views : [])
-        view.sizeBytes = (await local.store.size(view.name, options)) ?? null;
+        view.sizeBytes ??= (await local.store.size(view.name, options)) ?? null;
       while (views.length > 0) yield views.splice(0, viewsPerResponse);
     }),
     remove: serveVolumeRpc(deps, volumeProtocols.remove, async function* ({ name }, options) {
@@ -118,6 +118,7 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
     volumeProtocols.fill,
     async function* ({ definition, from, pieces: blobs, replace, force = false }, context) {
       const { name } = definition;
+      const target = await local.forFilling(name, context);
       if (filling.has(name))
         throw new ApiError("conflict", `${local.node} is still writing to ${name}. Try again.`);
       const finished = new AbortController();
@@ -137,7 +138,7 @@ function serveFiles(deps: VolumeDeps, local: LocalVolumes) {
         }
       }
       filling.add(name);
-      const work = new VolumeFiller(deps, local, {
+      const work = new VolumeFiller(deps, target, {
         definition,
         archive: archive(),
         replace,

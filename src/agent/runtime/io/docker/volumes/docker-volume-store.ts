@@ -3,10 +3,12 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { z } from "zod";
 import { type Abortable, codeOf, type NodeId } from "../../../../../lib/index.ts";
+import { writeFileInPlaceSync } from "../../../../../lib/io/atomic-file.ts";
 import { longestTimerMs } from "../../../../../lib/io/system.ts";
 import { redactMountPasswords, storageKind } from "../../../../../model/spec/index.ts";
 import { containerLabels } from "../../../container-labels.ts";
@@ -159,7 +161,14 @@ export class DockerVolumeStore implements VolumeStore {
     // Other kinds have their files at the mount point only while a container runs.
     if (storageKind({ name: volume.driver, options: volume.options }) !== "engine") return {};
     const found = await probePath(volume.mountpoint, callOptions);
-    return found === undefined || found === "denied" || found.identity === undefined ? {} : found;
+    if (found === undefined || found === "denied" || found.identity === undefined) return {};
+    return { ...found, ...(volume.isSuperseded && { isSuperseded: true }) };
+  }
+
+  async markSuperseded(name: string, callOptions: Abortable): Promise<void> {
+    const volume = await this.find(name, callOptions);
+    const mark = volume && supersededMarkOf(volume);
+    if (mark !== undefined) writeFileInPlaceSync(mark, "");
   }
 
   async hasPath(source: string, { signal }: Abortable): Promise<boolean> {
@@ -271,7 +280,8 @@ export class DockerVolumeStore implements VolumeStore {
       input.destroy();
     }
     if (onPodman && root !== undefined) await restoreRootOwner(helper.mountpoint, root);
-    await flush(helper.mountpoint, callOptions);
+    const isBound = storageKind({ name: "local", options: helper.options }) === "directory";
+    await flush((isBound && helper.options["device"]) || helper.mountpoint, callOptions);
   }
 
   async #open(errorPrefix: string, source: string, callOptions: Abortable) {
@@ -321,5 +331,19 @@ function throwRedacted(error: unknown, options: Volume["options"]): never {
 
 function parseVolume(response: unknown): Volume {
   const { Name, Driver, Options, Labels, Mountpoint: mountpoint } = volumeSchema.parse(response);
-  return { name: Name, driver: Driver, options: Options ?? {}, labels: Labels ?? {}, mountpoint };
+  const volume = {
+    name: Name,
+    driver: Driver,
+    options: Options ?? {},
+    labels: Labels ?? {},
+    mountpoint,
+  };
+  const mark = supersededMarkOf(volume);
+  return mark !== undefined && existsSync(mark) ? { ...volume, isSuperseded: true } : volume;
+}
+
+/** Labels are immutable, so it is a file beside the data, which the engine deletes with the volume. */
+function supersededMarkOf({ driver, mountpoint }: Volume): string | undefined {
+  if (driver !== "local" || basename(mountpoint) !== "_data") return undefined;
+  return join(dirname(mountpoint), "skein-superseded");
 }
