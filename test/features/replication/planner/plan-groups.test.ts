@@ -1,0 +1,185 @@
+import t from "tap";
+import { isAncestor } from "../../../../src/model/state/replication/groups.ts";
+import { failoverProblem } from "../../../../src/scheduler/index.ts";
+import { database, n1, n2, n3, PlannedCluster, snapshot, writer } from "./planned-cluster.ts";
+
+const hour = 3_600_000;
+const locationsOf = ({ state }: PlannedCluster) =>
+  [...(state.storage?.values() ?? [])].flatMap(({ locations }) =>
+    locations.map(({ nodeId }) => nodeId),
+  );
+
+t.test("a new volume gets a group with its tied volumes, without stopping its task", async (t) => {
+  const cluster = new PlannedCluster(database({}, ["data", "wal"]));
+  cluster.plan();
+  t.ok(cluster.step("stop"));
+  t.equal(cluster.state.volumeLocks, undefined);
+  const { volumes, primary, inSync, fence } = cluster.protect().group;
+  t.strictSame([volumes, primary, inSync], [["data", "wal"], n1, [n2]]);
+  t.strictSame(fence, { leaseMs: 25_000, isConfirmed: true });
+});
+
+t.test(
+  "a failed conversion unlocks the volume, and is retried until it is not wanted",
+  async (t) => {
+    const cluster = new PlannedCluster();
+    cluster.commit({
+      kind: "claim_storage",
+      taskId: writer.id,
+      claims: [{ name: "data", hasData: true }],
+    });
+    cluster.plan();
+    cluster.step("stop");
+    t.equal(cluster.state.volumeLocks?.length, 1);
+    t.notOk(cluster.commit({ kind: "unlock_volumes", id: cluster.group.id }));
+    cluster.step("abort", { error: "The disk is full." });
+    cluster.plan(9_999);
+    t.strictSame([cluster.state.volumeLocks, cluster.group.operation], [undefined, undefined]);
+    cluster.plan(10_000);
+    t.ok(cluster.step("abort", { error: "The disk is full." }));
+    cluster.deploy({ ...database(), volumes: {} });
+    cluster.plan();
+    cluster.change({ kind: "forget_copy", node: n1 });
+    t.strictSame([cluster.state.volumeGroups, locationsOf(cluster)], [undefined, [n1]]);
+  },
+);
+
+t.test("a failover waits for the lease, then promotes the newest offer", async (t) => {
+  const cluster = new PlannedCluster(database({ count: 3 })).protect();
+  cluster.setStatus(n1, "failed");
+  cluster.plan(24_999);
+  t.equal(cluster.state.tasks.get(writer.id)?.desired, "stopped");
+  t.notOk(cluster.step("offer", { node: n2, snapshot: snapshot(1, 7) }), "still fencing");
+  cluster.plan(25_000);
+  cluster.step("offer", { node: n2, snapshot: snapshot(1, 7) });
+  cluster.plan();
+  cluster.step("offer", { node: n3, snapshot: snapshot(1, 8) });
+  cluster.plan();
+  t.strictSame([cluster.group.epoch, cluster.group.inSync, locationsOf(cluster)], [2, [], [n3]]);
+  t.strictSame(
+    [8, 9].map((n) => isAncestor(cluster.group, snapshot(1, n))),
+    [true, false],
+  );
+  t.equal(cluster.state.volumeLocks?.length, 1);
+  cluster.change({ kind: "activate" });
+  t.equal(cluster.state.volumeLocks, undefined);
+});
+
+t.test("a primary that returns within its lease keeps its role", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.setStatus(n1, "failed");
+  cluster.plan(5_000);
+  t.equal(cluster.group.operation?.phase, "fencing");
+  cluster.setStatus(n1, "alive");
+  cluster.plan(hour);
+  t.strictSame([cluster.group.epoch, cluster.state.volumeLocks], [1, undefined]);
+});
+
+const blockers: Record<string, (cluster: PlannedCluster) => unknown> = {
+  "set to manual": (cluster) => cluster.deploy(database({ failover: "manual" })),
+  "fewer than 3 voters": (cluster) => Object.assign(cluster, { voters: 1 }),
+  "no standby is in sync": (cluster) =>
+    cluster.change({ kind: "set_in_sync", before: [n2], nodes: [] }),
+  "has not confirmed": (cluster) =>
+    cluster.deploy({ ...database(), failover: { afterMs: 60_000 } }),
+  "of memory needed": (cluster) =>
+    cluster.report(n2, { capacity: { cpuMillis: 1, memoryBytes: 1 } }),
+  "the data in /srv": (cluster) =>
+    Object.assign(
+      cluster,
+      new PlannedCluster(database({}, ["data", "/srv"])).protect(["data", "/srv"]),
+    ),
+};
+for (const [problem, arrange] of Object.entries(blockers)) {
+  t.test(`there is no automatic failover, and the reason says "${problem}"`, async (t) => {
+    const cluster = new PlannedCluster().protect();
+    arrange(cluster);
+    cluster.plan();
+    cluster.setStatus(n1, "failed");
+    cluster.plan(hour);
+    t.strictSame([cluster.group.operation, cluster.group.outcome?.error], [undefined, undefined]);
+    t.match(failoverProblem(cluster, cluster.group), problem);
+  });
+}
+
+t.test(
+  "a manual failover needs consent to a lagging standby and to an unfenced primary",
+  async (t) => {
+    const cluster = new PlannedCluster(database({ failover: "manual" })).protect();
+    cluster.change({ kind: "set_in_sync", before: [n2], nodes: [] });
+    cluster.setStatus(n1, "failed");
+    const request = { kind: "failover", candidates: [n2] } as const;
+    t.notOk(cluster.change({ kind: "begin", request }));
+    cluster.change({ kind: "begin", request: { ...request, acceptsLoss: true } });
+    cluster.plan(hour);
+    t.equal(cluster.group.operation?.phase, "fencing");
+    cluster.change({
+      kind: "begin",
+      request: { ...request, acceptsLoss: true, isPrimaryOff: true },
+    });
+    cluster.plan();
+    t.equal(cluster.group.operation?.phase, "choosing");
+  },
+);
+
+t.test("a drain moves the primary, whose copy stays until another is in sync", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.commit({ kind: "set_eligibility", nodeId: n1, eligibility: "drain" });
+  cluster.plan();
+  const promotion = { node: n2, snapshot: snapshot(1, 3) };
+  t.notOk(cluster.step("promote", promotion), "the tasks still run");
+  cluster.step("stop");
+  cluster.step("promote", promotion);
+  cluster.change({ kind: "activate" });
+  cluster.plan(hour);
+  t.strictSame([locationsOf(cluster), cluster.group.standbys], [[n2], [n1, n3]]);
+  cluster.catchUp();
+  cluster.plan();
+  t.strictSame([cluster.group.standbys, cluster.group.retired], [[n3], [n1]]);
+});
+
+t.test(
+  "a move whose target fails before it activates goes back, whatever the policy",
+  async (t) => {
+    const cluster = new PlannedCluster(database({ count: 1 })).protect();
+    cluster.change({ kind: "begin", request: { kind: "move", to: n2 } });
+    cluster.step("stop");
+    cluster.step("promote", { node: n2, snapshot: snapshot(1, 3) });
+    cluster.setStatus(n2, "failed");
+    cluster.plan(5_000);
+    t.notOk(cluster.change({ kind: "activate" }), "the target is too late");
+    cluster.step("offer", { node: n1, snapshot: snapshot(1, 3) });
+    cluster.plan();
+    t.strictSame([cluster.group.epoch, locationsOf(cluster)], [3, [n1]]);
+  },
+);
+
+t.test("a standby is chosen in another zone, and replaced after five minutes down", async (t) => {
+  const cluster = new PlannedCluster();
+  cluster.commit({ kind: "label_node", nodeId: n3, labels: { zone: "b" } });
+  cluster.protect().setStatus(n3, "failed");
+  cluster.plan(299_999);
+  t.strictSame(cluster.group.standbys, [n3]);
+  cluster.plan(300_000);
+  t.strictSame(cluster.group.standbys, [n3, n2]);
+});
+
+t.test("copies outlive their service, and are deleted with the volume", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.commit({ kind: "remove_services", services: [writer.service] });
+  cluster.plan(hour);
+  t.strictSame(cluster.group.standbys, [n2]);
+  cluster.commit({ kind: "forget_volume", volume: "data", nodeId: n1 });
+  t.strictSame(cluster.group.retired, [n1, n2]);
+});
+
+t.test("removing the primary fails over, and a reset then deletes no copy", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  t.notOk(cluster.commit({ kind: "adopt_storage", name: "data", nodeId: n2, from: n1 }));
+  cluster.commit({ kind: "remove_node", nodeId: n1 });
+  cluster.plan();
+  t.equal(cluster.group.operation?.phase, "fencing");
+  cluster.step("abort", { error: "Cancelled." });
+  cluster.commit({ kind: "reset_storage", name: "data", nodes: [n1] });
+  t.equal(cluster.state.volumeGroups, undefined);
+});
