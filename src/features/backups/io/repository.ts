@@ -14,7 +14,13 @@ import { BackupError } from "../errors.ts";
 import { type RepositorySnapshot, snapshotListSchema } from "../repository-snapshot.ts";
 import { prepareConnection } from "./connection.ts";
 import { checkRepositoryDirectory } from "./repository-directory.ts";
-import { findResticProblem, type ResticResult, resticVersion, runRestic } from "./restic.ts";
+import {
+  findResticProblem,
+  type ResticResult,
+  resticVersion,
+  runRestic,
+  type Streams,
+} from "./restic.ts";
 
 type RepositoryOptions = {
   readonly address: string;
@@ -33,15 +39,18 @@ type EnsureRequest = {
   readonly lock: (options: Abortable) => Promise<AsyncDisposable>;
 };
 
-type BackupRequest = Pick<RepositorySnapshot, "host" | "tags" | "atMs"> & {
+type Labels = Pick<RepositorySnapshot, "host" | "tags" | "atMs">;
+
+type BackupRequest = Labels & {
   /** A file or directory. It is the snapshot's only top-level entry, under its base name. */
   readonly path: string;
   /** The snapshot whose unchanged files are not read again. */
   readonly parent?: string | undefined;
 };
 
-type RunOptions = Abortable & { readonly cwd?: string; readonly stallMs?: number };
+type RunOptions = Abortable & Streams & { readonly cwd?: string; readonly stallMs?: number };
 
+const streamName = "data";
 const defaultStallMs = 600_000;
 const openStallMs = 30_000;
 const lockRetries = 5;
@@ -129,23 +138,18 @@ export class Repository {
 
   /** Fails if a file is unreadable. Files that are deleted meanwhile are left out. */
   async backup(request: BackupRequest, { signal }: Abortable) {
-    const { path, host, tags, atMs, parent } = request;
+    const { path, parent } = request;
     const args = [
-      "backup",
-      "--json",
-      `--host=${host}`,
-      `--time=${new Date(atMs).toISOString().replace("T", " ").slice(0, -1)}`,
-      ...Object.entries(tags).map(([key, value]) => `--tag=${key}=${encodeURIComponent(value)}`),
+      ...backupArguments(request),
       parent === undefined ? "--force" : `--parent=${parent}`,
       `./${basename(path)}`,
     ];
     const cwd = dirname(path);
     const result = await this.#runUnlocked(args, { cwd, signal });
     if (result.status !== 0 && result.status !== incompleteStatus) throw this.#toError(result);
-    const summary = summarySchema.parse(JSON.parse(result.stdout.trim().split("\n").at(-1) ?? ""));
-    const id = summary.snapshot_id.slice(0, 8);
+    const { id, bytes } = parseSummary(result.stdout);
     const unread = result.status === 0 ? undefined : findUnreadFile(result.stderr, cwd);
-    if (unread === undefined) return { id, bytes: summary.total_bytes_processed };
+    if (unread === undefined) return { id, bytes };
     const outcome = await this.forget([id], { signal }).then(
       () => "was discarded",
       () => "is incomplete",
@@ -154,6 +158,34 @@ export class Repository {
       "invalid",
       `Cannot read ${unread}, so backup ${id} ${outcome}. Check that file and its disk.`,
     );
+  }
+
+  /**
+   * Stores a stream as a snapshot, without writing it to a disk. If this process is killed, restic
+   * may store the part that it has received.
+   */
+  async write(labels: Labels, input: NonNullable<Streams["input"]>, { signal }: Abortable) {
+    const args = [
+      ...backupArguments(labels),
+      "--force",
+      "--stdin",
+      `--stdin-filename=${streamName}`,
+    ];
+    return parseSummary(await this.#run(args, { input, signal }));
+  }
+
+  /** Streams a snapshot that {@link write} has stored. */
+  async read<Result>(
+    id: string,
+    parse: (bytes: AsyncIterable<Uint8Array>) => Promise<Result>,
+    { signal }: Abortable,
+  ): Promise<Result> {
+    const { promise, resolve } = Promise.withResolvers<Result>();
+    await this.#run(["dump", "--no-lock", id, `/${streamName}`], {
+      consume: (bytes) => parse(bytes).then(resolve),
+      signal,
+    });
+    return await promise;
   }
 
   /** Writes a snapshot's entry into `target`, and compares the files with their checksums. */
@@ -213,7 +245,7 @@ export class Repository {
 
   async #spawn(args: readonly string[], options: RunOptions): Promise<ResticResult> {
     const { cacheDirectory, clock, program } = this.#options;
-    const { cwd, stallMs = defaultStallMs } = options;
+    const { cwd, input, consume, stallMs = defaultStallMs } = options;
     using files = new DisposableStack();
     const connection = prepareConnection(this.address, this.#credentials, files);
     if (cacheDirectory) createDirectorySync(cacheDirectory);
@@ -222,7 +254,10 @@ export class Repository {
       : ["--no-cache"];
     const all = ["--quiet", ...cache, ...connection.args, ...args];
     const env = { ...connection.env, TMPDIR: cacheDirectory };
-    return await runRestic({ program, args: all, env, cwd, stallMs, clock }, options);
+    return await runRestic(
+      { program, args: all, env, cwd, input, consume, stallMs, clock },
+      options,
+    );
   }
 
   #toError({ status, stderr }: ResticResult): BackupError {
@@ -250,6 +285,21 @@ export class Repository {
       `restic ${isStalled ? "made no progress" : "failed"} on ${address} (${cause || status}). Check the repository, its server and the secret.`,
     );
   }
+}
+
+function backupArguments({ host, tags, atMs }: Labels): readonly string[] {
+  return [
+    "backup",
+    "--json",
+    `--host=${host}`,
+    `--time=${new Date(atMs).toISOString().replace("T", " ").slice(0, -1)}`,
+    ...Object.entries(tags).map(([key, value]) => `--tag=${key}=${encodeURIComponent(value)}`),
+  ];
+}
+
+function parseSummary(stdout: string) {
+  const summary = summarySchema.parse(JSON.parse(stdout.trim().split("\n").at(-1) ?? ""));
+  return { id: summary.snapshot_id.slice(0, 8), bytes: summary.total_bytes_processed };
 }
 
 /** Returns the first line, which tends to have the cause, and the fatal one. */

@@ -3,6 +3,7 @@
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
+import type { Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { type Abortable, abortOnDispose, type Clock, onAbort } from "../../../lib/index.ts";
@@ -11,14 +12,22 @@ import { lazy } from "../../../lib/lazy.ts";
 
 type Program = { /** Default: `restic` on the PATH. */ readonly program?: string | undefined };
 
-type Invocation = Program & {
-  readonly args: readonly string[];
-  /** Nothing but PATH is inherited. */
-  readonly env: NodeJS.ProcessEnv;
-  readonly cwd?: string | undefined;
-  readonly stallMs: number;
-  readonly clock: Clock;
+export type Streams = {
+  /** If it throws, restic is stopped before it sees the end of its input. */
+  readonly input?: (() => AsyncIterable<Uint8Array> | Iterable<Uint8Array>) | undefined;
+  /** Consumes all of the standard output, which is then not in the result. */
+  readonly consume?: ((bytes: AsyncIterable<Uint8Array>) => Promise<void>) | undefined;
 };
+
+type Invocation = Program &
+  Streams & {
+    readonly args: readonly string[];
+    /** Nothing but PATH is inherited. */
+    readonly env: NodeJS.ProcessEnv;
+    readonly cwd?: string | undefined;
+    readonly stallMs: number;
+    readonly clock: Clock;
+  };
 
 export type ResticResult = {
   readonly status: number | "killed" | "stalled";
@@ -82,7 +91,6 @@ export async function runRestic(
   const child = spawn("env", command, {
     cwd,
     env: { ...toolEnvironment(), TZ: "UTC", ...env },
-    stdio: ["ignore", "pipe", "pipe"],
     // Without a terminal, ssh cannot take over that of a daemon in the foreground.
     detached: true,
   });
@@ -105,9 +113,34 @@ export async function runRestic(
   child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
     stderr = (stderr + chunk).slice(-maxStderrLength);
   });
-  const [stdout] = await Promise.all([text(child.stdout), once(child, "close")]);
+  const failures: unknown[] = [];
+  let hasFailedFirst = false;
+  const fail = (error: unknown) => {
+    hasFailedFirst = stderr.includes("Fatal: ");
+    failures.push(error);
+    child.stdout.destroy();
+    stop().catch(() => undefined);
+  };
+  feed(child.stdin, invocation, running).catch(fail);
+  const reading =
+    invocation
+      .consume?.(child.stdout)
+      .catch(fail)
+      .then(() => "") ?? text(child.stdout).catch(() => "");
+  const [stdout] = await Promise.all([reading, once(child, "close")]);
   signal.throwIfAborted();
+  // A stream that fails after restic has done so only shows the consequence.
+  if (failures.length > 0 && !hasFailedFirst) throw failures[0];
   return { status: isStalled ? "stalled" : (child.exitCode ?? "killed"), stdout, stderr };
+}
+
+/** Rejects only if the input fails. If restic stops reading, its exit status says why. */
+async function feed(stdin: Writable, { input }: Streams, { signal }: Abortable): Promise<void> {
+  stdin.on("error", () => undefined);
+  for await (const chunk of input?.() ?? []) {
+    if (signal.aborted || (await new Promise<unknown>((resolve) => stdin.write(chunk, resolve)))) return;
+  }
+  stdin.end();
 }
 
 /**
