@@ -114,6 +114,15 @@ function describeClusterCommand(
       ];
     case "name_cluster":
       return [createRecord("name", clusterObject, diffField("name", before.name, after.name))];
+    case "update_cluster_backup": {
+      const [was, is] = [before, after].map((each) => each.clusterBackup?.spec?.repository);
+      return [
+        createRecord("backup", clusterObject, [
+          command.change.kind,
+          ...diffField("repository", was, is),
+        ]),
+      ];
+    }
     case "put_token":
       return [createRecord("create", tokenObject(command.token.id), describeToken(command.token))];
     case "revoke_token": {

@@ -9,6 +9,7 @@ import {
   type TaskTemplate,
 } from "../spec/index.ts";
 import type { Owners } from "./admission/resource.ts";
+import type { ClusterBackup } from "./backups/cluster-backup.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
 import type { AddressTable } from "./network/address-table.ts";
@@ -198,6 +199,8 @@ export type ClusterState = {
   readonly volumeLocks?: readonly VolumeLock[];
   /** By id. Absent if there are none. */
   readonly volumeGroups?: VolumeGroups;
+  /** Absent until an off-site backup of this state is configured or restored. */
+  readonly clusterBackup?: ClusterBackup;
   /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */

@@ -66,6 +66,29 @@ const script: Script = {
   bootstrap: () => [{ clusterId: "c1", node: clusterNode("n1") }],
   raise_rules: () => [{ rules: maxClusterVersion }],
   set_max_voters: () => [{ maxVoters: 3 }],
+  update_cluster_backup: () => {
+    const spec = {
+      repository: "/mnt/backups",
+      secret: "key",
+      cron: "@daily",
+      timezone: "UTC",
+      keepMs: 86_400_000,
+    };
+    const status = {
+      lineage: "c",
+      cluster: "c",
+      repository: spec.repository,
+      sinceMs: 1,
+      index: 1,
+    };
+    return [
+      { change: { kind: "restore", from: { cluster: "old", id: "0a1b2c3d", untilMs: 1 }, spec } },
+      { change: { kind: "resume" } },
+      { change: { kind: "request" } },
+      { change: { kind: "record", status } },
+      { change: { kind: "configure" } },
+    ];
+  },
   name_cluster: () => [{ name: "staging" }],
   put_token: () => [
     {

@@ -22,7 +22,7 @@ const retentionSpec = z.strictObject({ hourly: natural, daily: natural, weekly: 
 /** The settings of a volume that lives in a pool. */
 export const replicationSpec = z.strictObject({ copies: copiesSpec, snapshots: retentionSpec });
 
-const backupSpec = z.strictObject({
+export const backupSpec = z.strictObject({
   /** A restic repository: `s3:…`, `sftp:…` or an absolute path. */
   repository: z.string().min(1),
   /** The cluster-wide name of the secret with its password and credentials. */

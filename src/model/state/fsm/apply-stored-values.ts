@@ -93,6 +93,12 @@ export function removeValue(
   const key = storedValueKey(value);
   if (!state.values?.has(key))
     return rejected(state, "not_found", `The ${key} does not exist. Check its name.`);
+  if (value.kind === "secret" && value.name === state.clusterBackup?.spec?.secret)
+    return rejected(
+      state,
+      "conflict",
+      `The ${key} is in use by the cluster's backup. Turn that off first: skein backup --off`,
+    );
   // A credential can always be removed: the image may be cached or public.
   const users = value.kind === "login" ? [] : (storedValueUsers(state).get(key) ?? []);
   if (users.length === 0) return accepted(withStoredValues(state, withoutKey(state.values, key)));

@@ -11,6 +11,7 @@ import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
 import { markVolume, reconcileClaims } from "./apply-claims.ts";
+import { updateClusterBackup } from "./apply-cluster-backup.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
 import { deleteRun, suspendSchedule, triggerJob } from "./apply-jobs.ts";
 import { removeNamespace } from "./apply-namespaces.ts";
@@ -80,6 +81,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return accepted({ ...state, maxVoters: command.maxVoters });
     case "name_cluster":
       return accepted({ ...state, name: command.name });
+    case "update_cluster_backup":
+      return updateClusterBackup(state, command);
     case "note_deed":
       return accepted(state);
     case "admit_node":

@@ -169,6 +169,11 @@ const versionGates: readonly {
     name: "A volume import that replaces a node's data",
     appliesTo: (command) => command.kind === "unlock_volumes" && command.standsInFor !== undefined,
   },
+  {
+    rules: storageMinVersion,
+    name: "An off-site backup of the cluster",
+    appliesTo: ({ kind }) => kind === "update_cluster_backup",
+  },
   { rules: rolesMinVersion, name: "The audit log", appliesTo: ({ kind }) => kind === "note_deed" },
   {
     rules: rolesMinVersion,

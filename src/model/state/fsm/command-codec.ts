@@ -6,6 +6,7 @@ import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
 import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts";
 import type { TokenAuthority } from "../authority.ts";
+import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { validateAddressRange } from "../network/address-range.ts";
 import { objectCommandSchemas } from "../objects/object-commands.ts";
@@ -265,6 +266,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...objectCommandSchemas,
   ...schedulingCommandSchemas,
   ...storageCommandSchemas,
+  clusterBackupCommandSchema,
   ...groupCommandSchemas,
   auditCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),

@@ -3,6 +3,7 @@ import type { ErrorFields } from "../../reasons/codes.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import type { OwnerCommand } from "../admission/owner-commands.ts";
 import type { AuditCommand } from "../audit-record.ts";
+import type { ClusterBackupCommand } from "../backups/cluster-backup.ts";
 import type {
   ClusterNode,
   ListeningPorts,
@@ -158,6 +159,7 @@ export type Command =
   | ObjectCommand
   | SchedulingCommand
   | StorageCommand
+  | ClusterBackupCommand
   | GroupCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */
   | { readonly kind: "bind_volume"; readonly taskId: TaskId; readonly volume: string }

@@ -45,6 +45,7 @@ type StoredState = {
   readonly storage?: Entries<StorageRecords>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
   readonly volumeGroups?: readonly VolumeGroup[];
+  readonly clusterBackup?: ClusterState["clusterBackup"];
   /** Absent if no namespace has a quota. */
   readonly quotas?: Entries<ClusterState["quotas"]>;
   readonly addresses?: Omit<AddressTable, "services"> & {
@@ -78,6 +79,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.storage && { storage: [...state.storage] }),
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
     ...(state.volumeGroups && { volumeGroups: [...state.volumeGroups.values()] }),
+    ...(state.clusterBackup && { clusterBackup: state.clusterBackup }),
     ...(state.quotas.size === 0 ? {} : { quotas: [...state.quotas] }),
     ...(state.addresses && {
       addresses: { ...state.addresses, services: [...state.addresses.services] },
@@ -128,6 +130,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.volumeGroups && {
       volumeGroups: persistentMap(stored.volumeGroups.map((each) => [each.id, each])),
     }),
+    ...(stored.clusterBackup && { clusterBackup: stored.clusterBackup }),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === clusterVersionOf({}) ? {} : { rules }),
     ...(stored.owners && {

@@ -70,7 +70,14 @@ export function pruneStoredValues(before: ClusterState, after: ClusterState): Cl
     const value = after.values.get(key);
     if (value === undefined) continue;
     const was = neededVersions(before.values?.get(key), referencesBefore);
-    if (value.goesWithUsers && referencesBefore.has(key) && !references.has(key))
+    const isForClusterBackup =
+      value.kind === "secret" && value.name === after.clusterBackup?.spec?.secret;
+    if (
+      value.goesWithUsers &&
+      !isForClusterBackup &&
+      referencesBefore.has(key) &&
+      !references.has(key)
+    )
       values.delete(key);
     else values.set(key, pruneVersions(value, { was, is: neededVersions(value, references) }));
   }

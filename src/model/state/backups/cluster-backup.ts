@@ -1,0 +1,51 @@
+// The settings and status of the off-site backup of the cluster's own state. See decision 65.
+
+import { z } from "zod";
+import { backupSpec } from "../../spec/storage/protection-spec.ts";
+import { backupStatusSchema, maxBackupErrorLength } from "./backup-status.ts";
+
+const statusSchema = backupStatusSchema.extend({
+  /** The log index at which the last attempt began. */
+  index: z.int(),
+  /** Summarizes the state in the last complete backup, so that any leader notices a change. */
+  digest: z.string().max(64).optional(),
+  /** What the last backup had to leave out. */
+  omitted: z.string().max(maxBackupErrorLength).optional(),
+});
+
+/** The backup from which a cluster was rebuilt. A repeated restore continues with it. */
+export const restorePointSchema = z.object({
+  cluster: z.string().max(64),
+  id: z.string().max(64),
+  /** Later backups of volumes are ignored. */
+  untilMs: z.number(),
+});
+
+export const clusterBackupSchema = z.object({
+  /** Absent while the state is not backed up. */
+  spec: backupSpec.optional(),
+  status: statusSchema.optional(),
+  /** The log index at which a backup was last requested. */
+  requestedIndex: z.int().optional(),
+  restoredFrom: restorePointSchema.optional(),
+  /** Neither the state nor any volume is backed up, since this cluster may be a rehearsal. */
+  isPaused: z.literal(true).optional(),
+});
+
+export const clusterBackupCommandSchema = z.object({
+  kind: z.literal("update_cluster_backup"),
+  change: z.discriminatedUnion("kind", [
+    /** Without `spec`, it turns the backup off. Otherwise it also requests one. */
+    z.object({ kind: z.literal("configure"), spec: backupSpec.optional() }),
+    z.object({ kind: z.literal("request") }),
+    /** From the leader, after each attempt. */
+    z.object({ kind: z.literal("record"), status: statusSchema }),
+    /** Precedes everything else that a restore commits, and pauses all backups. */
+    z.object({ kind: z.literal("restore"), from: restorePointSchema, spec: backupSpec }),
+    z.object({ kind: z.literal("resume") }),
+  ]),
+});
+
+export type ClusterBackup = Readonly<z.infer<typeof clusterBackupSchema>>;
+export type ClusterBackupStatus = Readonly<z.infer<typeof statusSchema>>;
+export type ClusterBackupCommand = Readonly<z.infer<typeof clusterBackupCommandSchema>>;

@@ -1,0 +1,75 @@
+// Applies changes to the off-site backup of the cluster's state.
+
+import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
+import type { ClusterBackup, ClusterBackupCommand } from "../backups/cluster-backup.ts";
+import { volumeBackups } from "../backups/volume-backups.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import { findValueVersion } from "../secrets/stored-values.ts";
+
+type Change<Kind> = Extract<ClusterBackupCommand["change"], { readonly kind: Kind }>;
+
+export function updateClusterBackup(
+  state: ClusterState,
+  { change }: ClusterBackupCommand,
+): ApplyResult {
+  const current = state.clusterBackup ?? {};
+  const { isPaused, ...resumed } = current;
+  switch (change.kind) {
+    case "configure":
+      return configure(state, change);
+    case "request":
+      if (current.spec === undefined)
+        return rejected(
+          state,
+          "conflict",
+          "The cluster's state has no off-site backup. Turn it on: skein backup --to URL --secret NAME",
+        );
+      if (isPaused)
+        return rejected(
+          state,
+          "conflict",
+          "Backups are paused since this cluster was restored. Resume them: skein backup --resume",
+        );
+      return store(state, { ...current, requestedIndex: state.index });
+    case "record":
+      if (
+        change.status.repository !== current.spec?.repository ||
+        change.status.index < (current.status?.index ?? 0)
+      )
+        return rejected(state, "stale", "The backup's settings have changed. Try again.");
+      return store(state, { ...current, status: change.status });
+    case "restore":
+      return beginRestore(state, change);
+    case "resume":
+      return store(state, { ...resumed, requestedIndex: state.index });
+  }
+}
+
+function configure(state: ClusterState, { spec }: Change<"configure">): ApplyResult {
+  const { spec: _spec, status, ...rest } = state.clusterBackup ?? {};
+  if (spec === undefined) return store(state, rest);
+  if (findValueVersion(state, { kind: "secret", name: spec.secret }) === undefined)
+    return rejected(
+      state,
+      "not_found",
+      `The secret ${spec.secret} does not exist. Create it: skein secret set NAME FILE`,
+    );
+  const kept = status?.repository === spec.repository && { status };
+  return store(state, { ...rest, ...kept, spec, requestedIndex: state.index });
+}
+
+function beginRestore(state: ClusterState, { from, spec }: Change<"restore">): ApplyResult {
+  const current = state.clusterBackup ?? {};
+  if (current.restoredFrom?.id === from.id) return accepted(state);
+  if (current.restoredFrom || current.spec || volumeBackups(state).length > 0)
+    return rejected(
+      state,
+      "conflict",
+      "This cluster has off-site backups of its own, or was restored from another backup. Restore into a new cluster.",
+    );
+  return store(state, { spec, restoredFrom: from, isPaused: true });
+}
+
+function store(state: ClusterState, clusterBackup: ClusterBackup): ApplyResult {
+  return accepted({ ...state, clusterBackup });
+}
