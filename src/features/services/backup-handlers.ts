@@ -15,7 +15,7 @@ import { sameValue } from "../../model/state/same-value.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 import { specForRelease } from "./legacy-views.ts";
-import { exportStorageRecords, restoreStorageRecords } from "./storage-backup.ts";
+import { exportStorage, restoreStorageRecords } from "./storage-backup.ts";
 
 type Deps = FactsSource &
   Pick<NodeContext, "clock" | "state" | "submit"> & {
@@ -41,16 +41,16 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
       const settings = { ...owners, ...objects, maxVoters, quotas: Object.fromEntries(quotas) };
-      const storage = exportStorageRecords(facts().state);
-      return { clusterId, index, takenAt, isConfirmed, services: specs, storage, ...settings };
+      const storage = exportStorage(facts().state);
+      return { clusterId, index, takenAt, isConfirmed, services: specs, ...storage, ...settings };
     },
     forLegacyClient: (backup, release) => {
       // A backup is submitted again, so dropping fields would lose settings.
       const newer = backup.services.find((spec) => !sameValue(spec, specForRelease(spec, release)));
-      if (newer === undefined && !backup.hasObjects) return backup;
+      if (newer === undefined && !backup.hasObjects && !backup.groups) return backup;
       const subject = newer
         ? `Service ${serviceKeyOf(newer)} has settings`
-        : "The cluster has Kubernetes objects";
+        : `The cluster has ${backup.hasObjects ? "Kubernetes objects" : "volumes with snapshots"}`;
       throw new ApiError(
         "conflict",
         `${subject} that Skein ${release} cannot read. Upgrade this client; other programs must send a User-Agent header.`,
@@ -69,6 +69,7 @@ function filterBackup(view: RouteResponse<"backup">, scope: TokenScope): RouteRe
   return {
     ...view,
     ...(view.owners && { owners: view.owners.filter(({ namespace }) => scope.has(namespace)) }),
+    ...(view.groups && { groups: filterByNamespace(view.groups, scope) }),
     storage: view.storage
       ?.filter(({ namespace = null }) => scope.has(namespace))
       .map((record) => ({

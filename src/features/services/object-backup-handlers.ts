@@ -13,7 +13,7 @@ import {
   type ObjectName,
 } from "../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../node/context.ts";
-import { exportStorageRecords } from "./storage-backup.ts";
+import { exportStorage } from "./storage-backup.ts";
 
 type Deps = Pick<NodeContext, "clock" | "state" | "submit"> & {
   readonly raft: Pick<NodeContext["raft"], "barrier">;
@@ -40,7 +40,7 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
         omitted.push(describeObject(object));
         return [];
       });
-      return { objects, omitted, storage: exportStorageRecords(state.get()) };
+      return { objects, omitted, ...exportStorage(state.get()) };
     },
   },
   restoreObjects: {

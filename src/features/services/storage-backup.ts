@@ -11,6 +11,7 @@ import {
   locationNodeName,
   storageOf,
 } from "../../model/state/index.ts";
+import { groupsOf } from "../../model/state/replication/groups.ts";
 import { storageRecordSchema } from "../../model/state/volumes/storage-codec.ts";
 import type { NodeContext } from "../../node/context.ts";
 
@@ -28,6 +29,12 @@ export function exportStorageRecords(state: ClusterState) {
   });
 }
 
+/** The storage records with their volume groups, by which the same hosts find their pools again. */
+export function exportStorage(state: ClusterState) {
+  const groups = [...groupsOf(state).values()].filter(({ volumes }) => volumes.length > 0);
+  return { storage: exportStorageRecords(state), ...(groups.length > 0 && { groups }) };
+}
+
 /** Commits the records of a backup, and returns the data that no node has found. */
 export async function restoreStorageRecords(
   request: RouteRequest<"restoreStorage">,
@@ -35,7 +42,7 @@ export async function restoreStorageRecords(
 ): Promise<RouteResponse<"restoreStorage">> {
   const { records } = request.body;
   // Parsed JSON has no undefined values, which the inferred type would allow.
-  const command = { kind: "restore_storage", records } as Command;
+  const command = { kind: "restore_storage", ...request.body } as Command;
   const index = await commit(submit, command, request);
   const findUnconfirmed = ({ storage }: ClusterState) =>
     records.flatMap(({ name }) =>

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { serviceSpecSchema } from "../../../model/spec/service-spec.ts";
 import { ownershipSchema } from "../../../model/state/admission/owner-commands.ts";
+import { volumeGroupSchema } from "../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../model/state/volumes/storage-codec.ts";
 import { quotaSchema } from "../common/quota.ts";
 import type { RouteContracts } from "../route-contract.ts";
@@ -23,6 +24,8 @@ export const backupSchema = z.object({
   quotas: z.record(z.string(), quotaSchema).default({}),
   /** The locations of data. Absent before version 0.3. */
   storage: z.array(storageRecordSchema).optional(),
+  /** The pools that hold some of that data. Absent if there are none. */
+  groups: z.array(volumeGroupSchema).optional(),
   /** Absent below cluster version 7. */
   owners: z.array(ownershipSchema).optional(),
 });
@@ -41,7 +44,10 @@ export const routes = {
     path: "/v1/backup/storage",
     summary:
       "Restore the storage records of a backup, and list the data that no node has confirmed",
-    body: z.strictObject({ records: z.array(storageRecordSchema).max(1_000) }),
+    body: z.strictObject({
+      records: z.array(storageRecordSchema).max(1_000),
+      groups: z.array(volumeGroupSchema).max(1_000).optional(),
+    }),
     response: z.object({
       unconfirmed: z.array(z.object({ name: z.string(), message: z.string() })),
     }),

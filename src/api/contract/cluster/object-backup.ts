@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { savedObjectSchema } from "../../../model/state/objects/object-commands.ts";
+import { volumeGroupSchema } from "../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../model/state/volumes/storage-codec.ts";
 import type { RouteContracts } from "../route-contract.ts";
 
@@ -21,6 +22,7 @@ export const routes = {
       omitted: z.array(z.string()),
       /** Of the same Raft index as the claims. */
       storage: z.array(storageRecordSchema),
+      groups: z.array(volumeGroupSchema).optional(),
     }),
   },
   restoreObjects: {

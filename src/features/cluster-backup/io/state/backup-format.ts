@@ -8,14 +8,19 @@ import { CodedError } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { findNewerSetting } from "../../../../model/spec/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../../../model/spec/service-spec.ts";
+import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
 import { ownershipSchema } from "../../../../model/state/admission/owner-commands.ts";
+import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
 import { voterCounts } from "../../../../model/state/voter-counts.ts";
 import { type SavedObjects, savedObjectsSchema } from "./backup-objects.ts";
 import { type SavedValues, savedValuesSchema } from "./backup-secrets.ts";
 import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 
-/** Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects. */
+/**
+ * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects and
+ * protected volumes.
+ */
 const newestFormat = 4;
 /** Far larger than the backup of any real cluster. */
 export const maxFileBytes = 256 * 1024 * 1024;
@@ -31,6 +36,7 @@ const contentSchema = savedValuesSchema.extend({
   maxVoters: z.literal(voterCounts).nullable().default(null),
   quotas: z.record(z.string(), quotaSchema).default({}),
   storage: z.array(storageRecordSchema).optional(),
+  groups: z.array(volumeGroupSchema).optional(),
   owners: z.array(ownershipSchema).optional(),
 });
 
@@ -50,11 +56,12 @@ export function isRestorable({ removedAtEnd, template }: ServiceSpec): boolean {
 /** Serializes a backup and appends its checksum. */
 export function serializeBackup(backup: Backup & SavedValues & SavedBlobs & SavedObjects): string {
   const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
-  const { values, lock, pieces, https, owners, storage, objects, objectBlobs } = backup;
+  const { values, lock, pieces, https, owners, storage, groups, objects, objectBlobs } = backup;
   // Use the oldest format that fits, so that older versions can restore the file.
   const fitsFormat2 = values === undefined && findNewerSetting(services) === undefined;
+  const needsFormat4 = (objects ?? groups) !== undefined || services.some(hasProtectedVolume);
   const header = {
-    skeinBackup: objects ? newestFormat : fitsFormat2 ? 2 : 3,
+    skeinBackup: needsFormat4 ? newestFormat : fitsFormat2 ? 2 : 3,
     clusterId,
     index,
     takenAt,
@@ -70,6 +77,7 @@ export function serializeBackup(backup: Backup & SavedValues & SavedBlobs & Save
     https,
     owners,
     storage,
+    groups,
     objects,
     objectBlobs,
   };

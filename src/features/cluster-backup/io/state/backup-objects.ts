@@ -43,7 +43,7 @@ export async function saveObjects(
       warnOn("forbidden", "all Kubernetes objects")(error);
     });
   if (exported === undefined) return {};
-  const { omitted, storage } = exported;
+  const { omitted, storage, groups } = exported;
   if (omitted.length > 0)
     note(
       `warning: not backed up without a passphrase (${passphraseRemedy}): ${omitted.join(", ")}\nTo include them, back up again with one.\n`,
@@ -60,7 +60,7 @@ export async function saveObjects(
   const objects = exported.objects.filter((each) =>
     blobsOf(each).every(({ digest }) => digest in objectBlobs),
   );
-  return { objects, objectBlobs, storage, ...(lock && { lock }) };
+  return { objects, objectBlobs, storage, groups, ...(lock && { lock }) };
 }
 
 /** Checks for conflicts. Nothing changes until `store` is called, which needs the storage records. */

@@ -3,12 +3,12 @@ import { mountsOf } from "../../../../model/spec/index.ts";
 import type { BackupContent } from "./backup-format.ts";
 import type { RestoreContext } from "./context.ts";
 
-const batchSize = 500;
+const batchSize = 200;
 
 /** Restores the storage records. Call it before the services, so that none starts without its data. */
 export async function restoreStorageRecords(
   { client, signal, note }: RestoreContext,
-  { storage, services }: Pick<BackupContent, "storage" | "services">,
+  { storage, groups = [], services }: Pick<BackupContent, "storage" | "groups" | "services">,
 ): Promise<void> {
   const warnUnrecorded = (cause: string) =>
     note(
@@ -22,7 +22,8 @@ export async function restoreStorageRecords(
   }
   try {
     for (let at = 0; at < storage.length; at += batchSize) {
-      const body = { records: storage.slice(at, at + batchSize) };
+      const records = storage.slice(at, at + batchSize);
+      const body = withGroups(records, { storage, groups });
       const { unconfirmed } = await client.call("restoreStorage", { body, signal });
       for (const each of unconfirmed) note(describeWait(each));
     }
@@ -31,6 +32,20 @@ export async function restoreStorageRecords(
     if (!["not_found", "conflict", "forbidden"].includes(codeOf(error) ?? "")) throw error;
     warnUnrecorded(messageOf(error));
   }
+}
+
+/** Adds the groups of some records, and their other members, since a group is restored at once. */
+function withGroups(
+  records: NonNullable<BackupContent["storage"]>,
+  { storage = [], groups: all = [] }: Pick<BackupContent, "storage" | "groups">,
+) {
+  const groups = all.filter(({ volumes }) => records.some(({ name }) => volumes.includes(name)));
+  if (groups.length === 0) return { records };
+  const members = new Set(groups.flatMap(({ volumes }) => volumes));
+  return {
+    records: storage.filter((each) => members.has(each.name) || records.includes(each)),
+    groups,
+  };
 }
 
 function describeWait({ name, message }: { readonly name: string; readonly message: string }) {
