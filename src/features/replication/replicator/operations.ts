@@ -1,0 +1,180 @@
+// A node's steps in a conversion, move, restore or failover. Each can be repeated after a crash.
+
+import {
+  type Abortable,
+  assert,
+  backoffMs,
+  codeOf,
+  messageOf,
+  type NodeId,
+} from "../../../lib/index.ts";
+import {
+  type GroupChange,
+  maxOperationErrorLength,
+} from "../../../model/state/replication/group-commands.ts";
+import { snapshotName } from "../../../model/state/replication/groups.ts";
+import type {
+  GroupOperation,
+  SnapshotRef,
+  VolumeGroup,
+} from "../../../model/state/replication/volume-group.ts";
+import { fanOut } from "../../../transport/index.ts";
+import { awaitNoWriters, createLive } from "./live-data.ts";
+import type { LocalCopy } from "./local-copy.ts";
+import type { Primary } from "./primary.ts";
+import { findPromotable, findSnapshot, isAhead, isCandidate, refOf } from "./rules.ts";
+import { ensurePool } from "./space.ts";
+
+type Step = {
+  readonly copy: LocalCopy;
+  readonly group: VolumeGroup;
+  readonly operation: GroupOperation;
+  readonly primary: Primary | undefined;
+};
+
+const whileRunning = { failingMs: 20_000, stalledMs: 300_000 };
+const whileStopped = { failingMs: 5_000, stalledMs: 30_000 };
+/** A move stops the tasks once a cycle is this short, or after this many that were not. */
+const shortCycleMs = 2_000;
+const maxMoveCycles = 8;
+/** How long a failover waits for the last writes of a primary that is alive. */
+const lastTransferMs = 5_000;
+const maxActivationRetries = 6;
+
+/** Does this node's work in the current phase, if it has any. Returns the change that reports it. */
+export async function runStep(step: Step, options: Abortable): Promise<GroupChange | undefined> {
+  const { copy, group, operation } = step;
+  const { request, phase } = operation;
+  if (phase === "choosing") return await offer(step, options);
+  const actor = phase === "preparing" && request.kind === "restore" ? request.to : group.primary;
+  if (actor !== copy.deps.self) return undefined;
+  if (phase === "fencing") return await fence(step, options);
+  try {
+    if (phase === "promoting") return await activate(step, options);
+    return await (phase === "preparing" ? prepare(step, options) : promote(step, options));
+  } catch (cause) {
+    options.signal.throwIfAborted();
+    const error = messageOf(cause).slice(0, maxOperationErrorLength);
+    return { kind: "abort", operation: operation.id, error };
+  }
+}
+
+async function prepare(step: Step, options: Abortable): Promise<GroupChange> {
+  const { id, request } = step.operation;
+  if (request.kind === "convert") await reserveSpace(step, request.volumes, options);
+  if (request.kind === "move") await catchUp(step, request.to, options);
+  if (request.kind === "restore") await checkRestorable(step, request.snapshot, options);
+  return { kind: "stop", operation: id };
+}
+
+async function reserveSpace({ copy, group }: Step, volumes: readonly string[], options: Abortable) {
+  const { host, store } = copy.deps;
+  await copy.requireComplete([...group.volumes, ...volumes], options);
+  let dataBytes = 0;
+  for (const volume of volumes) {
+    const directory = await host.findPlainVolume(volume, options);
+    if (directory !== undefined) dataBytes += await store.measure(directory, options);
+  }
+  using _lock = await copy.lock(options);
+  if (group.epoch > 0) await copy.openLive(group, options);
+  const pool = await ensurePool(copy, dataBytes, options);
+  copy.requireNotAhead(pool, group);
+  if (group.epoch === 0 && pool.liveEpoch() === undefined)
+    await pool.createLive(0, undefined, options);
+}
+
+async function catchUp({ copy, group, primary }: Step, to: NodeId, options: Abortable) {
+  const { clock } = copy.deps;
+  assert(primary, "only an active epoch is moved");
+  for (let cycle = 0; cycle < maxMoveCycles; cycle += 1) {
+    const startMs = clock.monotonic();
+    await primary.flush(group, to, whileRunning, options);
+    if (clock.monotonic() - startMs <= shortCycleMs) return;
+  }
+}
+
+/** Retention spares the snapshot for as long as the operation names it. */
+async function checkRestorable({ copy, group }: Step, ref: SnapshotRef, options: Abortable) {
+  const pool = await copy.open(options);
+  copy.requireNotAhead(pool, group);
+  const snapshot = findSnapshot(copy.snapshots(pool), ref);
+  if (snapshot === undefined) throw copy.missingSnapshot(snapshotName(ref));
+  const missing = group.volumes.find((name) => !snapshot.volumes.includes(name));
+  if (missing === undefined) return;
+  throw new Error(
+    `Snapshot ${snapshotName(ref)} is older than volume ${missing}, which is restored with it. Choose a later one, or restore under a new name.`,
+  );
+}
+
+async function promote(step: Step, options: Abortable): Promise<GroupChange> {
+  const { copy, group, operation, primary } = step;
+  const { request } = operation;
+  const change = (node: NodeId, snapshot: SnapshotRef) =>
+    ({ kind: "promote", operation: operation.id, node, snapshot: refOf(snapshot) }) as const;
+  if (request.kind === "convert")
+    return change(group.primary, await convert(step, request.volumes, options));
+  await awaitNoWriters(copy, group.volumes, options);
+  if (request.kind === "restore") return change(request.to, request.snapshot);
+  assert(request.kind === "move" && primary, "only an active epoch is moved");
+  return change(request.to, await primary.flush(group, request.to, whileStopped, options));
+}
+
+async function convert({ copy, group }: Step, volumes: readonly string[], options: Abortable) {
+  const { state, host, clock } = copy.deps;
+  const all = [...group.volumes, ...volumes];
+  // New volumes are not locked: their first task is waiting for this conversion.
+  if (state.get().volumeLocks?.some((lock) => lock.group === group.id))
+    await awaitNoWriters(copy, all, options);
+  await copy.requireComplete(all, options);
+  using _lock = await copy.lock(options);
+  const pool = await copy.openLive(group, options);
+  for (const volume of volumes)
+    await pool.putVolume(volume, await host.findPlainVolume(volume, options), options);
+  return await pool.snapshot({ atMs: clock.now() }, options);
+}
+
+async function fence(
+  { copy, group, operation, primary }: Step,
+  options: Abortable,
+): Promise<GroupChange> {
+  await awaitNoWriters(copy, group.volumes, options);
+  await fanOut(
+    group.standbys.filter((node) => isCandidate(group, node)),
+    async (node, limit) => await primary?.flush(group, node, whileStopped, limit),
+    { ...options, clock: copy.deps.clock, timeoutMs: lastTransferMs },
+  );
+  return { kind: "fenced", operation: operation.id };
+}
+
+async function offer(
+  { copy, group, operation }: Step,
+  options: Abortable,
+): Promise<GroupChange | undefined> {
+  const node = copy.deps.self;
+  if (!isCandidate(group, node) || operation.offers?.some((each) => each.node === node))
+    return undefined;
+  // Waits for a transfer that is being completed or cancelled.
+  using _lock = await copy.lock(options);
+  const pool = await copy.openIntact(options);
+  const snapshot =
+    pool && !isAhead(pool, group) ? findPromotable(pool.snapshots(), group) : undefined;
+  return {
+    kind: "offer",
+    operation: operation.id,
+    node,
+    ...(snapshot && { snapshot: refOf(snapshot) }),
+  };
+}
+
+/** An abort no longer restarts the tasks, so a failure that may pass is retried first. */
+async function activate({ copy, group }: Step, options: Abortable): Promise<GroupChange> {
+  for (let retry = 0; ; retry += 1) {
+    try {
+      await createLive(copy, group, options);
+      return { kind: "activate" };
+    } catch (error) {
+      if (codeOf(error) === "pool_broken" || retry === maxActivationRetries) throw error;
+      await copy.deps.clock.sleep(backoffMs(retry, { initialMs: 250, maxMs: 8_000 }), options);
+    }
+  }
+}

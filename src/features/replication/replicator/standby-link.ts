@@ -1,0 +1,243 @@
+// Ships a primary's snapshots to one standby, one at a time, and measures that standby's lag.
+
+import {
+  type Abortable,
+  abortOnDispose,
+  assert,
+  Cell,
+  type Controller,
+  type NodeId,
+  type ReadableCell,
+  startController,
+  Wakeup,
+} from "../../../lib/index.ts";
+import { formatSeconds } from "../../../lib/units.ts";
+import { compareSnapshots } from "../../../model/state/replication/groups.ts";
+import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
+import type { Pool, Snapshot } from "../pool.ts";
+import type { LocalCopy } from "./local-copy.ts";
+import { selectHistory } from "./retention.ts";
+import { chooseBase, findPromotable, isCandidate, isWritable } from "./rules.ts";
+
+/** The result of a cycle. */
+export type Checkpoint = {
+  readonly serial: number;
+  readonly snapshot: Snapshot;
+  /**
+   * The snapshot has every write before this monotonic time. A cycle that finds no changes advances
+   * it, so a standby of an idle volume stays caught up even while it is unreachable.
+   */
+  readonly coverage: { untilMs: number };
+};
+
+type Transfer = {
+  readonly sinceMs: number;
+  readonly totalBytes: number | undefined;
+  sentBytes: number;
+};
+
+/** How long an operation waits for a standby whose attempts fail, or that makes no progress. */
+export type LinkTimeouts = { readonly failingMs: number; readonly stalledMs: number };
+
+export class StandbyLink implements AsyncDisposable {
+  /** The uuids of the snapshots from which the next transfer may start. */
+  readonly bases: Cell<readonly string[]>;
+  transfer: Transfer | undefined;
+  readonly #copy: LocalCopy;
+  readonly #node: NodeId;
+  readonly #epoch: number;
+  readonly #checkpoint: ReadableCell<Checkpoint | undefined>;
+  readonly #loop: Controller;
+  readonly #passEnded = new Wakeup();
+  /** The last checkpoint that the standby has confirmed. Undefined while that is unknown. */
+  #confirmed: Checkpoint | "none" | undefined;
+  /** The older snapshots that were sent. The standby's retention may have deleted them since. */
+  #backfilled = new Set<string>();
+  #hasBacklog = false;
+  #succeededAtMs = Number.NEGATIVE_INFINITY;
+  #progressAtMs = Number.NEGATIVE_INFINITY;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    copy: LocalCopy,
+    target: { readonly node: NodeId; readonly epoch: number; readonly bases: readonly string[] },
+    checkpoint: ReadableCell<Checkpoint | undefined>,
+  ) {
+    const { clock, logger } = copy.deps;
+    this.#copy = copy;
+    this.#node = target.node;
+    this.#epoch = target.epoch;
+    this.#checkpoint = checkpoint;
+    this.bases = new Cell(target.bases);
+    this.#loop = startController({
+      clock,
+      logger: logger.child({ standby: target.node }),
+      watch: [checkpoint],
+      resyncMs: 10_000,
+      retryMaxMs: 10_000,
+      failureMessage: "replicating to a standby failed",
+      reconcile: async (options) => {
+        try {
+          await this.#reconcile(options);
+          this.#succeededAtMs = clock.monotonic();
+        } catch (error) {
+          this.#failedAtMs = clock.monotonic();
+          throw error;
+        } finally {
+          this.#passEnded.wake();
+        }
+      },
+    });
+  }
+
+  /** Why the last attempt failed, unless another is making progress. */
+  get failure(): string | undefined {
+    const isRecovering = this.transfer && this.#progressAtMs - this.transfer.sinceMs > 2_000;
+    return isRecovering ? undefined : this.#loop.failure;
+  }
+
+  /** The age of the oldest write that the standby may lack. Infinite without a copy. */
+  lagMs(): number | undefined {
+    if (this.#confirmed === undefined) return undefined;
+    if (this.#confirmed === "none") return Number.POSITIVE_INFINITY;
+    return this.#copy.deps.clock.monotonic() - this.#confirmed.coverage.untilMs;
+  }
+
+  /** Waits until the standby has confirmed this checkpoint or a later one. One caller at a time. */
+  async awaitCheckpoint(
+    { serial }: Checkpoint,
+    timeouts: LinkTimeouts,
+    { signal }: Abortable,
+  ): Promise<void> {
+    const { clock } = this.#copy.deps;
+    const startMs = clock.monotonic();
+    const subject = `The transfer to ${this.#copy.nodeName(this.#node)}`;
+    this.#loop.retryNow();
+    while (
+      typeof this.#confirmed !== "object" ||
+      this.#confirmed.serial < serial ||
+      this.#hasBacklog
+    ) {
+      const sinceMs = Math.max(startMs, this.#succeededAtMs);
+      if (this.#loop.failure !== undefined && this.#failedAtMs - sinceMs > timeouts.failingMs)
+        throw new Error(`${subject} failed: ${this.#loop.failure}`);
+      if (clock.monotonic() - Math.max(sinceMs, this.#progressAtMs) > timeouts.stalledMs) {
+        throw new Error(
+          `${subject} made no progress for ${formatSeconds(timeouts.stalledMs)}. Check that node's disk and network.`,
+        );
+      }
+      this.#passEnded.reset();
+      await this.#passEnded.wait(clock, { atMostMs: 1_000, signal });
+      signal.throwIfAborted();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#loop[Symbol.asyncDispose]();
+  }
+
+  /** Ships the latest checkpoint and then one older snapshot, so that a backlog adds little lag. */
+  async #reconcile(options: Abortable): Promise<void> {
+    const copy = this.#copy;
+    const group = copy.group();
+    if (group?.epoch !== this.#epoch) return;
+    const pool = await copy.openLive(group, options);
+    const checkpoint = this.#checkpoint.get();
+    if (checkpoint === undefined) return;
+    const { snapshot } = checkpoint;
+    using _pin = copy.pin(pool, snapshot);
+    const remote = await this.#listRemote(pool, group, options);
+    if (!remote.has(snapshot.uuid)) await this.#ship({ pool, group, remote }, snapshot, options);
+    this.bases.set([snapshot.uuid]);
+    this.#confirmed = checkpoint;
+    const older = this.#findBacklog(pool, remote);
+    this.#hasBacklog = older !== undefined;
+    if (older === undefined) return;
+    await this.#ship({ pool, group, remote }, older, options);
+    this.#backfilled.add(older.uuid);
+    this.#loop.wake();
+  }
+
+  /** Asks in every cycle, also an idle one, to notice a standby that has lost its pool. */
+  async #listRemote(pool: Pool, group: VolumeGroup, options: Abortable): Promise<Set<string>> {
+    const { deps, bases = [] } = this.#copy;
+    const request = { group: group.id, epoch: group.epoch, bases };
+    const remote = new Set(await deps.peers.prepare(this.#node, request, options));
+    const common = pool.snapshots().filter(({ uuid }) => remote.has(uuid));
+    const newest = findPromotable(common, group);
+    const base = newest ?? common.at(-1);
+    this.bases.set(base ? [base.uuid] : []);
+    const confirmed = typeof this.#confirmed === "object" ? this.#confirmed.snapshot : undefined;
+    if (newest === undefined || (confirmed && compareSnapshots(newest, confirmed) < 0)) {
+      this.#confirmed = "none";
+      this.#backfilled.clear();
+    }
+    return remote;
+  }
+
+  /** Every standby gets the manual snapshots. A move also takes the history along, before its pause. */
+  #findBacklog(pool: Pool, remote: ReadonlySet<string>): Snapshot | undefined {
+    const [snapshots, group] = [this.#copy.snapshots(pool), this.#copy.group()];
+    this.#backfilled = this.#backfilled.intersection(new Set(snapshots.map(({ uuid }) => uuid)));
+    const isTarget =
+      group?.operation?.request.kind === "move" &&
+      isWritable(group) &&
+      isCandidate(group, this.#node);
+    const history = isTarget ? selectHistory(snapshots, group).slice(0, -1) : [];
+    return snapshots.findLast(
+      (each) =>
+        (each.hold === "manual" || (each.hold === undefined && history.includes(each))) &&
+        !remote.has(each.uuid) &&
+        !this.#backfilled.has(each.uuid),
+    );
+  }
+
+  async #ship(
+    { pool, group, remote }: { pool: Pool; group: VolumeGroup; remote: Set<string> },
+    { uuid }: Snapshot,
+    options: Abortable,
+  ): Promise<void> {
+    const copy = this.#copy;
+    const { peers, clock } = copy.deps;
+    const local = copy.snapshots(pool);
+    // Read again, because its hold may have been dropped.
+    const snapshot = local.find((each) => each.uuid === uuid);
+    assert(snapshot, "a snapshot is pinned, or was just listed");
+    const base = chooseBase(
+      local.filter((each) => remote.has(each.uuid)),
+      snapshot,
+      group,
+    );
+    using _snapshot = copy.pin(pool, snapshot);
+    using _base = base && copy.pin(pool, base);
+    // The standby may store it although the acknowledgement is lost.
+    this.bases.set([...this.bases.get(), uuid]);
+    const dataBytes = base ? undefined : await this.#measure(pool, snapshot, options);
+    const request = { group: group.id, epoch: group.epoch, snapshot, base: base?.uuid, dataBytes };
+    this.transfer = { sinceMs: clock.monotonic(), sentBytes: 0, totalBytes: dataBytes };
+    // Ends `send` even if the peer never reads the stream to its end.
+    using sending = new DisposableStack();
+    const stream = pool.send(snapshot, base, { signal: abortOnDispose(sending) });
+    try {
+      await peers.transfer(this.#node, request, this.#count(stream, this.transfer), options);
+    } finally {
+      this.transfer = undefined;
+    }
+    remote.add(uuid);
+  }
+
+  async #measure(pool: Pool, snapshot: Snapshot, options: Abortable): Promise<number> {
+    let bytes = 0;
+    for (const volume of snapshot.volumes)
+      bytes += await this.#copy.deps.store.measure(pool.pathOf(volume, snapshot), options);
+    return bytes;
+  }
+
+  async *#count(stream: AsyncIterable<Uint8Array>, transfer: Transfer): AsyncIterable<Uint8Array> {
+    for await (const chunk of stream) {
+      transfer.sentBytes += chunk.byteLength;
+      this.#progressAtMs = this.#copy.deps.clock.monotonic();
+      yield chunk;
+    }
+  }
+}
