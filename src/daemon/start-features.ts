@@ -13,6 +13,7 @@ import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
 import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
+import { startReplication } from "../features/replication/io/start-replication.ts";
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
 import { objectBackupHandlers } from "../features/services/object-backup-handlers.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
@@ -36,6 +37,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const { explanations, pending } = await startScheduler(context);
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
+  const replication = startReplication(context);
   const { images, volumes, workload, forKubernetes } = startWorkloadFeatures(context, events);
   const { agent } = await startNodeAgent(context, {
     gate,
@@ -61,6 +63,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     ensureImage: images.ensure,
     meter: metrics.hostMeter,
     volumes: volumes.probes,
+    replication: replication.report,
     eventsHead: events.journal.head,
     upgrade: upgrades.report,
     hasDiverged: digests.hasDiverged,

@@ -75,6 +75,7 @@ type ReportOptions = Pick<NodeContext, "self" | "state" | "clock"> & {
   readonly images: ReadableCell<readonly ImagePrefetch[]>;
   /** The results of this node's storage probes. */
   readonly volumes?: ReadableCell<NonNullable<NodeReport["volumes"]>>;
+  readonly replication?: ReadableCell<NodeReport["replication"]>;
   readonly upgrade?: ReadableCell<UpgradeReportFields>;
   readonly digest: () => NodeReport["digest"];
   /** Polled: whether a fault requires that other nodes see this node's log index and digest. */
@@ -138,6 +139,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
     const stateDigest = digest();
     const addresses = portAddresses.get();
     const used = usage.get();
+    const replication = options.replication?.get();
     const { appliedIndex, feeder } = log.get();
     return {
       nodeId: self,
@@ -158,6 +160,7 @@ export function startReportLoop(options: ReportOptions): Disposable {
       ...omitIfEmpty("warnings", listWarnings()),
       ...omitIfEmpty("images", images.get().slice(0, maxImagePrefetches).map(truncateImage)),
       ...omitIfEmpty("volumes", selectGossipedProbes(state.get(), options.volumes?.get() ?? [])),
+      ...(replication && { replication }),
       tasks: statuses.get(),
       eventsHead: eventsHead.get(),
       pending: truncatePending(pending.get()),
@@ -192,7 +195,9 @@ export function startReportLoop(options: ReportOptions): Disposable {
   }
 
   const sources = [
-    ...[options.volumes, options.upgrade, options.discovery].filter((cell) => cell !== undefined),
+    ...[options.volumes, options.replication, options.upgrade, options.discovery].filter(
+      (cell) => cell !== undefined,
+    ),
     ...(options.warningSources ?? []),
     state,
     statuses,

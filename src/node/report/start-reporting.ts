@@ -4,7 +4,7 @@ import { type Agent, startImagePrefetch } from "../../agent/index.ts";
 import type { ContainerRuntime, RuntimeInfo } from "../../agent/runtime/index.ts";
 import { abortOnDispose, type ReadableCell } from "../../lib/index.ts";
 import { nodeWarning } from "../../model/reasons/warning.ts";
-import { maxClusterVersion, type StorageProbe } from "../../model/state/index.ts";
+import { maxClusterVersion, type NodeReport, type StorageProbe } from "../../model/state/index.ts";
 import { watchPortAddresses } from "../../proxy/controller/io/host-ports.ts";
 import type { RouteLoop } from "../../proxy/controller/route-loop.ts";
 import { raftTimings } from "../../raft/index.ts";
@@ -30,6 +30,7 @@ type ReportSources = Pick<Scheduling, "pending"> & {
   readonly ensureImage: ContainerRuntime["ensureImage"];
   readonly meter: HostMeter;
   readonly volumes: ReadableCell<readonly StorageProbe[]>;
+  readonly replication: ReadableCell<NodeReport["replication"]>;
   readonly eventsHead: ReadableCell<number>;
   readonly upgrade: ReadableCell<UpgradeReportFields>;
   readonly hasDiverged: () => boolean;
@@ -103,6 +104,7 @@ export async function startReporting(
       portAddresses: watchPortAddresses(state, { clock, logger, signal }),
       warnings,
       warningSources: [agent.isEngineUnreachable, proxy.outage, clockAheadMs, mtuWarnings],
+      replication: sources.replication,
       upgrade: sources.upgrade,
       images,
       pending: sources.pending,

@@ -40,6 +40,7 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     !sameValue(report.pending, last.pending) ||
     !sameValue(report.images, last.images) ||
     !sameValue(report.volumes, last.volumes) ||
+    !sameValue(selectPoolFacts(report), selectPoolFacts(last)) ||
     report.isDialOutOnly !== last.isDialOutOnly ||
     report.lacksPodFilter !== last.lacksPodFilter ||
     report.isUpgrading !== last.isUpgrading ||
@@ -51,6 +52,18 @@ export function isUrgent(state: ClusterState, report: NodeReport, last: NodeRepo
     confirmsEnd(state, report, last) ||
     (!usesAcks(state) && isConfirmationAwaited(state, report, last))
   );
+}
+
+/** What placement and operators wait for. Sizes, lag and progress go with the periodic report. */
+function selectPoolFacts({ replication }: NodeReport) {
+  const pools = replication?.pools.map(({ group, newest, diverged, error, standbys = [] }) => ({
+    group,
+    diverged,
+    hasSnapshot: newest !== undefined,
+    isFailing: error !== undefined,
+    copies: standbys.filter(({ lagMs }) => lagMs !== undefined).length,
+  }));
+  return { unsupported: replication?.unsupported, pools };
 }
 
 type AlertFields = Pick<NodeReport, "warnings" | "usage">;

@@ -22,7 +22,7 @@ import { fanOut } from "../../../transport/index.ts";
 import { awaitNoWriters, createLive } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
 import type { Primary } from "./primary.ts";
-import { findPromotable, findSnapshot, isAhead, isCandidate, refOf } from "./rules.ts";
+import { findPromotable, findSnapshot, isAhead, isCandidate, isLost, refOf } from "./rules.ts";
 import { ensurePool } from "./space.ts";
 
 type Step = {
@@ -133,10 +133,16 @@ async function convert({ copy, group }: Step, volumes: readonly string[], option
   return await pool.snapshot({ atMs: clock.now() }, options);
 }
 
+/** A primary that returns in time keeps its role. Otherwise it hands over what it can. */
 async function fence(
   { copy, group, operation, primary }: Step,
   options: Abortable,
 ): Promise<GroupChange> {
+  if (operation.isAutomatic && !isLost(copy.deps.state.get(), group)) {
+    const pool = await copy.openLive(group, options).catch(() => undefined);
+    if (pool !== undefined)
+      return { kind: "abort", operation: operation.id, error: "Its primary has returned." };
+  }
   await awaitNoWriters(copy, group.volumes, options);
   await fanOut(
     group.standbys.filter((node) => isCandidate(group, node)),

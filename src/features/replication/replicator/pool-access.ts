@@ -8,6 +8,7 @@ import type { ReplicatorDeps } from "./deps.ts";
 import { openOrigin } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
 import { isCandidate, isWritable, roleOf } from "./rules.ts";
+import { ensurePool } from "./space.ts";
 
 type AccessDeps = Pick<ReplicatorDeps, "state" | "store"> & {
   readonly copyOf: (group: string) => LocalCopy;
@@ -25,6 +26,20 @@ export function createPoolAccess(deps: AccessDeps): LocalPools {
   return {
     accessVolume: (volume, options) => accessVolume(deps, volume, options),
     findDamage: (id, options) => findDamage(copyOf(id), options),
+
+    async findLive(id, options) {
+      const pool = await copyOf(id).openIntact(options);
+      const epoch = pool?.liveEpoch();
+      if (pool === undefined || epoch === undefined) return undefined;
+      return { epoch, pathOf: (volume) => pool.pathOf(volume) };
+    },
+
+    async reserve(id, bytes, options) {
+      const copy = copyOf(id);
+      using _lock = await copy.lock(options);
+      await copy.openLive(requireWritable(copy), options);
+      await ensurePool(copy, bytes, options);
+    },
 
     listSnapshots: async (id, options) => copyOf(id).snapshots(await store.open(id, options)),
 

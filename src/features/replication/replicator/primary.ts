@@ -5,16 +5,16 @@ import {
   assert,
   Cell,
   type Controller,
+  codeOf,
   type NodeId,
   startController,
 } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
-import { locationOn } from "../../../model/state/replication/groups.ts";
 import type { PoolStatus } from "../../../model/state/replication/replication-report.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import type { Snapshot } from "../pool.ts";
 import type { LocalCopy } from "./local-copy.ts";
-import { isWritable, planInSync } from "./rules.ts";
+import { isLost, isWritable, planInSync } from "./rules.ts";
 import { type Checkpoint, type LinkTimeouts, StandbyLink } from "./standby-link.ts";
 
 /** Shorter transfers report no progress. */
@@ -31,6 +31,7 @@ export class Primary implements AsyncDisposable {
   readonly #publishing: Controller;
   #pin: Disposable | undefined;
   #isIdle = false;
+  #isBroken = false;
 
   constructor(copy: LocalCopy, epoch: number) {
     this.epoch = epoch;
@@ -152,7 +153,11 @@ export class Primary implements AsyncDisposable {
   async #takeCheckpoint(group: VolumeGroup, options: Abortable): Promise<Checkpoint> {
     using _turn = await this.#cycleMutex.acquire(options);
     const untilMs = this.#copy.deps.clock.monotonic();
-    const pin = await this.#copy.capture(group, undefined, options);
+    const pin = await this.#copy.capture(group, undefined, options).catch((error: unknown) => {
+      this.#isBroken = codeOf(error) === "pool_broken";
+      throw error;
+    });
+    this.#isBroken = false;
     this.#pin?.[Symbol.dispose]();
     this.#pin = pin;
     const last = this.#checkpoint.get();
@@ -176,16 +181,13 @@ export class Primary implements AsyncDisposable {
     }
   }
 
-  #isLost({ volumes, primary }: VolumeGroup): boolean {
-    return volumes.some((name) => locationOn(this.#copy.deps.state.get(), name, primary)?.lost);
-  }
-
   async #publish(options: Abortable): Promise<void> {
     const copy = this.#copy;
-    const { host, clock } = copy.deps;
+    const { state, host, clock } = copy.deps;
     const group = this.#group();
-    // While nothing can write, the standbys fall no further behind.
-    if (group === undefined || !isWritable(group) || this.#isLost(group)) return;
+    // Nothing writes during a failover or to lost data, so the standbys fall no further behind.
+    if (group === undefined || group.operation?.request.kind === "failover") return;
+    if (this.#isBroken || isLost(state.get(), group)) return;
     const { inSync: before, fence } = group;
     const lagOf = (node: NodeId) => this.#links.get(node)?.lagMs();
     const nodes = planInSync(group, lagOf, clock.monotonic() - this.#sinceMs);

@@ -49,7 +49,7 @@ export function startReporter(
 
   return startController({
     ...deps,
-    watch: [selectChanges(state, ({ volumeGroups, services }) => [volumeGroups ?? services])],
+    watch: [selectChanges(state, (each) => [each.volumeGroups ?? usesPools(each)])],
     resyncMs: () => (workers.size > 0 ? intervalMs.withPools : intervalMs.without),
     retryMaxMs: 5_000,
     failureMessage: "reporting the pools failed",

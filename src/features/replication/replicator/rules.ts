@@ -1,10 +1,12 @@
 // The replicator's decisions about roles, snapshots and lag.
 
 import type { NodeId } from "../../../lib/index.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
 import {
   compareSnapshots,
   isAncestor,
   isDeleted,
+  locationOn,
   originOf,
 } from "../../../model/state/replication/groups.ts";
 import type { SnapshotRef, VolumeGroup } from "../../../model/state/replication/volume-group.ts";
@@ -29,6 +31,10 @@ export function isCandidate({ operation }: VolumeGroup, node: NodeId): boolean {
 /** Whether tasks may write. Otherwise a command in flight may name any snapshot, so all must stay. */
 export function isWritable({ isActive, operation }: VolumeGroup): boolean {
   return isActive && (operation === undefined || operation.phase === "preparing");
+}
+
+export function isLost(state: ClusterState, { volumes, primary }: VolumeGroup): boolean {
+  return volumes.some((name) => locationOn(state, name, primary)?.lost);
 }
 
 /** Whether a pool has seen a later epoch than the state, as after a restore of the cluster. */

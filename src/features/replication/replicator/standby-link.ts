@@ -17,7 +17,7 @@ import type { VolumeGroup } from "../../../model/state/replication/volume-group.
 import type { Pool, Snapshot } from "../pool.ts";
 import type { LocalCopy } from "./local-copy.ts";
 import { selectHistory } from "./retention.ts";
-import { chooseBase, findPromotable, isCandidate, isWritable } from "./rules.ts";
+import { chooseBase, findPromotable, isWritable } from "./rules.ts";
 
 /** The result of a cycle. */
 export type Checkpoint = {
@@ -153,6 +153,8 @@ export class StandbyLink implements AsyncDisposable {
     const older = this.#findBacklog(pool, remote);
     this.#hasBacklog = older !== undefined;
     if (older === undefined) return;
+    // History gets one attempt, or a standby without room for it would never be at rest.
+    if (older.hold === undefined) this.#backfilled.add(older.uuid);
     await this.#ship({ pool, group, remote }, older, options);
     this.#backfilled.add(older.uuid);
     this.#loop.wake();
@@ -175,15 +177,11 @@ export class StandbyLink implements AsyncDisposable {
     return remote;
   }
 
-  /** Every standby gets the manual snapshots. A move also takes the history along, before its pause. */
+  /** The newest manual snapshot that the standby lacks or, unless tasks are waiting, retained one. */
   #findBacklog(pool: Pool, remote: ReadonlySet<string>): Snapshot | undefined {
     const [snapshots, group] = [this.#copy.snapshots(pool), this.#copy.group()];
     this.#backfilled = this.#backfilled.intersection(new Set(snapshots.map(({ uuid }) => uuid)));
-    const isTarget =
-      group?.operation?.request.kind === "move" &&
-      isWritable(group) &&
-      isCandidate(group, this.#node);
-    const history = isTarget ? selectHistory(snapshots, group).slice(0, -1) : [];
+    const history = group && isWritable(group) ? selectHistory(snapshots, group).slice(0, -1) : [];
     return snapshots.findLast(
       (each) =>
         (each.hold === "manual" || (each.hold === undefined && history.includes(each))) &&

@@ -34,11 +34,9 @@ import {
 import { writeFileAtomic } from "../../../../lib/io/atomic-file.ts";
 import { Semaphore } from "../../../../lib/semaphore.ts";
 import { compareSnapshots, snapshotName } from "../../../../model/state/replication/groups.ts";
-import {
-  snapshotRefSchema,
-  volumeListSchema,
-} from "../../../../model/state/replication/volume-group.ts";
+import { volumeListSchema } from "../../../../model/state/replication/volume-group.ts";
 import { type Pool, PoolError, type PoolUsage, type Snapshot } from "../../pool.ts";
+import { snapshotSchema } from "../../snapshot-schema.ts";
 import { type Backing, requireUnused } from "./backing.ts";
 import {
   deleteSubvolumes,
@@ -58,11 +56,7 @@ const stateSchema = z.object({
 });
 
 const recordSchema = z.object({
-  snapshot: snapshotRefSchema.extend({
-    uuid: z.string(),
-    volumes: volumeListSchema,
-    hold: z.enum(["manual", "diverged"]).optional(),
-  }),
+  snapshot: snapshotSchema,
   /** The btrfs transaction that took it. Absent if it was received. */
   takenIn: z.int().optional(),
 });
