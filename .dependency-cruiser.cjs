@@ -457,6 +457,7 @@ const mayImport = {
     "features/secrets",
     "features/certificates",
     "features/images",
+    "features/replication",
     "features/volumes",
     "features/file-sync",
     "features/takeover",

@@ -13,7 +13,10 @@ import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
 import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
-import { startReplication } from "../features/replication/io/start-replication.ts";
+import {
+  type Replication,
+  startReplication,
+} from "../features/replication/io/start-replication.ts";
 import { startSecrets } from "../features/secrets/io/start-secrets.ts";
 import { objectBackupHandlers } from "../features/services/object-backup-handlers.ts";
 import { startTakeover } from "../features/takeover/io/start-takeover.ts";
@@ -38,14 +41,22 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
   const replication = startReplication(context);
-  const { images, volumes, workload, forKubernetes } = startWorkloadFeatures(context, events);
-  const { agent } = await startNodeAgent(context, {
+  const { images, volumes, workload, forKubernetes } = startWorkloadFeatures(
+    context,
+    events,
+    replication,
+  );
+  const { agent, fence } = await startNodeAgent(context, {
     gate,
     prestart: workload.prestart,
     sandboxPrestart: workload.sandboxPrestart,
     ensureImage: images.ensure,
     onIncident: (incident) => recordIncident(context, events, incident),
   });
+  replication.attach(async () => ({
+    ...(await volumes.loadReplicationHost()),
+    enforcesLease: (group, leaseMs) => fence.enforcesLease(group, leaseMs),
+  }));
   const { statuses, hasListed } = agent;
   const metrics = startMetricsSampling(context, agent);
   const explainScaling = startScaling(context, { events, meter: metrics.taskMeter, statuses });
@@ -87,11 +98,15 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
 }
 
 /** Starts the features that supply containers and the proxy. Every prestart hook belongs here. */
-function startWorkloadFeatures(context: NodeContext, events: EventRecorder) {
+function startWorkloadFeatures(
+  context: NodeContext,
+  events: EventRecorder,
+  { pools }: Replication,
+) {
   const secrets = startSecrets(context);
   const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
-  const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling });
+  const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling, pools });
   const registries = startRegistries(context, secrets.open, (set, options) =>
     secrets.valueSets.open(set, options),
   );
