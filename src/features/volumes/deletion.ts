@@ -35,6 +35,7 @@ export function planPrune(
     .filter(({ isOwn, kind }) => isOwn && kind !== "plugin")
     .filter(({ status }) => status === "unused" || status === "left");
   return partition(candidates, (view) => {
+    if (view.role === "primary") return "its snapshots and standbys would be deleted with it";
     const risk = findLastCopyRisk(view, volumes);
     if (risk !== undefined || !isUnattended) return risk;
     if (view.status === "left") return "--yes skips leftover copies";
@@ -50,12 +51,23 @@ export function removalRefusal(
 ): string | undefined {
   const used = views.find(({ status }) => status === "used");
   if (used !== undefined) {
-    const spare = views.find(({ name, status }) => name === used.name && status !== "used");
+    const spare = views.find(
+      ({ name, status, role }) => name === used.name && status !== "used" && !role,
+    );
     const remedy = spare
       ? `For the copy on ${spare.node}, add --node ${spare.node}`
       : "Remove that first.";
     return `The volume ${used.name} on ${used.node} is used by ${formatVolumeUsers(used) || "a task that is stopping"}, now or after a rollback. ${remedy}`;
   }
+  const standby = views.find(
+    (view) =>
+      view.role === "standby" &&
+      !views.some(
+        ({ name, role, status }) => name === view.name && (role === "primary" || status === "lost"),
+      ),
+  );
+  if (standby !== undefined)
+    return `The volume ${standby.name} on ${standby.node} is a standby, which the cluster would replace. Lower x-copies, or remove the volume from its primary.`;
   for (const view of views.filter(({ status }) => status === "lost" || status === "left")) {
     const { name, node, status, storage: volume = name } = view;
     if (status === "lost" && (view.services.length > 0 || view.heldBy)) {
@@ -82,12 +94,13 @@ export function planProjectDeletion(
   { namespace, services, declares }: Project,
 ): DeletionPlan {
   const candidates = volumes.filter(
-    ({ name, storage, labels }) =>
-      declares(name) || services.some((key) => key === storage || key === labels["skein.service"]),
+    ({ name, originalOf = name, storage, labels }) =>
+      declares(originalOf) ||
+      services.some((key) => key === storage || key === labels["skein.service"]),
   );
-  return partition(candidates, ({ name, isOwn, kind, labels }) => {
+  return partition(candidates, ({ name, originalOf, isOwn, kind, labels }) => {
     const [user] = volumes
-      .filter((copy) => copy.name === name)
+      .filter((copy) => copy.name === name || copy.name === originalOf)
       .flatMap((copy) => [
         ...copy.services.concat(copy.heldBy ?? []),
         ...copy.containers.map((each) => each.name),
@@ -99,6 +112,25 @@ export function planProjectDeletion(
     const creator = labels["skein.namespace"] ?? labels["skein.service"]?.split("/")[0];
     return isOwn && creator === namespace ? undefined : "it was not created for this project";
   });
+}
+
+/** The copies that need a request to be deleted. Standbys go with their primary. */
+export function withoutStandbys(views: readonly VolumeView[]): readonly VolumeView[] {
+  return views.filter(({ role }) => role !== "standby");
+}
+
+/** Names everything that is deleted with a copy. `all` has the copies on all nodes. */
+export function describeDeletion(view: VolumeView, all: readonly VolumeView[]): string {
+  const { name, node, role, status, contains = [] } = view;
+  if (role === "orphan")
+    return `the pool ${name} on ${node}, with the data and all snapshots of ${contains.join(", ") || "its volumes"}`;
+  const data = `the data of volume ${name} on ${node}`;
+  // After a loss, the other copies are kept.
+  if (role !== "primary" || status === "lost") return data;
+  const standbys = all.flatMap((each) =>
+    each.name === name && each.role === "standby" ? each.node : [],
+  );
+  return `${data}, with all its snapshots${standbys.length > 0 ? ` and its copies on ${standbys.join(", ")}` : ""}`;
 }
 
 /** Lists a copy's users. Services do not use a leftover copy, but the one on another node. */
@@ -115,8 +147,8 @@ function findLastCopyRisk(view: VolumeView, volumes: readonly VolumeView[]): str
   const { keepReason, supersededBy = [] } = view;
   if (keepReason !== undefined) return keepReasons[keepReason] ?? keepReason;
   const intact = volumes
-    .filter((each) => each.name === view.name && !isLeftoverCopy(each))
-    .filter(({ status }) => status !== "lost" && status !== "incomplete")
+    .filter((each) => each.name === (view.originalOf ?? view.name) && !isLeftoverCopy(each))
+    .filter(({ status }) => !["lost", "incomplete", "standby"].includes(status))
     .map(({ node }) => node);
   if (intact.length > 0 && supersededBy.every((node) => intact.includes(node))) return undefined;
   return "the current data is unreachable or damaged, so it may be the last copy";

@@ -103,7 +103,7 @@ async function remove(
   }
   await confirmDestructive(session, options, "removes", () => [
     ...present.map(describeAffectedService),
-    ...volumes.map(({ name, node }) => `the data of volume ${name} on ${node}, permanently`),
+    ...volumes.map(({ description }) => `${description}, permanently`),
   ]);
   // If the change were queued, nothing would delete the volumes once the quorum returns.
   const flags = options.volumes ? { queue: false } : options;

@@ -2,9 +2,11 @@
 
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
 import {
+  describeDeletion,
   formatVolumeUsers,
   planPrune,
   removalRefusal,
+  withoutStandbys,
 } from "../../../features/volumes/deletion.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { formatExportCommand } from "../../output/export-command.ts";
@@ -56,15 +58,24 @@ export async function removeVolumes(
   texts: readonly string[],
   nodeFlag: NodeFlag & YesFlag,
 ): Promise<void> {
-  const all = await fetchVolumes(session, nodeFlag);
+  const list = await session.client.call("listVolumes", { signal: session.signal });
+  const { unreachable = [] } = list;
+  const all = [
+    ...(await filterByNode(session, nodeFlag, list)),
+    ...(nodeFlag.node === undefined ? unreachable : []),
+  ];
   const known = await listKnownVolumes(session);
   const names = await Promise.all(texts.map((text) => qualifyResourceName(session, text, known)));
-  const views = all.filter(({ name }) => names.includes(name));
-  const missing = names.find((name) => !views.some((view) => view.name === name));
+  const views = all.filter((view) => names.some((name) => isCopyOf(name, view)));
+  const missing = names.find((name) => !views.some((view) => isCopyOf(name, view)));
   if (missing !== undefined) throw notFound(missing, nodeFlag);
   const refusal = removalRefusal(views, { hasNode: nodeFlag.node !== undefined });
   if (refusal !== undefined) throw new CliError("conflict", refusal);
-  await remove(session, views, nodeFlag);
+  await remove(session, withoutStandbys(views), nodeFlag, [...list.volumes, ...unreachable]);
+}
+
+function isCopyOf(volume: string, { name, originalOf }: VolumeView): boolean {
+  return name === volume || originalOf === volume;
 }
 
 /** `skein volume prune` */
@@ -103,7 +114,7 @@ function noteLeftBehind(session: Session, views: readonly VolumeView[]): void {
     .map(({ name, node }) => `To save it: ${formatExportCommand(session, name, node)}\n`);
   if (saving.length === 0) return;
   session.note(
-    `notice: a volume with status left is the original of a copy, or is on a node that returned after the volume was replaced. The latter may hold data that the copy in use lacks.\n${saving.join("")}`,
+    `notice: a volume with status left is the original of a copy or of a volume with snapshots, or is on a node that returned after the volume was replaced. The latter may hold data that the copy in use lacks.\n${saving.join("")}`,
   );
 }
 
@@ -111,11 +122,12 @@ async function remove(
   session: Session,
   views: readonly VolumeView[],
   flags: YesFlag,
+  all = views,
 ): Promise<void> {
   await confirmDestructive(session, flags, "permanently deletes", () =>
     views.map(
-      ({ name, node, isSynced }) =>
-        `the data of volume ${name} on ${node}${isSynced ? ", including everything written to its synced folder" : ""}`,
+      (view) =>
+        `${describeDeletion(view, all)}${view.isSynced ? ", including everything written to its synced folder" : ""}`,
     ),
   );
   const { client, signal } = session;
@@ -203,6 +215,7 @@ function formatVolume(view: VolumeView): string {
       ["node", view.node],
       ["status", formatStatus(view)],
       ...(view.loss ? [["cause", view.loss]] : []),
+      ...(view.contains ? [["contains", view.contains.join(", ")]] : []),
       ["used by", formatVolumeUsers(view) || "-"],
       ["size", view.sizeBytes === null ? "unknown" : formatBytes(view.sizeBytes)],
       ["driver", `${view.driver} (${view.kind})`],

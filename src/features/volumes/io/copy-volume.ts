@@ -21,6 +21,7 @@ import {
   taskResources,
   usesOfVolume,
 } from "../../../model/state/index.ts";
+import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { isLeftoverCopy } from "../deletion.ts";
 import { bindingsMovingWith, type StorageBinding } from "../storage-move.ts";
 import {
@@ -70,6 +71,8 @@ export async function* runVolumeCopy(
       // The plan was made without the lock. The data may have been moved or lost since.
       const checkSource = () =>
         findSourceVolume(context, { name, on: from.id, flag: "--from" }, lock);
+      if (groupOfVolume(context.state.get(), name))
+        throw conflict(`${name} has moved into a pool. Try again.`);
       const [existing] = await listNodeVolumes(context, to, { name }, lock);
       checkTargetFree(context, { source: (await checkSource()).view, existing }, to, body);
       const definition = { name, options, labels, isForeign: !isOwn };
@@ -201,6 +204,15 @@ function checkMovable(
   to: ClusterNode,
 ): void {
   const { name, kind, services } = view;
+  if (groupOfVolume(state.get(), name)) {
+    throw conflict(
+      `The volume ${name} is in a pool, and moves with only a short pause: skein volume move ${name} --to ${to.name}`,
+    );
+  }
+  if (view.role !== undefined || view.originalOf !== undefined)
+    throw conflict(
+      `Cannot copy ${name}: no service can use it. See: skein volume export VOLUME FILE`,
+    );
   if (kind !== "engine") {
     throw conflict(
       `Cannot copy ${name}: its files are not managed by the container engine (${kind}). See: skein volume export VOLUME FILE`,

@@ -68,7 +68,24 @@ export async function listClusterVolumes(
   const lost = lostVolumeViews(context.state.get(), volumes).filter(
     ({ name }) => name === (query.name ?? name),
   );
-  return { volumes, unanswered, ...(lost.length > 0 && { lost }) };
+  const unreachable = (await recordedCopiesOn(context, [...failures.keys()])).filter(
+    ({ name, status }) => name === (query.name ?? name) && status !== "lost",
+  );
+  return {
+    volumes,
+    unanswered,
+    ...(lost.length > 0 && { lost }),
+    ...(unreachable.length > 0 && { unreachable }),
+  };
+}
+
+async function recordedCopiesOn(context: VolumeContext, nodes: readonly ClusterNode[]) {
+  const state = context.state.get();
+  if (state.volumeGroups === undefined) return [];
+  const { pooledView, volumesPooledOn } = await import("../pool-views.ts");
+  return nodes.flatMap(({ id }) =>
+    volumesPooledOn(state, id).map((name) => pooledView(state, id, name)),
+  );
 }
 
 /** Infers the node when the user names none. Returns undefined if no node has the volume. */
@@ -145,6 +162,12 @@ export async function findSourceVolume(
     );
   }
   if (node === undefined || view === undefined) throw volumeNotFoundError(name, node?.name);
+  if (view.role === "standby") {
+    throw new ApiError(
+      "conflict",
+      `The volume ${name} on ${node.name} is a standby. Omit ${flag} to read its primary, or fail it over first.`,
+    );
+  }
   if (view.status !== "incomplete") return { node, view };
   throw new ApiError(
     "conflict",

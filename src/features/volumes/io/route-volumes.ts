@@ -3,6 +3,7 @@
 import type { VolumeStore } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import { originalSuffix, poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
+import { allStorageMounts } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { hasPooledCopy } from "../volume-views.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
@@ -24,7 +25,11 @@ export function routeVolumes(
   async function route(name: string, options: Abortable): Promise<[NamedVolumes, string]> {
     if (hasPooledCopy(state.get(), name, self) || name.startsWith(poolVolumePrefix))
       return [await loadPooled(), name];
-    return [engine, await resolveOriginal(engine, name, options)];
+    // A service cannot reach an original by naming a volume like it.
+    const isDeclared =
+      name.endsWith(originalSuffix) &&
+      allStorageMounts(state.get()).some((each) => each.name === name);
+    return [engine, isDeclared ? name : await resolveOriginal(engine, name, options)];
   }
   return {
     list: (options) => engine.list(options),

@@ -196,7 +196,8 @@ async function discoverOwners(
   options: Abortable,
 ): Promise<readonly Ownership[]> {
   const { volumes } = await listClusterVolumes(context, {}, options);
-  return volumes.flatMap(({ name, kind, labels }): Ownership | [] => {
+  return volumes.flatMap(({ name, originalOf, kind, labels }): Ownership | [] => {
+    if (originalOf !== undefined) return [];
     if (kind === "directory") return { kind: "volume", name, namespace: null };
     const namespace = ownerLabels.map((label) => labels[label]).find(Boolean);
     return namespace === undefined ? [] : volumeOwnership(name, namespace);

@@ -21,6 +21,7 @@ import {
   sourcesOf,
   storageOf,
 } from "../../../model/state/index.ts";
+import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { findNode, listNodeVolumes, type VolumeContext } from "./find-volumes.ts";
 import { isNodeDown } from "./volume-rpc.ts";
 
@@ -103,6 +104,12 @@ async function reset(request: RouteRequest<"resetStorage">, context: VolumeConte
   });
   if (chosen === undefined && locations.length > 0)
     throw dataIntactError(context, name, locations, "--node");
+  if (chosen && node === undefined && groupOfVolume(context.state.get(), name)?.standbys.length) {
+    throw new ApiError(
+      "conflict",
+      `The volume ${name} has a standby. To start empty anyway, add --node ${locationNodeName(context.state.get(), chosen)}. To use the standby: skein volume failover ${name}`,
+    );
+  }
   const nodes = chosen === undefined ? [] : [chosen.nodeId];
   const outcome = await context.submit({ kind: "reset_storage", name, nodes }, request);
   if (outcome.kind === "rejected") throw rejectionError(outcome);
@@ -117,6 +124,12 @@ async function adopt(request: RouteRequest<"adoptStorage">, context: VolumeConte
   const locations = await readLocations(context, name, request);
   const state = context.state.get();
   const node = findNode(context, request.body.node);
+  if (groupOfVolume(state, name)) {
+    throw new ApiError(
+      "conflict",
+      `The volume ${name} is in a pool, so no other files can be adopted as its data. Move it, import an archive, or use a standby: skein volume failover ${name}`,
+    );
+  }
   const here = locations.filter((each) => locationNodeName(state, each) === node.name);
   const fallback = here.length > 0 ? here : locations.filter(({ lost }) => lost !== undefined);
   const replaced = selectLocation(context, {

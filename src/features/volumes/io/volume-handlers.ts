@@ -9,10 +9,12 @@ import { checkOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
-import type { TokenScope } from "../../../api/server/rbac/scope.ts";
+import { ForbiddenError, type TokenScope } from "../../../api/server/rbac/scope.ts";
 import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
+import { originalSuffix, poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
 import { locationNodeName, locationsOfVolume } from "../../../model/state/index.ts";
+import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { removalRefusal } from "../deletion.ts";
 import { runVolumeCopy } from "./copy-volume.ts";
 import {
@@ -26,7 +28,7 @@ import {
 } from "./find-volumes.ts";
 import { buildDefinition, lockForImport } from "./import-volume.ts";
 import { activeTasks, nodesSharing } from "./volume-locks.ts";
-import { asApiError } from "./volume-rpc.ts";
+import { asApiError, isNodeDown } from "./volume-rpc.ts";
 
 const chunkBytes = 256 * 1024;
 
@@ -50,7 +52,11 @@ export const volumeHandlers: Handlers<"volumes", VolumeContext> = {
         { name: params.volume, withSize: true },
         { signal },
       );
-      if (found.volumes.length === 0 && found.lost === undefined)
+      if (groupOfVolume(context.state.get(), params.volume)) {
+        const query = { name: params.volume + originalSuffix, withSize: true };
+        found.volumes.push(...(await listClusterVolumes(context, query, { signal })).volumes);
+      }
+      if (found.volumes.length === 0 && !found.lost && !found.unreachable)
         throw volumeNotFoundError(params.volume);
       return found;
     },
@@ -95,7 +101,14 @@ function checkOwnVolume(
   { params }: { readonly params: { readonly volume: string } },
   scope: TokenScope,
 ) {
-  checkOwnership(scope, { kind: "volume", name: params.volume });
+  const name = params.volume;
+  if (name.startsWith(poolVolumePrefix))
+    throw new ForbiddenError(
+      `${name} is a pool, which requires a token with the admin role. Use one, or ask an admin.`,
+    );
+  checkOwnership(scope, { kind: "volume", name });
+  if (name.endsWith(originalSuffix))
+    checkOwnership(scope, { kind: "volume", name: name.slice(0, -originalSuffix.length) });
 }
 
 function filterVolumes(
@@ -104,7 +117,7 @@ function filterVolumes(
 ): RouteResponse<"listVolumes"> {
   const visible = (rows: readonly VolumeView[]) =>
     rows
-      .filter(({ name }) => scope.mayUse({ kind: "volume", name }))
+      .filter(({ name, originalOf = name }) => scope.mayUse({ kind: "volume", name: originalOf }))
       .map((row) => ({
         ...row,
         services: filterServiceKeys(row.services, scope),
@@ -118,6 +131,7 @@ function filterVolumes(
     ...view,
     volumes: visible(view.volumes),
     ...(view.lost && { lost: visible(view.lost) }),
+    ...(view.unreachable && { unreachable: visible(view.unreachable) }),
   };
 }
 
@@ -131,13 +145,19 @@ function filterVolumeStep(
 async function removeVolume(request: RouteRequest<"removeVolume">, context: VolumeContext) {
   const [{ volume }, { node }] = [request.params, request.query];
   const state = context.state.get();
-  const lost = locationsOfVolume(state, volume).find(
-    (each) => each.lost && locationNodeName(state, each) === node,
+  // A node that is down deletes its pool when it returns.
+  const isPooled = groupOfVolume(state, volume) !== undefined;
+  const absent = locationsOfVolume(state, volume).find(
+    (each) =>
+      (each.lost || (isPooled && isNodeDown(context, each.nodeId))) &&
+      locationNodeName(state, each) === node,
   );
   const options = { signal: request.signal };
-  const list = lost && (await listClusterVolumes(context, { name: volume }, options));
-  const view = list?.lost?.find((each) => each.node === node);
-  if (lost === undefined || view === undefined) {
+  const list = absent && (await listClusterVolumes(context, { name: volume }, options));
+  const view = [...(list?.lost ?? []), ...(list?.unreachable ?? [])].find(
+    (each) => each.node === node,
+  );
+  if (absent === undefined || view === undefined) {
     await Array.fromAsync(
       context.peers.remove(findNode(context, node).id, { name: volume }, options),
     );
@@ -147,7 +167,7 @@ async function removeVolume(request: RouteRequest<"removeVolume">, context: Volu
   const refusal = removalRefusal([view], { hasNode: true });
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
   const outcome = await context.submit(
-    { kind: "forget_volume", volume, nodeId: lost.nodeId },
+    { kind: "forget_volume", volume, nodeId: absent.nodeId },
     request,
   );
   if (outcome.kind === "rejected") throw rejectionError(outcome);
@@ -191,7 +211,9 @@ async function* exportVolume(
     bytes += chunk.length;
     yield { step: "copying", ...common, bytes, data: chunk.toString("base64") };
   }
-  const services = new Set(activeTasks(context, where).map(({ service }) => service));
+  // A pool is read from a snapshot, which no task changes.
+  const writers = view.role === undefined ? activeTasks(context, where) : [];
+  const services = new Set(writers.map(({ service }) => service));
   yield { step: "done", ...common, bytes, services: [...services] };
 }
 

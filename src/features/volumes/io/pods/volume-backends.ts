@@ -4,6 +4,7 @@ import { lookup } from "node:dns/promises";
 import { posix } from "node:path";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
 import { isSharedVolume, storageKind } from "../../../../model/spec/index.ts";
+import { originalSuffix } from "../../../../model/spec/storage/pool-names.ts";
 import {
   awaitsErasure,
   type PersistentVolume,
@@ -35,6 +36,11 @@ export function volumeBackends(deps: VolumeDeps, local: LocalVolumes) {
       // An engine asks a plugin only to remove the volumes that it knows.
       if (isSharedVolume(mount))
         await local.store.create({ name, driver: driver?.name, options: driver?.options }, options);
+      if (
+        local.isPooled(name) &&
+        (await local.store.find(name + originalSuffix, options))?.isSuperseded
+      )
+        await local.erase(name + originalSuffix, options);
       await local.erase(name, options);
       await local.markComplete(name);
       if (storageKind(driver) === "server") await runInShare(mount, "delete", options);
