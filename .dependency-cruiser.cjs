@@ -176,6 +176,7 @@ const mayImport = {
     "model/state",
     "agent/runtime",
     "api/contract",
+    "api/views",
     "api/server",
     "node",
     "features/events",

@@ -12,6 +12,7 @@ import { startPrometheus } from "../features/metrics/io/start-prometheus.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
 import { startOfflineQueue } from "../features/offline-queue/io/start-offline-queue.ts";
 import { startPodApi } from "../features/pod-api/io/start-pod-api.ts";
+import { startReplicationApi } from "../features/replication/io/start-replication-api.ts";
 import { startServices } from "../features/services/io/start-services.ts";
 import { startWatch } from "../features/watch/io/start-watch.ts";
 import type { NodeContext } from "../node/context.ts";
@@ -58,6 +59,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     startNodes(context, { facts, listAlerts: live.listAlerts }),
     startServices(context, { ...queue, facts, pending, pinImage }),
     startDiagnostics(context, { ...started, facts, recentEvents: eventQueries.recentEvents }),
+    startReplicationApi(context, { facts, pools: started.pools }),
     logs,
   ]);
   const debugging = startDebugging(context, handlers);

@@ -90,6 +90,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     pending,
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
+    pools: replication.pools,
     pinImage: images.pin,
     forKubernetes,
     metrics,

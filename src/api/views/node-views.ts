@@ -19,6 +19,7 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import type { NodeDetail, NodeTask, NodeView } from "../contract/cluster/nodes.ts";
+import { copiesField } from "./node-copies.ts";
 import { shouldRun } from "./rollout/replica-failures.ts";
 import { type ClusterFacts, pendingFields, taskView } from "./service-views.ts";
 
@@ -126,6 +127,7 @@ export function nodeDetail(
     taskList: present
       .map((task) => nodeTask(facts, task))
       .sort((a, b) => compareText(a.namespace, b.namespace) || compareText(a.name, b.name)),
+    ...copiesField(facts, id),
     ...pendingFields(view.eligibility === "drain" ? collectPendingReasons(facts, present) : []),
   };
 }

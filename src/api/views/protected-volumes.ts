@@ -3,6 +3,7 @@
 import { formatIsoTime } from "../../lib/format-time.ts";
 import type { NodeId } from "../../lib/index.ts";
 import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
+import { isOverdue, volumeBackups } from "../../model/state/backups/volume-backups.ts";
 import {
   allStorageMounts,
   type ClusterState,
@@ -10,6 +11,7 @@ import {
   describeData,
   memberStatus,
   nodeName,
+  recordNameOf,
   storageOf,
 } from "../../model/state/index.ts";
 import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
@@ -31,7 +33,7 @@ import { failoverProblem, standbyProblem } from "../../scheduler/index.ts";
 import type { ProtectedVolumeView, VolumeCopyView } from "../contract/storage/replication.ts";
 import type { ClusterFacts } from "./service-views.ts";
 
-export type ProtectionFacts = Pick<ClusterFacts, "state" | "observations">;
+export type ProtectionFacts = Pick<ClusterFacts, "state" | "observations" | "nowMs">;
 
 type Health = Pick<ProtectedVolumeView, "state" | "cause" | "message">;
 
@@ -70,13 +72,22 @@ export function protectedVolumeViews(facts: ProtectionFacts): ProtectedVolumeVie
         services: [...new Set(mounts.get(name)?.map(({ service }) => service))],
         groupedWith: members.filter((each) => each !== name),
         ...(group ? groupView(facts, group) : unpooledView(facts, name)),
-        ...(backup && { backup: backupView(backup) }),
+        ...(backup && { backup: backupView(facts, name, backup) }),
       };
     });
 }
 
-function backupView({ repository }: BackupSpec): ProtectedVolumeView["backup"] {
-  return { repository, lastAt: null };
+function backupView({ state, nowMs = 0 }: ProtectionFacts, name: string, spec: BackupSpec) {
+  const [status] = volumeBackups(state)
+    .filter(({ volume }) => recordNameOf(state, volume) === name)
+    .map((each) => each.status)
+    .sort((a, b) => (a?.success?.atMs ?? 0) - (b?.success?.atMs ?? 0));
+  return {
+    repository: spec.repository,
+    lastAt: status?.success ? formatIsoTime(status.success.atMs) : null,
+    isOverdue: isOverdue(spec, status, nowMs),
+    message: status?.failure?.error ?? status?.check?.error ?? status?.prune?.error,
+  };
 }
 
 function unpooledView(facts: ProtectionFacts, name: string) {

@@ -78,6 +78,7 @@ export function statusView(facts: ClusterFacts, audience?: Audience): StatusView
         : formatIsoTime(facts.certificateExpiresAtMs),
     services: state.services.size,
     ...(asleep > 0 && { asleep }),
+    ...(state.volumeGroups && { hasPools: true }),
     tasks: {
       desired: desired.length,
       running: desired.filter((task) => isServingNow(facts, task)).length,

@@ -6,6 +6,9 @@ const load = {
   volume: () => import("../commands/storage/volume.ts"),
   records: () => import("../commands/storage/volume-records.ts"),
   transfer: () => import("../commands/storage/volume-transfer.ts"),
+  move: () => import("../commands/storage/replication/move.ts"),
+  snapshots: () => import("../commands/storage/replication/snapshots.ts"),
+  restore: () => import("../commands/storage/replication/restore.ts"),
 };
 const onNode = ["--node <NODE>", "on this node"] as const;
 const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;
@@ -96,7 +99,76 @@ export function addVolumeCommands(program: Command): void {
     async (session, [name, file], options) =>
       (await load.transfer()).importVolume(session, String(name), String(file), options),
   );
+  addMoveCommands(volume);
+  addSnapshotCommands(volume);
   addRecordCommands(volume);
+}
+
+function addMoveCommands(volume: Command): void {
+  clientAction(
+    volume
+      .command("move")
+      .description("move a volume and its tasks without loss; one without x-copies is copied")
+      .argument("<VOLUME>")
+      .requiredOption("--to <NODE>", "the target node")
+      .option("--from <NODE>", "without x-copies: the source node, if several have the volume")
+      .option("--replace", "without x-copies: delete an earlier copy on the target")
+      .option(...yesFlag)
+      .option(...detach),
+    async (session, [name], options) =>
+      (await load.move()).moveVolume(session, String(name), options),
+  );
+  clientAction(
+    volume
+      .command("failover")
+      .description("promote a standby in place of a failed primary; the last writes are lost")
+      .argument("<VOLUME>")
+      .option("--to <NODE>", "the standby; by default the one with the newest copy")
+      .option("--accept-loss", "even if the standby lags by more than max_loss")
+      .option("--primary-is-off", "declare that the primary's host is powered off")
+      .option(...yesFlag)
+      .option(...detach),
+    async (session, [name], options) =>
+      (await load.move()).failOverVolume(session, String(name), options),
+  );
+}
+
+function addSnapshotCommands(volume: Command): void {
+  clientAction(
+    volume
+      .command("snapshot")
+      .description("take a snapshot that stays until it is removed")
+      .argument("<VOLUME>")
+      .option("--rm <SNAPSHOT>", "remove this manual or diverged snapshot instead")
+      .option(...yesFlag),
+    async (session, [name], options) =>
+      options.rm === undefined
+        ? (await load.snapshots()).takeSnapshot(session, String(name))
+        : (await load.snapshots()).removeSnapshot(session, String(name), options),
+  );
+  clientAction(
+    volume
+      .command("snapshots")
+      .description("list a volume's snapshots on all nodes, and its backups")
+      .argument("<VOLUME>"),
+    async (session, [name]) => (await load.snapshots()).listSnapshots(session, String(name)),
+  );
+  clientAction(
+    volume
+      .command("restore")
+      .description("return a volume to an earlier state, or copy that into a new volume")
+      .argument("<VOLUME>")
+      .option(
+        "--at <TIME>",
+        'the last state until then: 14:05, 2h, "yesterday 18:00" or a date and time',
+      )
+      .option("--snapshot <SNAPSHOT>", "an id from volume snapshots, or diverged")
+      .option("--as <NAME>", "fill this new volume, and leave the original as it is")
+      .option(...yesFlag)
+      .option(...detach),
+    async (session, [name], options) =>
+      (await load.restore()).restoreVolume(session, String(name), options),
+  );
 }
 
 function addRecordCommands(volume: Command): void {

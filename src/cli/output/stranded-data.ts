@@ -1,7 +1,7 @@
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 
-type Removal = Pick<RouteResponse<"removeNode">, "volumes" | "storage">;
+type Removal = Pick<RouteResponse<"removeNode">, "volumes" | "storage" | "copies">;
 
 /** Describes the data on nodes that leave the cluster, and the effect on its services. */
 export function describeStrandedData({
@@ -15,13 +15,14 @@ export function describeStrandedData({
       effect: `${services.join(", ")} will start without it: empty, on an older copy, or on another replica's`,
     }));
   }
-  return storage.map(({ name, kind, services, replacement }) => {
+  return storage.map(({ name, kind, services, replacement, standbys }) => {
     const prefix =
       kind === "path" ? "in" : kind === "image" ? "in the anonymous volumes of" : "of volume";
     const users = services.join(", ") || "no service uses it now; one that does later";
-    const action = replacement
-      ? `start on the backup imported on ${replacement}`
+    const otherwise = standbys
+      ? `start on the standby on ${standbys.join(" or ")}, without the last writes. Unless that happens automatically: skein volume failover ${name}`
       : `wait until it is restored. To start empty: skein volume reset ${shellQuoteIfNeeded(name)}`;
+    const action = replacement ? `start on the backup imported on ${replacement}` : otherwise;
     return { which: `${prefix} ${name}`, effect: `${users} will ${action}` };
   });
 }
@@ -29,5 +30,10 @@ export function describeStrandedData({
 export function formatStrandedData(removal: Removal & { readonly name: string }): string {
   return describeStrandedData(removal)
     .map(({ which, effect }) => `the data ${which} stays behind on ${removal.name}: ${effect}\n`)
+    .concat(
+      (removal.copies ?? []).map(
+        (copy) => `the cluster no longer has ${copy} on ${removal.name}\n`,
+      ),
+    )
     .join("");
 }

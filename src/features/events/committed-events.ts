@@ -3,9 +3,11 @@
 import { pluralize, shellQuoteIfNeeded } from "../../lib/index.ts";
 import { describeLoss, getStoredHost, locationNodeName } from "../../model/state/index.ts";
 import { findObject } from "../../model/state/objects/stored-object.ts";
+import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { nodeEvents } from "./committed-node-events.ts";
 import { serviceEvents } from "./committed-service-events.ts";
 import { taskEvents } from "./committed-task-events.ts";
+import { volumeGroupEvents } from "./committed-volume-events.ts";
 import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "./event.ts";
 import type { StateTransition } from "./state-transition.ts";
 
@@ -34,6 +36,7 @@ function collectDrafts(step: StateTransition): EventDraft[] {
     ...storedValueEvents(step),
     ...certificateEvents(step),
     ...storageEvents(step),
+    ...volumeGroupEvents(step),
     ...serviceEvents(step),
     ...taskEvents(step),
     ...objectEvents(step),
@@ -129,11 +132,14 @@ function storageEvents({ before, after }: StateTransition): readonly EventDraft[
       ({ lost, nodeId }) =>
         lost && earlier.locations.some((each) => each.nodeId === nodeId && !each.lost),
     );
+    const remedy = groupOfVolume(after, name)?.standbys.length
+      ? `Unless a standby takes over automatically, promote one: skein volume failover ${name}`
+      : `Restore the data, or start empty with: skein volume reset ${shellQuoteIfNeeded(name)}`;
     return [...new Map(losses.map((each) => [each.nodeId, each])).values()].map((location) => ({
       reason: "VolumeLost" as const,
       object: { kind: "volume" as const, name, namespace: record.namespace },
       node: locationNodeName(after, location),
-      message: `Tasks that use it cannot start: ${describeLoss(after, name, location)}. Restore the data, or start empty with: skein volume reset ${shellQuoteIfNeeded(name)}`,
+      message: `Tasks that use it cannot start: ${describeLoss(after, name, location)}. ${remedy}`,
     }));
   });
 }

@@ -98,6 +98,16 @@ export const eventReasons = {
 
   VolumeCopied: normal("A volume was copied to another node and verified. Its tasks move there."),
   VolumeImported: normal("An archive was imported into a volume."),
+  VolumeConverted: normal("A volume's data is now in a pool, where it has snapshots."),
+  VolumeMoved: normal("A volume's primary moved to another node without loss."),
+  VolumeFailedOver: warning(
+    "A standby replaced a volume's failed primary. Writes after the named snapshot are missing. If the primary returns, it keeps them as a diverged snapshot.",
+  ),
+  VolumeRestored: normal("A volume was returned to an earlier state."),
+  StandbyInSync: normal("A standby has caught up, and can take over."),
+  StandbyOutOfSync: warning(
+    "A standby lags by more than `max_loss`, so it is not promoted automatically. See `skein volume ls`.",
+  ),
   VolumeWorkFailed: warning(
     "A volume operation failed. Its tasks restart on their original node, unless the volume is left `incomplete`. Fix the cause and repeat the operation.",
   ),

@@ -7,6 +7,7 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, unfiltered } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
+import { copiesField } from "../../api/views/node-copies.ts";
 import { type LogPosition, nodeDetail, nodeViews } from "../../api/views/node-views.ts";
 import { redactMessage, redactPendingList } from "../../api/views/redact.ts";
 import { type ClusterFacts, pendingFields } from "../../api/views/service-views.ts";
@@ -91,16 +92,21 @@ export const nodeHandlers: Handlers<"nodes", Deps> = {
         { kind: "remove_node", nodeId: id, onlyIfUnused: !isForced },
         request,
       );
-      return { index, name, volumes, storage };
+      return { index, name, volumes, storage, ...copiesField({ state, observations }, id) };
     },
   },
 };
 
 function filterNode(view: RouteResponse<"getNode">, scope: TokenScope): RouteResponse<"getNode"> {
   const taskList = filterByNamespace(view.taskList, scope);
-  const { pendingReasons = [], ...rest } = view;
+  const { pendingReasons = [], copies, ...rest } = view;
   const own = pendingReasons.filter(({ details }) => scope.hasKey(details.task ?? ""));
-  return { ...rest, taskList, ...pendingFields(own) };
+  return {
+    ...rest,
+    taskList,
+    ...pendingFields(own),
+    ...(scope.isWholeCluster && copies && { copies }),
+  };
 }
 
 /**

@@ -1,4 +1,5 @@
 import { ApiError } from "../../api/contract/problem.ts";
+import { listNodeCopies } from "../../api/views/node-copies.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { pluralize } from "../../lib/index.ts";
 import {
@@ -30,7 +31,9 @@ export function findRemovableNode(
   const refusal =
     checkQuorum(facts, node) ??
     (mayBeSelf ? undefined : checkNotSelf(facts, node)) ??
-    (isForced ? undefined : (checkVolumes(facts, node) ?? checkTasks(facts, node)));
+    (isForced
+      ? undefined
+      : (checkCopies(facts, node) ?? checkVolumes(facts, node) ?? checkTasks(facts, node)));
   if (refusal !== undefined) throw new ApiError("conflict", refusal);
   return node;
 }
@@ -59,6 +62,24 @@ function checkQuorum(
 function checkNotSelf({ self }: ClusterFacts, { id, name }: ClusterNode): string | undefined {
   if (id !== self) return undefined;
   return `${name} is the node that serves this request, and cannot remove itself. Log in on another one, and run: \`skein node rm ${name}\``;
+}
+
+/** A standby is replaced automatically. Any other copy may have data that exists nowhere else. */
+function checkCopies(facts: ClusterFacts, { id, name }: ClusterNode): string | undefined {
+  const isAlive = memberStatus(facts.observations, id) === "alive";
+  const lines = listNodeCopies(facts, id).flatMap(({ kind, volume, text }) => {
+    const drain = `Move it: \`skein node drain ${name}\``;
+    const failOver = `Fail over first: \`skein volume failover ${volume}\``;
+    const remedies = {
+      primary: isAlive ? drain : failOver,
+      only: isAlive ? drain : `Bring ${name} back, then drain it`,
+      last_standby: failOver,
+      diverged: `Save or remove that data, see: \`skein volume snapshots ${volume}\``,
+    };
+    return kind === "standby" ? [] : `${name} has ${text}. ${remedies[kind]}.`;
+  });
+  if (lines.length === 0) return undefined;
+  return `${lines.join(" ")} Or abandon all data on it: skein node rm --force ${name}`;
 }
 
 /**

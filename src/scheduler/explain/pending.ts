@@ -41,6 +41,8 @@ export type PlacementRefusal = {
   readonly untilMs?: number;
   /** For `volume_elsewhere`: the operator must choose the data that the task starts on. */
   readonly decision?: "lost" | "ambiguous" | "outdated";
+  /** For `volume_elsewhere`: the operation that lets the task of a pooled volume run elsewhere. */
+  readonly awaits?: "move" | "failover" | "automatic_failover";
   /** For `constraint`: the bind address of a host port that the node lacks. */
   readonly address?: string;
   /** The additional free CPU or memory that the task would need. */
@@ -105,7 +107,7 @@ export function explainUnplaceable(
   }
   const { nodes, volume } = summaries.getOrInsertComputed(refusals, summarizeRefusals);
   const before = preempted === undefined ? "" : ` ${preempted}`;
-  const help = refusals.some(({ decision }) => decision)
+  const help = refusals.some(({ decision, awaits }) => decision ?? awaits)
     ? ` Resolve it by ${suggestPlacementRemedy(refusals)}.`
     : "";
   const predicate = `is pending: ${nodes || "the cluster has no eligible node"}.${before}${help}`;
@@ -198,6 +200,8 @@ export function explainDependency(
  * one.
  */
 export function suggestPlacementRemedy(refusals: readonly PlacementRefusal[]): string {
+  const pooled = refusals.find((each) => each.awaits !== undefined);
+  if (pooled !== undefined) return suggestPoolRemedy(pooled);
   const { decision, volume = "" } = refusals.find((each) => each.decision !== undefined) ?? {};
   if (decision === "lost")
     return `restoring the data, or starting empty with \`skein volume reset ${shellQuoteIfNeeded(volume)}\``;
@@ -216,6 +220,12 @@ export function suggestPlacementRemedy(refusals: readonly PlacementRefusal[]): s
   return least === undefined
     ? (suggestLargerNode(refusals) ?? others)
     : `${suggestFreeing(least)}, or ${others}`;
+}
+
+function suggestPoolRemedy({ awaits, volume }: PlacementRefusal): string {
+  if (awaits === "failover")
+    return `bringing back its primary, or promoting a standby with \`skein volume failover ${volume}\``;
+  return `waiting for the ${awaits === "move" ? "move" : "failover"}, which \`skein volume inspect ${volume}\` shows`;
 }
 
 /** Finds the node with the smallest shortfall. Ties are broken by name. */

@@ -16,6 +16,8 @@ import {
   serviceKeyOf,
   storageMounts,
 } from "../../model/state/index.ts";
+import { groupOfVolume } from "../../model/state/replication/groups.ts";
+import { findPinnedStorage } from "../../model/state/replication/standby-rules.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 import { awaitSoleUse, claimConstraints } from "./claim-constraints.ts";
 import type { NodeUsages } from "./node-usage.ts";
@@ -170,8 +172,28 @@ function recordedConstraint(
   };
   const nodes = [...new Set(locations.flatMap(nodesOf))];
   const [first] = locations;
-  if (nodes.length > 0 || first === undefined) return pinToData(view, name, nodes);
-  return { nodes, volume: name, why: describeLoss(view.state, name, first), decision: "lost" };
+  const awaited = findAwaitedOperation(view, name, first?.lost !== undefined);
+  if (nodes.length > 0 || first === undefined)
+    return { ...pinToData(view, name, nodes), ...awaited };
+  const why = describeLoss(view.state, name, first);
+  return { nodes, volume: name, why, decision: "lost", ...awaited };
+}
+
+/** Only explains why a task is pending. The group's planner begins the operation. */
+function findAwaitedOperation(
+  view: SchedulerView,
+  volume: string,
+  isLost: boolean,
+): Pick<StorageConstraint, "awaits"> {
+  const group = groupOfVolume(view.state, volume);
+  if (group === undefined || findPinnedStorage(view.state, group)) return {};
+  const { standbys, inSync, fence, operation } = group;
+  const isAlive = (id: NodeId) => view.node(id)?.status === "alive";
+  if (operation?.request.kind === "failover") return { awaits: "automatic_failover" };
+  if (!isLost && isAlive(group.primary))
+    return view.node(group.primary)?.node.eligibility === "drain" ? { awaits: "move" } : {};
+  if (standbys.length === 0) return {};
+  return { awaits: fence?.isConfirmed && inSync.some(isAlive) ? "automatic_failover" : "failover" };
 }
 
 function lockConstraints(

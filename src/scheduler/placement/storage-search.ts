@@ -19,7 +19,7 @@ import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
 /** Restricts a task to the nodes that its storage allows. */
 export type StorageConstraint = Pick<
   PlacementRefusal,
-  "volume" | "wait" | "untilMs" | "decision"
+  "volume" | "wait" | "untilMs" | "decision" | "awaits"
 > & {
   readonly nodes: readonly NodeId[];
   readonly why: string;

@@ -15,7 +15,20 @@ t.test("a past time can be relative, a time of day or RFC 3339", async (t) => {
   const yesterday = new Date(2026, 0, 30, 14, 6, 0).getTime();
   t.equal(parseTimeFlag("--at", "14:06", now), yesterday, "a future time of day means yesterday");
   t.equal(parseTimeFlag("--at", "2026-01-31T13:05:00+01:00", now), Date.UTC(2026, 0, 31, 12, 5));
-  for (const wrong of ["soon", "25:00", "14:60", "-10", "2026-01-31", "2026-13-01T00:00:00Z", ""]) {
+  t.equal(parseTimeFlag("--at", "yesterday 14:06", now), yesterday);
+  t.equal(parseTimeFlag("--at", "2 hours ago", now), now - 120 * minuteMs);
+  t.equal(parseTimeFlag("--at", "2026-01-05 9:30", now), new Date(2026, 0, 5, 9, 30).getTime());
+  for (const wrong of [
+    "2026-02-30 10:00",
+    "2 months ago",
+    "soon",
+    "25:00",
+    "14:60",
+    "-10",
+    "2026-01-31",
+    "2026-13-01T00:00:00Z",
+    "",
+  ]) {
     t.throws(() => parseTimeFlag("--at", wrong, now), { code: "usage" }, `"${wrong}"`);
   }
 });

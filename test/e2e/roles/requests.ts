@@ -36,6 +36,9 @@ const selected = ({ namespace }: NamespaceFixture) => ({ query: { namespace } })
 const noVolume = ({ namespace }: NamespaceFixture) => ({
   params: { volume: `${namespace}_nothing` },
 });
+const noSnapshot = (fixture: NamespaceFixture) => ({
+  params: { ...noVolume(fixture).params, snapshot: "1-1" },
+});
 const secret = ({ namespace, name }: NamespaceFixture) =>
   ({ kind: "secret", name: `${namespace}_${name}` }) as const;
 
@@ -173,6 +176,30 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   importVolume: {
     role: "deploy",
     scoped: (fixture) => ({ ...noVolume(fixture), body: { node: "n9", pieces: [] } }),
+  },
+  listProtectedVolumes: list,
+  moveVolume: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...noVolume(fixture), body: { to: "n9" } }),
+  },
+  failOverVolume: { role: "deploy", scoped: (fixture) => ({ ...noVolume(fixture), body: {} }) },
+  restoreVolume: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...noVolume(fixture), body: { snapshot: "1-1" } }),
+  },
+  abortVolumeOperation: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...noVolume(fixture), body: { operation: 1 } }),
+  },
+  listSnapshots: { role: "viewer", scoped: noVolume },
+  takeSnapshot: { role: "deploy", scoped: noVolume },
+  removeSnapshot: { role: "deploy", scoped: noSnapshot },
+  copySnapshot: {
+    role: "deploy",
+    scoped: (fixture) => ({
+      ...noSnapshot(fixture),
+      body: { volume: `${fixture.namespace}_new`, node: "n9" },
+    }),
   },
   listTasks: selection,
   logs: {

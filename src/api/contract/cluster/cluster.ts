@@ -79,6 +79,8 @@ export const statusViewSchema = z.object({
   certificateExpiresAt: time.nullable().default(null),
   /** Number of services that have scaled to zero. Absent if there are none. */
   asleep: z.number().optional(),
+  /** Set if a volume has snapshots or standbys. See `listProtectedVolumes`. */
+  hasPools: z.literal(true).optional(),
   tasks: z.object({ desired: z.number(), running: z.number() }),
 });
 

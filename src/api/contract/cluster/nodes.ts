@@ -69,6 +69,8 @@ export const nodeDetailSchema = nodeViewSchema.extend({
   digest: z.object({ index: z.number(), value: z.string() }).nullable(),
   /** The tasks that should run on the node, and those that still do. */
   taskList: z.array(nodeTaskSchema),
+  /** Describes its copies of volumes with snapshots, if it has any. */
+  copies: z.array(z.string()).optional(),
   /** During a drain: why tasks remain on the node. */
   pending: z.array(z.string()),
   /** The same with reason codes. */
@@ -96,6 +98,8 @@ export const abandonedStorageSchema = z
       services: z.array(z.string()).readonly(),
       /** The node whose imported backup takes over. Without one, its services wait. */
       replacement: z.string().optional(),
+      /** The remaining nodes that it can fail over to. */
+      standbys: z.array(z.string()).optional(),
     }),
   )
   .optional();
@@ -106,6 +110,8 @@ export const removedNodeSchema = z.object({
   /** Volumes whose data stays on the removed node. */
   volumes: z.array(neededVolumeSchema).readonly().default([]),
   storage: abandonedStorageSchema,
+  /** Describes its copies of volumes with snapshots. */
+  copies: z.array(z.string()).optional(),
 });
 
 /** A node's name or full id. */

@@ -1,6 +1,8 @@
 // API contract for protected volumes: their copies, snapshots, moves, failovers and restores.
 
 import { z } from "zod";
+import type { RouteContracts } from "../route-contract.ts";
+import { volumeListSchema, volumeName } from "./volumes.ts";
 
 const time = z.string();
 /** An error as a node reported it. It is hidden from viewers. */
@@ -86,8 +88,104 @@ export const protectedVolumeSchema = z.object({
   operation: operationSchema.extend({ phase: z.string(), transfer }).optional(),
   /** The last operation that ended. It has failed if it has a message. */
   outcome: operationSchema.extend({ message }).optional(),
-  backup: z.object({ repository: z.string(), lastAt: time.nullable(), message }).optional(),
+  /** If replicas have the volume on several nodes, that of the one with the oldest backup. */
+  backup: z
+    .object({ repository: z.string(), lastAt: time.nullable(), isOverdue: z.boolean(), message })
+    .optional(),
 });
 
 export type ProtectedVolumeView = z.infer<typeof protectedVolumeSchema>;
 export type VolumeCopyView = z.infer<typeof copySchema>;
+
+const snapshotSchema = z.object({
+  id: z.string(),
+  at: time,
+  /** `automatic`; `manual` and `diverged` ones stay until they are removed. */
+  kind: z.string(),
+  /** A failover or restore has left it out, so the current data does not descend from it. */
+  isAbandoned: z.boolean(),
+  nodes: z.array(z.string()),
+});
+
+export type SnapshotView = z.infer<typeof snapshotSchema>;
+
+const node = z.string().min(1).max(256);
+const flag = z.boolean().optional();
+const snapshot = z.string().regex(/^\d{1,15}-\d{1,15}$/, "must be a snapshot id such as 1-42");
+const params = z.object({ volume: volumeName });
+export const snapshotParams = params.extend({ snapshot });
+/** The operation continues without the client. Its id appears in the volume's view. */
+const begun = z.object({ operation: z.number() });
+
+export const routes = {
+  listProtectedVolumes: {
+    method: "GET",
+    path: "/v1/protected-volumes",
+    summary: "List the volumes that have copies, snapshots or backups",
+    response: z.array(protectedVolumeSchema),
+  },
+  moveVolume: {
+    method: "POST",
+    path: "/v1/volumes/:volume/move",
+    summary: "Begin to move a volume's primary without loss",
+    params,
+    body: z.strictObject({ to: node }),
+    response: begun,
+  },
+  failOverVolume: {
+    method: "POST",
+    path: "/v1/volumes/:volume/failover",
+    summary: "Begin to promote a standby in place of a failed primary",
+    params,
+    body: z.strictObject({
+      /** Default: the standby with the newest snapshot. */
+      to: node.optional(),
+      acceptLoss: flag,
+      primaryIsOff: flag,
+      dryRun: flag,
+    }),
+    /** A dry run has no `operation`. */
+    response: begun.partial().extend({ from: z.string(), to: z.string(), snapshotAt: time }),
+  },
+  restoreVolume: {
+    method: "POST",
+    path: "/v1/volumes/:volume/restore",
+    summary: "Begin to return a volume, and those in its pool, to a snapshot",
+    params,
+    body: z.strictObject({ snapshot, dryRun: flag }),
+    /** `to` has the snapshot, and becomes the primary. */
+    response: begun.partial().extend({ to: z.string() }),
+  },
+  abortVolumeOperation: {
+    method: "POST",
+    path: "/v1/volumes/:volume/abort",
+    summary: "Abort a move, failover or restore that has not promoted a snapshot yet",
+    params,
+    body: z.strictObject({ operation: z.int() }),
+    response: z.object({}),
+  },
+  listSnapshots: {
+    method: "GET",
+    path: "/v1/volumes/:volume/snapshots",
+    summary: "List a volume's snapshots on all nodes, oldest first",
+    params,
+    response: z.object({
+      snapshots: z.array(snapshotSchema),
+      unanswered: volumeListSchema.shape.unanswered,
+    }),
+  },
+  takeSnapshot: {
+    method: "POST",
+    path: "/v1/volumes/:volume/snapshots",
+    summary: "Take a snapshot that stays until it is removed",
+    params,
+    response: snapshotSchema,
+  },
+  removeSnapshot: {
+    method: "DELETE",
+    path: "/v1/volumes/:volume/snapshots/:snapshot",
+    summary: "Remove a manual or diverged snapshot",
+    params: snapshotParams,
+    response: z.object({}),
+  },
+} as const satisfies RouteContracts;

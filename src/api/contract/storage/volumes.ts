@@ -88,10 +88,10 @@ export type VolumeView = z.infer<typeof volumeViewSchema>;
 export type VolumeList = z.infer<typeof volumeListSchema>;
 export type VolumeStep = z.infer<typeof volumeStepSchema>;
 
-const volume = z
+export const volumeName = z
   .string()
   .regex(/^[a-zA-Z0-9][\w.-]{0,254}$/, "must be a name of letters, digits, _, . and -");
-const params = z.object({ volume });
+const params = z.object({ volume: volumeName });
 const node = z.string().min(1).max(256);
 const flag = z.boolean().optional();
 

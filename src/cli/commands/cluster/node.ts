@@ -13,6 +13,8 @@ import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";
 import { fetchRecentEvents, formatRecentEvents } from "../observe/recent-events.ts";
+import { fetchProtectedVolumes } from "../storage/replication/find-protected.ts";
+import { DrainMoves } from "./drain-moves.ts";
 import { suggestDrainRemedy } from "./drain-remedy.ts";
 
 /** `skein node inspect NAME` */
@@ -68,6 +70,7 @@ function formatNode(node: NodeDetail, nowMs: number): string {
         : `applied up to ${node.logIndex}${digest === null ? "" : `, digest ${digest.value} at ${digest.index}`}`,
     ],
     ["joined", `${formatAge(node.admittedAt, nowMs)} ago`],
+    ...(node.copies ?? []).map((copy) => ["holds", copy] as const),
     ...node.pending.map((reason) => ["pending", reason] as const),
   ];
   return `${formatDetails(rows, 11)}\n${formatTasks(node)}`;
@@ -145,18 +148,33 @@ export async function drainNode(
     body: { eligibility: "drain" },
     signal: session.signal,
   });
-  const isDone = detach === true || node.taskList.length === 0;
-  const end = isDone ? node : await followDrain(session, node, limitMs);
-  show(session, end, ({ name: shown, taskList }) =>
-    taskList.length === 0
-      ? `${shown} is drained and runs no tasks. To schedule tasks on it again: skein node resume ${shown}\n`
-      : `${shown} is being drained, ${pluralize(taskList.length, "task")} left. See: skein node inspect ${shown}\n`,
+  const moves = new DrainMoves(
+    session,
+    node.name,
+    node.copies ? await fetchProtectedVolumes(session) : [],
   );
+  const isDone = detach === true || isEmpty(node, moves);
+  const end = isDone ? node : await followDrain(session, node, moves, limitMs);
+  show(session, end, ({ name: shown }) =>
+    isEmpty(end, moves)
+      ? `${shown} is drained and runs no tasks. To schedule tasks on it again: skein node resume ${shown}\n`
+      : `${shown} is being drained, ${formatRemaining(end, moves)} left. See: skein node inspect ${shown}\n`,
+  );
+}
+
+function isEmpty({ taskList }: NodeDetail, { volumes }: DrainMoves): boolean {
+  return taskList.length === 0 && volumes.length === 0;
+}
+
+function formatRemaining({ taskList }: NodeDetail, { volumes }: DrainMoves): string {
+  const tasks = pluralize(taskList.length, "task");
+  return volumes.length === 0 ? tasks : `${tasks} and ${pluralize(volumes.length, "volume")}`;
 }
 
 async function followDrain(
   session: Session,
   first: NodeDetail,
+  moves: DrainMoves,
   limitMs: number | undefined,
 ): Promise<NodeDetail> {
   const { name } = first;
@@ -165,9 +183,11 @@ async function followDrain(
   let shown = "";
   let explained = "";
   for (;;) {
-    const node = await pollNode(session, name);
-    if (node.taskList.length === 0) return node;
-    const text = formatProgress(node);
+    const node = await pollNode(session, name, moves);
+    if (isEmpty(node, moves)) return node;
+    const isMoving = moves.isProgressing && node.eligibility === "drain";
+    if (isMoving) progressedAt = session.now();
+    const text = node.taskList.length === 0 ? shown : formatProgress(node);
     if (text !== shown) {
       const elapsed = formatElapsed(session.now() - startedAt);
       session.note(`${elapsed}  ${text}\n`);
@@ -181,9 +201,10 @@ async function followDrain(
       );
     }
     // A slow stop is still progress, and a replacement may be waiting for it.
-    const isStopping = node.taskList.some(({ desired }) => desired === "stopped");
-    const isStuck = node.pending.length > 0 && !isStopping;
+    const isStopping = isMoving || node.taskList.some(({ desired }) => desired === "stopped");
+    const isStuck = node.pending.length + moves.volumes.length > 0 && !isStopping;
     if (isStuck && session.now() - progressedAt > stuckAfterMs) {
+      if (moves.volumes.length > 0) throw moves.toError();
       throw new StuckDrainError(node, await suggestDrainRemedy(session, node));
     }
     if (!isStopping && explained !== shown && session.now() - progressedAt > stuckAfterMs) {
@@ -193,7 +214,7 @@ async function followDrain(
     if (limitMs !== undefined && session.now() - startedAt > limitMs) {
       throw new CliError(
         "timed_out",
-        `${name} is not empty yet: ${pluralize(node.taskList.length, "task")} left. The drain continues; see: skein node inspect ${name}`,
+        `${name} is not empty yet: ${formatRemaining(node, moves)} left. The drain continues; see: skein node inspect ${name}`,
       );
     }
     await new Promise((resolve) => setTimeout(resolve, pollMs));
@@ -222,10 +243,11 @@ export class StuckDrainError extends CliError {
   }
 }
 
-async function pollNode(session: Session, name: string): Promise<NodeDetail> {
+async function pollNode(session: Session, name: string, moves: DrainMoves): Promise<NodeDetail> {
   const { client, signal } = session;
   try {
     signal.throwIfAborted();
+    await moves.refresh();
     return await client.call("getNode", { params: { node: name }, signal });
   } catch (error) {
     if (signal.aborted) {

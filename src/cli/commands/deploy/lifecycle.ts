@@ -260,26 +260,35 @@ export async function removeNodes(
 ): Promise<void> {
   await confirmDestructive(session, { yes }, "permanently removes", () =>
     Array.fromAsync(names, async (node) => {
-      const { name, status, tasks } = await session.client.call("getNode", {
+      const {
+        name,
+        status,
+        tasks,
+        copies = [],
+      } = await session.client.call("getNode", {
         params: { node },
         signal: session.signal,
       });
-      return `node ${name} (${status}, ${pluralize(tasks, "task")}); its volume data stays on the host`;
+      const held = copies.map((copy) => `\n    with ${copy}`).join("");
+      return `node ${name} (${status}, ${pluralize(tasks, "task")}); its volume data stays on the host${held}`;
     }),
   );
   // List volumes before the nodes are removed. With --force they are usually unreachable.
   const copies = force ? [] : await listClusterVolumes(session);
   for (const node of names) {
-    const { name, volumes, storage } = await session.client.call("removeNode", {
+    const removal = await session.client.call("removeNode", {
       params: { node },
       query: { force: force ? "true" : "false" },
       signal: session.signal,
     });
+    const { name, volumes, storage } = removal;
     if (session.output === "json") {
-      session.print(`${JSON.stringify({ removed: name, volumes, storage })}\n`);
+      session.print(
+        `${JSON.stringify({ removed: name, volumes, storage, copies: removal.copies })}\n`,
+      );
       continue;
     }
-    session.print(`removed ${name}\n${formatStrandedData({ name, volumes, storage })}`);
+    session.print(`removed ${name}\n${formatStrandedData(removal)}`);
     const unlisted = copies.filter((copy) => copy.node === name).map((copy) => copy.name);
     if (unlisted.length > 0) {
       session.note(

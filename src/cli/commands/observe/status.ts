@@ -16,12 +16,20 @@ export async function status(session: Session): Promise<void> {
   const view = await session.client.call("status", { signal: session.signal });
   const mayWait = view.unsettled.length > 0 || view.tasks.running < view.tasks.desired;
   const isText = session.output === "table";
-  const [transfers, failing] = await Promise.all([
+  const [transfers, failing, volumes] = await Promise.all([
     isText && mayWait ? fetchTransfers(session) : [],
     isText && view.services > 0 ? fetchFailingServices(session) : [],
+    isText && view.hasPools ? fetchVolumeRows(session) : [],
   ]);
   const fetching = transfers.map((transfer) => ["fetching", formatTransfer(transfer)] as const);
-  show(session, view, (shown) => formatStatus(shown, { fetching, failing }, session.now()));
+  show(session, view, (shown) =>
+    formatStatus(shown, { fetching, failing, volumes }, session.now()),
+  );
+}
+
+async function fetchVolumeRows({ client, signal, now }: Session): Promise<DetailRows> {
+  const { protectionRows } = await import("../storage/replication/format-protection.ts");
+  return protectionRows(await client.call("listProtectedVolumes", { signal }), now());
 }
 
 /** Services with failing requests, worst first. */
@@ -39,7 +47,11 @@ async function fetchFailingServices(session: Session): Promise<Failing> {
 
 function formatStatus(
   view: StatusView,
-  { fetching, failing }: { readonly fetching: DetailRows; readonly failing: Failing },
+  {
+    fetching,
+    failing,
+    volumes,
+  }: { readonly fetching: DetailRows; readonly volumes: DetailRows; readonly failing: Failing },
   nowMs: number,
 ): string {
   const { attention: alerts } = view;
@@ -65,6 +77,7 @@ function formatStatus(
     ...fetching,
     ...failing.map((each) => ["failing", each.join(": ")] as const),
     ["tasks", `${view.tasks.running} of ${desired} running${staleNote}`],
+    ...volumes,
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],

@@ -12,6 +12,7 @@ import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
 import { openPipe } from "../../../lib/io/pipe.ts";
 import { formatBytes } from "../../../lib/units.ts";
+import { createProgressReporter } from "../../output/progress.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
@@ -22,7 +23,6 @@ import { type Session, show } from "../../session/session.ts";
 import { listKnownVolumes } from "./volume.ts";
 
 const blobBytes = 32 * 2 ** 20;
-const progressIntervalMs = 2_000;
 
 type Flags = YesFlag & {
   readonly node?: string;
@@ -196,7 +196,7 @@ function decompress(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array
 /**
  * Prints progress for each step. If the stream breaks, notes that stopped services will restart.
  */
-async function* withProgress(
+export async function* withProgress(
   session: Session,
   steps: AsyncIterable<VolumeStep>,
 ): AsyncGenerator<VolumeStep> {
@@ -216,7 +216,10 @@ async function* withProgress(
           ? ""
           : ` of about ${formatBytes(Math.max(totalBytes, each.bytes ?? 0))}`;
       if (step === "copying")
-        report(`copying ${volume}`, `: ${formatBytes(each.bytes ?? 0)}${total}`);
+        report(
+          `copying ${volume}`,
+          each.bytes === undefined ? "" : `: ${formatBytes(each.bytes)}${total}`,
+        );
       if (step === "checking") report(`checking ${volume}`);
       yield each;
     }
@@ -234,21 +237,10 @@ function noteRestart({ note }: Session, services: string): void {
   note(`the cluster restarts ${services} automatically. See: skein ps\n`);
 }
 
-/** Returns a reporter that prints each new step at once and throttles its progress updates. */
-function createProgressReporter({ note, now }: Session): (step: string, progress?: string) => void {
-  let last = { step: "", progress: "", atMs: 0 };
-  return (step, progress = "") => {
-    if (
-      step === last.step &&
-      (progress === last.progress || now() - last.atMs < progressIntervalMs)
-    )
-      return;
-    last = { step, progress, atMs: now() };
-    note(`${step}${progress}\n`);
-  };
-}
-
-async function waitUntilRunning(session: Session, services: readonly string[]): Promise<void> {
+export async function waitUntilRunning(
+  session: Session,
+  services: readonly string[],
+): Promise<void> {
   for (const [namespace, keys] of Map.groupBy(services, (key) => key.slice(0, key.indexOf("/")))) {
     const names = new Set(keys.map((key) => key.slice(namespace.length + 1)));
     await followRollout(session, names, { namespace, isUpdate: false, changes: [] });

@@ -1,6 +1,7 @@
 // Implements `skein volume ls`, `inspect`, `rm` and `prune`.
 
 import type { VolumeList, VolumeView } from "../../../api/contract/index.ts";
+import type { ProtectedVolumeView } from "../../../api/contract/storage/replication.ts";
 import {
   describeDeletion,
   formatVolumeUsers,
@@ -8,6 +9,7 @@ import {
   removalRefusal,
   withoutStandbys,
 } from "../../../features/volumes/deletion.ts";
+import { codeOf } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { formatExportCommand } from "../../output/export-command.ts";
 import { formatTable } from "../../output/table.ts";
@@ -17,6 +19,12 @@ import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { qualifyResourceName } from "../../session/qualify-names.ts";
 import { type Session, show } from "../../session/session.ts";
 import { isClusterVolume } from "../cluster/is-cluster-volume.ts";
+import { fetchProtectedVolumes } from "./replication/find-protected.ts";
+import {
+  formatCopyTable,
+  formatProtection,
+  formatProtectionNotes,
+} from "./replication/format-protection.ts";
 
 const removeByNameHint = "one: skein volume rm VOLUME --node NODE";
 
@@ -29,8 +37,17 @@ export async function listVolumes(
 ): Promise<void> {
   const views = (await fetchVolumes(session, flags)).filter((view) => isInNamespace(session, view));
   const shown = views.filter((view) => flags.all || isClusterVolume(view));
-  show(session, shown, formatVolumeTable);
+  const protections = (await fetchProtectedVolumes(session)).filter(({ name, namespace }) =>
+    flags.node === undefined
+      ? namespace === (session.namespace ?? namespace)
+      : shown.some((view) => view.name === name),
+  );
+  show(session, withProtection(shown, protections), formatVolumeTable);
   if (session.output !== "table") return;
+  if (protections.length > 0) {
+    session.print(`\n${formatCopyTable(protections, session.now())}`);
+    session.note(formatProtectionNotes(protections));
+  }
   noteLeftBehind(session, shown);
   for (const loss of new Set(shown.flatMap((view) => view.loss ?? [])))
     session.note(`warning: ${loss}. See: skein volume locations\n`);
@@ -42,14 +59,30 @@ export async function inspectVolume(
   text: string,
   nodeFlag: NodeFlag,
 ): Promise<void> {
-  const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
-  const list = await session.client.call("getVolume", {
-    params: { volume },
-    signal: session.signal,
-  });
+  const protections = await fetchProtectedVolumes(session);
+  const known = [...(await listKnownVolumes(session)), ...protections];
+  const volume = await qualifyResourceName(session, text, known);
+  const own = protections.filter(({ name }) => name === volume);
+  const list = await session.client
+    .call("getVolume", { params: { volume }, signal: session.signal })
+    .catch((error: unknown) => {
+      // Its state matters most while no reachable node has it.
+      if (own.length === 0 || codeOf(error) !== "not_found") throw error;
+      return { volumes: [], unanswered: [] };
+    });
   const views = await filterByNode(session, nodeFlag, list);
   if (views.length === 0 && nodeFlag.node !== undefined) throw notFound(volume, nodeFlag);
-  show(session, views, () => views.map(formatVolume).join("\n"));
+  const summary = own.map((each) => formatProtection(each, session.now()));
+  show(session, withProtection(views, own), () =>
+    [...summary, ...views.map(formatVolume)].join("\n"),
+  );
+}
+
+function withProtection(views: readonly VolumeView[], protections: readonly ProtectedVolumeView[]) {
+  return views.map((view) => ({
+    ...view,
+    protection: protections.find(({ name }) => name === view.name),
+  }));
 }
 
 /** `skein volume rm VOLUME …`. Removes nothing if any of them is in use. */

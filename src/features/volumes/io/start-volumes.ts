@@ -32,6 +32,7 @@ import { listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
 import { LocalVolumes } from "./local-volumes.ts";
 import { claimStorage, prepareMounts } from "./prepare-mounts.ts";
 import { ScheduledExports } from "./scheduled-exports.ts";
+import { serveSnapshotCopies } from "./snapshot-copy-handlers.ts";
 import { storageHandlers } from "./storage-handlers.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
 import { volumeHandlers } from "./volume-handlers.ts";
@@ -170,6 +171,7 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     handlers: {
       ...bindHandlers(volumeHandlers, context),
       ...bindHandlers(storageHandlers, context),
+      ...serveSnapshotCopies(context, fillVolume),
     },
     discoverOwners: (options: Abortable) => discoverOwners(context, options),
     [Symbol.asyncDispose]: () => running.disposeAsync(),

@@ -4,6 +4,7 @@ import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { type ClusterState, compareText } from "../cluster-state.ts";
 import type { Observations } from "../observations.ts";
+import { groupOfVolume } from "../replication/groups.ts";
 import { findLocation, isSharedWith, reportedProbe } from "./storage.ts";
 import { allStorageMounts, perNodeSlot } from "./storage-mounts.ts";
 import type { StorageLocation } from "./storage-record.ts";
@@ -53,11 +54,15 @@ export function storageLeftOn(
       if (location === undefined) return [];
       const { replacement } = location;
       const successor = replacement && !nodes.includes(replacement) && state.nodes.get(replacement);
+      const standbys = (groupOfVolume(state, name)?.standbys ?? [])
+        .filter((id) => !nodes.includes(id))
+        .flatMap((id) => state.nodes.get(id)?.name ?? []);
       return {
         name,
         kind,
         services: needed.get(name) ?? [],
         ...(successor && { replacement: successor.name }),
+        ...(standbys.length > 0 && { standbys }),
       };
     });
 }

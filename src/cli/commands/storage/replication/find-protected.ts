@@ -1,0 +1,29 @@
+// Fetches the views of protected volumes, and resolves their names.
+
+import { hasReason } from "../../../../api/contract/problem.ts";
+import type { ProtectedVolumeView } from "../../../../api/contract/storage/replication.ts";
+import { rethrowAsOldDaemon } from "../../../session/old-daemon.ts";
+import { qualifyResourceName } from "../../../session/qualify-names.ts";
+import type { Session } from "../../../session/session.ts";
+
+/** An older daemon has none. */
+export async function fetchProtectedVolumes({
+  client,
+  signal,
+}: Session): Promise<readonly ProtectedVolumeView[]> {
+  return await client.call("listProtectedVolumes", { signal }).catch((error: unknown) => {
+    if (hasReason(error, "unknown_route")) return [];
+    throw error;
+  });
+}
+
+/** Resolves a short name by the storage records, which also works while the volume's node is down. */
+export async function resolveVolume(session: Session, text: string) {
+  const { client, signal } = session;
+  const [views, records] = await Promise.all([
+    fetchProtectedVolumes(session),
+    client.call("listStorage", { signal }).catch(rethrowAsOldDaemon),
+  ]);
+  const volume = await qualifyResourceName(session, text, [...views, ...records]);
+  return { volume, view: views.find(({ name }) => name === volume) };
+}

@@ -1,0 +1,112 @@
+// Implements `skein volume restore` from a snapshot.
+
+import type {
+  ProtectedVolumeView,
+  SnapshotView,
+} from "../../../../api/contract/storage/replication.ts";
+import { parseSinceFlag } from "../../../output/parse-time.ts";
+import { CliError } from "../../../session/cli-error.ts";
+import { confirm, type YesFlag } from "../../../session/confirm.ts";
+import { type Session, show } from "../../../session/session.ts";
+import { waitUntilRunning, withProgress } from "../volume-transfer.ts";
+import { chooseSnapshotById, chooseSnapshotByTime, describeSnapshot } from "./choose-snapshot.ts";
+import { resolveVolume } from "./find-protected.ts";
+import { followOperation } from "./follow-operation.ts";
+import { formatGroup } from "./format-protection.ts";
+import { fetchSnapshots } from "./snapshots.ts";
+
+type Flags = YesFlag & {
+  readonly at?: string;
+  readonly snapshot?: string;
+  readonly as?: string;
+  readonly detach?: boolean;
+};
+
+/** `skein volume restore VOLUME` */
+export async function restoreVolume(session: Session, text: string, flags: Flags): Promise<void> {
+  const { volume, view } = await resolveVolume(session, text);
+  if ((flags.at === undefined) === (flags.snapshot === undefined)) {
+    throw new CliError(
+      "usage",
+      `Give either --at TIME or --snapshot ID. See: skein volume snapshots ${volume}`,
+    );
+  }
+  const nowMs = session.now();
+  const choices = { volume, snapshots: await fetchSnapshots(session, volume), nowMs };
+  const snapshot =
+    flags.at === undefined
+      ? chooseSnapshotById(choices, flags.snapshot ?? "")
+      : chooseSnapshotByTime(choices, parseSinceFlag("--at", flags.at, nowMs));
+  if (flags.as !== undefined) return await copySnapshot(session, volume, snapshot, flags.as);
+  if (view === undefined) throw new CliError("conflict", `${volume} has just changed. Try again.`);
+  await restoreInPlace(session, view, { snapshot, known: choices.snapshots }, flags);
+}
+
+async function restoreInPlace(
+  session: Session,
+  before: ProtectedVolumeView,
+  { snapshot, known }: { readonly snapshot: SnapshotView; readonly known: readonly SnapshotView[] },
+  { yes, detach }: Flags,
+): Promise<void> {
+  const { client, signal } = session;
+  const { name: volume, groupedWith, services } = before;
+  const request = (dryRun: boolean) =>
+    client.call("restoreVolume", {
+      params: { volume },
+      body: { snapshot: snapshot.id, dryRun },
+      signal,
+    });
+  const { to } = await request(true);
+  const preview = [
+    `${volume} goes back to ${describeSnapshot(snapshot, session.now())}.`,
+    groupedWith.length > 0 && `These volumes go back with it: ${groupedWith.join(", ")}.`,
+    to !== before.primary && `The snapshot is on ${to}, which becomes the primary.`,
+    services.length > 0 && `${services.join(", ")} will restart.`,
+    "The present data is kept as a diverged snapshot.",
+  ];
+  session.note(`${preview.filter(Boolean).join("\n")}\n`);
+  await confirm(session, { yes, question: "Restore it?" });
+  const { operation = 0 } = await request(false);
+  const view = await followOperation(session, { volume, kind: "restore", operation });
+  const id = await findUndoSnapshot(session, volume, known);
+  show(
+    session,
+    { volumes: [volume, ...groupedWith], node: view.primary, services, snapshot, undo: id ?? null },
+    () => `restored ${formatGroup(view)} to snapshot ${snapshot.id} on ${view.primary}\n`,
+  );
+  session.note(
+    id === undefined
+      ? `if the data had changed since, a diverged snapshot undoes this. See: skein volume snapshots ${volume}\n`
+      : `to undo this: skein volume restore ${volume} --snapshot ${id}\n`,
+  );
+  if (!detach) await waitUntilRunning(session, services);
+}
+
+/** The snapshot that has just diverged. A failure to list must not hide the restore's success. */
+async function findUndoSnapshot(session: Session, volume: string, known: readonly SnapshotView[]) {
+  const snapshots = await fetchSnapshots(session, volume).catch(() => []);
+  const diverged = (list: readonly SnapshotView[]) =>
+    list.filter(({ kind, isAbandoned }) => kind === "diverged" && isAbandoned).map(({ id }) => id);
+  return diverged(snapshots).findLast((id) => !diverged(known).includes(id));
+}
+
+async function copySnapshot(
+  session: Session,
+  volume: string,
+  snapshot: SnapshotView,
+  name: string,
+): Promise<void> {
+  const [node = ""] = snapshot.nodes;
+  const stream = session.client.stream("copySnapshot", {
+    params: { volume, snapshot: snapshot.id },
+    body: { volume: name, node },
+    signal: session.signal,
+  });
+  await Array.fromAsync(withProgress(session, stream));
+  show(
+    session,
+    { volume: name, node, snapshot },
+    () =>
+      `copied ${describeSnapshot(snapshot, session.now())} of ${volume} into the new volume ${name} on ${node}\n`,
+  );
+}

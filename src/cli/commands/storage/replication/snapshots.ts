@@ -1,0 +1,65 @@
+// Implements `skein volume snapshot` and `snapshots`.
+
+import type { SnapshotView } from "../../../../api/contract/storage/replication.ts";
+import { formatLocalTime } from "../../../../lib/format-time.ts";
+import { formatAge, formatTable } from "../../../output/table.ts";
+import type { YesFlag } from "../../../session/confirm.ts";
+import { confirmDestructive } from "../../../session/confirm-destructive.ts";
+import { type Session, show } from "../../../session/session.ts";
+import { chooseSnapshotById, describeSnapshot } from "./choose-snapshot.ts";
+import { resolveVolume } from "./find-protected.ts";
+import { formatGroup } from "./format-protection.ts";
+
+/** `skein volume snapshot VOLUME` */
+export async function takeSnapshot(session: Session, text: string): Promise<void> {
+  const { client, signal } = session;
+  const { volume, view } = await resolveVolume(session, text);
+  const snapshot = await client.call("takeSnapshot", { params: { volume }, signal });
+  const { id, nodes } = snapshot;
+  const volumes = view ? formatGroup(view) : volume;
+  show(session, snapshot, () => `took snapshot ${id} of ${volumes} on ${nodes.join(", ")}\n`);
+  session.note(`it stays until you remove it: skein volume snapshot ${volume} --rm ${id}\n`);
+}
+
+/** `skein volume snapshot VOLUME --rm ID` */
+export async function removeSnapshot(
+  session: Session,
+  text: string,
+  flags: YesFlag & { readonly rm: string },
+): Promise<void> {
+  const { client, signal } = session;
+  const { volume, view } = await resolveVolume(session, text);
+  const snapshots = await fetchSnapshots(session, volume);
+  const snapshot = chooseSnapshotById({ volume, snapshots, nowMs: session.now() }, flags.rm);
+  const subject = `${describeSnapshot(snapshot, session.now())} of ${view ? formatGroup(view) : volume}`;
+  const loss = snapshot.isAbandoned ? ", with writes that the current data lacks" : "";
+  await confirmDestructive(session, flags, "permanently deletes", () =>
+    snapshot.kind === "automatic" ? [] : [`${subject}${loss}`],
+  );
+  await client.call("removeSnapshot", { params: { volume, snapshot: snapshot.id }, signal });
+  show(session, snapshot, () => `removed ${subject}\n`);
+}
+
+/** `skein volume snapshots VOLUME` */
+export async function listSnapshots(session: Session, text: string): Promise<void> {
+  const { volume } = await resolveVolume(session, text);
+  const snapshots = await fetchSnapshots(session, volume);
+  const times = (at: string) => [formatLocalTime(at, session.now()), formatAge(at, session.now())];
+  const rows = snapshots.map(({ id, at, kind, isAbandoned, nodes }) => [
+    id,
+    ...times(at),
+    isAbandoned && kind !== "diverged" ? `${kind} (abandoned)` : kind,
+    nodes.join(", "),
+  ]);
+  show(session, { snapshots }, () => formatTable(["ID", "TIME", "AGE", "KIND", "WHERE"], rows));
+}
+
+export async function fetchSnapshots(
+  { client, signal, note }: Session,
+  volume: string,
+): Promise<readonly SnapshotView[]> {
+  const list = await client.call("listSnapshots", { params: { volume }, signal });
+  for (const { node, message } of list.unanswered)
+    note(`warning: the snapshots on ${node} are not listed: ${message}\n`);
+  return list.snapshots;
+}
