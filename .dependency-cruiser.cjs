@@ -460,6 +460,7 @@ const mayImport = {
     "features/images",
     "features/replication",
     "features/volumes",
+    "features/backups",
     "features/file-sync",
     "features/takeover",
     "features/nodes",

@@ -1,5 +1,6 @@
 import { bindHandlers } from "../api/server/handler.ts";
 import { startScaling } from "../features/autoscale/io/start-scaling.ts";
+import { startBackups } from "../features/backups/io/start-backups.ts";
 import { startCertificates } from "../features/certificates/io/start-certificates.ts";
 import { discoveryWarnings } from "../features/diagnostics/network/io/start-network-diagnostics.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
@@ -108,6 +109,15 @@ function startWorkloadFeatures(
   const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling, pools });
+  const backups = context.resources.use(
+    startBackups({
+      ...volumes.context,
+      local: volumes.local,
+      fillVolume: volumes.fillVolume,
+      readSecret: (name, options) => secrets.open({ kind: "secret", name }, options),
+      voters: () => context.raft.status.get().voters,
+    }),
+  );
   const registries = startRegistries(context, secrets.open, (set, options) =>
     secrets.valueSets.open(set, options),
   );
@@ -129,6 +139,7 @@ function startWorkloadFeatures(
     startTakeover(context),
     { prestart: findVolumeSources(context) },
     volumes,
+    backups,
     fileSync,
     secrets,
     { prestart: reserveHttpPort(context), sandboxPrestart: reserveHttpPort(context) },

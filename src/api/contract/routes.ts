@@ -31,6 +31,7 @@ import type { routes as replication } from "./storage/replication.ts";
 import type { routes as secrets } from "./storage/secrets.ts";
 import type { routes as snapshotCopy } from "./storage/snapshot-copy.ts";
 import type { routes as takeover } from "./storage/takeover.ts";
+import type { routes as volumeBackups } from "./storage/volume-backups.ts";
 import type { routes as volumes } from "./storage/volumes.ts";
 import type { routes as jobs } from "./workloads/jobs.ts";
 import type { routes as namespaces } from "./workloads/namespaces.ts";
@@ -82,6 +83,7 @@ type Resources = {
   tokens: typeof tokens;
   upgrade: typeof upgrade;
   storage: typeof storage;
+  volumeBackups: typeof volumeBackups;
   volumes: typeof volumes;
   watch: typeof watch;
 };

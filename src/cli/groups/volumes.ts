@@ -8,10 +8,17 @@ const load = {
   transfer: () => import("../commands/storage/volume-transfer.ts"),
   move: () => import("../commands/storage/replication/move.ts"),
   snapshots: () => import("../commands/storage/replication/snapshots.ts"),
+  backup: () => import("../commands/storage/volume-backup.ts"),
   restore: () => import("../commands/storage/replication/restore.ts"),
 };
 const onNode = ["--node <NODE>", "on this node"] as const;
 const detach = ["-d, --detach", "do not wait for the tasks to run again"] as const;
+const from = [
+  "--from <REPOSITORY>",
+  "use the backups at this address; `backup` is that of x-backup",
+] as const;
+const secret = ["--secret <NAME>", "the repository's secret, if not that of x-backup"] as const;
+const secretFile = ["--secret-file <FILE>", "read the repository's secret from this file"] as const;
 
 /** Declares `skein volume` and its subcommands. */
 export function addVolumeCommands(program: Command): void {
@@ -150,8 +157,23 @@ function addSnapshotCommands(volume: Command): void {
     volume
       .command("snapshots")
       .description("list a volume's snapshots on all nodes, and its backups")
-      .argument("<VOLUME>"),
-    async (session, [name]) => (await load.snapshots()).listSnapshots(session, String(name)),
+      .argument("<VOLUME>")
+      .option(...from)
+      .option(...secret)
+      .option(...secretFile),
+    async (session, [name], options) =>
+      (await load.snapshots()).listSnapshots(session, String(name), options),
+  );
+  clientAction(
+    volume
+      .command("backup")
+      .description("back up a volume with x-backup now")
+      .argument("<VOLUME>")
+      .option("--init", "start a new repository, after that of its earlier backups was lost")
+      .option(...onNode)
+      .option(...detach),
+    async (session, [name], options) =>
+      (await load.backup()).backUpVolume(session, String(name), options),
   );
   clientAction(
     volume
@@ -164,6 +186,12 @@ function addSnapshotCommands(volume: Command): void {
       )
       .option("--snapshot <SNAPSHOT>", "an id from volume snapshots, or diverged")
       .option("--as <NAME>", "fill this new volume, and leave the original as it is")
+      .option(...from)
+      .option(...secret)
+      .option(...secretFile)
+      .option("--node <NODE>", "with --from: restore on this node")
+      .option("--replica <SLOT>", "with --from: the replica whose backup to use")
+      .option("--replace", "with --from: delete the present data, if no snapshot can keep it")
       .option(...yesFlag)
       .option(...detach),
     async (session, [name], options) =>

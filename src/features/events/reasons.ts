@@ -111,6 +111,13 @@ export const eventReasons = {
   VolumeWorkFailed: warning(
     "A volume operation failed. Its tasks restart on their original node, unless the volume is left `incomplete`. Fix the cause and repeat the operation.",
   ),
+  VolumeBackedUp: normal("A volume was backed up to its repository."),
+  VolumeBackupFailed: warning(
+    "A backup of a volume failed. It is tried again, at the latest when it is next due.",
+  ),
+  BackupMaintenanceFailed: warning(
+    "A backup repository failed its check, or could not be pruned. Backups continue.",
+  ),
   VolumeExported: normal("A scheduled volume export finished."),
   VolumeExportFailed: warning(
     "A scheduled volume export failed. It is tried again, at the latest when it is next due.",

@@ -79,6 +79,7 @@ export const errorCodes = {
     "The daemon does not know a field of the request. It may be older than the client.",
   address_taken: "Another service has the published port, or the host name and path.",
   token_refused: "The token is missing, unknown, revoked, expired or of the wrong kind.",
+  no_backup: "The volume has no backup repository, or that has no matching backup.",
   revision_current: "The service already runs the revision to roll back to.",
   disruption_budget: "Evicting the pod would leave fewer ready pods than its budget requires.",
 } as const;

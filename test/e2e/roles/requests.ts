@@ -173,6 +173,12 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
     role: "deploy",
     scoped: (fixture) => ({ ...noVolume(fixture), body: { node: "n9" } }),
   },
+  listVolumeBackups: { role: "deploy", scoped: (fixture) => ({ ...noVolume(fixture), body: {} }) },
+  backupVolume: { role: "deploy", scoped: (fixture) => ({ ...noVolume(fixture), body: {} }) },
+  restoreVolumeBackup: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...noVolume(fixture), body: {} }),
+  },
   importVolume: {
     role: "deploy",
     scoped: (fixture) => ({ ...noVolume(fixture), body: { node: "n9", pieces: [] } }),

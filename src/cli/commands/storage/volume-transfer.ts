@@ -196,10 +196,10 @@ function decompress(packed: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array
 /**
  * Prints progress for each step. If the stream breaks, notes that stopped services will restart.
  */
-export async function* withProgress(
+export async function* withProgress<Step extends VolumeStep>(
   session: Session,
-  steps: AsyncIterable<VolumeStep>,
-): AsyncGenerator<VolumeStep> {
+  steps: AsyncIterable<Step>,
+): AsyncGenerator<Step> {
   const report = createProgressReporter(session);
   let stopped = "";
   let isDone = false;
@@ -220,7 +220,8 @@ export async function* withProgress(
           `copying ${volume}`,
           each.bytes === undefined ? "" : `: ${formatBytes(each.bytes)}${total}`,
         );
-      if (step === "checking") report(`checking ${volume}`);
+      if (["checking", "uploading", "downloading", "replacing"].includes(step))
+        report(`${step} ${volume}`);
       yield each;
     }
   } finally {

@@ -5,10 +5,10 @@ import type { Abortable } from "../../../lib/index.ts";
 export function runTool(
   [tool = "", ...args]: readonly string[],
   { signal }: Abortable,
-): Promise<void> {
+): Promise<string> {
   return new Promise((resolve, reject) => {
-    execFile(tool, args, { signal, killSignal: "SIGKILL" }, (cause, _stdout, stderr) => {
-      if (cause === null) resolve();
+    execFile(tool, args, { signal, killSignal: "SIGKILL" }, (cause, stdout, stderr) => {
+      if (cause === null) resolve(stdout);
       else reject(new Error(stderr.split("\n")[0]?.replace(/\.$/, "") || cause.message, { cause }));
     });
   });

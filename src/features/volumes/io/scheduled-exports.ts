@@ -16,6 +16,7 @@ import {
   volumeLocationNodes,
   volumesOfTask,
 } from "../../../model/state/index.ts";
+import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { type CronJob, CronRunner } from "../cron-runner.ts";
 import { dataLineage, expiredArchives } from "../export-retention.ts";
 import { inspectArchiveFile, writeArchiveFile } from "./archive-file.ts";
@@ -89,6 +90,8 @@ export class ScheduledExports {
         return (pinned.length > 0 ? pinned : mounted).map((where) => ({
           ...schedule,
           ...where,
+          // A pooled volume is read from a snapshot.
+          ...(groupOfVolume(state, where.volume) && { stops: undefined }),
           sinceMs: service.createdAtMs,
         }));
       }),

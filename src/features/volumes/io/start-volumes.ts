@@ -165,6 +165,8 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
     claimStorage: claimStorage(context, guard),
     bindPaths: chain(forPods("bindPaths"), forPools("mountPools")),
     store,
+    context,
+    local,
     fillVolume,
     loadReplicationHost: async () =>
       store ? (await loadPools()).host : (await import("./pools/volume-host.ts")).hostWithoutEngine,

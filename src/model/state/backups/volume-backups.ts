@@ -1,9 +1,11 @@
 // Lists the data that has off-site backups, and says when a backup is overdue.
 
 import type { NodeId } from "../../../lib/index.ts";
-import { nextDueMs, parseCron } from "../../spec/index.ts";
+import { filterIndex } from "../../../lib/map-index.ts";
+import { backupSecretsOf, nextDueMs, parseCron } from "../../spec/index.ts";
 import type { BackupSpec } from "../../spec/storage/protection-spec.ts";
-import type { ClusterState } from "../cluster-state.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import { recordsOf } from "../objects/stored-object.ts";
 import { protectionOf } from "../replication/wanted-groups.ts";
 import { recordNameOf } from "../volumes/engine-volumes.ts";
 import { locationSlot, storageOf } from "../volumes/storage.ts";
@@ -26,7 +28,20 @@ export type VolumeBackup = {
 const graceMs = 3_600_000;
 const cache = new WeakMap<ClusterState, readonly VolumeBackup[]>();
 
+const withBackups = filterIndex(({ spec }: Service) => backupSecretsOf(spec).length > 0);
+
+/** Cheap enough for every change of the state. */
+export function mayHaveBackups(state: ClusterState): boolean {
+  return (
+    withBackups(state.services).size > 0 ||
+    recordsOf(state, "volume")
+      .values()
+      .some(({ record }) => record.backup)
+  );
+}
+
 function mountsWithBackup(state: ClusterState) {
+  if (!mayHaveBackups(state)) return [];
   return allStorageMounts(state).flatMap((mount) => {
     const service = state.services.get(mount.service);
     const spec = service && protectionOf(service.spec, mount).backup;

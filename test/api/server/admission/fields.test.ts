@@ -211,7 +211,7 @@ function specsFor(probe: Probes<ServiceSpec>[string], names: Names): ServiceSpec
 /** Matched against `ROUTE PART.PATH`. The first match wins. */
 const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
   [/\.namespace$|^promoteService body\.to$/, ({ namespace }) => namespace],
-  [/\.volume$|(?:Owner|Storage) body\.name$/, (names) => names.volume],
+  [/\.volume$|Backup body\.as$|(?:Owner|Storage) body\.name$/, (names) => names.volume],
   [/Value params\.name$/, ({ secret }) => secret],
   [/^renewCertificate body\.host$/, ({ host }) => host],
   [/^logs query\.object$/, ({ service }) => service],
@@ -225,7 +225,9 @@ const otherFields = {
   "selects among rows that are filtered by namespace":
     /^(?:list\w+|watch\w*|whyThen|whyUrl) query\.(?:service|object|action|by|reason|of|topics|after|url)$/,
   "describes the client's own project": /^planTakeover body\.(?:only|directory|paths)\b/,
-  "is only for admins": /^whatIf body\.takeover\.adoptions\./,
+  "is only for admins":
+    /^whatIf body\.takeover\.adoptions\.|VolumeBackups? body\.(?:from|secret|credentials)$/,
+  "selects among the backups of a checked volume": /VolumeBackup body\.(?:id|replica)$/,
   "names a node": /\.(?:node|kill|drain|resume)$|(?:Volume|Storage) body\.(?:to|from)$/,
   "is content, or its digest": /\.(?:digests?|diffId|data|labels|platform)$/,
   "is sent to a registry with the caller's own login": /^checkLogin |^isImageServed query\.image$/,

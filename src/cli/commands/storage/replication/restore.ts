@@ -6,8 +6,9 @@ import type {
 } from "../../../../api/contract/storage/replication.ts";
 import { parseSinceFlag } from "../../../output/parse-time.ts";
 import { CliError } from "../../../session/cli-error.ts";
-import { confirm, type YesFlag } from "../../../session/confirm.ts";
+import { confirm } from "../../../session/confirm.ts";
 import { type Session, show } from "../../../session/session.ts";
+import { type RestoreFlags, restoreFromBackup } from "../volume-backup.ts";
 import { waitUntilRunning, withProgress } from "../volume-transfer.ts";
 import { chooseSnapshotById, chooseSnapshotByTime, describeSnapshot } from "./choose-snapshot.ts";
 import { resolveVolume } from "./find-protected.ts";
@@ -15,16 +16,18 @@ import { followOperation } from "./follow-operation.ts";
 import { formatGroup } from "./format-protection.ts";
 import { fetchSnapshots } from "./snapshots.ts";
 
-type Flags = YesFlag & {
-  readonly at?: string;
-  readonly snapshot?: string;
-  readonly as?: string;
-  readonly detach?: boolean;
-};
-
 /** `skein volume restore VOLUME` */
-export async function restoreVolume(session: Session, text: string, flags: Flags): Promise<void> {
+export async function restoreVolume(
+  session: Session,
+  text: string,
+  flags: RestoreFlags,
+): Promise<void> {
   const { volume, view } = await resolveVolume(session, text);
+  if (flags.from !== undefined) return await restoreFromBackup(session, volume, flags);
+  const { secret, secretFile, node, replica, replace, snapshot: id = "" } = flags;
+  const meansBackup = /^[\da-f]{8,}$/.test(id) || (view?.backup && view.copies.length === 0);
+  if (secret ?? secretFile ?? node ?? replica ?? replace ?? meansBackup)
+    throw new CliError("usage", `To restore ${volume} from an off-site backup, add --from backup.`);
   if ((flags.at === undefined) === (flags.snapshot === undefined)) {
     throw new CliError(
       "usage",
@@ -46,7 +49,7 @@ async function restoreInPlace(
   session: Session,
   before: ProtectedVolumeView,
   { snapshot, known }: { readonly snapshot: SnapshotView; readonly known: readonly SnapshotView[] },
-  { yes, detach }: Flags,
+  { yes, detach }: RestoreFlags,
 ): Promise<void> {
   const { client, signal } = session;
   const { name: volume, groupedWith, services } = before;

@@ -1,11 +1,13 @@
 // Implements `skein volume snapshot` and `snapshots`.
 
 import type { SnapshotView } from "../../../../api/contract/storage/replication.ts";
-import { formatLocalTime } from "../../../../lib/format-time.ts";
+import { formatIsoTime, formatLocalTime } from "../../../../lib/format-time.ts";
+import { messageOf } from "../../../../lib/index.ts";
 import { formatAge, formatTable } from "../../../output/table.ts";
 import type { YesFlag } from "../../../session/confirm.ts";
 import { confirmDestructive } from "../../../session/confirm-destructive.ts";
 import { type Session, show } from "../../../session/session.ts";
+import { type BackupSourceFlags, readBackupSource } from "../volume-backup.ts";
 import { chooseSnapshotById, describeSnapshot } from "./choose-snapshot.ts";
 import { resolveVolume } from "./find-protected.ts";
 import { formatGroup } from "./format-protection.ts";
@@ -41,9 +43,28 @@ export async function removeSnapshot(
 }
 
 /** `skein volume snapshots VOLUME` */
-export async function listSnapshots(session: Session, text: string): Promise<void> {
-  const { volume } = await resolveVolume(session, text);
-  const snapshots = await fetchSnapshots(session, volume);
+export async function listSnapshots(
+  session: Session,
+  text: string,
+  flags: BackupSourceFlags,
+): Promise<void> {
+  const { client, signal } = session;
+  const { volume, view } = await resolveVolume(session, text);
+  const isOnlyBackups =
+    !!(flags.from ?? flags.secret ?? flags.secretFile) ||
+    (!!view?.backup && view.copies.length === 0);
+  const snapshots = isOnlyBackups ? [] : await fetchSnapshots(session, volume);
+  const body = await readBackupSource(session, flags);
+  const fetchBackups = () =>
+    client
+      .call("listVolumeBackups", { params: { volume }, body, signal })
+      .catch((error: unknown) => {
+        if (isOnlyBackups || signal.aborted) throw error;
+        session.note(`warning: the backups are not listed: ${messageOf(error)}\n`);
+        return undefined;
+      });
+  const stored = isOnlyBackups || view?.backup ? await fetchBackups() : undefined;
+  const { repository = "", backups = [] } = stored ?? {};
   const times = (at: string) => [formatLocalTime(at, session.now()), formatAge(at, session.now())];
   const rows = snapshots.map(({ id, at, kind, isAbandoned, nodes }) => [
     id,
@@ -51,7 +72,17 @@ export async function listSnapshots(session: Session, text: string): Promise<voi
     isAbandoned && kind !== "diverged" ? `${kind} (abandoned)` : kind,
     nodes.join(", "),
   ]);
-  show(session, { snapshots }, () => formatTable(["ID", "TIME", "AGE", "KIND", "WHERE"], rows));
+  const differing = (["replica", "lineage", "cluster"] as const).filter((key) =>
+    backups.some((each) => each[key] !== backups[0]?.[key]),
+  );
+  for (const each of backups) {
+    const origin = differing.map((key) => `${key} ${each[key]}`);
+    const kind = ["backup", ...(each.isEmpty ? ["empty"] : []), ...origin].join(", ");
+    rows.push([each.id, ...times(formatIsoTime(each.atMs)), kind, repository]);
+  }
+  show(session, { snapshots, ...stored }, () =>
+    formatTable(["ID", "TIME", "AGE", "KIND", "WHERE"], rows),
+  );
 }
 
 export async function fetchSnapshots(

@@ -1,0 +1,97 @@
+// API contract for the off-site backups of volumes.
+
+import { z } from "zod";
+import type { RouteContracts } from "../route-contract.ts";
+import { volumeName, volumeStepSchema } from "./volumes.ts";
+
+/** One backup of a volume in a repository. */
+export const backupViewSchema = z.object({
+  /** The id of the restic snapshot. */
+  id: z.string(),
+  /** The time of the data. */
+  atMs: z.number(),
+  volume: z.string(),
+  /** The replica's slot or, for a global service, the name of its node. */
+  replica: z.string(),
+  /** Differs between unrelated data of one name, as after a reset. */
+  lineage: z.string(),
+  /** The id of the cluster that wrote it. */
+  cluster: z.string(),
+  /** How the files were read: `snapshot`, `stopped` or `live`. */
+  method: z.string(),
+  isEmpty: z.boolean(),
+  /** The other volumes that were to be backed up at the same instant. */
+  siblings: z.array(z.string()),
+});
+
+/** Adds the steps `uploading`, `stored`, `chosen`, `downloading`, `replacing` and `working`. */
+export const backupStepSchema = volumeStepSchema.omit({ data: true }).extend({
+  repository: z.string().optional(),
+  /** For `stored` and `chosen`. */
+  backup: backupViewSchema.optional(),
+  /** For `chosen`, if the volume has data: it is `deleted`, or `kept` as a snapshot. */
+  presentData: z.string().optional(),
+});
+
+const name = z.string().min(1).max(256).optional();
+const flag = z.boolean().optional();
+const params = z.object({ volume: volumeName });
+
+/** Overrides the volume's `x-backup`. Only for admins. */
+const backupSourceSchema = z.strictObject({
+  /** The address of a repository. */
+  from: z.string().min(1).max(2_048).optional(),
+  /** The name of a stored secret. */
+  secret: name,
+  /** The content of a secret that the cluster does not have. */
+  credentials: z.string().max(65_536).optional(),
+});
+
+export type BackupView = z.infer<typeof backupViewSchema>;
+export type BackupStep = z.infer<typeof backupStepSchema>;
+export type BackupSource = z.infer<typeof backupSourceSchema>;
+
+export const routes = {
+  listVolumeBackups: {
+    method: "POST",
+    path: "/v1/volumes/:volume/backups/list",
+    summary: "List a volume's backups in its repository, oldest first",
+    params,
+    body: backupSourceSchema,
+    response: z.object({ repository: z.string(), backups: z.array(backupViewSchema) }),
+  },
+  backupVolume: {
+    method: "POST",
+    path: "/v1/volumes/:volume/backups",
+    summary: "Back up a volume and those that share its schedule and tasks",
+    params,
+    body: z.strictObject({
+      node: name,
+      /** Continues with a new repository in place of one that is gone. Only for admins. */
+      init: flag,
+    }),
+    response: backupStepSchema,
+    stream: true,
+  },
+  restoreVolumeBackup: {
+    method: "POST",
+    path: "/v1/volumes/:volume/backups/restore",
+    summary: "Restore a volume from a backup",
+    params,
+    body: backupSourceSchema.extend({
+      /** Default: the newest backup of the volume's own data. */
+      id: name,
+      /** Ignores later backups. */
+      atMs: z.number().optional(),
+      replica: name,
+      /** Fills this new volume instead. */
+      as: volumeName.optional(),
+      node: name,
+      replace: flag,
+      /** Ends after the step `chosen`. */
+      dryRun: flag,
+    }),
+    response: backupStepSchema,
+    stream: true,
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,140 @@
+// Implements `skein volume backup`, and `skein volume restore` from a backup repository.
+
+import { readFile } from "node:fs/promises";
+import { resolve } from "node:path";
+import type { BackupSource, BackupStep } from "../../../api/contract/storage/volume-backups.ts";
+import { formatLocalTime } from "../../../lib/format-time.ts";
+import { assert, messageOf } from "../../../lib/index.ts";
+import { formatBytes } from "../../../lib/units.ts";
+import { parseSinceFlag } from "../../output/parse-time.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { confirm, type YesFlag } from "../../session/confirm.ts";
+import { qualifyResourceName } from "../../session/qualify-names.ts";
+import { type Session, show } from "../../session/session.ts";
+import { listKnownVolumes } from "./volume.ts";
+import { waitUntilRunning, withProgress } from "./volume-transfer.ts";
+
+export type BackupSourceFlags = {
+  /** An address, or `backup` for that of the volume's `x-backup`. */
+  readonly from?: string;
+  readonly secret?: string;
+  readonly secretFile?: string;
+};
+
+export type RestoreFlags = YesFlag &
+  BackupSourceFlags & {
+    readonly at?: string;
+    readonly snapshot?: string;
+    readonly as?: string;
+    readonly node?: string;
+    readonly replica?: string;
+    readonly replace?: boolean;
+    readonly detach?: boolean;
+  };
+
+/** `skein volume backup VOLUME` */
+export async function backUpVolume(
+  session: Session,
+  text: string,
+  {
+    node,
+    init,
+    detach,
+  }: { readonly node?: string; readonly init?: boolean; readonly detach?: boolean },
+): Promise<void> {
+  const { client, signal } = session;
+  const volume = await qualifyResourceName(session, text, await listKnownVolumes(session));
+  const stream = client.stream("backupVolume", {
+    params: { volume },
+    body: { node, init },
+    signal,
+  });
+  const steps = await Array.fromAsync(withProgress(session, stream));
+  const backups = steps.flatMap(({ backup, node, repository, bytes = 0 }) =>
+    backup ? { ...backup, node, repository, bytes } : [],
+  );
+  const lines = backups.map(
+    (each) =>
+      `backed up ${each.volume} from ${each.node} (${formatBytes(each.bytes)}) to ${each.repository} as ${each.id}\n`,
+  );
+  show(session, { backups }, () => lines.join(""));
+  if (backups.some(({ method }) => method === "live"))
+    session.note(
+      "warning: its tasks were not stopped, so the files may be inconsistent. For a database, set `x-copies` or `x-backup.stop`\n",
+    );
+  if (!detach)
+    await waitUntilRunning(
+      session,
+      steps.flatMap(({ services = [] }) => services),
+    );
+}
+
+/** `skein volume restore VOLUME --from REPOSITORY` */
+export async function restoreFromBackup(
+  session: Session,
+  volume: string,
+  flags: RestoreFlags,
+): Promise<void> {
+  const { client, signal } = session;
+  const { at, snapshot: id, as, node, replica } = flags;
+  if (at !== undefined && id !== undefined)
+    throw new CliError("usage", "Give either --at TIME or --snapshot ID, not both.");
+  const atMs = at === undefined ? undefined : parseSinceFlag("--at", at, session.now());
+  const body = { ...(await readBackupSource(session, flags)), id, atMs, as, node, replica };
+  const request = { params: { volume }, signal };
+  const [plan] = await Array.fromAsync(
+    client.stream("restoreVolumeBackup", { ...request, body: { ...body, dryRun: true } }),
+  );
+  assert(plan?.backup, "a dry run names its backup");
+  const { backup } = plan;
+  const source = `backup ${backup.id} of ${formatLocalTime(backup.atMs, session.now())}`;
+  if (plan.warning) session.note(`warning: ${plan.warning}\n`);
+  if (plan.presentData) await confirmReplacement(session, plan, source, flags);
+  const decided = { id: backup.id, node: plan.node, replace: flags.replace || !!plan.presentData };
+  const stream = client.stream("restoreVolumeBackup", {
+    ...request,
+    body: { ...body, ...decided },
+  });
+  const { services = [], warning } =
+    (await Array.fromAsync(withProgress(session, stream))).at(-1) ?? {};
+  show(
+    session,
+    { volume: plan.volume, node: plan.node, backup, services },
+    () => `restored ${plan.volume} on ${plan.node} from ${source}, and verified its files\n`,
+  );
+  if (warning) session.note(`warning: ${warning}\n`);
+  if (!flags.detach) await waitUntilRunning(session, services);
+}
+
+async function confirmReplacement(
+  session: Session,
+  { volume, node, presentData, backup }: BackupStep,
+  source: string,
+  { yes, replace }: RestoreFlags,
+): Promise<void> {
+  const isKept = presentData === "kept";
+  session.note(
+    `${volume} on ${node} goes back to ${source}, and its tasks restart. The present data is ${isKept ? "kept as a snapshot" : "permanently deleted"}.\n`,
+  );
+  if (backup?.siblings.length)
+    session.note(
+      `warning: ${backup.siblings.join(", ")} will not go back with it. If they must match, stop their services and restore each\n`,
+    );
+  const refusal = `Nothing was changed. To replace the data of ${volume}, add --replace. To keep it, add --as NAME.`;
+  await confirm(session, { yes, question: "Restore it?", ...(!isKept && !replace && { refusal }) });
+}
+
+export async function readBackupSource(
+  { workingDirectory }: Session,
+  { from, secret, secretFile }: BackupSourceFlags,
+): Promise<BackupSource> {
+  const credentials =
+    secretFile &&
+    (await readFile(resolve(workingDirectory, secretFile), "utf8").catch((error: unknown) => {
+      throw new CliError(
+        "usage",
+        `Cannot read --secret-file: ${messageOf(error)}. Name a readable file.`,
+      );
+    }));
+  return { from: from === "backup" ? undefined : from, secret, credentials };
+}

@@ -1,0 +1,101 @@
+// Chooses the backup to restore, and refuses to guess between unrelated data.
+
+import { ApiError } from "../../api/contract/index.ts";
+import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
+import type { StorageLocation } from "../../model/state/index.ts";
+import { replicaOf } from "./volume-snapshot.ts";
+
+type Request = {
+  readonly volume: string;
+  readonly repository: string;
+  /** The data whose backup is wanted, if the cluster knows of it. */
+  readonly location: StorageLocation | undefined;
+  readonly id?: string | undefined;
+  readonly atMs?: number | undefined;
+  readonly replica?: string | undefined;
+};
+
+type Choice = { readonly backup: BackupView; readonly warning?: string };
+
+/** `all` has the backups of the volume and its siblings, oldest first. */
+export function chooseBackup(all: readonly BackupView[], request: Request): Choice {
+  const { volume, location, id, atMs = Infinity } = request;
+  const { replica = location && replicaOf(location) } = request;
+  const matching = all.filter((each) => {
+    if (each.volume !== volume) return false;
+    if (id !== undefined) return id.startsWith(each.id);
+    // Times are displayed, and typed, in whole seconds.
+    return each.replica === (replica ?? each.replica) && each.atMs - (each.atMs % 1_000) <= atMs;
+  });
+  const series = narrowToOwn(matching, location);
+  const backup = series.findLast((each) => hasSiblings(all, each)) ?? series.at(-1);
+  if (backup === undefined) throw noBackupError({ ...request, replica });
+  if (id !== undefined) return { backup };
+  const newest = new Map(series.map((each) => [describeSeries(each), each]));
+  if (newest.size > 1)
+    throw ambiguityError(`Unrelated data was backed up as ${volume}`, [...newest.values()]);
+  const withFiles = matching.findLast(({ isEmpty }) => !isEmpty);
+  if (backup.isEmpty && withFiles)
+    throw ambiguityError(`The last backup of ${volume} has no files`, [withFiles, backup]);
+  const other = matching.findLast(
+    ({ lineage }) => lineage !== (location?.backup ?? backup).lineage,
+  );
+  const warning = [
+    other && `${describeBackup(other)} is of other data than ${volume} had last`,
+    backup !== series.at(-1) &&
+      "later backups were skipped, because they lack a volume that is used with it",
+    !hasSiblings(all, backup) &&
+      `${backup.siblings.join(", ")} may have no backup of the same time`,
+  ]
+    .filter(Boolean)
+    .join("; ");
+  return { backup, ...(warning && { warning }) };
+}
+
+/**
+ * Only the record of lost data decides between lineages. Present data may be what a new cluster
+ * or a reset has put in place of the data that the operator is looking for.
+ */
+function narrowToOwn(backups: readonly BackupView[], location: StorageLocation | undefined) {
+  const related = backups.filter(({ lineage }) => lineage === location?.backup?.lineage);
+  if (related.length === 0 || (related.length < backups.length && !location?.lost)) return backups;
+  const own = related.filter(({ cluster }) => cluster === location?.backup?.cluster);
+  return own.length > 0 ? own : related;
+}
+
+/** False if the node failed between the uploads of volumes that belong together. */
+function hasSiblings(all: readonly BackupView[], { siblings, atMs, cluster }: BackupView): boolean {
+  return siblings.every((volume) =>
+    all.some((each) => each.volume === volume && each.atMs === atMs && each.cluster === cluster),
+  );
+}
+
+function describeSeries({ replica, lineage, cluster }: BackupView): string {
+  return `replica ${replica}, lineage ${lineage}, cluster ${cluster}`;
+}
+
+function describeBackup(backup: BackupView): string {
+  const content = backup.isEmpty ? "empty, " : "";
+  return `backup ${backup.id} of ${formatIsoTime(backup.atMs)} (${content}${describeSeries(backup)})`;
+}
+
+function ambiguityError(problem: string, choices: readonly BackupView[]): ApiError {
+  const lines = choices.map((each) => `\n  ${describeBackup(each)}`);
+  return new ApiError(
+    "conflict",
+    `${problem}. Choose a backup with --snapshot ID:${lines.join("")}`,
+  );
+}
+
+function noBackupError({ volume, repository, id, atMs, replica }: Request): ApiError {
+  const whose =
+    replica === undefined || replica === "1" ? volume : `replica ${replica} of ${volume}`;
+  const until = atMs === undefined ? "" : ` until ${formatIsoTime(atMs)}`;
+  const which = id === undefined ? `of ${whose}${until}` : `${id} of ${volume}`;
+  return new ApiError(
+    "not_found",
+    `${repository} has no backup ${which}. See: skein volume snapshots ${volume}`,
+    { reason: "no_backup" },
+  );
+}

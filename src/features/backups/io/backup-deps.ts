@@ -1,0 +1,17 @@
+import type { BackupStep } from "../../../api/contract/storage/volume-backups.ts";
+import type { Abortable, NodeId } from "../../../lib/index.ts";
+import type { FillVolume } from "../../volumes/io/fill-directory.ts";
+import type { VolumeContext } from "../../volumes/io/find-volumes.ts";
+import type { LocalVolumes } from "../../volumes/io/local-volumes.ts";
+
+/** The dependencies of the backups feature. */
+export type BackupDeps = VolumeContext & {
+  readonly local: LocalVolumes;
+  readonly fillVolume: FillVolume;
+  readonly readSecret: (name: string, options: Abortable) => Promise<Uint8Array>;
+  /** The nodes that can decrypt every secret. */
+  readonly voters: () => readonly NodeId[];
+};
+
+/** The options of an operation that reports its steps. */
+export type Reporting = Abortable & { readonly report: (step: Omit<BackupStep, "node">) => void };

@@ -1,0 +1,103 @@
+// The peer RPCs that list, make and restore backups on another node.
+
+import { z } from "zod";
+import {
+  type BackupStep,
+  backupStepSchema,
+  backupViewSchema,
+} from "../../../api/contract/storage/volume-backups.ts";
+import { volumeName } from "../../../api/contract/storage/volumes.ts";
+import { type Abortable, Wakeup } from "../../../lib/index.ts";
+import { serveVolumeRpc } from "../../volumes/io/volume-rpc.ts";
+import type { BackupDeps, Reporting } from "./backup-deps.ts";
+import type { NodeBackups } from "./node-backups.ts";
+
+const backupsPerResponse = 200;
+/** Keeps the connections to the client from looking idle. */
+const heartbeatMs = 5_000;
+
+const named = z.object({ volume: volumeName });
+const access = z.union([
+  z.object({ repository: z.string(), secret: z.string() }),
+  z.object({ repository: z.string(), credentials: z.string() }),
+]);
+
+const protocols = {
+  list: {
+    id: "/skein/backup-list/1",
+    request: named.extend({ access }),
+    response: z.array(backupViewSchema),
+  },
+  backUp: {
+    id: "/skein/backup-create/1",
+    request: named.extend({ init: z.boolean() }),
+    response: backupStepSchema,
+  },
+  restore: {
+    id: "/skein/backup-restore/1",
+    request: named.extend({
+      access,
+      backup: backupViewSchema.extend({ id: z.hex() }),
+      replace: z.boolean(),
+    }),
+    response: backupStepSchema,
+  },
+};
+
+/** The dependencies of the backup commands. */
+export type BackupContext = BackupDeps & { readonly backups: ReturnType<typeof serveBackups> };
+
+export function serveBackups(deps: BackupDeps, load: () => Promise<NodeBackups>) {
+  return {
+    list: serveVolumeRpc(deps, protocols.list, async function* ({ volume, access }, options) {
+      const backups = await (await load()).list(volume, access, options);
+      while (backups.length > 0) yield backups.splice(0, backupsPerResponse);
+    }),
+    backUp: serveVolumeRpc(deps, protocols.backUp, ({ volume, init }, options) =>
+      streamSteps(deps, volume, options, async (reporting) =>
+        (await load()).backUp(volume, { ...reporting, init }),
+      ),
+    ),
+    restore: serveVolumeRpc(deps, protocols.restore, (request, options) =>
+      streamSteps(deps, request.volume, options, async (reporting) =>
+        (await load()).restore(request, reporting),
+      ),
+    ),
+  };
+}
+
+/** Yields the few steps that `work` reports. If the reader leaves, the work is aborted and awaited. */
+async function* streamSteps(
+  deps: BackupDeps,
+  volume: string,
+  options: Abortable,
+  work: (options: Reporting) => Promise<void>,
+): AsyncGenerator<BackupStep> {
+  const { node } = deps.local;
+  const left = new AbortController();
+  const signal = AbortSignal.any([options.signal, deps.signal, left.signal]);
+  const steps: BackupStep[] = [];
+  const changed = new Wakeup();
+  let isRunning = true;
+  const report: Reporting["report"] = (step) => {
+    steps.push({ ...step, node });
+    changed.wake();
+  };
+  const result = work({ signal, report });
+  const ended = Promise.allSettled([result]).then(() => {
+    isRunning = false;
+    changed.wake();
+  });
+  try {
+    while (isRunning && !signal.aborted) {
+      changed.reset();
+      yield* steps.length > 0 ? steps.splice(0) : [{ step: "working", volume, node }];
+      await changed.wait(deps.clock, { atMostMs: heartbeatMs, signal });
+    }
+    yield* steps;
+    await result;
+  } finally {
+    left.abort();
+    await ended;
+  }
+}

@@ -1,0 +1,184 @@
+// Carries out the API's requests for backups, on the nodes that have the data and the secret.
+
+import { ApiError, type VolumeView } from "../../../api/contract/index.ts";
+import type {
+  BackupSource,
+  BackupStep,
+  BackupView,
+} from "../../../api/contract/storage/volume-backups.ts";
+import type { RouteRequest } from "../../../api/server/handler.ts";
+import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
+import { backupSpecOf, volumeBackups } from "../../../model/state/backups/volume-backups.ts";
+import {
+  type ClusterNode,
+  describeLoss,
+  locationsOfVolume,
+  nodeName,
+} from "../../../model/state/index.ts";
+import { groupOfVolume } from "../../../model/state/replication/groups.ts";
+import { findNode, listNodeVolumes } from "../../volumes/io/find-volumes.ts";
+import { asApiError, isNodeDown } from "../../volumes/io/volume-rpc.ts";
+import { chooseBackup } from "../choose-backup.ts";
+import { chooseRestoreTarget } from "../restore-target.ts";
+import type { BackupContext } from "./backup-peers.ts";
+import type { RepositoryAccess } from "./open-repository.ts";
+
+export async function listBackups(
+  context: BackupContext,
+  { params: { volume }, body, signal }: RouteRequest<"listVolumeBackups">,
+) {
+  const access = resolveAccess(context, volume, body);
+  const all = await fetchBackups(context, { volume, access }, { signal });
+  return { repository: access.repository, backups: all.filter((each) => each.volume === volume) };
+}
+
+/** Backs up every replica's data, even if that of another fails. */
+export async function* backUpVolume(
+  context: BackupContext,
+  { params: { volume }, body: { node, init = false }, signal }: RouteRequest<"backupVolume">,
+): AsyncGenerator<BackupStep> {
+  await context.catchUp({ signal });
+  const state = context.state.get();
+  if (backupSpecOf(state, volume) === undefined)
+    throw new ApiError(
+      "invalid",
+      `No service has \`x-backup\` on a volume ${volume}. Add it, and deploy again.`,
+    );
+  const only = node === undefined ? undefined : findNode(context, node).id;
+  const locations = volumeBackups(state)
+    .filter(
+      (each) => each.volume === volume && each.location.nodeId === (only ?? each.location.nodeId),
+    )
+    .map(({ location }) => location);
+  if (locations.length === 0)
+    throw new ApiError(
+      "not_found",
+      `${volume} has no data on ${node ?? "any node"}. See: skein volume locations`,
+    );
+  const failures: string[] = [];
+  for (const location of locations) {
+    try {
+      if (location.lost)
+        throw new Error(
+          `Cannot back up ${volume}: ${describeLoss(state, volume, location)}. See: skein volume locations`,
+        );
+      yield* context.backups.backUp(location.nodeId, { volume, init }, { signal });
+    } catch (error) {
+      signal.throwIfAborted();
+      failures.push(messageOf(error));
+    }
+  }
+  if (failures.length > 0) throw new ApiError("conflict", failures.join("\n"));
+  yield { step: "done", volume, node: context.local.node };
+}
+
+export async function* restoreBackup(
+  context: BackupContext,
+  { params, body, signal }: RouteRequest<"restoreVolumeBackup">,
+): AsyncGenerator<BackupStep> {
+  await context.catchUp({ signal });
+  const { as: volume = params.volume } = body;
+  const access = resolveAccess(context, params.volume, body);
+  const { repository } = access;
+  const { node, location } = chooseRestoreTarget(
+    { state: context.state.get(), observations: context.observations.get() },
+    {
+      ...body,
+      ...params,
+      node: body.node === undefined ? undefined : findNode(context, body.node),
+    },
+  );
+  const [view] = await listNodeVolumes(context, node, { name: volume }, { signal });
+  const presentData = view && describeReplacement(context, view, node);
+  if (
+    body.as !== undefined &&
+    (presentData || locationsOfVolume(context.state.get(), volume).length > 0)
+  )
+    throw new ApiError("conflict", `A volume ${volume} already exists. Give --as another name.`);
+  if (presentData && !body.replace && !body.dryRun)
+    throw new ApiError(
+      "conflict",
+      `The volume ${volume} on ${node.name} has data. Confirm its replacement, or restore under another name.`,
+    );
+  const all = await fetchBackups(context, { ...params, access, node }, { signal });
+  const choice = chooseBackup(all, { ...body, ...params, repository, location });
+  yield { step: "chosen", volume, node: node.name, repository, presentData, ...choice };
+  if (body.dryRun) return;
+  const { backup } = choice;
+  const replace = view !== undefined && body.replace === true;
+  try {
+    yield* context.backups.restore(node.id, { volume, access, backup, replace }, { signal });
+  } catch (error) {
+    const message = `The restore of ${volume} on ${node.name} failed. ${messageOf(error)}`;
+    context.recordEvent("VolumeWorkFailed", volume, message);
+    throw new ApiError(asApiError(error).code, message);
+  }
+}
+
+/** What a restore does with the volume's present data, if it has any. */
+function describeReplacement(
+  context: BackupContext,
+  { name, status }: VolumeView,
+  node: ClusterNode,
+) {
+  if (["lost", "incomplete", "standby"].includes(status)) return undefined;
+  return groupOfVolume(context.state.get(), name)?.primary === node.id ? "kept" : "deleted";
+}
+
+function resolveAccess(
+  { state }: BackupContext,
+  volume: string,
+  source: BackupSource,
+): RepositoryAccess {
+  const spec = backupSpecOf(state.get(), volume);
+  const recorded = locationsOfVolume(state.get(), volume).find(({ backup }) => backup)?.backup;
+  const {
+    from: repository = (spec ?? recorded)?.repository,
+    secret = spec?.secret,
+    credentials,
+  } = source;
+  if (repository && credentials !== undefined) return { repository, credentials };
+  if (repository && secret) return { repository, secret };
+  const needed = repository
+    ? "the repository's secret"
+    : "the repository with --from, and its secret";
+  throw new ApiError(
+    "invalid",
+    `No service has \`x-backup\` on a volume ${volume}. Name ${needed} with --secret or --secret-file.`,
+    { reason: "no_backup" },
+  );
+}
+
+/** Asks the next node only if one lacks the secret, restic or the directory. */
+async function fetchBackups(
+  context: BackupContext,
+  {
+    volume,
+    access,
+    node,
+  }: { readonly volume: string; readonly access: RepositoryAccess; readonly node?: ClusterNode },
+  options: Abortable,
+): Promise<readonly BackupView[]> {
+  const state = context.state.get();
+  const holders = locationsOfVolume(state, volume).map(({ nodeId }) => nodeId);
+  const nodes = [...new Set([...(node ? [node.id] : holders), ...context.voters(), context.self])];
+  const errors: ApiError[] = [];
+  for (const id of nodes.filter((each) => state.nodes.has(each) && !isNodeDown(context, each))) {
+    try {
+      return (await Array.fromAsync(context.backups.list(id, { volume, access }, options))).flat();
+    } catch (error) {
+      options.signal.throwIfAborted();
+      const { code, message } = asApiError(error);
+      const reason = code === "not_found" ? "no_backup" : undefined;
+      errors.push(
+        new ApiError(
+          code,
+          `${nodeName(state, id)} cannot list the backups of ${volume}. ${message}`,
+          { reason },
+        ),
+      );
+      if (!["no_quorum", "invalid", "not_found"].includes(code)) break;
+    }
+  }
+  throw errors.find((error) => codeOf(error) !== "no_quorum") ?? errors[0];
+}

@@ -1,0 +1,142 @@
+// Runs this node's backups, on their schedules and on request, and its listings and restores.
+
+import { rm } from "node:fs/promises";
+import { type Abortable, messageOf } from "../../../lib/index.ts";
+import { Semaphore } from "../../../lib/semaphore.ts";
+import { groupForVolume } from "../../../model/state/replication/groups.ts";
+import { type CronJob, CronRunner } from "../../volumes/cron-runner.ts";
+import { findReadBlocker } from "../../volumes/io/volume-locks.ts";
+import { type Batch, batchesOn } from "../batches.ts";
+import { BackupError } from "../errors.ts";
+import { parseVolumeBackups } from "../volume-snapshot.ts";
+import { type BackupOptions, backUpBatch, reportFailure } from "./back-up.ts";
+import type { BackupDeps, Reporting } from "./backup-deps.ts";
+import { maintainRepository } from "./maintain.ts";
+import { openRepository, type RepositoryAccess } from "./open-repository.ts";
+import { ensureStatus } from "./record-status.ts";
+import { type RestoreRequest, restoreVolume, stagingPath } from "./restore-volume.ts";
+
+export class NodeBackups {
+  readonly #deps: BackupDeps;
+  readonly #runner: CronRunner;
+  /** Serializes what writes to repositories and to the status. Reading never waits for it. */
+  readonly #writers = new Semaphore(1);
+  readonly #listings = new Semaphore(2);
+  readonly #cleaned: Promise<void>;
+
+  constructor(deps: BackupDeps) {
+    this.#deps = deps;
+    this.#runner = new CronRunner(deps.clock);
+    this.#cleaned = rm(stagingPath(deps), { recursive: true, force: true }).catch(
+      (error: unknown) =>
+        deps.logger.warn(
+          { error: messageOf(error) },
+          "cannot delete the files of an interrupted restore",
+        ),
+    );
+  }
+
+  async runDue(options: Abortable): Promise<void> {
+    using _permit = await this.#writers.acquire(options);
+    for (const { volume, spec } of this.#members())
+      await ensureStatus(this.#deps, { volume, repository: spec.repository }, options);
+    const jobs = [
+      ...this.#batches().map((batch) => this.#backupJob(batch)),
+      ...this.#maintenanceJobs(),
+    ];
+    await this.#runner.runDue(new Map(jobs), options);
+  }
+
+  async backUp(volume: string, options: BackupOptions): Promise<void> {
+    using _permit = await this.#writers.acquire(options);
+    await this.#deps.catchUp(options);
+    const batch = this.#findBatch(volume);
+    const blocker = batch ? this.#findBlocker(batch) : "Its data has just moved.";
+    if (batch && blocker === undefined) return await backUpBatch(this.#deps, batch, options);
+    throw new BackupError("conflict", `Cannot back up ${volume} now. ${blocker} Try again later.`);
+  }
+
+  /** The backups of a volume and of its siblings, oldest first. */
+  async list(volume: string, access: RepositoryAccess, options: Abortable) {
+    using _permit = await this.#listings.acquire(options);
+    const repository = await openRepository(this.#deps, access, options);
+    await repository.open(options);
+    return parseVolumeBackups(await repository.snapshots({}, options)).filter(
+      (each) => each.volume === volume || each.siblings.includes(volume),
+    );
+  }
+
+  async restore(request: RestoreRequest, options: Reporting): Promise<void> {
+    await this.#cleaned;
+    await restoreVolume(this.#deps, request, options);
+  }
+
+  #batches(): readonly Batch[] {
+    return batchesOn(this.#deps.state.get(), this.#deps.self);
+  }
+
+  #members() {
+    return this.#batches().flatMap(({ members }) => members);
+  }
+
+  #findBatch(volume: string | undefined): Batch | undefined {
+    return this.#batches().find(({ members }) => members.some((each) => each.volume === volume));
+  }
+
+  #findBlocker({ members, method }: Batch): string | undefined {
+    const { state, self: node } = this.#deps;
+    return members
+      .map(({ volume }) =>
+        groupForVolume(state.get(), volume)?.operation?.request.kind === "convert"
+          ? "It is being converted."
+          : findReadBlocker(this.#deps, { volume, node, stops: method === "stopped" }),
+      )
+      .find(Boolean);
+  }
+
+  #backupJob(batch: Batch): readonly [string, CronJob] {
+    const { members, cron, timezone } = batch;
+    const volumes = members.map(({ volume }) => volume).sort();
+    let hasRun = false;
+    const job: CronJob = {
+      cron,
+      timezone,
+      lastRunMs: () =>
+        Math.min(
+          ...members.map(({ status }) => status?.success?.atMs ?? status?.sinceMs ?? Infinity),
+        ),
+      findBlocker: () => this.#findBlocker(batch),
+      run: async ({ signal }) => {
+        hasRun = true;
+        // The jobs before it may have taken hours.
+        const current = this.#findBatch(volumes[0]);
+        if (current) await backUpBatch(this.#deps, current, { signal, report: () => undefined });
+      },
+      onFailure: async (cause, options) => {
+        // A run reports the failure of each volume itself.
+        for (const volume of hasRun ? [] : volumes)
+          await reportFailure(this.#deps, volume, cause, options);
+      },
+    };
+    return [volumes.join(), job];
+  }
+
+  /** They follow the backups of the same schedule. */
+  #maintenanceJobs(): readonly (readonly [string, CronJob])[] {
+    return this.#members().map(({ spec: { repository, cron, timezone } }) => {
+      const users = () => this.#members().filter(({ spec }) => spec.repository === repository);
+      const job: CronJob = {
+        cron,
+        timezone,
+        lastRunMs: () =>
+          Math.min(
+            ...users().map(({ status }) => status?.prune?.atMs ?? status?.sinceMs ?? Infinity),
+          ),
+        run: (options) => maintainRepository(this.#deps, users(), options),
+        onFailure: (error) =>
+          this.#deps.logger.warn({ repository, error }, "backup maintenance postponed"),
+      };
+      return [`${repository} ${cron} ${timezone}`, job];
+    });
+  }
+}

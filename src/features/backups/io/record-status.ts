@@ -1,0 +1,88 @@
+// Commits the backup status of this node's volumes.
+
+import { randomBytes } from "node:crypto";
+import { rejectionError } from "../../../api/contract/problem.ts";
+import { type Abortable, messageOf, whenCell } from "../../../lib/index.ts";
+import {
+  type BackupStatus,
+  maxBackupErrorLength,
+} from "../../../model/state/backups/backup-status.ts";
+import { locationsOfVolume, recordNameOf } from "../../../model/state/index.ts";
+import type { BackupDeps } from "./backup-deps.ts";
+
+export function currentStatus(
+  { state, self }: BackupDeps,
+  volume: string,
+): BackupStatus | undefined {
+  return locationsOfVolume(state.get(), volume).find(({ nodeId }) => nodeId === self)?.backup;
+}
+
+/**
+ * Returns the status, after starting a new one if it is of another repository, cluster or lineage.
+ * It precedes the first upload, so that no crash can split the backups over two lineages.
+ */
+export async function ensureStatus(
+  deps: BackupDeps,
+  wanted: { readonly volume: string; readonly repository: string; readonly lineage?: string },
+  options: Abortable,
+): Promise<BackupStatus> {
+  const before = currentStatus(deps, wanted.volume);
+  const {
+    volume,
+    repository,
+    lineage = before?.lineage ?? randomBytes(6).toString("hex"),
+  } = wanted;
+  const cluster = deps.state.get().clusterId;
+  const same = before?.repository === repository ? before : undefined;
+  if (same?.cluster === cluster && same.lineage === lineage) return same;
+  const status = {
+    lineage,
+    cluster,
+    repository,
+    repositoryId: same?.repositoryId,
+    sinceMs: deps.clock.now(),
+  };
+  return await commit(deps, { volume, before, status }, options);
+}
+
+/** Fails if the data was moved or reset since `status` was read. */
+export function updateStatus(
+  deps: BackupDeps,
+  { volume, status: before }: { readonly volume: string; readonly status: BackupStatus },
+  change: Partial<BackupStatus>,
+  options: Abortable,
+): Promise<BackupStatus> {
+  const status = { ...(currentStatus(deps, volume) ?? before), ...change };
+  return commit(deps, { volume, before, status }, options);
+}
+
+export function toFailure({ clock }: BackupDeps, error: unknown) {
+  return { atMs: clock.now(), error: messageOf(error).slice(0, maxBackupErrorLength) };
+}
+
+type Update = {
+  readonly volume: string;
+  readonly before: BackupStatus | undefined;
+  readonly status: BackupStatus;
+};
+
+async function commit(
+  { state, self, submit }: BackupDeps,
+  { volume, before, status }: Update,
+  { signal }: Abortable,
+) {
+  const outcome = await submit(
+    {
+      kind: "record_backup",
+      name: recordNameOf(state.get(), volume),
+      nodeId: self,
+      ...(before && { lineage: before.lineage }),
+      // Drops the undefined fields, which the log cannot represent.
+      status: JSON.parse(JSON.stringify(status)),
+    },
+    { signal },
+  );
+  if (outcome.kind === "rejected") throw rejectionError(outcome);
+  await whenCell(state, ({ index }) => index >= outcome.index, { signal });
+  return status;
+}
