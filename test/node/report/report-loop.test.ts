@@ -1,10 +1,12 @@
 import t from "tap";
+import { createPatch } from "../../../src/gossip/patch.ts";
 import { Cell, nodeId, taskId } from "../../../src/lib/index.ts";
 import {
   type ClusterState,
   decodeReport,
   emptyClusterState,
   type HostUsage,
+  type NodeReport,
   type PortProblem,
   type StorageProbe,
   type TaskStatus,
@@ -37,6 +39,7 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
   const routesIndex = new Cell(0);
   const log = new Cell({ appliedIndex: 7 });
   const volumes = new Cell<readonly StorageProbe[]>([]);
+  const replication = new Cell<NodeReport["replication"]>(undefined);
   const isLogPositionNeeded = new Cell(false);
   const statuses = new Cell<readonly TaskStatus[]>([]);
   const hasListed = new Cell(false);
@@ -61,6 +64,7 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
     routesIndex,
     awaited: new Cell([]),
     log,
+    replication,
     volumes,
     isLogPositionNeeded: () => isLogPositionNeeded.get(),
     usage,
@@ -86,6 +90,7 @@ function startDaemon(usage = new Cell<HostUsage | undefined>(undefined)) {
   };
   return {
     commit,
+    replication,
     volumes,
     isLogPositionNeeded,
     clock,
@@ -128,6 +133,35 @@ t.test("reports an engine that is down from the start, without a listing", async
   isEngineSilent.set(true);
   await clock.advance(100);
   matchWhole(t, last(), { isEngineSilent: true, tasks: [] });
+});
+
+t.test("publishes a new pool immediately, and its lag periodically as a small delta", async (t) => {
+  const { clock, replication, hasListed, published, last, loop } = startDaemon();
+  t.teardown(() => loop[Symbol.dispose]());
+  const withLag = (lagMs: number) => ({
+    freeBytes: 1,
+    pools: [
+      {
+        group: "g",
+        sizeBytes: 2,
+        usedBytes: 1,
+        error: undefined,
+        standbys: [{ node: nodeId("n2"), lagMs }],
+      },
+    ],
+  });
+  hasListed.set(true);
+  await clock.advance(100);
+  for (const lagMs of [1_000, 2_000]) {
+    replication.set(withLag(lagMs));
+    await clock.advance(100);
+    t.same(last()?.replication, withLag(1_000));
+  }
+  await clock.advance(5_000);
+  t.same(last()?.replication, withLag(2_000));
+  const [before = new Uint8Array(), after = before] = published.slice(-2);
+  const inserted = createPatch(before, after).filter((each) => each instanceof Uint8Array);
+  t.ok(Buffer.concat(inserted).length < after.length / 4);
 });
 
 t.test("delays start progress, but publishes a running task immediately", async (t) => {

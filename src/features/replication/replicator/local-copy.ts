@@ -18,7 +18,7 @@ import type { PinnedSnapshot } from "../local-pools.ts";
 import type { Pool, Snapshot } from "../pool.ts";
 import type { ReplicatorDeps } from "./deps.ts";
 import { planRetention } from "./retention.ts";
-import { findHead, isAhead } from "./rules.ts";
+import { findHead, isAhead, roleOf } from "./rules.ts";
 
 export class LocalCopy {
   readonly deps: ReplicatorDeps;
@@ -153,7 +153,8 @@ export class LocalCopy {
     const [pool, group] = [await this.open(options), this.group()];
     if (pool === undefined || group === undefined || !this.isCurrent.get()) return;
     const pinned = Array.from(this.#pins, ({ snapshot }) => snapshot.uuid);
-    const bases = this.bases ?? pool.snapshots().map(({ uuid }) => uuid);
+    const known = roleOf(group, this.deps.self) === undefined ? [] : this.bases;
+    const bases = known ?? pool.snapshots().map(({ uuid }) => uuid);
     this.#deleting = select(planRetention(pool, group, { pinned, bases }));
     try {
       if (this.#deleting.length > 0) await pool.deleteSnapshots(this.#deleting, options);

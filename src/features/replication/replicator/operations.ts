@@ -8,6 +8,7 @@ import {
   messageOf,
   type NodeId,
 } from "../../../lib/index.ts";
+import { findStopConflict } from "../../../model/state/replication/advance-operation.ts";
 import {
   type GroupChange,
   maxOperationErrorLength,
@@ -49,6 +50,9 @@ export async function runStep(step: Step, options: Abortable): Promise<GroupChan
   const actor = phase === "preparing" && request.kind === "restore" ? request.to : group.primary;
   if (actor !== copy.deps.self) return undefined;
   if (phase === "fencing") return await fence(step, options);
+  // A job or an import is waited for, by retries that show the reason in the node's report.
+  const conflict = phase === "preparing" && findStopConflict(copy.deps.state.get(), group);
+  if (conflict) throw new Error(conflict);
   try {
     if (phase === "promoting") return await activate(step, options);
     return await (phase === "preparing" ? prepare(step, options) : promote(step, options));

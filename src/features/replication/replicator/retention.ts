@@ -5,44 +5,42 @@ import type { VolumeGroup } from "../../../model/state/replication/volume-group.
 import type { Pool, Snapshot } from "../pool.ts";
 import { findHead, findPromotable, findSnapshot, isAhead, isWritable } from "./rules.ts";
 
-type Tier = readonly [periodMs: number, count: number];
-
 const hourMs = 3_600_000;
 /** Kept under any policy, so that a fresh mistake can be undone. */
-const recentTiers: readonly Tier[] = [
-  [10_000, 6],
-  [60_000, 10],
+const recentTiers = [
+  { periodMs: 10_000, count: 6 },
+  { periodMs: 60_000, count: 10 },
 ];
 
 /**
- * Selects the data as it was at the start of each of the last periods: the last snapshot before
- * that time, however old. Periods count back from the newest snapshot, so an idle volume keeps its
- * history, and the local clock plays no part.
+ * Selects the last snapshot of each of the last `count` completed periods that have one. Periods
+ * without one do not count, so neither idle time nor a jump of the clock erases the history.
  */
-function selectByTiers(
-  snapshots: readonly Snapshot[],
-  tiers: readonly Tier[],
-): readonly Snapshot[] {
+function selectPeriods(snapshots: readonly Snapshot[], periodMs: number, count: number) {
+  const periodOf = ({ atMs }: Snapshot) => Math.floor(atMs / periodMs);
+  const ends = snapshots.filter(
+    (each, at) => periodOf(each) !== periodOf(snapshots[at + 1] ?? each),
+  );
+  return ends.slice(Math.max(0, ends.length - count));
+}
+
+/** Covers the last minutes of writing, and the data from before them, however old its snapshot. */
+function selectRecent(snapshots: readonly Snapshot[]): readonly Snapshot[] {
   const newestMs = snapshots.at(-1)?.atMs ?? 0;
-  return snapshots.filter(({ atMs }, index) => {
-    const replacedMs = snapshots[index + 1]?.atMs;
-    // A later time than the newest means that the primary's clock was set back.
-    if (replacedMs === undefined || atMs > newestMs) return true;
-    return tiers.some(([periodMs, count]) => {
-      const lastPeriod = Math.floor(replacedMs / periodMs);
-      return atMs < lastPeriod * periodMs && Math.floor(newestMs / periodMs) - lastPeriod < count;
-    });
+  return recentTiers.flatMap(({ periodMs, count }) => {
+    const before = snapshots.findLastIndex(({ atMs }) => atMs < newestMs - count * periodMs);
+    return selectPeriods(snapshots.slice(Math.max(0, before)), periodMs, count);
   });
 }
 
-/** The newest snapshot, and the hourly, daily and weekly ones. */
+/** The hourly, daily and weekly snapshots. */
 export function selectHistory(snapshots: readonly Snapshot[], { policy }: VolumeGroup) {
   const { hourly, daily, weekly } = policy.snapshots;
-  return selectByTiers(snapshots, [
-    [hourMs, hourly],
-    [24 * hourMs, daily],
-    [7 * 24 * hourMs, weekly],
-  ]);
+  return [
+    ...selectPeriods(snapshots, hourMs, hourly),
+    ...selectPeriods(snapshots, 24 * hourMs, daily),
+    ...selectPeriods(snapshots, 7 * 24 * hourMs, weekly),
+  ];
 }
 
 /**
@@ -58,16 +56,15 @@ export function planRetention(
   const snapshots = pool.snapshots();
   const request = group.operation?.request;
   const required = [
-    snapshots.at(-1),
     findHead(pool, group),
-    findPromotable(snapshots, group),
+    findPromotable(snapshots, group) ?? snapshots.at(-1),
     request?.kind === "restore" ? findSnapshot(snapshots, request.snapshot) : undefined,
   ];
   const spared = new Set([...uuids.pinned, ...required.map((each) => each?.uuid)]);
   const origin = findSnapshot(snapshots, originOf(group));
   // A diverged snapshot has the time at which its node returned, not that of its data.
   const timed = snapshots.filter(({ hold }) => hold !== "diverged");
-  const history = new Set([...selectHistory(timed, group), ...selectByTiers(timed, recentTiers)]);
+  const history = new Set([...selectHistory(timed, group), ...selectRecent(timed)]);
   const deletable = snapshots.filter(({ hold, uuid }) => hold === undefined && !spared.has(uuid));
   return Object.groupBy(deletable, (snapshot) => {
     if (snapshot === origin || uuids.bases.includes(snapshot.uuid)) return "bases";

@@ -181,7 +181,7 @@ export class StandbyLink implements AsyncDisposable {
   #findBacklog(pool: Pool, remote: ReadonlySet<string>): Snapshot | undefined {
     const [snapshots, group] = [this.#copy.snapshots(pool), this.#copy.group()];
     this.#backfilled = this.#backfilled.intersection(new Set(snapshots.map(({ uuid }) => uuid)));
-    const history = group && isWritable(group) ? selectHistory(snapshots, group).slice(0, -1) : [];
+    const history = group && isWritable(group) ? selectHistory(snapshots, group) : [];
     return snapshots.findLast(
       (each) =>
         (each.hold === "manual" || (each.hold === undefined && history.includes(each))) &&

@@ -31,6 +31,8 @@ import {
 } from "./protocol.ts";
 
 const decompress = promisify(zstdDecompress);
+/** Frees a connection whose sender has vanished. One that is alive gives up earlier. */
+const idleTimeoutMs = 2 * stallTimeoutMs;
 
 /** Passes incoming transfers to `store`. Disposal cancels them, and waits until they have ended. */
 export function serveTransfers(
@@ -68,7 +70,7 @@ export function serveTransfers(
   serveDuplex(host, transferProtocol, async (stream, from) => {
     const frames = stream.frames()[Symbol.asyncIterator]();
     const next = () =>
-      withTimeout(clock, { timeoutMs: stallTimeoutMs, signal }, (limit) =>
+      withTimeout(clock, { timeoutMs: idleTimeoutMs, signal }, (limit) =>
         raceAbort(frames.next(), limit),
       );
     const first = await next();

@@ -1,0 +1,61 @@
+import t from "tap";
+import type { Snapshot } from "../../../../src/features/replication/pool.ts";
+import { planRetention } from "../../../../src/features/replication/replicator/retention.ts";
+import { planInSync } from "../../../../src/features/replication/replicator/rules.ts";
+import { n2, PlannedCluster } from "../planner/planned-cluster.ts";
+
+const { group } = new PlannedCluster().protect();
+const [minute, hour, day] = [60, 3_600, 86_400];
+
+/** Takes a snapshot at each of these seconds, prunes after each, and returns the times that remain. */
+function retain(times: readonly number[], snapshots = group.policy.snapshots): readonly number[] {
+  let kept: readonly Snapshot[] = [];
+  const pool = { snapshots: () => kept, liveEpoch: () => 1 };
+  const policy = { ...group.policy, snapshots };
+  for (const [sequence, time] of times.entries()) {
+    kept = [
+      ...kept,
+      { epoch: 1, sequence, atMs: time * 1_000, uuid: `${sequence}`, volumes: ["data"] },
+    ];
+    const { expired } = planRetention(pool, { ...group, policy }, { pinned: [], bases: [] });
+    kept = kept.filter((each) => !expired?.includes(each));
+  }
+  return kept.map(({ atMs }) => atMs / 1_000);
+}
+
+function every(step: number, from: number, to: number): number[] {
+  return Array.from({ length: (to - from) / step + 1 }, (_, index) => from + index * step);
+}
+
+t.test("retention keeps the ends of the last weeks, days, hours and minutes", async (t) => {
+  const end = 10 * day + 5.5 * hour;
+  const kept = retain(every(minute, 0, end), { hourly: 2, daily: 2, weekly: 1 });
+  const starts = [7 * day, 9 * day, 10 * day, 10 * day + 4 * hour, 10 * day + 5 * hour];
+  t.same(kept, [...starts.map((time) => time - minute), ...every(minute, end - 10 * minute, end)]);
+});
+
+t.test(
+  "retention keeps the data from before a fresh mistake, also after days without writes",
+  async (t) => {
+    const none = { hourly: 0, daily: 0, weekly: 0 };
+    t.equal(retain([1, ...every(5, 9 * day, 9 * day + 9 * minute)], none)[0], 1);
+    t.not(retain([1, ...every(5, 9 * day, 9 * day + 11 * minute)], none)[0], 1);
+  },
+);
+
+t.test("a jump of the clock neither erases the history nor stops pruning", async (t) => {
+  for (const jump of [400 * day, -400 * day]) {
+    const kept = retain([...every(hour, 0, 6 * hour), ...every(5, jump, jump + 30 * minute)]);
+    t.same(kept.slice(0, 6), every(hour, hour, 6 * hour));
+    t.ok(kept.length < 25);
+  }
+});
+
+t.test("a standby enters the in-sync set at half the lag at which it leaves", async (t) => {
+  const plan = (inSync: (typeof n2)[]) =>
+    [30_000, 31_000, 60_000, 61_000, undefined].map(
+      (lagMs) => planInSync({ ...group, standbys: [n2], inSync }, () => lagMs, 0).length,
+    );
+  t.same(plan([]), [1, 0, 0, 0, 0]);
+  t.same(plan([n2]), [1, 1, 1, 0, 1]);
+});
