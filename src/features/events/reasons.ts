@@ -126,6 +126,9 @@ export const eventReasons = {
     "Recorded data has disappeared from its node, or that node was removed. Restore it, or start empty with `skein volume reset`.",
   ),
   VolumeNotReady: warning("A task has waited unusually long for the pool of its volume."),
+  VolumeReclaimFailed: warning(
+    "The NFS directory of a deleted claim cannot be removed. It is tried again until it is gone.",
+  ),
   VolumeRemoved: normal("A user deleted a volume on a node."),
   VolumeUnexpected: warning(
     "An external volume was missing, or a volume in use was created outside Skein with options.",

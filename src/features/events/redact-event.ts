@@ -68,6 +68,7 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   VolumeExportFailed: false,
   VolumeLost: true,
   VolumeRemoved: true,
+  VolumeReclaimFailed: false,
   VolumeUnexpected: true,
   DirectoryMade: true,
   RunStarted: true,

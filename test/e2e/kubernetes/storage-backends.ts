@@ -34,13 +34,13 @@ createServer(async (request, response) => {
 // A test kernel may lack NFS. So NFS mounts of 127.0.0.1 become bind mounts: the daemon's own in
 // this wrapper, and the engine's in a relay that swaps options of equal length.
 const wrapper = `#!/bin/sh
-if [ "$1 $2 $3 $4 $5" = "-i -t nfs -o addr=127.0.0.1" ]; then set -- --bind "\${6#:}" "$7"; fi
+if [ "$1 $2 $3 $4 $5" = "-i -t nfs -o addr=127.0.0.1,vers=4.1" ]; then set -- --bind "\${6#:}" "$7"; fi
 exec /bin/mount "$@"
 `;
 writeFileSync("/run/backends/mount", wrapper, { mode: 0o755 });
 
-const nfs = ["addr=127.0.0.1", `":${shared}/nfs`];
-const bind = ["rw,rw,rw,rbind", `"/${shared}/nfs`];
+const nfs = ["addr=127.0.0.1,vers=4.1", `":${shared}/nfs`];
+const bind = ["rw,rw,rw,rw,rw,rw,rbind", `"/${shared}/nfs`];
 
 function relay(from: Socket, to: Socket, before: readonly string[], after: readonly string[]) {
   const swap = (chunk: string) =>

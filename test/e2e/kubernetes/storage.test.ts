@@ -1,5 +1,14 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import t, { type Test } from "tap";
 import { skein } from "../../../scripts/run.ts";
@@ -9,37 +18,41 @@ import {
   localVolume,
   statefulSet,
   storageClass,
+  volume,
   workload,
 } from "../../features/kubernetes/storage/manifests.ts";
 import { shortDirectory } from "../directory.ts";
-import { collect } from "../test-hosts.ts";
+import { collect, neighbour } from "../test-hosts.ts";
 import { KubeCluster, kubeClusterUnavailable, outputOf } from "./cluster.ts";
+import { nfsUnavailable, startNfsServer } from "./nfs-server.ts";
 
 const image = "skein-test/web:1";
 const container = { image, command: ["sh", "-c", "trap exit TERM; sleep 9999 & wait"] };
 const securityContext = { runAsUser: 1000, runAsGroup: 1000 };
 const mount = (name: string, mountPath: string, more = {}) => ({ name, mountPath, ...more });
 const timeout = 600_000;
+const skip = kubeClusterUnavailable("helm");
+const withoutNfs = skip ?? nfsUnavailable();
 
 t.setTimeout(timeout);
-t.test(
-  "the storage of pods on two Docker nodes",
-  { skip: kubeClusterUnavailable("helm") ?? false, timeout },
-  async (t) => {
-    const shared = shortDirectory(t);
-    const kube = await KubeCluster.start(t, 2, { skein: writeLauncher(shared) });
-    kube.targets = [1];
-    for (const [name, run] of Object.entries({
-      "scratch space, subpaths and host paths": testPodVolumes,
-      "image and ephemeral volumes, and mount propagation": testOtherVolumes,
-      "[K3] local, NFS and plugin classes behave alike": testClasses,
-      "[K4] a claim's data can be moved and exported, and is retained until it is pruned":
-        testVolumeCommands,
-      "a restored cluster has its objects, Secrets and data": testRestore,
-    }))
-      await t.test(name, { timeout }, (t) => run(t, kube, shared));
-  },
-);
+t.test("the storage of pods on two Docker nodes", { skip: skip ?? false, timeout }, async (t) => {
+  const shared = shortDirectory(t);
+  const kube = await KubeCluster.start(t, 2, { skein: writeLauncher(shared) });
+  kube.targets = [1];
+  if (!withoutNfs) await startNfsServer(t, kube.hosts, shared);
+  for (const [name, run] of Object.entries({
+    "scratch space, subpaths and host paths": testPodVolumes,
+    "image and ephemeral volumes, and mount propagation": testOtherVolumes,
+    "[K3] local, NFS and plugin classes behave alike": testClasses,
+    "static, inline and provisioned NFS volumes work with root_squash": testNfs,
+    "[K4] a claim's data can be moved and exported, and is retained until it is pruned":
+      testVolumeCommands,
+    "a restored cluster has its objects, Secrets and data": testRestore,
+  }))
+    await t.test(name, { timeout, skip: run === testNfs && (withoutNfs ?? false) }, (t) =>
+      run(t, kube, shared),
+    );
+});
 
 /** Starts the storage backends with each host's first daemon. */
 function writeLauncher(shared: string): string {
@@ -48,7 +61,7 @@ function writeLauncher(shared: string): string {
 if [ "$1" = daemon ]; then
   [ -S ${socket} ] || ${process.execPath} ${import.meta.dirname}/storage-backends.ts ${shared} &
   until [ -S ${socket} ]; do sleep 0.1; done
-  export DOCKER_HOST=unix://${socket} PATH=/run/backends:$PATH
+  ${withoutNfs ? `export DOCKER_HOST=unix://${socket} PATH=/run/backends:$PATH` : ""}
 fi
 exec ${skein} "$@"
 `;
@@ -193,11 +206,14 @@ async function testOtherVolumes(t: Test, kube: KubeCluster) {
 }
 
 async function testClasses(t: Test, kube: KubeCluster, shared: string) {
+  if (withoutNfs) t.comment(`bind mounts stand in for NFS: a real server ${withoutNfs}`);
   const classes = {
     local: {},
     nfs: {
       provisioner: "skein/nfs",
-      parameters: { server: "127.0.0.1", share: join(shared, "nfs") },
+      parameters: withoutNfs
+        ? { server: "127.0.0.1", share: join(shared, "nfs") }
+        : { server: neighbour.address, share: "/nfs" },
     },
     plugin: { provisioner: "skein/plugin", parameters: { driver: "disks", shared: "true" } },
   };
@@ -248,6 +264,61 @@ async function testClasses(t: Test, kube: KubeCluster, shared: string) {
   t.same(
     names.filter((name) => exists(name)),
     [],
+  );
+}
+
+async function testNfs(t: Test, kube: KubeCluster, shared: string) {
+  const [server, share] = [neighbour.address, join(shared, "squashed")];
+  const nfs = { provisioner: "skein/nfs", parameters: { server, share: "/squashed" } };
+  // The daemon and the engine, as root, cannot enter it.
+  mkdirSync(join(share, "home"), { mode: 0o700 });
+  chownSync(join(share, "home"), 1000, 1000);
+  const claims = ["manual", "deleted", "retained"];
+  const volumes = [
+    ...claims.map((name) => ({ name, persistentVolumeClaim: { claimName: name } })),
+    { name: "inline", nfs: { server, path: "/squashed", readOnly: true } },
+  ];
+  const volumeMounts = [
+    ...volumes.map(({ name }) => mount(name, `/${name}`)),
+    mount("retained", "/sub", { subPath: "sub" }),
+  ];
+  await kube.apply(
+    volume("home", { nfs: { server, path: "/squashed/home" } }),
+    storageClass("deleted", nfs),
+    storageClass("retained", {
+      ...nfs,
+      reclaimPolicy: "Retain",
+      mountOptions: ["nfsvers=3", "nolock", "noatime"],
+    }),
+    ...claims.map((name) => claim(name, { storageClassName: name })),
+    workload("Deployment", "files", {
+      pod: { securityContext: { ...securityContext, fsGroup: 2000 }, volumes },
+      container: { ...container, volumeMounts },
+    }),
+  );
+  await rolledOut(kube, "deploy/files");
+  const [deleted, retained] = [await sourceOf(kube, "deleted"), await sourceOf(kube, "retained")];
+  t.equal(statSync(join(share, deleted)).uid, 65534, "root is squashed");
+  const mounts = await kube.sh("deploy/files", "cat /proc/mounts");
+  t.match(mounts, /\/inline nfs4 ro,\S*vers=4\.1/);
+  t.match(mounts, /\/retained nfs rw,noatime,vers=3/);
+  const write = "mkdir /deleted/own; for d in manual deleted/own sub; do echo $d > /$d/a; done";
+  t.equal(await kube.sh("deploy/files", `set -e; ${write}; cat /inline/home/a`), "manual");
+  await kube.kubectl("delete deploy,pvc --all");
+  await until(kube, "an event reports that root cannot delete the user's directory", async () =>
+    /Permission denied.*no_root_squash/.test(await kube.skein("events")),
+  );
+  rmSync(join(share, deleted, "own"), { recursive: true });
+  await until(
+    kube,
+    "the deletion is retried",
+    async () => (await kube.get("pv")).items.length === 2,
+  );
+  t.equal(await kube.kubectl("get pv -o jsonpath={..phase}"), "Released Released");
+  await kube.kubectl("delete pv --all");
+  t.same(
+    [deleted, `${retained}/sub/a`, "home/a"].map((path) => existsSync(join(share, path))),
+    [false, true, true],
   );
 }
 

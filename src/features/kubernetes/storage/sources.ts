@@ -41,6 +41,13 @@ type Share = {
   readonly options?: readonly string[] | undefined;
 };
 
+/**
+ * The engine calls the kernel without `mount.nfs`, so no version is negotiated. The kernel's default
+ * is 3, which needs rpcbind and statd on each node.
+ */
+const defaultNfsVersion = "vers=4.1";
+const nfsVersionOption = /(?:^|,)(?:(?:nfs)?vers=|v\d)/;
+
 /** The engine's own NFS client. */
 export function compileNfsDriver(
   findings: Findings,
@@ -50,7 +57,8 @@ export function compileNfsDriver(
   const address = server.replace(/^\[(.*)\]$/, "$1");
   if (!/^[\w.:-]+$/.test(address))
     findings.invalid(`${at}.server`, server, "use a host name or IP address");
-  const o = [`addr=${address}`, ...options].join(",");
+  const version = options.some((each) => nfsVersionOption.test(each)) ? [] : [defaultNfsVersion];
+  const o = [`addr=${address}`, ...version, ...options].join(",");
   return { name: "local", options: { type: "nfs", o, device: `:${toAbsolutePath(path)}` } };
 }
 

@@ -18,6 +18,8 @@ import type { VolumeDeps } from "../volume-deps.ts";
 type Mount = PersistentVolume["record"]["mount"];
 
 export function volumeBackends(deps: VolumeDeps, local: LocalVolumes) {
+  /** Volumes whose failed deletion has its event, so that retries add none. */
+  const reported = new Set<string>();
   return {
     async create(mount: Mount, options: Abortable): Promise<void> {
       if (storageKind(mount.driver) === "server") await runInShare(mount, "create", options);
@@ -43,7 +45,14 @@ export function volumeBackends(deps: VolumeDeps, local: LocalVolumes) {
         await local.erase(name + originalSuffix, options);
       await local.erase(name, options);
       await local.markComplete(name);
-      if (storageKind(driver) === "server") await runInShare(mount, "delete", options);
+      if (storageKind(driver) === "server")
+        await runInShare(mount, "delete", options).catch((error: unknown) => {
+          options.signal.throwIfAborted();
+          if (!reported.has(name)) deps.recordEvent("VolumeReclaimFailed", name, messageOf(error));
+          reported.add(name);
+          throw error;
+        });
+      reported.delete(name);
       deps.recordEvent(
         "VolumeRemoved",
         name,
@@ -78,7 +87,7 @@ async function runInShare(
   } catch (cause) {
     options.signal.throwIfAborted();
     throw new Error(
-      `Cannot ${action} the directory ${source} in the NFS share ${server}${share}: ${messageOf(cause)}. Check the export and the class's mountOptions.`,
+      `Cannot ${action} the directory ${source} in the NFS share ${server}${share}: ${messageOf(cause)}. Check the class's mountOptions, and whether the export needs no_root_squash.`,
       { cause },
     );
   }
