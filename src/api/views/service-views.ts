@@ -324,8 +324,17 @@ function displayPhase(
     case "unknown":
       return "Unknown";
     default:
-      return "Pending";
+      return hasPodStarted(status) ? "Running" : "Pending";
   }
+}
+
+/** A sandboxed pod stays `Running` while its containers restart. */
+function hasPodStarted(status: TaskStatus | undefined): boolean {
+  return (
+    status?.containers?.every(
+      ({ lifecycle }) => lifecycle && (!lifecycle.waitReason || lifecycle.lastExit),
+    ) ?? false
+  );
 }
 
 /** Whether a task is serving. One whose status is shown as unknown does not count. */

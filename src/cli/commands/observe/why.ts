@@ -107,10 +107,12 @@ function formatTask(
   );
   const since = formatAge(task.createdAt, nowMs);
   // The age is that of the task, not of its phase.
-  const time = task.phase === "Running" ? ` for ${since}` : `, created ${since} ago`;
+  const isRestarting = task.phase === "Running" && ["preparing", "starting"].includes(task.status);
+  const time =
+    task.phase === "Running" && !isRestarting ? ` for ${since}` : `, created ${since} ago`;
   const state = task.hasStopped
     ? `Stopped on ${task.node}`
-    : `${task.phase} on ${task.node}${time}`;
+    : `${isRestarting ? "Restarting" : task.phase} on ${task.node}${time}`;
   const decided = task.createdAtIndex === null ? "" : `, log index ${task.createdAtIndex}`;
   const lines = [
     `${task.name}${task.pod ? ` (${task.pod})` : ""}  ${state}  (revision ${task.revision}${decided})`,

@@ -1,4 +1,5 @@
 import t from "tap";
+import { taskViews } from "../../../../src/api/views/service-views.ts";
 import { serviceKey, taskId } from "../../../../src/lib/index.ts";
 import type { ContainerLifecycle } from "../../../../src/model/state/task.ts";
 import { KubeHarness } from "../harness.ts";
@@ -174,6 +175,7 @@ t.test("the phase and columns of a Pod follow its containers", async (t) => {
       `${(await api.get("Pod", "web")).status.phase} ${await rows(api, "Pod", 1, 3)}`,
       expected,
     );
+    t.equal(taskViews(api.deps.facts(), {})[0]?.phase, expected.split(" ")[0], "the task agrees");
   }
 });
 
