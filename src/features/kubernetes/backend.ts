@@ -7,7 +7,7 @@ import type { View } from "./resource.ts";
 /** What the generic API code needs from its node. */
 export type Backend = Pick<
   NodeContext,
-  "state" | "observations" | "submit" | "clock" | "random" | "signal"
+  "state" | "observations" | "submit" | "clock" | "random" | "logger" | "signal"
 > & {
   view(): View;
   /** Resolves once this node has applied every entry that was committed before the call. */

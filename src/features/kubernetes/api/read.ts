@@ -59,10 +59,15 @@ export function createFilter({ resource, query, caller, namespace, name }: Opera
 export async function listEntries(operation: Operation) {
   const { projection, resource, caller, namespace } = operation;
   const filter = createFilter(operation);
-  return await projection.read(resource, caller, (cache, view) => ({
-    entries: cache.list(namespace).flatMap((entry) => filter(entry, view) ?? []),
-    version: cache.version,
-  }));
+  return await projection.read(resource, caller, (cache, view) => {
+    if (cache.hasFailures)
+      operation.findings.warn(
+        "",
+        `Some ${resource.plural} cannot be rendered, and may be outdated or missing here. This node's log names them.`,
+      );
+    const entries = cache.list(namespace).flatMap((entry) => filter(entry, view) ?? []);
+    return { entries, version: cache.version };
+  });
 }
 
 /**

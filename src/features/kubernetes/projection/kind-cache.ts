@@ -1,5 +1,6 @@
 // The current objects of one kind, and their recent changes.
 
+import { type Logger } from "../../../lib/index.ts";
 import { diffMaps, pickEntries } from "../../../lib/persistent-map.ts";
 import {
   noObjects,
@@ -22,7 +23,12 @@ export type Change = {
   readonly after: Entry | undefined;
 };
 
-type Group = { readonly inputs: readonly unknown[]; readonly entries: readonly Entry[] };
+type Group = {
+  readonly inputs?: readonly unknown[];
+  readonly entries: readonly Entry[];
+  /** Set if the last build failed. The entries are then those of the build before. */
+  readonly failure?: { readonly error: unknown };
+};
 
 /** A watch can resume from this many changes ago, or as many as there are objects. */
 const minHistory = 1_000;
@@ -35,6 +41,7 @@ export function presentStored(resource: Resource, stored: StoredObject, view: Vi
 export class KindCache {
   readonly #resource: Resource;
   readonly #versions: VersionCounter;
+  readonly #logger: Logger;
   readonly #storedGroups = new Map<string, Group>();
   readonly #derivedGroups = new Map<string, Group>();
   /** Several groups may offer an object of the same name. */
@@ -46,9 +53,10 @@ export class KindCache {
   /** The history has every change after this version. Undefined before the first update. */
   #horizon: bigint | undefined;
 
-  constructor(resource: Resource, versions: VersionCounter) {
+  constructor(resource: Resource, versions: VersionCounter, logger: Logger) {
     this.#resource = resource;
     this.#versions = versions;
+    this.#logger = logger;
   }
 
   /** The version of a list. Read it right after {@link update}. */
@@ -56,7 +64,18 @@ export class KindCache {
     return this.#versions.last;
   }
 
+  /** Whether some objects are outdated or missing, because they could not be built. */
+  get hasFailures(): boolean {
+    return [this.#storedGroups, this.#derivedGroups].some((groups) =>
+      groups.values().some(({ failure }) => failure),
+    );
+  }
+
+  /** @throws if a stored object could not be built, since a write must not start from an old one. */
   get(namespace: string, name: string): Entry | undefined {
+    const key = objectKey({ kind: this.#resource.kind, namespace, name });
+    const failure = this.#storedGroups.get(key)?.failure;
+    if (failure) throw failure.error;
     return this.#entries.get(`${namespace}/${name}`);
   }
 
@@ -92,11 +111,12 @@ export class KindCache {
   #updateStored(view: View, only: ObjectName | undefined): void {
     const resource = this.#resource;
     const objects = objectsOfKind(view.state, resource.kind);
-    const rebuild = (key: string, stored: StoredObject) => {
-      const inputs = [stored, ...(resource.stored?.inputs?.(stored, view) ?? [])];
-      const build = () => [presentStored(resource, stored, view)];
-      this.#putGroup(this.#storedGroups, { key, inputs, build }, stored);
-    };
+    const rebuild = (key: string, stored: StoredObject) =>
+      this.#isolate(this.#storedGroups, key, () => {
+        const inputs = [stored, ...(resource.stored?.inputs?.(stored, view) ?? [])];
+        const build = () => [presentStored(resource, stored, view)];
+        this.#putGroup(this.#storedGroups, { key, inputs, build }, stored);
+      });
     for (const { key, after } of diffMaps(this.#stored, objects)) {
       if (after === undefined) this.#dropGroup(this.#storedGroups, key);
       else rebuild(key, after);
@@ -110,9 +130,26 @@ export class KindCache {
     const gone = new Set(this.#derivedGroups.keys());
     for (const group of this.#resource.derived?.groups(view) ?? []) {
       gone.delete(group.key);
-      this.#putGroup(this.#derivedGroups, group);
+      this.#isolate(this.#derivedGroups, group.key, () =>
+        this.#putGroup(this.#derivedGroups, group),
+      );
     }
     for (const key of gone) this.#dropGroup(this.#derivedGroups, key);
+  }
+
+  /** A group that fails keeps its objects, which a watcher would otherwise see as deleted. */
+  #isolate(groups: Map<string, Group>, key: string, rebuild: () => void): void {
+    try {
+      rebuild();
+    } catch (error) {
+      const { entries = [], failure } = groups.get(key) ?? {};
+      if (!failure)
+        this.#logger.error(
+          { error: error instanceof Error ? error.stack : error, kind: this.#resource.kind, key },
+          "cannot render an object",
+        );
+      groups.set(key, { entries, failure: { error } });
+    }
   }
 
   #putGroup(groups: Map<string, Group>, group: DerivedGroup<KubeObject>, stored?: StoredObject) {

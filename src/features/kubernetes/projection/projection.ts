@@ -74,7 +74,7 @@ export class Projection {
   #activate(resource: Resource): ActiveKind {
     const lifetime = new AbortController();
     const signal = AbortSignal.any([lifetime.signal, this.#backend.signal]);
-    const cache = new KindCache(resource, this.#versions);
+    const cache = new KindCache(resource, this.#versions, this.#backend.logger);
     const kind: ActiveKind = { cache, lifetime, readAtMs: this.#backend.clock.monotonic() };
     this.#kinds.set(resource, kind);
     lifetime.signal.addEventListener("abort", () => this.#kinds.delete(resource));
