@@ -53,6 +53,10 @@ export async function parseAndRun(program: Command, rawArgv: readonly string[]):
       `skein: ${refined ?? translation.text}`,
     );
   }
+  const workloadKind = translation?.workloadKind;
+  // In a hook, because parsing resets the options.
+  if (workloadKind !== undefined)
+    program.hook("preAction", () => void program.setOptionValue("workloadKind", workloadKind));
   // If no alias matches, parsing again reproduces the original error.
   const line = translation?.argv ?? argv;
   await program.parseAsync(line, { from: "user" }).catch((error: unknown) => {

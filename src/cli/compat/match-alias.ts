@@ -2,7 +2,13 @@ import type { Command } from "commander";
 import { type CompatAlias, same } from "../hints/alias.ts";
 import { commandPath, resolveCommand } from "../session/command-tree.ts";
 import { kindPrefixPattern } from "../session/kind-prefix.ts";
-import { type Captured, isLiteralWord, matchWords, parseAliasPattern } from "./pattern.ts";
+import {
+  type Captured,
+  isLiteralWord,
+  matchWord,
+  matchWords,
+  parseAliasPattern,
+} from "./pattern.ts";
 import { matchFlag, splitFlags, type TranslatedFlag, translateFlag } from "./translate-flags.ts";
 
 /** The result of matching a command line against a compatibility alias. */
@@ -11,6 +17,8 @@ export type AliasMatch = {
   /** The Skein command, or the root program if there is no equivalent. */
   readonly command: Command;
   readonly captured: Captured;
+  /** The kind that was typed for the services that the alias changes. */
+  readonly workloadKind: string | undefined;
   /** The given flags that the alias pattern did not consume. */
   readonly flags: readonly TranslatedFlag[];
   /** Specificity: the number of required literal words and flags in the pattern. */
@@ -34,10 +42,8 @@ export function matchAlias(
   const literals = pattern.words.filter(isLiteralWord);
   // Split only if the alias names a kind. Otherwise `jobs/mail` is a service in namespace `jobs`.
   const namesKind = /\b(?:sts|svc|po|jobs\|job SERVICE)\b/.test(alias.pattern);
-  let captured = matchWords(
-    pattern.words,
-    namesKind ? splitKindPrefix(read.operands) : read.operands,
-  );
+  const operands = namesKind ? splitKindPrefix(read.operands) : read.operands;
+  let captured = matchWords(pattern.words, operands);
   if (captured === undefined) return undefined;
   let flags = read.flags;
   for (const expected of pattern.flags) {
@@ -57,9 +63,22 @@ export function matchAlias(
     alias,
     command,
     captured,
+    workloadKind: findChangedKind(alias, operands),
     flags: flags.map((flag) => translateFlag(command, flag)),
     weight: literals.filter((word) => !word.startsWith("[")).length + pattern.flags.length,
   };
+}
+
+/** Commands that only read accept any kind. */
+function findChangedKind(
+  { pattern }: CompatAlias,
+  operands: readonly string[],
+): string | undefined {
+  if (/^(?:get|describe|rollout (?:history|status))\b/.test(pattern)) return undefined;
+  const kinds = pattern.split(" ").find((word) => word.includes("|sts|"));
+  return kinds
+    ? operands.find((word) => matchWord(kinds, word))
+    : /--from=(\w+)\//.exec(pattern)?.[1];
 }
 
 /** Splits `deploy/web` into `deploy web`. */

@@ -18,7 +18,11 @@ import { aliasTables } from "./table/tools.ts";
 import { splitFlags, type TranslatedFlag, translateFlag } from "./translate-flags.ts";
 
 export type Translation =
-  | { readonly kind: "run"; readonly argv: readonly string[] }
+  | {
+      readonly kind: "run";
+      readonly argv: readonly string[];
+      readonly workloadKind?: string | undefined;
+    }
   | { readonly kind: "hint"; readonly text: string; readonly suggestion?: CommandSuggestion };
 
 /** The closest Skein command according to the table, before its names are resolved. */
@@ -120,7 +124,7 @@ function translateBareTool({ tool, before }: Line): Translation | undefined {
 }
 
 function translateMatch(
-  { alias, command, captured, flags: given }: AliasMatch,
+  { alias, command, captured, flags: given, workloadKind }: AliasMatch,
   leading: readonly TranslatedFlag[],
 ): Translation {
   if (alias.kind === "none") return withTargetFlags(hint([alias.note]), [...leading, ...given]);
@@ -146,7 +150,7 @@ function translateMatch(
   const rest = alias.replacement.split(" ").slice(path.length);
   const notes = [...(alias.kind === "near" ? [alias.note] : []), ...notesOf([...before, ...kept])];
   const argv = [...start, ...expandReplacement(rest, captured)];
-  if (notes.length === 0) return { kind: "run", argv };
+  if (notes.length === 0) return { kind: "run", argv, workloadKind };
   const typed = (words: readonly string[]) => ["skein", ...words.map(shellQuoteIfNeeded)].join(" ");
   const line = [typed(start), ...expandForShell(rest, captured)].join(" ");
   const prefix = typed(wordsOf([...before, ...kept].filter(({ name }) => clusterFlags.test(name))));

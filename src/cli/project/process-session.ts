@@ -16,6 +16,8 @@ export type GlobalOptions = ManifestFlags &
     readonly namespace?: string;
     readonly here?: boolean;
     readonly allNamespaces?: boolean;
+    /** Set by a compatibility alias, not by a flag. */
+    readonly workloadKind?: string;
   };
 
 export function makeSession(
@@ -47,6 +49,7 @@ export function makeSession(
       return workingDirectory();
     },
     namespace: namespace === undefined ? undefined : validateNamespace(namespace),
+    workloadKind: options.workloadKind,
     context: context?.name,
     project: () => {
       project ??= import("./project.ts").then(({ findProject }) => findProject(session, options));

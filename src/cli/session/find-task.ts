@@ -97,6 +97,17 @@ export async function resolveTaskSelector(session: Session, text: string): Promi
   }
 }
 
+/** For commands that may change a task: checks the kind in `job/web`. A Service fronts any kind. */
+export async function resolveTaskTarget(session: Session, text: string): Promise<TaskSelector> {
+  const named = await resolveTaskSelector(session, text);
+  const [, workloadKind] = kindPrefixPattern.exec(text) ?? [];
+  const { namespace, name } = named.service;
+  if (!workloadKind || workloadKind === namespace || named.task || /^(?:svc|service)/.test(text))
+    return named;
+  const service = await resolveService({ ...session, workloadKind }, `${namespace}/${name}`);
+  return { ...named, service };
+}
+
 /** Resolves `[NAMESPACE/]POD` or `pod/POD`. */
 export async function resolvePod(
   session: Session,

@@ -11,6 +11,8 @@ export type Session = {
   readonly environment: NodeJS.ProcessEnv;
   readonly workingDirectory: string;
   readonly namespace: string | undefined;
+  /** The kind that named services must have, as typed in `delete job web`. */
+  readonly workloadKind?: string | undefined;
   /** The name of the context that `client` uses, if any. */
   readonly context?: string | undefined;
   /** The selected namespace, else this folder's project. Short names resolve there first. */
@@ -63,6 +65,13 @@ export async function warnWithoutQuorum(session: Session): Promise<void> {
  * the project defines never resolves elsewhere. A container's name selects its pod.
  */
 export async function resolveService(session: Session, text: string): Promise<ServiceView> {
+  const service = await resolveName(session, text);
+  if (session.workloadKind === undefined) return service;
+  const { requireKind } = await import("./workload-kind.ts");
+  return await requireKind(session, service, session.workloadKind);
+}
+
+async function resolveName(session: Session, text: string): Promise<ServiceView> {
   const { client, signal } = session;
   const slash = text.indexOf("/");
   const name = text.slice(slash + 1);

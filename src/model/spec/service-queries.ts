@@ -18,6 +18,13 @@ export function isJobMode(mode: ServiceSpec["mode"]): mode is JobMode {
   return mode.kind === "replicated-job" || mode.kind === "global-job";
 }
 
+/** The Kubernetes kind that a service was compiled from, or as which it appears. */
+export function workloadKindOf({ owner, mode, schedule }: ServiceSpec): string {
+  if (owner !== undefined) return owner.kind;
+  if (isJobMode(mode)) return schedule === undefined ? "Job" : "CronJob";
+  return mode.kind === "global" ? "DaemonSet" : "Deployment";
+}
+
 /** Whether a service has one task per node instead of numbered slots. */
 export function runsPerNode({ kind }: ServiceSpec["mode"]): boolean {
   return kind === "global" || kind === "global-job";

@@ -63,7 +63,7 @@ function example(side: string): readonly string[] {
 async function outcome(line: string) {
   let called: unknown;
   const fresh = createStubProgram((command) => {
-    const { projectName: _, ...options } = command.optsWithGlobals();
+    const { projectName: _, workloadKind: _kind, ...options } = command.optsWithGlobals();
     called = { words: [...commandPath(command), ...command.processedArgs.flat()], options };
   });
   return await parseAndRun(fresh, line.split(" ")).then(

@@ -23,7 +23,9 @@ export async function awaitRollout(
   const named =
     texts.length === 0
       ? await listDeployed(session)
-      : await Array.fromAsync(joinKindPrefix(texts), (text) => findWorkload(session, text));
+      : await Array.fromAsync(joinKindPrefix(texts), (text) =>
+          findWorkload(session, text, { checksKind: false }),
+        );
   const ended = await withWaitTimeout(session, timeoutMs, async (limited) => {
     // Scheduled runs are not part of a project's deployment, so wait only if they are named.
     if (texts.length > 0) for (const service of named) await followScheduled(limited, service);
@@ -100,13 +102,17 @@ function joinKindPrefix(texts: readonly string[]): readonly string[] {
 }
 
 /** Finds a service, also by kubectl's `deploy/web`. A namespace of that name takes precedence. */
-async function findWorkload(session: Session, text: string): Promise<ServiceView> {
+async function findWorkload(
+  session: Session,
+  text: string,
+  { checksKind } = { checksKind: true },
+): Promise<ServiceView> {
   try {
     return await resolveService(session, text);
   } catch (error) {
-    const name = kindPrefixPattern.exec(text)?.[2];
+    const [, workloadKind, name] = kindPrefixPattern.exec(text) ?? [];
     if (name === undefined || codeOf(error) !== "not_found") throw error;
-    return await resolveService(session, name);
+    return await resolveService(checksKind ? { ...session, workloadKind } : session, name);
   }
 }
 

@@ -16,7 +16,7 @@ import { packPath } from "../../exec/cp/pack.ts";
 import { TaskFiles } from "../../exec/cp/task-files.ts";
 import { unpack } from "../../exec/cp/unpack.ts";
 import { CliError } from "../../session/cli-error.ts";
-import { resolveTaskSelector, selectTasks } from "../../session/find-task.ts";
+import { resolveTaskTarget, selectTasks } from "../../session/find-task.ts";
 import { type Session, show } from "../../session/session.ts";
 
 type Flags = {
@@ -46,7 +46,7 @@ export async function cp(session: Session, from: string, to: string, flags: Flag
       "- means a tar archive, which cannot go through a terminal. Redirect it, or name a file.",
     );
   }
-  const named = await resolveTaskSelector(session, remote.task);
+  const named = await resolveTaskTarget(session, remote.task);
   const tasks = await selectTasks(session, named, { orEnded: true });
   const chosen = flags.all && destination ? tasks : tasks.slice(0, 1);
   if (from === "-" && chosen.length > 1) {

@@ -8,7 +8,7 @@ import {
   runExecSession,
 } from "../../exec/exec-session.ts";
 import { parseEnvFlags } from "../../session/env-flags.ts";
-import { resolveTaskSelector, selectTask } from "../../session/find-task.ts";
+import { resolveTaskTarget, selectTask } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 
 /** `skein exec [-it] SERVICE[/TASK] CMD...`: runs a command in a task on any node. */
@@ -33,7 +33,7 @@ export async function exec(
   if (terminal && options.tty && stdin) requireTerminal(process);
   if (!stdin) noteUnreadInput(session);
   await passExitCode(session, async () => {
-    const named = await resolveTaskSelector(session, name);
+    const named = await resolveTaskTarget(session, name);
     const task = await selectTask(session, named);
     const container = options.container ?? named.sidecar;
     const tty = terminal && (options.tty ?? (isAtTerminal && (await supportsTty(session, task))));

@@ -5,6 +5,7 @@ import type { IPod } from "kubernetes-models/v1/Pod";
 import type { IPodSpec } from "kubernetes-models/v1/PodSpec";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { hashText } from "../../../lib/text-hash.ts";
+import { workloadKindOf } from "../../../model/spec/service-queries.ts";
 import {
   isFinal,
   type Service,
@@ -31,7 +32,6 @@ import {
   targetRevisionOf,
   templateHashLabel,
   toOwnerReference,
-  workloadKindOf,
   workloadOf,
 } from "../workloads/workload.ts";
 import type { WithSpec } from "../workloads/workload-resource.ts";

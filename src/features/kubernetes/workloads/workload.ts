@@ -2,7 +2,8 @@
 
 import type { IPodTemplateSpec } from "kubernetes-models/v1/PodTemplateSpec";
 import { deriveUuid, hashText } from "../../../lib/text-hash.ts";
-import { isJobMode, type ServiceSpec, type TaskTemplate } from "../../../model/spec/index.ts";
+import { type TaskTemplate } from "../../../model/spec/index.ts";
+import { workloadKindOf } from "../../../model/spec/service-queries.ts";
 import {
   desiredReplicas,
   type JobRun,
@@ -20,12 +21,6 @@ type ObjectRef = { readonly kind: string; readonly name: string; readonly uid: s
 
 export const templateHashLabel = "pod-template-hash";
 export const revisionHashLabel = "controller-revision-hash";
-
-export function workloadKindOf({ owner, mode, schedule }: ServiceSpec): string {
-  if (owner !== undefined) return owner.kind;
-  if (isJobMode(mode)) return schedule === undefined ? "Job" : "CronJob";
-  return mode.kind === "global" ? "DaemonSet" : "Deployment";
-}
 
 /** The object that a service was compiled from, or as which a Compose service appears. */
 export function workloadOf({ spec, createdAtMs }: Service): ObjectRef {
