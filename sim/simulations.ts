@@ -9,6 +9,8 @@ import { runGossipWorld } from "./gossip/world.ts";
 import { MutatedWorlds } from "./planted-source.ts";
 import { plantedRaftBugs } from "./raft/planted-bugs.ts";
 import { runRaftWorld } from "./raft/world.ts";
+import { plantedReplicationBugs } from "./replication/planted-bugs.ts";
+import { runReplicationWorld } from "./replication/world.ts";
 import { plantedRunnerBugs } from "./runner/planted-bugs.ts";
 import { runRunnerWorld } from "./runner/world.ts";
 import { plantedStorageBugs } from "./storage/planted-bugs.ts";
@@ -189,7 +191,32 @@ const storage: Simulation = {
   },
 };
 
-export const simulations: readonly Simulation[] = [raft, gossip, cluster, objects, runner, storage];
+const replicationWorlds = new MutatedWorlds<typeof import("./replication/world.ts")>({
+  url: new URL("./replication/world.ts", import.meta.url),
+  bugs: plantedReplicationBugs,
+  reloaded: /\/(src|sim|test)\/.*\.ts$/,
+});
+
+const replication: Simulation = {
+  name: "replication",
+  summary: "a database with standby copies, through conversions, moves, restores and failovers",
+  bugs: plantedReplicationBugs,
+  prepare: (bug) => replicationWorlds.load(bug),
+  run: async ({ seed, bug, print }) => {
+    const world = bug === undefined ? { runReplicationWorld } : await replicationWorlds.load(bug);
+    return await world.runReplicationWorld({ seed, ...(print && { print }) });
+  },
+};
+
+export const simulations: readonly Simulation[] = [
+  raft,
+  gossip,
+  cluster,
+  objects,
+  runner,
+  storage,
+  replication,
+];
 
 export function findByName<Value extends { readonly name: string }>(
   values: readonly Value[],

@@ -1,14 +1,11 @@
 // A simulated host that can start, crash, pause and lose power.
 
-import { Cell, type NodeId, nodeId, type Random, silentLogger } from "../../src/lib/index.ts";
+import { type NodeId, nodeId, type Random } from "../../src/lib/index.ts";
 import { maxClusterVersion } from "../../src/model/state/index.ts";
-import {
-  type Deadlines,
-  startWatchdog,
-  type WatchdogClient,
-} from "../../src/node/fencing/watchdog.ts";
+import { type WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { SimProcess } from "../gossip/process.ts";
 import { MemoryDisk } from "../memory-disk.ts";
+import { startSimWatchdog } from "../watchdog.ts";
 import type { SimClusterContext } from "./context.ts";
 import { clusterId, type SimDaemon, startSimDaemon } from "./daemon.ts";
 import { noEngineFaults, SimEngine } from "./engine.ts";
@@ -65,7 +62,7 @@ export class SimHost {
       host: this.#newProcess(),
     });
     this.proxy = this.#newProxy();
-    this.watchdog = startSimWatchdog(this.engine);
+    this.watchdog = startHostWatchdog(this.engine);
   }
 
   /** Whether tasks can run here: the daemon is up and the engine has not failed permanently. */
@@ -85,7 +82,7 @@ export class SimHost {
     if (this.state === "powered_off") {
       this.engine.reboot(this.#newProcess());
       this.proxy = this.#newProxy();
-      this.watchdog = startSimWatchdog(this.engine);
+      this.watchdog = startHostWatchdog(this.engine);
     }
     this.process = this.#newProcess();
     this.state = "running";
@@ -187,24 +184,12 @@ export class SimHost {
   }
 }
 
-/** Runs the fence watchdog on the host's clock. It outlives the daemon, but not a power loss. */
-function startSimWatchdog(engine: SimEngine): WatchdogClient {
-  const deadlines = new Cell<Deadlines>(new Map());
-  startWatchdog({
-    deadlines,
-    listRunning: async () => {
-      if (!engine.memory.isReachable) throw new Error("the engine is unreachable");
-      return engine
-        .running()
-        .map(({ id, taskId }) => ({ taskId, kill: async () => engine.memory.crash(id, 137) }));
-    },
-    clock: engine.host.clock,
-    logger: silentLogger,
+/** It does not survive a power loss. */
+function startHostWatchdog(engine: SimEngine): WatchdogClient {
+  return startSimWatchdog(engine.host.clock, async () => {
+    if (!engine.memory.isReachable) throw new Error("the engine is unreachable");
+    return engine
+      .running()
+      .map(({ id, taskId }) => ({ taskId, kill: async () => engine.memory.crash(id, 137) }));
   });
-  return {
-    get found() {
-      return deadlines.get();
-    },
-    hold: async (next) => deadlines.set(next),
-  };
 }

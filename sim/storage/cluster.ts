@@ -24,7 +24,7 @@ import {
 import { createMemoryNetwork, type MemoryNetwork } from "../../src/transport/index.ts";
 import type { SimProcess } from "../gossip/process.ts";
 import type { StorageContext } from "./context.ts";
-import { StorageDaemon } from "./daemon.ts";
+import { type ReplicationParts, StorageDaemon } from "./daemon.ts";
 import { type Directory, Disk } from "./disk.ts";
 import { type EngineObserver, StorageEngine } from "./engine.ts";
 
@@ -54,7 +54,12 @@ export function isReachable({ daemon, isPartitioned }: StorageHost): boolean {
 export type ClusterObserver = EngineObserver & {
   onPrestart(host: StorageHost, request: ContainerRequest): Disposable;
   /** `isFromOperator` is set for commands sent through the API. */
-  onCommitted(command: Command, origin: { readonly isFromOperator: boolean }): void;
+  onCommitted(
+    command: Command,
+    origin: { readonly isFromOperator: boolean; readonly before: ClusterState },
+  ): void;
+  /** Without it, daemons run neither a replicator nor fences. */
+  replicationFor?(host: StorageHost, process: SimProcess): ReplicationParts;
 };
 
 /**
@@ -164,6 +169,7 @@ export class StorageCluster {
       snapshot: { bytes: store.snapshot(), index: store.state.get().index },
       propose: (data, options) => this.#propose(host, process, data, options),
       publish: (bytes) => process.isUp && this.#publish(host, bytes),
+      replication: this.#observer.replicationFor?.(host, process),
       onPrestart: (request) => this.#observer.onPrestart(host, request),
     });
     this.#change(host, "STARTS", { daemon, store: daemon.store });
@@ -265,8 +271,8 @@ export class StorageCluster {
     return index;
   }
 
-  #onAccepted({ command, asker: actor, after: state }: AppliedEntry): void {
-    this.#observer.onCommitted(command, { isFromOperator: actor !== undefined });
+  #onAccepted({ command, asker: actor, before, after: state }: AppliedEntry): void {
+    this.#observer.onCommitted(command, { isFromOperator: actor !== undefined, before });
     this.#acceptedIndex = state.index;
     for (const task of state.tasks.values()) this.tasks.set(task.id, task);
     this.#context.trace.line(() => `log ${state.index}: ${describeCommand(command)}`);

@@ -4,6 +4,13 @@ import { hash } from "node:crypto";
 import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
 import { isSandbox } from "../../src/agent/runtime/sandbox.ts";
+import { deferPools } from "../../src/features/replication/io/start-replication.ts";
+import { startGroupPlanner } from "../../src/features/replication/planner/group-planner.ts";
+import type { ReplicatorDeps } from "../../src/features/replication/replicator/deps.ts";
+import {
+  type Replicator,
+  startReplicator,
+} from "../../src/features/replication/replicator/replicator.ts";
 import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
 import type { Bytes } from "../../src/lib/blob-ref.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
@@ -14,6 +21,8 @@ import type { ReplicationStatus } from "../../src/node/acks/upstream.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
 import { combineFeatures } from "../../src/node/feature.ts";
+import { type FenceWatch, startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
+import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
 import type { BlobStore } from "../../src/transport/blobs/blob-store.ts";
@@ -24,7 +33,12 @@ import { never, type SimProcess } from "../gossip/process.ts";
 import type { StorageContext } from "./context.ts";
 import type { StorageEngine } from "./engine.ts";
 
+export type ReplicationParts = Pick<ReplicatorDeps, "store" | "peers"> & {
+  readonly watchdog: WatchdogClient;
+};
+
 type Options = {
+  readonly replication: ReplicationParts | undefined;
   readonly process: SimProcess;
   readonly engine: StorageEngine;
   readonly network: PeerNetwork;
@@ -55,6 +69,8 @@ export class StorageDaemon {
   readonly volumes: ReturnType<typeof runVolumes>;
   readonly parts;
   scheduler: SchedulerLoop | undefined;
+  replicator: Replicator | undefined;
+  readonly #replicatorStarted = Promise.withResolvers<Replicator>();
   /** The number of containers between their first prestart hook and their start. */
   starting = 0;
   readonly #context: StorageContext;
@@ -119,6 +135,7 @@ export class StorageDaemon {
       recordEvent: (_reason, _volume, message) =>
         context.trace.line(() => `${self} reports: ${message}`),
       beforeFilling: async () => undefined,
+      ...(options.replication && { pools: deferPools(() => this.#replicatorStarted.promise) }),
     });
     this.#start().catch((error: unknown) => context.time.reportViolation(messageOf(error)));
   }
@@ -134,10 +151,13 @@ export class StorageDaemon {
     const context = this.#context;
     const scheduler = await startSchedulerLoop(parts);
     this.scheduler = scheduler;
+    const { replication } = this.#options;
+    const fence = replication && (await this.#replicate(replication));
     const { prestart, sandboxPrestart } = combineFeatures([
       volumes,
       { prestart: (request, options) => this.#syncFiles(request, options) },
       { prestart: volumes.claimStorage },
+      ...(replication ? [{ prestart: volumes.bindPaths }] : []),
     ]);
     const agent = await startAgent({
       ...parts,
@@ -145,6 +165,7 @@ export class StorageDaemon {
       saveState: async () => undefined,
       probes: { http: never, tcp: never },
       drained: () => true,
+      ...(fence && { fencedOff: fence.fencedOff }),
       drainChanged: new Cell(0),
       run: async (request, options) => {
         using _check = this.#options.onPrestart(request);
@@ -152,7 +173,9 @@ export class StorageDaemon {
         try {
           return await parts.runtime.run(
             await (isSandbox(request) ? sandboxPrestart : prestart)(request, options),
-            options,
+            fence
+              ? { ...options, mayStart: () => fence.confirmLease(request.taskId, options) }
+              : options,
           );
         } catch (error) {
           context.trace.line(() => `${parts.self} refuses ${request.name}: ${messageOf(error)}`);
@@ -164,6 +187,20 @@ export class StorageDaemon {
       },
     });
     this.#report(agent);
+  }
+
+  async #replicate(replication: ReplicationParts): Promise<FenceWatch> {
+    const barrier = (options: Abortable) => this.#options.propose(undefined, options);
+    const parts = { ...this.parts, ...replication, barrier };
+    const fence = startFenceWatch(parts);
+    const host = {
+      ...(await this.volumes.loadReplicationHost()),
+      enforcesLease: fence.enforcesLease,
+    };
+    this.replicator = startReplicator({ ...parts, host });
+    this.#replicatorStarted.resolve(this.replicator);
+    startGroupPlanner({ ...parts, raft: { status: new Cell({ voters: [1, 2, 3] }) } });
+    return fence;
   }
 
   /** Stands in for file sync, which creates the volume of a synced folder. */
@@ -198,6 +235,7 @@ export class StorageDaemon {
         capacity: { cpuMillis, memoryBytes },
         httpPort: 80,
       },
+      ...(this.replicator && { replication: this.replicator.report }),
       statuses,
       hasListed,
       isEngineSilent: isEngineDown,

@@ -43,7 +43,13 @@ export class Disk {
   ensure(source: string, definition: Partial<Volume> = {}): Directory {
     const found = this.find(source);
     if (found !== undefined) return found;
-    const defaults = { name: source, driver: "local", options: {}, labels: {}, mountpoint: "" };
+    const defaults = {
+      name: source,
+      driver: "local",
+      options: {},
+      labels: {},
+      mountpoint: `/volumes/${source}`,
+    };
     const directory: Directory = {
       source,
       name: definition.labels?.[containerLabels.service] ?? source,

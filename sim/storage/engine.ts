@@ -32,6 +32,7 @@ export type Attachment = {
 export type EngineObserver = {
   /** Called before the container's first write. */
   onMounted(attachment: Attachment): void;
+  onWrite?(attachments: readonly Attachment[]): void;
   /** Called before Skein deletes a volume. */
   onDelete(directory: Directory): void;
 };
@@ -46,6 +47,8 @@ type Options = {
 export class StorageEngine {
   readonly disk: Disk;
   readonly backend: MemoryHost;
+  /** For paths outside `disk`, such as those in pools. */
+  hasOtherPath: (path: string) => boolean = () => false;
   readonly #context: StorageContext;
   readonly #options: Options;
   readonly #attachments = new Map<string, readonly Attachment[]>();
@@ -111,6 +114,7 @@ export class StorageEngine {
       for (const { mount, directory } of attachments) {
         if (!mount.readOnly) directory.writes.add(context.serial());
       }
+      observer.onWrite?.(attachments);
     };
     write();
     context.count("containers started");
@@ -207,7 +211,7 @@ export class StorageEngine {
 
   probe(source: string) {
     const directory = this.disk.find(source);
-    if (directory === undefined) return undefined;
+    if (directory === undefined) return this.hasOtherPath(source) ? {} : undefined;
     if (directory.volume?.options["type"] === "nfs") return {};
     const { inode, host, writes } = directory;
     const state = { identity: String(inode), shareId: `${host}:${inode}` };

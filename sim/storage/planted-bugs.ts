@@ -2,7 +2,7 @@
 
 import type { SourceEdit } from "../planted-source.ts";
 
-type PlantedStorageBug = SourceEdit & {
+export type PlantedStorageBug = SourceEdit & {
   readonly name: string;
   /** The check that has to fail. Its messages begin with this text. */
   readonly section: string;

@@ -3,6 +3,7 @@ import t from "tap";
 import { plantedClusterBugs } from "../../sim/cluster/planted-bugs.ts";
 import { plantedObjectBugs } from "../../sim/cluster/planted-object-bugs.ts";
 import { plantedGossipBugs } from "../../sim/gossip/planted-bugs.ts";
+import { plantedReplicationBugs } from "../../sim/replication/planted-bugs.ts";
 import { plantedRunnerBugs } from "../../sim/runner/planted-bugs.ts";
 import { plantedStorageBugs } from "../../sim/storage/planted-bugs.ts";
 
@@ -14,6 +15,7 @@ t.test("the text that a planted bug replaces is in its source exactly once", asy
     ...plantedObjectBugs,
     ...plantedRunnerBugs,
     ...plantedStorageBugs,
+    ...plantedReplicationBugs,
   ]) {
     const source = readFileSync(new URL(`../../src/${file}`, import.meta.url), "utf8");
     t.equal(source.split(find).length - 1, 1, `${file}: ${name}`);

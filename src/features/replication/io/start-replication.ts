@@ -72,7 +72,7 @@ export function startReplication(context: NodeContext): Replication {
   };
 }
 
-function deferPools(load: (options: Abortable) => Promise<LocalPools>): LocalPools {
+export function deferPools(load: (options: Abortable) => Promise<LocalPools>): LocalPools {
   return {
     accessVolume: async (volume, options) => (await load(options)).accessVolume(volume, options),
     findDamage: async (id, options) => (await load(options)).findDamage(id, options),

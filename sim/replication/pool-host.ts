@@ -1,0 +1,97 @@
+// What a host of the replication simulation has beyond one of the storage simulation.
+
+import { nodeId } from "../../src/lib/index.ts";
+import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
+import { MemoryPoolStore } from "../../test/features/replication/memory-pool.ts";
+import { never, type SimProcess } from "../gossip/process.ts";
+import type { StorageHost } from "../storage/cluster.ts";
+import type { StorageContext } from "../storage/context.ts";
+import type { Attachment } from "../storage/engine.ts";
+import { startSimWatchdog } from "../watchdog.ts";
+
+/** A host's pools, the contents of its plain volumes, and its watchdog. */
+export class PoolHost {
+  readonly store: MemoryPoolStore;
+  /** Its pools refuse all changes by the daemon, as when the disk is full. */
+  isFailing = false;
+  readonly #context: StorageContext;
+  readonly #host: StorageHost;
+  #boot: { readonly process: SimProcess; readonly watchdog: WatchdogClient } | undefined;
+
+  constructor(context: StorageContext, host: StorageHost) {
+    this.#context = context;
+    this.#host = host;
+    this.store = new MemoryPoolStore(host.name);
+    host.engine.hasOtherPath = (path) => this.#readPool(path) !== undefined;
+  }
+
+  get isOff(): boolean {
+    return this.#boot === undefined;
+  }
+
+  /** Hands the pools to a new daemon. Each change takes time, so a crash can fall between any two. */
+  connect(daemon: SimProcess) {
+    const context = this.#context;
+    this.store.beforeChange = async (method, options) => {
+      if (!daemon.isUp) await never();
+      await daemon.clock.sleep(context.pickOne([1, 1, 20, 400]), options);
+      if (this.isFailing) throw new Error("The disk reports an error.");
+      context.trace.line(() => `${this.#host.name} pool: ${method}`);
+    };
+    this.#boot ??= this.#startWatchdog();
+    return { store: this.store, watchdog: this.#boot.watchdog };
+  }
+
+  powerOff(): void {
+    if (this.#boot) this.#boot.process.isUp = false;
+    this.#boot = undefined;
+    for (const pool of this.store.pools.values()) pool.isBroken = false;
+  }
+
+  /** What a container finds in a mount. */
+  read(attachment: Attachment): readonly string[] {
+    const path = pathOf(attachment);
+    return this.#readPool(path) ?? this.store.directories.get(path) ?? [];
+  }
+
+  /** False if the write fails. */
+  write(attachment: Attachment, value: string): boolean {
+    const path = pathOf(attachment);
+    const { pool, volume } = this.#locate(path);
+    if (pool?.isBroken) return false;
+    if (pool?.read(volume)) pool.write(volume, value);
+    else this.store.directories.set(path, [...this.read(attachment), value]);
+    return true;
+  }
+
+  #readPool(path: string) {
+    const { pool, volume } = this.#locate(path);
+    return pool?.read(volume);
+  }
+
+  #locate(path: string) {
+    const [, group = "", , volume = ""] = path.split("/");
+    return { pool: this.store.pools.get(group), volume };
+  }
+
+  #startWatchdog() {
+    const { name, engine } = this.#host;
+    const process = this.#context.newProcess(nodeId(name));
+    const watchdog = startSimWatchdog(process.clock, async () =>
+      engine.backend.containers
+        .filter(({ state }) => state.kind === "running")
+        .map(({ id, request }) => ({
+          taskId: request.taskId,
+          kill: async () => {
+            this.#context.count("killed by the watchdog");
+            engine.backend.crash(id, 137);
+          },
+        })),
+    );
+    return { process, watchdog };
+  }
+}
+
+function pathOf({ mount, directory }: Attachment): string {
+  return mount.driver?.options["device"] ?? directory.volume?.mountpoint ?? "";
+}

@@ -1,0 +1,109 @@
+import { mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+// Loaded ahead of its dynamic import, which would otherwise take real time.
+import "../../src/features/volumes/io/pools/start-pooled-storage.ts";
+import { findPromotable } from "../../src/features/replication/replicator/rules.ts";
+import { storageMinVersion } from "../../src/model/state/index.ts";
+import { isPrimaryLost } from "../../src/model/state/replication/failover-rules.ts";
+import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
+import { type Action, commands, failOver, faults, maxFaultMs } from "./actions.ts";
+import { ReplicationScenario } from "./scenario.ts";
+
+const steps = 12;
+/** Covers the backoff of a conversion that has failed several times. */
+const recoveryMs = 900_000;
+
+/**
+ * Runs one seed of the replication simulation. Returns how often each operation and fault occurred.
+ * @throws if a promise is broken.
+ */
+export async function runReplicationWorld(
+  options: StorageRunOptions,
+): Promise<Record<string, number>> {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "skein-sim-"));
+  const context = new StorageContext(options);
+  const scenario = new ReplicationScenario(context, directory.path);
+  const { cluster, file } = scenario;
+  cluster.bootstrap(storageMinVersion);
+  tick(scenario);
+  if (context.chance(0.3)) file.volumes.push("wal");
+  if (context.chance(0.4)) {
+    scenario.up();
+    await context.advance(10_000);
+  }
+  file.count = context.pickOne([1, 2, 2, 2, 3]);
+  file.failover = context.pickOne(["auto", "auto", "manual"]);
+  scenario.up();
+  await context.advance(context.pickOne([500, 20_000]));
+  await act(scenario);
+  await context.advance(maxFaultMs);
+  context.trace.line(() => "all faults have ENDED");
+  await recover(scenario);
+  return context.counts;
+}
+
+function tick(scenario: ReplicationScenario): void {
+  scenario.cluster.tick();
+  const writers = Map.groupBy(scenario.isIdle ? [] : scenario.running, ({ request }) => request);
+  for (const mounts of writers.values()) scenario.onWrite(mounts);
+  scenario.context.after(1_000, () => tick(scenario));
+}
+
+async function act(scenario: ReplicationScenario): Promise<void> {
+  const { context, cluster } = scenario;
+  // Swarm testing: omitting some actions makes the others interact more often.
+  const favorite = context.pickOne(["move", "failover", "power loss"]);
+  const actions = Object.entries<Action>({ ...commands, ...faults }).filter(
+    ([name]) => name === favorite || context.chance(0.25),
+  );
+  for (let step = 0; step < steps; step += 1) {
+    const [name, action] = context.pickOne(actions);
+    const { primary } = scenario.group ?? {};
+    const host =
+      primary && context.chance(0.5) ? scenario.hostOf(primary) : context.pickOne(cluster.hosts);
+    context.trace.line(() => `ACTION ${name} on ${host.name}`);
+    if (action(scenario, host)) context.count(name);
+    const waitMs = Math.round(context.random.next() * context.pickOne([2_000, 15_000, 60_000]));
+    // Aims the next action at the moment after a step of an operation.
+    const phase = context.chance(0.5) && context.pickOne(["stopping", "choosing", "promoting"]);
+    await context.time.until(waitMs, () => scenario.group?.operation?.phase === phase, 50);
+  }
+}
+
+/** The database has to run again with all its copies. Only lost data may need the operator. */
+async function recover(scenario: ReplicationScenario): Promise<void> {
+  const { context, cluster, oracle } = scenario;
+  scenario.isIdle = true;
+  for (const endMs = context.now + recoveryMs; !isHealthy(scenario); await context.advance(5_000)) {
+    const { group } = scenario;
+    if (context.now > endMs) throw new Error(`liveness: no recovery from ${JSON.stringify(group)}`);
+    if (group === undefined || group.operation || !isPrimaryLost(cluster.state, group)) continue;
+    const hasCopy = cluster.hosts.some((host) =>
+      findPromotable(scenario.poolOn(host)?.snapshots() ?? [], group),
+    );
+    if (!hasCopy && context.counts["disk loss"]) return context.count("all copies lost");
+    failOver(scenario, true);
+  }
+  await context.advance(10_000);
+  oracle.checkDiverged(cluster.hosts.map(({ name }) => scenario.poolsOf(name)));
+}
+
+function isHealthy(scenario: ReplicationScenario): boolean {
+  const { group, file, oracle, running } = scenario;
+  if (running.length !== file.volumes.length) return false;
+  if (group === undefined) return file.count === 0;
+  const current = group.inSync.filter((node) => {
+    const pool = scenario.poolOn(scenario.hostOf(node));
+    const snapshot = findPromotable(pool?.snapshots() ?? [], group);
+    return (
+      snapshot &&
+      file.volumes.every(
+        (name) => String(pool?.read(name, snapshot)) === String(oracle.expected(name)),
+      )
+    );
+  });
+  const wanted = Math.max(0, file.count - 1);
+  const isAtRest = group.operation === undefined && group.retired.length === 0;
+  return isAtRest && current.length === wanted && group.standbys.length === wanted;
+}
