@@ -8,14 +8,12 @@ import type { ReplicationScenario } from "./scenario.ts";
 /** Returns whether it did anything. */
 export type Action = (scenario: ReplicationScenario, host: StorageHost) => boolean;
 
-export const maxFaultMs = 90_000;
-
 /** Faults end before or after a node is marked failed, and before or after a lease. */
-function later({ context }: ReplicationScenario, end: () => void): true {
-  context.after(
-    Math.round(context.random.next() * context.pickOne([8_000, 40_000, maxFaultMs])),
-    end,
-  );
+function later(scenario: ReplicationScenario, end: () => void): true {
+  const { context } = scenario;
+  const ms = Math.round(context.random.next() * context.pickOne([8_000, 40_000, 90_000]));
+  scenario.faultsEndAtMs = Math.max(scenario.faultsEndAtMs, context.now + ms);
+  context.after(ms, end);
   return true;
 }
 

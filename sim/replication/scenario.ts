@@ -46,6 +46,7 @@ export class ReplicationScenario implements ClusterObserver {
     revision: 1,
   };
   isIdle = false;
+  faultsEndAtMs = 0;
   /** No transfer gets through, although the nodes see each other. */
   areTransfersBlocked = false;
   readonly #pools = new Map<string, PoolHost>();

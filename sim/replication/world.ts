@@ -7,7 +7,7 @@ import { findPromotable } from "../../src/features/replication/replicator/rules.
 import { storageMinVersion } from "../../src/model/state/index.ts";
 import { isPrimaryLost } from "../../src/model/state/replication/failover-rules.ts";
 import { StorageContext, type StorageRunOptions } from "../storage/context.ts";
-import { type Action, commands, failOver, faults, maxFaultMs } from "./actions.ts";
+import { type Action, commands, failOver, faults } from "./actions.ts";
 import { ReplicationScenario } from "./scenario.ts";
 
 const steps = 12;
@@ -37,7 +37,7 @@ export async function runReplicationWorld(
   scenario.up();
   await context.advance(context.pickOne([500, 20_000]));
   await act(scenario);
-  await context.advance(maxFaultMs);
+  await context.advance(Math.max(0, scenario.faultsEndAtMs - context.now) + 5_000);
   context.trace.line(() => "all faults have ENDED");
   await recover(scenario);
   return context.counts;

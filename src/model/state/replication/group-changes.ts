@@ -67,7 +67,7 @@ export function relocateVolumes(
     const record = state.storage?.get(name);
     if (record === undefined) return [];
     const locations = record.locations.map((each) =>
-      each.nodeId === from ? { ...relocate(each, to), hasData: each.hasData } : each,
+      each.nodeId === from ? relocate(each, to) : each,
     );
     return [[name, { ...record, hasOutdatedCopies: true, locations }] as const];
   });
@@ -80,11 +80,11 @@ function lockOf(state: ClusterState, group: VolumeGroup): VolumeLock | undefined
   const isStopped = operation
     ? operation.phase !== "preparing"
     : !isActive && group.volumes.length > 0;
-  // The first task of a new volume waits for the pool, so there is nothing to stop.
+  // Tasks wait for a group's first epoch, so only those that use plain data have to stop.
   const isNew =
     operation?.request.kind === "convert" &&
     !isActive &&
-    volumes.every((name) => !locationOn(state, name, primary)?.hasData);
+    (group.epoch === 1 || volumes.every((name) => !locationOn(state, name, primary)?.hasData));
   if (!isStopped || isNew) return undefined;
   const purpose = describePurpose(state, group);
   return { id, group: id, holder: primary, volumes, nodes: [primary], purpose };
