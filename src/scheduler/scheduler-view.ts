@@ -21,9 +21,7 @@ import {
   type TaskStatus,
   tasksOf,
 } from "../model/state/index.ts";
-import { podIdentity } from "../model/state/objects/pod-identity.ts";
 import { recordsOf } from "../model/state/objects/stored-object.ts";
-import { groupsOfTask } from "../model/state/replication/groups.ts";
 import { findPriority } from "../model/state/scheduling/priority-classes.ts";
 import type { ClockSkewCorrector } from "./jobs/clock-skew.ts";
 import { ReadSet } from "./read-set.ts";
@@ -343,13 +341,10 @@ export class SchedulerView {
     return status.phase !== "completed" && status.phase !== "failed";
   }
 
-  /** Whether a stopped pod on an unreachable node has lost its lease, or its volumes to a failover. */
+  /** Whether a stopped pod on an unreachable node has outlived the lease of its claims. */
   #isFencedOut(task: Task): boolean {
-    if (task.desired === "running" || this.isAlive(task.nodeId)) return false;
-    if (task.claimLeaseMs && this.stoppedForMs(task) >= task.claimLeaseMs) return true;
-    const groups = groupsOfTask(this.#input.state, task);
-    if (groups.length === 0 || podIdentity(this.state, task) === undefined) return false;
-    return groups.every(({ primary }) => primary !== task.nodeId);
+    if (!task.claimLeaseMs || task.desired === "running" || this.isAlive(task.nodeId)) return false;
+    return this.stoppedForMs(task) >= task.claimLeaseMs;
   }
 
   #isReachable(task: Task): boolean {
