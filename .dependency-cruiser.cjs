@@ -343,6 +343,7 @@ const mayImport = {
   ],
   "features/services": [
     "lib",
+    "transport",
     "model/reasons",
     "model/spec",
     "model/state",
@@ -362,6 +363,7 @@ const mayImport = {
     "features/takeover",
     "features/nodes",
     "features/diagnostics",
+    "features/backups",
   ],
   "features/offline-queue": [
     "lib",

@@ -34,7 +34,7 @@ export async function startApi(context: NodeContext, started: Started): Promise<
 
 /** Starts the features that serve requests, and collects the handlers of all features. */
 function startApiFeatures(context: NodeContext, started: Started) {
-  const { events, pending, pinImage, metrics: collectors } = started;
+  const { events, pending, pinImage, checkStorageSupport, metrics: collectors } = started;
   const eventQueries = startEventQueries(context, events);
   const audit = startAudit(context, started.audit);
   const queue = startOfflineQueue(context, events, audit.note);
@@ -57,7 +57,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     live,
     metrics,
     startNodes(context, { facts, listAlerts: live.listAlerts }),
-    startServices(context, { ...queue, facts, pending, pinImage }),
+    startServices(context, { ...queue, facts, pending, pinImage, checkStorageSupport }),
     startDiagnostics(context, { ...started, facts, recentEvents: eventQueries.recentEvents }),
     startReplicationApi(context, { facts, pools: started.pools }),
     logs,

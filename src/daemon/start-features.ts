@@ -1,6 +1,7 @@
 import { bindHandlers } from "../api/server/handler.ts";
 import { startScaling } from "../features/autoscale/io/start-scaling.ts";
 import { startBackups } from "../features/backups/io/start-backups.ts";
+import { serveStorageSupport } from "../features/backups/io/storage-support.ts";
 import { startCertificates } from "../features/certificates/io/start-certificates.ts";
 import { discoveryWarnings } from "../features/diagnostics/network/io/start-network-diagnostics.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
@@ -93,6 +94,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     discoverOwners: volumes.discoverOwners,
     pools: replication.pools,
     pinImage: images.pin,
+    checkStorageSupport: serveStorageSupport(context, replication.openStore),
     forKubernetes,
     metrics,
     explainScaling,

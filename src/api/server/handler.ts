@@ -27,6 +27,8 @@ export type RouteRequest<Name extends RouteName> = RouteInput<Name> & {
   readonly mayRead?: (record: AuditRecordView) => boolean;
   /** Set if the response is redacted, for handlers that compose text from failures or warnings. */
   readonly audience?: Audience;
+  /** Set if the client is the CLI of an earlier release. */
+  readonly release?: LegacyRelease;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
 };

@@ -4,6 +4,7 @@ import { commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
 import type { CallerContext, RouteRequest } from "../../api/server/handler.ts";
 import { diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
+import { withProtectionOf } from "../../model/spec/storage/protection.ts";
 import {
   areRevisionsEquivalent,
   type ClusterState,
@@ -16,6 +17,7 @@ import type { NodeContext } from "../../node/context.ts";
 import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-tags.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
 import { foreignOwnerNotices } from "./foreign-owners.ts";
+import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { commitReplacement, findServicesToRemove, planReplacement } from "./replace-services.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { checkCommand, withPlaceholderSecrets, withRevisions } from "./service-state.ts";
@@ -23,6 +25,7 @@ import { collectStorageNotices } from "./storage-notices.ts";
 import { unusedNetworkNotices } from "./unused-networks.ts";
 
 export type ApplyDeps = ResolveDeps &
+  ProtectionDeps &
   Pick<NodeContext, "submit" | "clock"> & {
     readonly raft: Pick<NodeContext["raft"], "barrier">;
     readonly change: SubmitOrQueue;
@@ -37,7 +40,7 @@ export async function applyServices(
 ): Promise<RouteResponse<"applyServices">> {
   const { body, signal } = request;
   if (body.remove !== undefined && !body.dryRun) await deps.raft.barrier({ signal });
-  const { specs, removed, notices } = await prepare(request, deps);
+  const { specs, removed, ...notes } = await prepare(request, deps);
   const before = deps.facts().state.services;
   const changes = specs.map((spec) => diffService(before.get(serviceKeyOf(spec)), spec));
   const isUnchanged =
@@ -62,28 +65,35 @@ export async function applyServices(
       removed,
     );
     const others = findOrphanedServices([...specs, ...removed], state.services);
-    if (body.dryRun) return { index: state.index, changes, others, notices };
+    if (body.dryRun) return { index: state.index, changes, others, ...notes };
     const index = await commitReplacement(steps, deps, request);
     await acceptRollbacks(deps, specs, request);
-    return { index, changes: withRevisions(deps.facts(), index, ...changes), others, notices };
+    return { index, changes: withRevisions(deps.facts(), index, ...changes), others, ...notes };
   }
   if (body.dryRun) checkCommand(deps.facts().state, command);
   if (body.dryRun || (isUnchanged && !onlyNew)) {
     if (!body.dryRun) await acceptRollbacks(deps, specs, request);
     const { state } = deps.facts();
     const others = findOrphanedServices(specs, state.services);
-    return { index: state.index, changes, others, notices };
+    return { index: state.index, changes, others, ...notes };
   }
   const index = await commitOrQueue(deps.change, command, request);
   await acceptRollbacks(deps, specs, request);
   const { services } = deps.facts().state;
   const others = findOrphanedServices(specs, services);
-  return { index, changes: withRevisions(deps.facts(), index, ...changes), others, notices };
+  return { index, changes: withRevisions(deps.facts(), index, ...changes), others, ...notes };
 }
 
 /** Resolves the submitted specs, and finds the services to remove and the notices for the client. */
-async function prepare({ body, signal, within }: RouteRequest<"applyServices">, deps: ApplyDeps) {
-  const adapted = adaptToClusterVersion(body.services, deps.facts());
+async function prepare(request: RouteRequest<"applyServices">, deps: ApplyDeps) {
+  const { body, signal, within, release } = request;
+  // An earlier CLI ignores the keys in a file, so their absence must not delete the standbys.
+  const submitted = body.services.map((spec) =>
+    release
+      ? withProtectionOf(deps.facts().state.services.get(serviceKeyOf(spec))?.spec, spec)
+      : spec,
+  );
+  const adapted = adaptToClusterVersion(submitted, deps.facts());
   const removed = findServicesToRemove(body, deps.facts().state);
   const unrefreshed = new Set<string>();
   const specs = await resolveSpecs(
@@ -103,15 +113,26 @@ async function prepare({ body, signal, within }: RouteRequest<"applyServices">, 
     isCreatedFrom: deps.isCreatedFrom,
     signal,
   });
+  const put = {
+    kind: "put_services",
+    specs,
+    remove: removed.map(serviceKeyOf),
+    nowMs: deps.clock.now(),
+  } as const;
+  const { warnings, ...promised } = await reviewProtection(deps, [put], {
+    isDryRun: body.dryRun,
+    signal,
+  });
   const notices = [
     ...adapted.notices,
     ...unrefreshed,
     ...moved,
     ...collectStorageNotices(deps.facts(), specs, { removed, within, isPartial: body.onlyNew }),
+    ...warnings,
     ...foreignOwnerNotices(specs, deps.facts().state),
     ...unusedNetworkNotices(specs, deps.facts().state),
   ];
-  return { specs, removed, notices };
+  return { specs, removed, notices, ...promised };
 }
 
 /** Best effort: if this fails, the rollback warning remains until the next deploy. */

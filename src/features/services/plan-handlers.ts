@@ -15,16 +15,16 @@ import {
   placeholderValueCommands,
   serviceKeyOf,
 } from "../../model/state/index.ts";
-import type { NodeContext } from "../../node/context.ts";
 import { whatIfView } from "../diagnostics/planning.ts";
 import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
+import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { requireService } from "./service-state.ts";
 import { collectDeployedStorageNotices, collectStorageNotices } from "./storage-notices.ts";
 
-type Deps = ResolveDeps & Pick<NodeContext, "clock">;
+type Deps = ResolveDeps & ProtectionDeps;
 
 export const planHandlers: Handlers<"plan", Deps> = {
   storageWarnings: {
@@ -92,11 +92,19 @@ export const planHandlers: Handlers<"plan", Deps> = {
         (state, command) => apply(state, state.index + 1, command).state,
         deps.facts().state,
       );
-      const notices = collectStorageNotices({ ...deps.facts(), state: adopted }, specs, { within });
+      const { warnings, ...promised } = await reviewProtection(deps, commands, {
+        isDryRun: true,
+        signal,
+      });
+      const notices = [
+        ...collectStorageNotices({ ...deps.facts(), state: adopted }, specs, { within }),
+        ...warnings,
+      ];
       return {
         changes,
         others,
         ...(notices.length > 0 && { notices }),
+        ...promised,
         ...whatIfView(deps.facts(), { commands, kill, addNodes, ...(load && { load }) }, nowMs),
       };
     },

@@ -18,28 +18,33 @@ import { serviceKey } from "../../lib/index.ts";
 import { isPinned } from "../../model/spec/index.ts";
 import { type Command, pinValueVersions } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
-import type { FactsSource } from "../../node/facts.ts";
 import { refuseSharedDirectory } from "../takeover/check-promotion.ts";
+import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { checkCommand, requireService, withRevisions } from "./service-state.ts";
 
-type Deps = FactsSource &
+type Deps = ProtectionDeps &
   Pick<NodeContext, "submit" | "clock"> & { readonly change: SubmitOrQueue };
 
 export const rolloutHandlers: Handlers<"rollouts", Deps> = {
   scaleService: {
     permission: namespaceDeployer,
     audit: "raft-log",
-    handle: async (request, { facts, change, clock }) => {
-      const { params, body } = request;
+    handle: async (request, deps) => {
+      const { facts, change, clock } = deps;
+      const { params, body, signal } = request;
       const service = serviceKey(params.namespace, params.name);
       const before = requireService(facts(), service);
       const { replicas } = body;
       const preconditions = versionPrecondition({ [service]: body.version });
-      const index = await commitOrQueue(
-        change,
-        { kind: "scale_service", service, replicas, ...preconditions, nowMs: clock.now() },
-        request,
-      );
+      const command: Command = {
+        kind: "scale_service",
+        service,
+        replicas,
+        ...preconditions,
+        nowMs: clock.now(),
+      };
+      await reviewProtection(deps, [command], { isDryRun: false, signal });
+      const index = await commitOrQueue(change, command, request);
       return { index, changes: [diffReplicas(before, replicas)] };
     },
   },

@@ -9,6 +9,7 @@ import {
   renamedWhileDownNotices,
   unboundDataNotices,
 } from "./abandoned-data.ts";
+import { pinnedStorageNotices } from "./protection/pinned-storage.ts";
 import { splitStorageNotices } from "./split-storage.ts";
 
 type Options = {
@@ -50,5 +51,6 @@ export function collectDeployedStorageNotices(
   return [
     ...collectStorageNotices(facts, specs, { within }),
     ...specs.flatMap((spec) => detachedDataNotices(facts.state, spec)),
+    ...pinnedStorageNotices(facts.state, specs),
   ];
 }

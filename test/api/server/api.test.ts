@@ -139,6 +139,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     hasQueuedChanges: () => false,
     recentEvents: async () => ({ events: [], unreachable: [] }),
     explainScaling: async () => ({}),
+    checkStorageSupport: async () => ({ repositories: {} }),
     isPortTaken: async () => false,
     isCreatedFrom: async (containerId: string) => containerId !== "old",
     pinImage: async (image: string) => {

@@ -39,6 +39,8 @@ export const submittedSchema = appliedSchema.extend({
   others: z.array(z.string()).default([]),
   /** Notices about unchanged services, one sentence each. */
   notices: z.array(z.string()).default([]),
+  /** What volumes with copies are promised, such as how much a failover can lose. */
+  protection: z.array(z.string()).optional(),
 });
 
 export type Change = z.infer<typeof changeSchema>;

@@ -15,6 +15,7 @@ export const whatIfViewSchema = z.object({
   others: submittedSchema.shape.others,
   /** Warnings about storage that would be split or left behind. */
   notices: z.array(z.string()).optional(),
+  protection: submittedSchema.shape.protection,
   /** Where tasks would start, stop and move. Lists only affected services. */
   services: z.array(
     z.object({

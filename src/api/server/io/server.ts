@@ -220,14 +220,15 @@ function addRoute(
       // Loaded on first use: an idle daemon would hold megabytes of schemas.
       const route = await loadContract(name);
       const bodyBytes = Number(request.headers["content-length"] ?? maxRequestBytes);
+      const release = findLegacyRelease(request.headers["user-agent"]);
       const checked = {
         params: route.params?.parse(request.params) ?? {},
         query: route.query?.parse(request.query) ?? {},
         body: route.body?.parse(request.body, parseOptionsFor(bodyBytes)),
         ...authenticator.identifyCaller(request.raw),
+        ...(release && { release }),
         signal,
       };
-      const release = findLegacyRelease(request.headers["user-agent"]);
       const handler =
         release && forLegacyClient
           ? mapResponses(current, (response) => forLegacyClient(response, release))

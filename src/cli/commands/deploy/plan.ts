@@ -101,6 +101,7 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
     await checkWriters(session, services, { files, onlyWarns: true });
     await warnOfSharedFolders(session, files, services);
   }
+  for (const notice of view.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of view.notices ?? []) session.note(`warning: ${notice}\n`);
   await noteHaltedUpdates(session, view.changes);
   // Task moves in other projects are not caused by an unchanged file.

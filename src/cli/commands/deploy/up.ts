@@ -107,6 +107,7 @@ export async function up(
   const isJson = session.output === "json";
   if (!isJson) session.print(describeChanges(applied, options.dryRun ?? false));
   if (!options.removeOrphans) warnOfOrphans(session, files, applied.others, otherFolder);
+  for (const notice of applied.protection ?? []) session.note(`notice: ${notice}\n`);
   for (const notice of applied.notices) session.note(`warning: ${notice}\n`);
   await warnOfSharedFolders(session, files, submitted);
   if (options.dryRun || (options.detach && !options.wait)) {

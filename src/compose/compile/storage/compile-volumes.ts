@@ -6,6 +6,7 @@ import type {
   ServiceSpec,
   VolumeSettings,
 } from "../../../model/spec/service-spec.ts";
+import { storageKind } from "../../../model/spec/storage/volume-drivers.ts";
 import { Section } from "../../load/section.ts";
 import { excerpt } from "../../schema/tree.ts";
 import { defaultKeptExports } from "../../schema/volume-keys.ts";
@@ -47,6 +48,13 @@ export function compileVolumes(
       ...(exported && { export: exported }),
       ...compileProtection(section, secrets),
     };
+    // With a relative device it becomes a bind mount, and the cluster would never see the keys.
+    if ((policy.replication ?? policy.backup) && storageKind(driver) === "directory")
+      section.diagnostics.problem(
+        section.positionOf("driver_opts"),
+        `the volume \`${key}\` binds a directory, so it cannot have copies, snapshots or backups`,
+        "use a plain named volume",
+      );
     volumes.set(key, { name, mount, policy });
   }
   return volumes;

@@ -20,7 +20,10 @@ const coalesceMs = 50;
 /** Serves the routes that read and change services. */
 export function startServices(
   context: NodeContext,
-  sources: Pick<ApplyDeps, "facts" | "change" | "hasQueuedChanges" | "pinImage"> &
+  sources: Pick<
+    ApplyDeps,
+    "facts" | "change" | "hasQueuedChanges" | "pinImage" | "checkStorageSupport"
+  > &
     Pick<Scheduling, "pending">,
 ) {
   const { state, observations, runtime, clock } = context;

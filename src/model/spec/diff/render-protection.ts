@@ -3,6 +3,8 @@
 import { durationLiteral } from "../../../lib/units.ts";
 import type { Protection } from "../storage/protection-spec.ts";
 
+const dayMs = 86_400_000;
+
 /** Includes the defaults, so that a diff shows both values. */
 export function renderProtection({ replication, backup }: Protection) {
   const copies = replication?.copies;
@@ -19,7 +21,8 @@ export function renderProtection({ replication, backup }: Protection) {
       secret: backup.secret,
       cron: backup.cron,
       timezone: backup.timezone,
-      keep: durationLiteral(backup.keepMs),
+      keep:
+        backup.keepMs % dayMs === 0 ? `${backup.keepMs / dayMs}d` : durationLiteral(backup.keepMs),
       stop: backup.stops,
     },
   };

@@ -7,6 +7,7 @@ import type { ClusterState } from "../cluster-state.ts";
 import { reconcilePublications } from "../frontends/frontend-rules.ts";
 import { checkMeteredQuotas } from "../objects/metered-quota.ts";
 import { setQuota } from "../quota.ts";
+import { checkProtection } from "../replication/protection-rules.ts";
 import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
@@ -59,6 +60,8 @@ export function apply(before: ClusterState, index: number, command: Command): Ap
   const owned = reconcileOwners(before, cause, reconcileClaims(before, command, reconciled));
   const refusal = checkMeteredQuotas(before, owned.state, command);
   if (refusal !== undefined) return rejected({ ...before, index }, "quota_exceeded", refusal);
+  const violation = checkProtection(before, owned.state, command);
+  if (violation !== undefined) return rejected({ ...before, index }, "invalid", violation);
   // A port that was just released may pass to a frontend, which then owns it.
   const published = reconcilePublications(before, owned);
   return published.state === owned.state ? owned : reconcileOwners(owned.state, cause, published);

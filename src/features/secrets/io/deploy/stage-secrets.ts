@@ -33,12 +33,14 @@ type Declared = FileSpec & Pick<ValueMount, "kind">;
 /**
  * Stages the configs and secrets that the services use, and writes their versions into the specs.
  * They take effect with the services, so all changes cause a single rollout. `beforeStoring` runs
- * after all are read, unless there is nothing to store.
+ * after all are read, with the secrets by name, unless there is nothing to store or check.
  */
 export async function stageSecrets(
   context: DeployContext,
   manifest: Manifest,
-  options: StageSecretsOptions & { readonly beforeStoring: () => Promise<unknown> },
+  options: StageSecretsOptions & {
+    readonly beforeStoring: (secrets: ReadonlyMap<string, Buffer>) => Promise<unknown>;
+  },
 ): Promise<Manifest> {
   const { files, isDryRun } = options;
   const used = new Set(
@@ -59,7 +61,9 @@ export async function stageSecrets(
     );
   }
   if (problems.length > 0) throw new DeployError("usage", problems.join("\n"));
-  if (contents.size > 0) await options.beforeStoring();
+  const secrets = [...contents].filter(([{ kind }]) => kind === "secret");
+  if (contents.size + unmounted.size > 0)
+    await options.beforeStoring(new Map(secrets.map(([{ name }, bytes]) => [name, bytes])));
   if (!options.keepsValuesInUse) {
     const drafts = [...contents].map(([file, bytes]) => ({
       ...file,

@@ -13,6 +13,7 @@ import {
 } from "../../../secrets/io/deploy/stage-secrets.ts";
 import type { TakeoverOptions } from "../../../takeover/io/deploy/deploy-steps.ts";
 import { adaptToDaemon } from "./adapt-to-daemon.ts";
+import { checkBackupSecrets } from "./check-backup-secrets.ts";
 
 export type PrepareOptions = BuildOptions &
   FileSyncOptions &
@@ -71,8 +72,11 @@ async function uploadDependencies(
   const services = synced.services.filter(
     ({ name }) => only?.some((each) => each.name === name) ?? true,
   );
-  // Reject an old daemon by its version, before a route that it lacks gives a confusing error.
-  const beforeStoring = () => adaptToDaemon(context, services);
+  const beforeStoring = async (secrets: ReadonlyMap<string, Buffer>) => {
+    // Reject an old daemon by its version, before a route that it lacks gives a confusing error.
+    await adaptToDaemon(context, services);
+    await checkBackupSecrets(context, services, secrets);
+  };
   const manifest = await stageSecrets(
     context,
     { ...synced, services },

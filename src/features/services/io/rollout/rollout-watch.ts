@@ -12,6 +12,7 @@ import { formatElapsed } from "../../../../lib/units.ts";
 import type { PendingReason } from "../../../../model/reasons/schemas.ts";
 import { ConflictWatch, type ScaleTarget } from "./conflict-watch.ts";
 import type { RolloutContext } from "./context.ts";
+import { ConversionWatch } from "./conversion-watch.ts";
 import { formatRolloutProgress, formatUnreadyTask } from "./format-progress.ts";
 import { QuorumWatch } from "./quorum-watch.ts";
 import { ReasonDeduplicator } from "./reasons.ts";
@@ -54,6 +55,7 @@ export class RolloutWatch {
   readonly #reasons = new ReasonDeduplicator();
   readonly #stall: StallWatch;
   readonly #stability: StabilityWatch;
+  readonly #conversions: ConversionWatch;
   readonly #quorum: QuorumWatch;
   readonly #conflicts: ConflictWatch;
   readonly #failureFilter: FailureFilter;
@@ -75,6 +77,7 @@ export class RolloutWatch {
     );
     const note = (service: string, text: string) => this.note(service, text);
     this.#stability = new StabilityWatch(context, { namespace, unchanged, note });
+    this.#conversions = new ConversionWatch(context, note);
     this.#quorum = new QuorumWatch(context);
     const conflicts = new ConflictWatch(names, changes);
     this.#conflicts = conflicts;
@@ -103,6 +106,14 @@ export class RolloutWatch {
     if (unsettled.length > 0) this.#settledAt = undefined;
     // Without a quorum nothing progresses, and a view that looks settled may be stale.
     if (!(await this.#quorum.check())) return false;
+    const conversion = await this.#conversions.check(this.#options.isUpdate ? services : []);
+    if (conversion !== "done") this.#settledAt = undefined;
+    // It stops the tasks for as long as the data takes to copy.
+    if (conversion === "converting") {
+      this.#progressedAt = now;
+      this.#stall.restart();
+      return false;
+    }
     const areStable = await this.#monitorStarts(services);
     if (unsettled.length > 0) {
       await this.#checkPending(unsettled);

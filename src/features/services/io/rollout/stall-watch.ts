@@ -36,6 +36,11 @@ export class StallWatch {
     this.#advancedAt = context.now();
   }
 
+  /** Discards the time and progress so far. */
+  restart(): void {
+    this.#best.clear();
+  }
+
   /** Returns the stalled services by name, at most once per polling interval. */
   async check(services: readonly ServiceView[]): Promise<ReadonlyMap<string, RolloutStall>> {
     const now = this.#context.now();

@@ -1,0 +1,139 @@
+// Says what a deploy promises for protected volumes, and what it takes away.
+
+import { pluralize } from "../../../lib/index.ts";
+import { formatDuration, formatSeconds } from "../../../lib/units.ts";
+import { backupSpecOf } from "../../../model/state/backups/volume-backups.ts";
+import { findLocation } from "../../../model/state/index.ts";
+import { groupLeaseMs } from "../../../model/state/replication/failover-rules.ts";
+import { groupOfVolume } from "../../../model/state/replication/groups.ts";
+import {
+  protectionOf,
+  type WantedGroup,
+  wantedGroupOf,
+} from "../../../model/state/replication/wanted-groups.ts";
+import { eligibleNodes, involvedGroups, mountsWithBackup, type ProposedChange } from "./change.ts";
+
+type Note = readonly [volumes: readonly string[], text: string];
+
+export function describeProtection(change: ProposedChange, voters: number) {
+  const groups = involvedGroups(change);
+  return {
+    protection: formatNotes(
+      groups.flatMap((group) => [
+        ...describeFailover(group, voters),
+        ...describeConversion(change, group),
+      ]),
+    ),
+    warnings: formatNotes([
+      ...groups.flatMap((group) => [
+        ...describeShortage(change, group),
+        ...describeReduction(change, group),
+      ]),
+      ...describeBackups(change),
+    ]),
+  };
+}
+
+/** One line for all volumes with the same text. */
+function formatNotes(notes: readonly Note[]): string[] {
+  return [...Map.groupBy(notes, ([, text]) => text)].flatMap(([text, same]) => {
+    const names = [...new Set(same.flatMap(([volumes]) => volumes))];
+    return names.length === 0 ? [] : `${names.join(", ")}: ${text}`;
+  });
+}
+
+function* describeFailover(
+  { volumes, policy, services }: WantedGroup,
+  voters: number,
+): Iterable<Note> {
+  if (policy === undefined || policy.copies.count < 2) return;
+  const { count, intervalMs, maxLossMs, failover } = policy.copies;
+  const loss = `A failover loses the last writes: normally up to ${formatSeconds(intervalMs)} plus one transfer, at worst ${formatSeconds(maxLossMs)} plus what a partitioned primary still accepts.`;
+  const names = services.map(({ name }) => name).join(", ");
+  const mode =
+    groupLeaseMs(policy, services, voters) === undefined
+      ? `It is manual${failover === "auto" ? " until the cluster has three voters" : ""}.`
+      : `It is automatic, so ${names} will stop while there is no quorum.`;
+  yield [volumes, `${count} copies. ${loss} ${mode}`];
+}
+
+function* describeConversion(
+  { before, after }: ProposedChange,
+  group: WantedGroup,
+): Iterable<Note> {
+  const { volumes, mounts, services } = group;
+  const added = volumes.filter(
+    (name) => !wantedGroupOf(before, name) && !groupOfVolume(before, name),
+  );
+  const asksItself = (name: string) =>
+    mounts.some(
+      (mount) =>
+        mount.name === name && services.some((spec) => protectionOf(spec, mount).replication),
+    );
+  const anchor = volumes.find(asksItself) ?? volumes.find((name) => !added.includes(name));
+  yield [
+    added.filter((name) => !asksItself(name)),
+    `used together with ${anchor}, and so copied, moved and restored with it.`,
+  ];
+  const hasData = (name: string) =>
+    mounts.some((mount) => {
+      const location = mount.name === name ? findLocation(after, mount) : undefined;
+      return location?.hasData && !location.lost;
+    });
+  yield [
+    added.filter(hasData),
+    `the existing data is copied into a pool, which stops ${services.map(({ name }) => name).join(", ")} once. The original stays until you remove it.`,
+  ];
+}
+
+function* describeShortage(
+  change: ProposedChange,
+  { volumes, policy, mounts }: WantedGroup,
+): Iterable<Note> {
+  const count = policy?.copies.count ?? 1;
+  const { length } = eligibleNodes(change, mounts);
+  if (count < 2 || length >= count) return;
+  const cause =
+    length === change.after.nodes.size
+      ? `the cluster has ${pluralize(length, "node")}. The others follow when you add nodes.`
+      : `constraints, drains and cordons leave ${pluralize(length, "node")}. Allow more nodes.`;
+  yield [volumes, `${count} copies are asked for, but ${cause}`];
+}
+
+function* describeReduction(
+  { before }: ProposedChange,
+  { volumes, policy }: WantedGroup,
+): Iterable<Note> {
+  const name = volumes.find((each) => groupOfVolume(before, each));
+  const old = name && (wantedGroupOf(before, name) ?? groupOfVolume(before, name))?.policy;
+  if (!old) return;
+  const dropped = old.copies.count - (policy?.copies.count ?? 1);
+  if (policy === undefined)
+    yield [
+      volumes,
+      "without `x-copies` and `x-snapshots`, standbys are deleted and nothing fails over. The data stays in its pool on the primary.",
+    ];
+  else if (dropped > 0) yield [volumes, `${pluralize(dropped, "standby")} will be deleted.`];
+}
+
+function* describeBackups({ before, after, services }: ProposedChange): Iterable<Note> {
+  const known = new Map(
+    mountsWithBackup(before, services).map(({ name, backup }) => [name, backup]),
+  );
+  for (const [name, old] of known) {
+    const backup = backupSpecOf(after, name);
+    if (backup?.repository !== old.repository)
+      yield [
+        [name],
+        `backups to ${old.repository} end. The existing ones stay there, so keep their password.`,
+      ];
+    else if (backup.keepMs < old.keepMs)
+      yield [[name], `backups older than ${formatDuration(backup.keepMs)} will be deleted.`];
+  }
+  for (const { name, backup, isWritten } of mountsWithBackup(after, services))
+    if (!known.has(name) && isWritten && !backup.stops && !wantedGroupOf(after, name))
+      yield [
+        [name],
+        "backups read the files while they change, which can corrupt the backup of a database. Add `x-copies: 1` for snapshots, or `stop: true`.",
+      ];
+}

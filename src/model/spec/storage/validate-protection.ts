@@ -1,0 +1,59 @@
+// Checks protection settings beyond their schema. Time zones vary by host, so `apply` cannot.
+
+import { durationLiteral } from "../../../lib/units.ts";
+import { parseCron } from "../cron.ts";
+import { isTimeZone } from "../cron-time.ts";
+import {
+  findRepositoryProblem,
+  maxKeptSnapshots,
+  minBackupKeepMs,
+  minIntervalMs,
+  minMaxLossMs,
+} from "./protection.ts";
+import type { BackupSpec, Protection, ReplicationSpec } from "./protection-spec.ts";
+
+export type ProtectionField = keyof (BackupSpec &
+  ReplicationSpec["copies"] &
+  ReplicationSpec["snapshots"]);
+
+/** `problem` continues a sentence that begins with the field. */
+type InvalidSetting = { readonly field: ProtectionField; readonly problem: string };
+
+export function findInvalidSettings({ replication, backup }: Protection): InvalidSetting[] {
+  return [
+    ...(replication ? checkReplication(replication) : []),
+    ...(backup ? checkBackup(backup) : []),
+  ];
+}
+
+function* checkReplication({ copies, snapshots }: ReplicationSpec): Iterable<InvalidSetting> {
+  yield* atLeast("intervalMs", copies.intervalMs, minIntervalMs);
+  yield* atLeast("maxLossMs", copies.maxLossMs, minMaxLossMs(copies.intervalMs));
+  for (const field of ["hourly", "daily", "weekly"] as const)
+    if (snapshots[field] > maxKeptSnapshots)
+      yield { field, problem: `must be at most ${maxKeptSnapshots}, not ${snapshots[field]}` };
+}
+
+function* checkBackup({
+  repository,
+  cron,
+  timezone,
+  keepMs,
+}: BackupSpec): Iterable<InvalidSetting> {
+  const found = findRepositoryProblem(repository);
+  if (found) yield { field: "repository", problem: `${found.problem}; ${found.remedy}` };
+  const parsed = parseCron(cron);
+  if (parsed.kind === "invalid")
+    yield { field: "cron", problem: `must be a schedule, not "${cron}": ${parsed.message}` };
+  if (!isTimeZone(timezone))
+    yield {
+      field: "timezone",
+      problem: `must be a time zone such as Europe/Berlin, not "${timezone}"`,
+    };
+  yield* atLeast("keepMs", keepMs, minBackupKeepMs);
+}
+
+function atLeast(field: ProtectionField, ms: number, minMs: number): InvalidSetting[] {
+  const problem = `must be at least ${durationLiteral(minMs)}, not ${durationLiteral(ms)}`;
+  return ms < minMs ? [{ field, problem }] : [];
+}
