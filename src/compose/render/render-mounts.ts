@@ -1,11 +1,10 @@
 import { omitDefault, omitEmpty } from "../../model/spec/diff/omit-defaults.ts";
-import { renderProtection } from "../../model/spec/diff/render-protection.ts";
+import { renderChangedProtection } from "../../model/spec/diff/render-protection.ts";
 import { mountsOf } from "../../model/spec/pod.ts";
 import { formatTmpfsOptions } from "../../model/spec/service-queries.ts";
 import type { FileSpec, Json, MountSpec, ServiceSpec } from "../../model/spec/service-spec.ts";
 import { mountsAsWritten } from "../../model/spec/storage/local-mounts.ts";
-import { defaultBackup, defaultMaxLossMs } from "../../model/spec/storage/protection.ts";
-import { defaultReplication, type Protection } from "../../model/spec/storage/protection-spec.ts";
+import type { Protection } from "../../model/spec/storage/protection-spec.ts";
 import { defaultKeptExports } from "../schema/volume-keys.ts";
 
 type Keys = Readonly<Record<string, Json>>;
@@ -107,25 +106,13 @@ function renderDeclaration(
 }
 
 function renderProtectionKeys(protection: Protection, secrets: readonly FileSpec[]): Keys {
-  const { count, intervalMs = 0 } = protection.replication?.copies ?? {};
-  const all = renderProtection(protection);
-  const defaults = renderProtection({
-    replication: {
-      ...defaultReplication,
-      copies: { ...defaultReplication.copies, maxLossMs: defaultMaxLossMs(intervalMs) },
-    },
-    backup: { ...defaultBackup, repository: "", secret: "" },
-  });
-  const changed = (key: keyof typeof all) => {
-    const known = new Map(Object.entries(defaults[key] ?? {}));
-    const entries = Object.entries(all[key] ?? {});
-    return Object.fromEntries(entries.filter(([name, value]) => value !== known.get(name)));
-  };
-  const copies = { count, ...changed("x-copies") };
+  const count = protection.replication?.copies.count;
+  const changed = renderChangedProtection(protection);
+  const copies = { count, ...changed.copies };
   const secret = secrets.find(({ name }) => name === protection.backup?.secret);
   return omitEmpty({
     "x-copies": Object.keys(copies).length === 1 ? count : copies,
-    "x-snapshots": changed("x-snapshots"),
-    "x-backup": { ...changed("x-backup"), ...(secret && { secret: secret.key }) },
+    "x-snapshots": changed.snapshots,
+    "x-backup": { ...changed.backup, ...(secret && { secret: secret.key }) },
   });
 }

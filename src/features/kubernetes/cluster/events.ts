@@ -19,6 +19,7 @@ import { nameColumn } from "../columns.ts";
 import { escapeName, kubeNodeName, nameOf, namespaceOf } from "../object.ts";
 import { podOfTask } from "../pods/find-task.ts";
 import type { Column, DerivedGroup, Resource, View } from "../resource.ts";
+import { listClaimWarnings } from "../storage/claim-warnings.ts";
 import { formatAge, formatTime, parseTime } from "../time.ts";
 import { toOwnerReference, workloadOf } from "../workloads/workload.ts";
 
@@ -86,6 +87,7 @@ export function createEventResource(
       groups: (view) => [
         ...recent.map((event) => toGroup(event, view)),
         ...pendingPodGroups(pods, view),
+        ...claimGroups(view, clock),
       ],
       follow: async (onChange, signal) => {
         const query = {
@@ -183,6 +185,30 @@ function describePending(pod: IPod): readonly IEvent[] {
       message,
     ),
   ];
+}
+
+/** These last as long as their cause. */
+function claimGroups(view: View, clock: Clock): readonly DerivedGroup<IEvent>[] {
+  return listClaimWarnings(view).map(
+    ({ claim: { kind, namespace, name, uid }, reason, summary, detail }) => ({
+      key: `claim ${uid}`,
+      inputs: [reason, detail],
+      build: () => [
+        toEvent(
+          {
+            id: uid,
+            time: formatTime(clock.now()),
+            type: "Warning",
+            reason,
+            message: `${summary} ${detail}`,
+            node: null,
+          },
+          { apiVersion: "v1", kind, namespace, name, uid },
+          summary,
+        ),
+      ],
+    }),
+  );
 }
 
 function toEvent(

@@ -30,6 +30,7 @@ import {
   formatPhase,
   toCapacity,
 } from "./common.ts";
+import { refuseProtectionAnnotations } from "./protection.ts";
 
 type ClaimTemplate = Pick<IPersistentVolumeClaim, "metadata" | "spec">;
 
@@ -65,7 +66,12 @@ export const claimResource: Resource<IPersistentVolumeClaim> = {
   },
 };
 
-export function checkClaim(findings: Findings, path: string, { spec = {} }: ClaimTemplate): void {
+export function checkClaim(
+  findings: Findings,
+  path: string,
+  { metadata, spec = {} }: ClaimTemplate,
+): void {
+  refuseProtectionAnnotations(findings, metadata?.annotations);
   checkStorageSpec(findings, path, spec);
   checkSelector(findings, `${path}.selector`, spec.selector);
   checkSize(findings, `${path}.resources[storage]`, spec.resources?.requests);

@@ -1,6 +1,7 @@
 // Validates a PersistentVolume, and compiles it to its record.
 
 import type { IPersistentVolume } from "kubernetes-models/v1/PersistentVolume";
+import type { Protection } from "../../../model/spec/storage/protection-spec.ts";
 import { boundClaimOf, isProvisional } from "../../../model/state/claims/claims.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { hasRecord, recordsOf } from "../../../model/state/objects/stored-object.ts";
@@ -12,6 +13,7 @@ import { checkNodeTerm } from "../pods/validate/placement.ts";
 import { checkStorage } from "../pods/validate/volumes.ts";
 import type { RequestContext, WriteContext } from "../resource.ts";
 import { bytesOf, changedFields, checkSize, checkStorageSpec, classNameOf } from "./common.ts";
+import { compileVolumeProtection } from "./protection.ts";
 import { compileHostPath, compileNfs, compilePlugin } from "./sources.ts";
 
 type VolumeRecord = RecordOf<"volume">;
@@ -92,7 +94,34 @@ export function compileVolume(volume: IPersistentVolume, context: Context): Volu
     usedOn: before?.usedOn,
     ...(deletesData && { deletesData }),
     ...compileClaimRef(volume, context),
+    ...compileProtection(volume, mount, context),
   };
+}
+
+function compileProtection(
+  { metadata }: IPersistentVolume,
+  mount: VolumeRecord["mount"],
+  context: Context,
+): Protection {
+  const { findings, stored } = context;
+  const path = "metadata.annotations";
+  const before = hasRecord(stored, "volume") ? stored.record : undefined;
+  const after = compileVolumeProtection(metadata?.annotations ?? {}, context);
+  if (
+    (after.replication ?? after.backup) &&
+    (mount.kind !== "volume" || mount.driver || mount.isShared)
+  )
+    findings.forbidden(
+      path,
+      "a host path, NFS or plugin volume cannot have copies, snapshots or backups. Use a volume of the provisioner skein/local",
+    );
+  if (before && !before.replication && after.replication)
+    findings.warn(path, "existing data is copied into a pool, which stops its pods once");
+  if (before?.replication && !after.replication)
+    findings.warn(path, "without skein/copies, standbys are deleted. The data stays in its pool");
+  if (before?.backup && !after.backup)
+    findings.warn(path, "without skein/backupTo, backups end. The existing ones stay");
+  return after;
 }
 
 /** A manifest that does not know of the binding leaves it in place. */

@@ -10,6 +10,7 @@ import { withMetadata } from "../object.ts";
 import type { Resource, View } from "../resource.ts";
 import { classNameOf, formatAccessModes, formatPhase, toCapacity } from "./common.ts";
 import { compileVolume, validateVolume } from "./compile-volume.ts";
+import { renderProtectionAnnotations } from "./protection.ts";
 
 export const persistentVolumeResource: Resource<IPersistentVolume> = {
   group: "",
@@ -73,8 +74,9 @@ function present(
   if (!hasRecord(stored, "volume")) return volume;
   const { claim } = stored.record;
   const claimRef = claim?.uid && { apiVersion: "v1", kind: claimKind, ...claim, uid: claim.uid };
+  const annotations = volume.spec ? {} : renderProtectionAnnotations(stored.record);
   return {
-    ...volume,
+    ...(Object.keys(annotations).length > 0 ? withMetadata(volume, { annotations }) : volume),
     apiVersion: "v1",
     kind: volumeKind,
     spec: { ...(volume.spec ?? renderProvisioned(stored.record)), ...(claimRef && { claimRef }) },

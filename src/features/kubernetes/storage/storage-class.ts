@@ -3,6 +3,7 @@
 import type { IStorageClass } from "kubernetes-models/storage.k8s.io/v1/StorageClass";
 import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
 import { deriveUuid } from "../../../lib/text-hash.ts";
+import type { Protection } from "../../../model/spec/storage/protection-spec.ts";
 import { builtInClass, defaultClassOf } from "../../../model/state/claims/claims.ts";
 import type { RecordOf } from "../../../model/state/objects/records.ts";
 import { clusterCreatedAtMs } from "../cluster/facts.ts";
@@ -13,6 +14,7 @@ import type { Resource, View, WriteContext } from "../resource.ts";
 import { formatTime } from "../time.ts";
 import { changedFields } from "./common.ts";
 import { warnOfEarlierClaims } from "./compile-volume.ts";
+import { compileClassProtection, protectionKeys } from "./protection.ts";
 import { compileNfsDriver, compilePlugin } from "./sources.ts";
 
 type ClassRecord = RecordOf<"storage-class">;
@@ -128,6 +130,7 @@ function compile(object: IStorageClass, context: WriteContext<IStorageClass>): C
   if (!context.previous) warnOfEarlierClaims("metadata.name", nameOf(object), context);
   return {
     type: "storage-class",
+    ...compileProtection(object, context),
     provisions: compileBackend(object, context.findings),
     nodes: object.allowedTopologies?.map(({ matchLabelExpressions = [] }) =>
       matchLabelExpressions.map(({ key = "", values = [] }) => ({ key, operator: "In", values })),
@@ -135,6 +138,19 @@ function compile(object: IStorageClass, context: WriteContext<IStorageClass>): C
     ...(isDefault(object) && { isDefault: true }),
     ...(object.reclaimPolicy === "Delete" && { deletesData: true }),
   };
+}
+
+function compileProtection(
+  { provisioner, parameters = {} }: IStorageClass,
+  context: WriteContext<IStorageClass>,
+): Protection {
+  if (provisioner === "skein/local") return compileClassProtection(parameters, context);
+  for (const key of protectionKeys.filter((each) => each in parameters))
+    context.findings.forbidden(
+      `parameters.${key}`,
+      "copies, snapshots and backups need the provisioner skein/local. Use that one",
+    );
+  return {};
 }
 
 function compileBackend(
@@ -161,6 +177,7 @@ function compileBackend(
       "provisioner",
       `Skein cannot run ${provisioner}. Use skein/local, skein/nfs or skein/plugin`,
     );
-  else if (parameters) findings.warn("parameters", `have no effect with ${provisioner}`);
+  else if (parameters && provisioner !== "skein/local")
+    findings.warn("parameters", `have no effect with ${provisioner}`);
   return backend === "local" ? {} : undefined;
 }

@@ -86,7 +86,8 @@ export const storageVerdicts: Verdicts = {
   ),
 
   ...works("StorageClass", "provisioner", "Local, NFS, a Docker volume plugin, or none"),
-  ...works("StorageClass", "parameters reclaimPolicy allowedTopologies"),
+  ...works("StorageClass", "reclaimPolicy allowedTopologies"),
+  ...works("StorageClass", "parameters", "With `skein/local`: copies, snapshots and backups"),
   ...works("StorageClass", "mountOptions", "For NFS"),
   ...works("StorageClass", "allowVolumeExpansion", "Every claim may grow"),
   ...works(

@@ -1,10 +1,10 @@
 // Says what a deploy promises for protected volumes, and what it takes away.
 
 import { pluralize } from "../../../lib/index.ts";
-import { formatDuration, formatSeconds } from "../../../lib/units.ts";
+import { formatDuration } from "../../../lib/units.ts";
 import { backupSpecOf } from "../../../model/state/backups/volume-backups.ts";
 import { findLocation } from "../../../model/state/index.ts";
-import { groupLeaseMs } from "../../../model/state/replication/failover-rules.ts";
+import { describeFailover } from "../../../model/state/replication/failover-rules.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import {
   protectionOf,
@@ -20,7 +20,7 @@ export function describeProtection(change: ProposedChange, voters: number) {
   return {
     protection: formatNotes(
       groups.flatMap((group) => [
-        ...describeFailover(group, voters),
+        ...describeCopies(group, voters),
         ...describeConversion(change, group),
       ]),
     ),
@@ -42,19 +42,13 @@ function formatNotes(notes: readonly Note[]): string[] {
   });
 }
 
-function* describeFailover(
+function* describeCopies(
   { volumes, policy, services }: WantedGroup,
   voters: number,
 ): Iterable<Note> {
   if (policy === undefined || policy.copies.count < 2) return;
-  const { count, intervalMs, maxLossMs, failover } = policy.copies;
-  const loss = `A failover loses the last writes: normally up to ${formatSeconds(intervalMs)} plus one transfer, at worst ${formatSeconds(maxLossMs)} plus what a partitioned primary still accepts.`;
   const names = services.map(({ name }) => name).join(", ");
-  const mode =
-    groupLeaseMs(policy, services, voters) === undefined
-      ? `It is manual${failover === "auto" ? " until the cluster has three voters" : ""}.`
-      : `It is automatic, so ${names} will stop while there is no quorum.`;
-  yield [volumes, `${count} copies. ${loss} ${mode}`];
+  yield [volumes, `${policy.copies.count} copies. ${describeFailover(policy, voters, names)}`];
 }
 
 function* describeConversion(

@@ -1,7 +1,8 @@
 // Renders the settings that protect a volume as Compose keys.
 
 import { durationLiteral } from "../../../lib/units.ts";
-import type { Protection } from "../storage/protection-spec.ts";
+import { defaultBackup, defaultMaxLossMs } from "../storage/protection.ts";
+import { defaultReplication, type Protection } from "../storage/protection-spec.ts";
 
 const dayMs = 86_400_000;
 
@@ -25,5 +26,28 @@ export function renderProtection({ replication, backup }: Protection) {
         backup.keepMs % dayMs === 0 ? `${backup.keepMs / dayMs}d` : durationLiteral(backup.keepMs),
       stop: backup.stops,
     },
+  };
+}
+
+/** The keys that differ from their defaults. */
+export function renderChangedProtection(protection: Protection) {
+  const { intervalMs = 0 } = protection.replication?.copies ?? {};
+  const all = renderProtection(protection);
+  const defaults = renderProtection({
+    replication: {
+      ...defaultReplication,
+      copies: { ...defaultReplication.copies, maxLossMs: defaultMaxLossMs(intervalMs) },
+    },
+    backup: { ...defaultBackup, repository: "", secret: "" },
+  });
+  const changed = (key: keyof typeof all) => {
+    const known = new Map(Object.entries(defaults[key] ?? {}));
+    const entries = Object.entries(all[key] ?? {});
+    return Object.fromEntries(entries.filter(([name, value]) => value !== known.get(name)));
+  };
+  return {
+    copies: changed("x-copies"),
+    snapshots: changed("x-snapshots"),
+    backup: changed("x-backup"),
   };
 }

@@ -14,7 +14,7 @@ import type { Command } from "../fsm/command.ts";
 import { allocatePorts } from "../network/allocate-ports.ts";
 import type { Observations } from "../observations.ts";
 import { sameValue } from "../same-value.ts";
-import { storedValueUsers } from "../secrets/stored-value-references.ts";
+import { storageWithSecret, storedValueUsers } from "../secrets/stored-value-references.ts";
 import { type StoredValueName, storedValueKey } from "../secrets/stored-values.ts";
 import { admitObject } from "./admit-object.ts";
 import { newClaims } from "./owners.ts";
@@ -215,6 +215,12 @@ export function checkValueChange(tenant: Tenant, value: StoredValueName): Denial
   const { state } = tenant;
   return (
     checkOwner(tenant, value) ??
+    firstDenial(storageWithSecret(state, value), (user) =>
+      forbidden(
+        `The backups of ${user} use the ${storedValueKey(value)}.`,
+        "Ask an admin to make this change.",
+      ),
+    ) ??
     firstDenial(storedValueUsers(state).get(storedValueKey(value)) ?? [], ({ service }) => {
       if (!tenant.hasKey(service))
         return forbidden(

@@ -129,7 +129,7 @@ function findMismatch(
 function provision(state: ClusterState, claim: Claim): PersistentVolume | undefined {
   const { volumeName, selector, bytes, accessModes } = claim.record;
   const className = classNameOf(state, claim);
-  const { provisions, nodes, deletesData } = findClass(state, className) ?? {};
+  const { provisions, nodes, deletesData, replication, backup } = findClass(state, className) ?? {};
   if (volumeName || selector || !(provisions || usesBuiltInClass(state, claim))) return undefined;
   const name = `pvc-${claim.uid}`;
   // The prefix gives the namespace its ownership. The uid keeps a later claim from the data.
@@ -165,6 +165,8 @@ function provision(state: ClusterState, claim: Claim): PersistentVolume | undefi
       ...(server && { ignoresFsGroup: true }),
       ...(nodes && { nodes }),
       ...(deletesData && { deletesData }),
+      ...(replication && { replication }),
+      ...(backup && { backup }),
     },
   };
 }

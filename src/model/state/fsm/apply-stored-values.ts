@@ -6,7 +6,7 @@ import { mapValueMounts, valueMountsOf } from "../../spec/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import { type ClusterState, compareText, type Service, serviceKeyOf } from "../cluster-state.ts";
 import { pruneStoredValues, withStoredValues } from "../secrets/prune-stored-values.ts";
-import { storedValueUsers } from "../secrets/stored-value-references.ts";
+import { storageWithSecret, storedValueUsers } from "../secrets/stored-value-references.ts";
 import {
   describeMissingValue,
   findStoredValue,
@@ -98,6 +98,13 @@ export function removeValue(
       state,
       "conflict",
       `The ${key} is in use by the cluster's backup. Turn that off first: skein backup --off`,
+    );
+  const [storage] = storageWithSecret(state, value);
+  if (storage !== undefined)
+    return rejected(
+      state,
+      "conflict",
+      `The ${key} is in use by the backups of ${storage}. Change or delete that first.`,
     );
   // A credential can always be removed: the image may be cached or public.
   const users = value.kind === "login" ? [] : (storedValueUsers(state).get(key) ?? []);

@@ -4,7 +4,7 @@ import { type ServiceKey } from "../../../lib/index.ts";
 import { deriveFromMap } from "../../../lib/map-index.ts";
 import { diffMaps, editMap, withEntry, withoutKey } from "../../../lib/persistent-map.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
-import { serviceValueReferences } from "./stored-value-references.ts";
+import { serviceValueReferences, storageWithSecret } from "./stored-value-references.ts";
 import {
   lastVersion,
   type StoredValue,
@@ -76,7 +76,8 @@ export function pruneStoredValues(before: ClusterState, after: ClusterState): Cl
       value.goesWithUsers &&
       !isForClusterBackup &&
       referencesBefore.has(key) &&
-      !references.has(key)
+      !references.has(key) &&
+      storageWithSecret(after, value).length === 0
     )
       values.delete(key);
     else values.set(key, pruneVersions(value, { was, is: neededVersions(value, references) }));

@@ -13,6 +13,7 @@ import {
 } from "../../spec/index.ts";
 import { type ClusterState, compareText, templateOf } from "../cluster-state.ts";
 import type { Command } from "../fsm/command.ts";
+import { recordsOf } from "../objects/stored-object.ts";
 import { tasksByService } from "../task-indexes.ts";
 import { findValueVersion, storedValueKey, type ValueReference } from "./stored-values.ts";
 
@@ -77,6 +78,13 @@ export function storedValueUsers(
     }
   }
   return users;
+}
+
+/** Names the storage classes and persistent volumes whose backups need a stored value. */
+export function storageWithSecret(state: ClusterState, { kind, name }: ValueReference): string[] {
+  return [...recordsOf(state, "storage-class").values(), ...recordsOf(state, "volume").values()]
+    .filter(({ record }) => kind === "secret" && record.backup?.secret === name)
+    .map((each) => `${each.kind} ${each.name}`);
 }
 
 /** Pins each unversioned config and secret of a spec to its current version. */

@@ -1,0 +1,199 @@
+// Copies, snapshots and backups, as parameters of a class and as annotations of a volume.
+
+import { parseDuration } from "../../../lib/units.ts";
+import { renderChangedProtection } from "../../../model/spec/diff/render-protection.ts";
+import { readInteger } from "../../../model/spec/scalars.ts";
+import { defaultBackup, defaultMaxLossMs } from "../../../model/spec/storage/protection.ts";
+import {
+  type BackupSpec,
+  defaultReplication,
+  maxCopies,
+  type Protection,
+  type ReplicationSpec,
+} from "../../../model/spec/storage/protection-spec.ts";
+import {
+  findInvalidSettings,
+  type ProtectionField,
+} from "../../../model/spec/storage/validate-protection.ts";
+import { describeFailover } from "../../../model/state/replication/failover-rules.ts";
+import { findStoredValue } from "../../../model/state/secrets/stored-values.ts";
+import type { Findings } from "../findings.ts";
+import type { RequestContext } from "../resource.ts";
+
+type Texts = Readonly<Record<string, string>>;
+
+const annotationPrefix = "skein/";
+
+const keysByField = {
+  count: "copies",
+  intervalMs: "every",
+  failover: "failover",
+  maxLossMs: "maxLoss",
+  hourly: "snapshots",
+  daily: "snapshots",
+  weekly: "snapshots",
+  repository: "backupTo",
+  secret: "backupSecret",
+  cron: "backupCron",
+  timezone: "backupTimezone",
+  keepMs: "backupKeep",
+  stops: "backupStop",
+} as const satisfies Record<ProtectionField, string>;
+
+type Key = (typeof keysByField)[ProtectionField];
+
+export const protectionKeys: readonly string[] = [...new Set(Object.values(keysByField))];
+
+/** Reads the settings of one object, and reports errors under their paths. */
+class Settings {
+  readonly values: Texts;
+  readonly pathOf: (key: string) => string;
+  readonly findings: Findings;
+
+  constructor(values: Texts, pathOf: (key: string) => string, findings: Findings) {
+    this.values = values;
+    this.pathOf = pathOf;
+    this.findings = findings;
+  }
+
+  read<Value>(key: Key, parse: (text: string) => Value | undefined, expected: string) {
+    const text = this.values[key];
+    const value = text === undefined ? undefined : parse(text);
+    if (text !== undefined && value === undefined)
+      this.findings.invalid(this.pathOf(key), text, `use ${expected}`);
+    return value;
+  }
+
+  durationMs(key: Key): number | undefined {
+    const parse = (text: string) => [parseDuration(text)].find(Number.isSafeInteger);
+    return this.read(key, parse, "a duration such as 10s, 5m or 30d");
+  }
+
+  choice<const Word extends string>(key: Key, words: readonly Word[]): Word | undefined {
+    return this.read(key, (text) => words.find((word) => word === text), words.join(" or "));
+  }
+}
+
+export function compileClassProtection(parameters: Texts, context: RequestContext): Protection {
+  return compile(new Settings(parameters, (key) => `parameters.${key}`, context.findings), context);
+}
+
+export function compileVolumeProtection(annotations: Texts, context: RequestContext): Protection {
+  const own = Object.entries(annotations).flatMap(([key, text]) =>
+    key.startsWith(annotationPrefix) ? [[key.slice(annotationPrefix.length), text]] : [],
+  );
+  return compile(new Settings(Object.fromEntries(own), annotationPath, context.findings), context);
+}
+
+/** On a claim they would be ignored, and its data would seem protected. */
+export function refuseProtectionAnnotations(findings: Findings, annotations: Texts = {}): void {
+  for (const key of protectionKeys.filter((each) => annotationPrefix + each in annotations))
+    findings.forbidden(
+      annotationPath(key),
+      "a claim cannot ask for this. Annotate its PersistentVolume, or use a class with this parameter",
+    );
+}
+
+function annotationPath(key: string): string {
+  return `metadata.annotations[${annotationPrefix}${key}]`;
+}
+
+function compile(settings: Settings, { findings, view }: RequestContext): Protection {
+  const { values, pathOf } = settings;
+  const { unknown = [], ...given } = Object.groupBy(Object.keys(values), (key) => {
+    if (!protectionKeys.includes(key)) return "unknown";
+    return key.startsWith("backup") ? "backup" : "replication";
+  });
+  // Ignoring a misspelled key would leave data unprotected.
+  for (const key of unknown)
+    findings.forbidden(pathOf(key), `unknown setting. Use ${protectionKeys.join(", ")}`);
+  const replication = given.replication && compileReplication(settings);
+  const backup = given.backup && compileBackup(settings);
+  for (const { field, problem } of findInvalidSettings({ replication, backup }))
+    findings.forbidden(pathOf(keysByField[field]), `it ${problem}`);
+  if (backup && !findStoredValue(view.state, { kind: "secret", name: backup.secret }))
+    findings.invalid(
+      pathOf("backupSecret"),
+      backup.secret,
+      "name a secret of the cluster, not a Kubernetes Secret. Create it with: skein secret set NAME FILE",
+    );
+  if (replication && replication.copies.count > 1)
+    findings.warn(
+      pathOf("copies"),
+      describeFailover(replication, view.log.voters.length, "the pods"),
+    );
+  if (backup && !backup.stops && !replication)
+    findings.warn(
+      pathOf("backupTo"),
+      "backups read the files while they change, which can corrupt the backup of a database. Set copies or backupStop",
+    );
+  return { ...(replication && { replication }), ...(backup && { backup }) };
+}
+
+function compileReplication(settings: Settings): ReplicationSpec {
+  const { copies, snapshots } = defaultReplication;
+  const { values, findings, pathOf } = settings;
+  if (!("copies" in values || "snapshots" in values))
+    findings.required(pathOf("copies"), 'use "2" for one standby');
+  const parseCount = (text: string) => readInteger(text, { minimum: 1, maximum: maxCopies });
+  const intervalMs = settings.durationMs("every") ?? copies.intervalMs;
+  return {
+    copies: {
+      count: settings.read("copies", parseCount, `a number from 1 to ${maxCopies}`) ?? copies.count,
+      intervalMs,
+      failover: settings.choice("failover", ["auto", "manual"]) ?? copies.failover,
+      maxLossMs: settings.durationMs("maxLoss") ?? defaultMaxLossMs(intervalMs),
+    },
+    snapshots: {
+      ...snapshots,
+      ...settings.read("snapshots", parseRetention, "a list such as hourly=24,daily=7,weekly=4"),
+    },
+  };
+}
+
+function parseRetention(text: string): Readonly<Record<string, number>> | undefined {
+  const pairs = text.split(",").map((each) => /^(hourly|daily|weekly)=(\d+)$/.exec(each.trim()));
+  if (!pairs.every((each) => each !== null)) return undefined;
+  return Object.fromEntries(pairs.map(([, period, count]) => [period, Number(count)]));
+}
+
+function compileBackup(settings: Settings): BackupSpec | undefined {
+  const { values, findings, pathOf } = settings;
+  const { backupTo: repository, backupSecret: secret, backupCron, backupTimezone } = values;
+  if (!repository) findings.required(pathOf("backupTo"), "the address of the repository");
+  if (!secret) findings.required(pathOf("backupSecret"), "the secret with its password");
+  if (!repository || !secret) return undefined;
+  return {
+    repository,
+    secret,
+    cron: backupCron ?? defaultBackup.cron,
+    timezone: backupTimezone ?? defaultBackup.timezone,
+    keepMs: settings.durationMs("backupKeep") ?? defaultBackup.keepMs,
+    ...(settings.choice("backupStop", ["true", "false"]) === "true" && { stops: true }),
+  };
+}
+
+/** The annotations that compile to this protection, without those that have their default. */
+export function renderProtectionAnnotations(protection: Protection): Texts {
+  const { copies, snapshots, backup } = renderChangedProtection(protection);
+  const values: Record<Key, unknown> = {
+    copies: protection.replication?.copies.count,
+    every: copies["every"],
+    failover: copies["failover"],
+    maxLoss: copies["max_loss"],
+    snapshots: Object.entries(snapshots)
+      .map((pair) => pair.join("="))
+      .join(","),
+    backupTo: backup["to"],
+    backupSecret: backup["secret"],
+    backupCron: backup["cron"],
+    backupTimezone: backup["timezone"],
+    backupKeep: backup["keep"],
+    backupStop: backup["stop"],
+  };
+  return Object.fromEntries(
+    Object.entries(values).flatMap(([key, value]) =>
+      value ? [[annotationPrefix + key, `${value}`]] : [],
+    ),
+  );
+}

@@ -1,0 +1,140 @@
+import t from "tap";
+import { listClaimWarnings } from "../../../../src/features/kubernetes/storage/claim-warnings.ts";
+import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
+import { wantedGroups } from "../../../../src/model/state/replication/wanted-groups.ts";
+import { matchWhole } from "../../../match-whole.ts";
+import { KubeHarness } from "../harness.ts";
+import { claim, deployment, localVolume, statefulSet, storageClass } from "./manifests.ts";
+
+const safe = { storageClassName: "safe" };
+const secret = { kind: "secret", name: "key" } as const;
+const backup = { backupTo: "/b", backupSecret: "key" };
+const withParameters = (parameters: object, fields = {}) =>
+  storageClass("safe", { parameters, ...fields });
+
+async function start() {
+  const api = await KubeHarness.start();
+  const body = { kind: "sealed", key: "", box: "" } as const;
+  api.cluster.submit({ kind: "put_value", value: secret, version: 1, body, nowMs: 0 });
+  return api;
+}
+
+function annotate(api: KubeHarness, name: string, annotations: object) {
+  return api.request("PATCH", `/api/v1/persistentvolumes/${name}`, {
+    body: { metadata: { annotations } },
+    contentType: "application/merge-patch+json",
+  });
+}
+
+const counts = ({ cluster }: KubeHarness) =>
+  wantedGroups(cluster.state).map(({ policy }) => policy?.copies.count);
+
+t.test("a class with copies gives each claim of a StatefulSet its own group", async (t) => {
+  await using api = await start();
+  await api.apply(statefulSet("db", { spec: { replicas: 2 } }, safe));
+  t.match((await api.tryApply(withParameters({ copies: "2" }))).warnings, /loses the last writes/);
+  t.same(counts(api), [2, 2]);
+});
+
+t.test("a volume keeps the protection of its class when it is edited", async (t) => {
+  await using api = await start();
+  const copies = {
+    copies: "3",
+    every: "10s",
+    failover: "manual",
+    maxLoss: "5m",
+    snapshots: "hourly=0, weekly=4",
+  };
+  const schedule = {
+    backupCron: "@daily",
+    backupTimezone: "Asia/Tokyo",
+    backupKeep: "1d",
+    backupStop: "true",
+  };
+  const { spec } = await api.apply(
+    withParameters({ ...copies, ...backup, ...schedule }),
+    claim("data", safe),
+  );
+  await api.delete("StorageClass", "safe");
+  t.equal((await annotate(api, spec.volumeName, { team: "shop" })).status, 200);
+  const [volume] = recordsOf(api.cluster.state, "volume").values();
+  t.strictSame(volume?.record.replication, {
+    copies: { count: 3, intervalMs: 10_000, failover: "manual", maxLossMs: 300_000 },
+    snapshots: { hourly: 0, daily: 2, weekly: 4 },
+  });
+  t.strictSame(volume?.record.backup, {
+    repository: "/b",
+    secret: "key",
+    cron: "@daily",
+    timezone: "Asia/Tokyo",
+    keepMs: 86_400_000,
+    stops: true,
+  });
+  t.throws(() => api.cluster.submit({ kind: "remove_value", value: secret }), /in use/);
+});
+
+t.test("an annotation on its volume protects a bound claim", async (t) => {
+  await using api = await start();
+  const { spec } = await api.apply(
+    deployment("web", "data", { spec: { replicas: 2 } }),
+    claim("data"),
+  );
+  api.run();
+  t.match(
+    (await annotate(api, spec.volumeName, { "skein/copies": "2" })).warnings,
+    /stops its pods once/,
+  );
+  t.same(counts(api), [2]);
+  t.match(
+    (await annotate(api, spec.volumeName, { "skein/copies": null })).warnings,
+    /standbys are deleted/,
+  );
+  t.same(counts(api), []);
+});
+
+t.test("protection that cannot work is refused with its path", async (t) => {
+  await using api = await start();
+  const metadata = { name: "a", annotations: { "skein/copies": "2" } };
+  for (const [field, object] of [
+    ["parameters.copies", withParameters({ copies: "9" })],
+    ["parameters.copies", withParameters({ every: "9s" })],
+    [
+      "parameters.copies",
+      withParameters({ copies: "2", driver: "a" }, { provisioner: "skein/plugin" }),
+    ],
+    ["parameters.copys", withParameters({ copys: "2" })],
+    ["parameters.every", withParameters({ copies: "2", every: "0" })],
+    ["parameters.maxLoss", withParameters({ copies: "2", maxLoss: "5s" })],
+    ["parameters.snapshots", withParameters({ snapshots: "yearly=1" })],
+    [
+      "parameters.backupTo",
+      withParameters({ ...backup, backupTo: "s3:https://a:b@example.com/c" }),
+    ],
+    ["parameters.backupSecret", withParameters({ ...backup, backupSecret: "other" })],
+    ["parameters.backupCron", withParameters({ ...backup, backupCron: "often" })],
+    ["metadata.annotations", { ...localVolume("a", "n1"), metadata }],
+    ["metadata.annotations[skein/copies]", { ...claim("a"), metadata }],
+  ] as const)
+    t.equal((await api.tryApply(object)).body.details?.causes[0].field, field);
+});
+
+t.test("a claim gets a warning only if no node can have its pool", async (t) => {
+  await using api = await start();
+  await api.apply(withParameters({ copies: "2" }), statefulSet("db", {}, safe));
+  const { state, observations } = api.cluster;
+  const warningsWith = (supporter: string) => {
+    const reports = observations.reports.entries().map(([id, report]) => {
+      const unsupported = id === supporter ? undefined : "Install btrfs-progs.";
+      const replication = { unsupported, freeBytes: 2 ** 40, pools: [] };
+      return [id, { ...report, replication }] as const;
+    });
+    return listClaimWarnings({
+      state,
+      observations: { ...observations, reports: new Map(reports) },
+    });
+  };
+  t.same(warningsWith("n2"), []);
+  matchWhole(t, warningsWith(""), [
+    { claim: { name: "data-db-0" }, reason: "ProvisioningFailed", detail: /n1: .*btrfs-progs/ },
+  ]);
+});
