@@ -73,7 +73,9 @@ export function findPromotable(snapshots: readonly Snapshot[], group: VolumeGrou
 export function chooseBase(common: readonly Snapshot[], snapshot: Snapshot, group: VolumeGroup) {
   const ancestors = common.filter((each) => isAncestor(group, each));
   const earlier = ancestors.findLast((each) => compareSnapshots(each, snapshot) < 0);
-  return earlier ?? ancestors[0] ?? common.at(-1);
+  const later = ancestors.find((each) => compareSnapshots(each, snapshot) > 0);
+  if (earlier === undefined || later === undefined) return earlier ?? later ?? common.at(-1);
+  return later.atMs - snapshot.atMs < snapshot.atMs - earlier.atMs ? later : earlier;
 }
 
 /** How long a standby stays in sync without a measured lag, after a restart or a new epoch. */

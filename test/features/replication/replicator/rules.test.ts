@@ -1,7 +1,7 @@
 import t from "tap";
 import type { Snapshot } from "../../../../src/features/replication/pool.ts";
 import { planRetention } from "../../../../src/features/replication/replicator/retention.ts";
-import { planInSync } from "../../../../src/features/replication/replicator/rules.ts";
+import { chooseBase, planInSync } from "../../../../src/features/replication/replicator/rules.ts";
 import { n2, PlannedCluster } from "../planner/planned-cluster.ts";
 
 const { group } = new PlannedCluster().protect();
@@ -50,6 +50,15 @@ t.test("a jump of the clock neither erases the history nor stops pruning", async
     t.ok(kept.length < 25);
   }
 });
+
+t.test(
+  "a transfer starts from the nearest common snapshot, which may be a later one",
+  async (t) => {
+    const at = (atMs: number) => ({ epoch: 1, sequence: atMs, atMs, uuid: `${atMs}`, volumes: [] });
+    const bases = [5, 20, 80, 95].map((ms) => chooseBase([at(10), at(90)], at(ms), group)?.atMs);
+    t.same(bases, [10, 10, 90, 90]);
+  },
+);
 
 t.test("a standby enters the in-sync set at half the lag at which it leaves", async (t) => {
   const plan = (inSync: (typeof n2)[]) =>
