@@ -432,6 +432,8 @@ const mayImport = {
     "features/secrets",
     "features/file-sync",
     "features/images",
+    "features/volumes",
+    "features/backups",
   ],
   "ui/model": ["lib", "model/reasons", "api/contract", "api/client"],
   "ui/tui": ["lib", "api/contract", "api/client", "ui/model"],
@@ -573,6 +575,7 @@ const mayImport = {
     "features/secrets",
     "features/images",
     "features/services",
+    "features/backups",
   ],
   "cli/install": [
     "features/replication",

@@ -62,6 +62,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     startReplicationApi(context, { facts, pools: started.pools }),
     logs,
   ]);
+  started.attachBackup(handlers);
   const debugging = startDebugging(context, handlers);
   const kubernetes = startKubernetes(context, {
     ...started.forKubernetes,

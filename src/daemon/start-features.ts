@@ -1,8 +1,10 @@
 import { bindHandlers } from "../api/server/handler.ts";
 import { startScaling } from "../features/autoscale/io/start-scaling.ts";
+import type { BackupDeps } from "../features/backups/io/backup-deps.ts";
 import { startBackups } from "../features/backups/io/start-backups.ts";
 import { serveStorageSupport } from "../features/backups/io/storage-support.ts";
 import { startCertificates } from "../features/certificates/io/start-certificates.ts";
+import { startClusterBackup } from "../features/cluster-backup/io/start-cluster-backup.ts";
 import { discoveryWarnings } from "../features/diagnostics/network/io/start-network-diagnostics.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
 import { recordIncident, recordObservations } from "../features/events/io/start-events.ts";
@@ -43,7 +45,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
   const replication = startReplication(context);
-  const { images, volumes, workload, forKubernetes } = startWorkloadFeatures(
+  const { images, volumes, clusterBackup, workload, forKubernetes } = startWorkloadFeatures(
     context,
     events,
     replication,
@@ -93,6 +95,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     portProblems: routes.problems,
     discoverOwners: volumes.discoverOwners,
     pools: replication.pools,
+    attachBackup: clusterBackup.attach,
     pinImage: images.pin,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
     forKubernetes,
@@ -111,19 +114,22 @@ function startWorkloadFeatures(
   const certificates = startCertificates(context, secrets);
   const fileSync = startFileSync(context, events);
   const volumes = startVolumes(context, events, { beforeFilling: fileSync.beforeFilling, pools });
-  const backups = context.resources.use(
-    startBackups({
-      ...volumes.context,
-      local: volumes.local,
-      fillVolume: volumes.fillVolume,
-      readSecret: (name, options) => secrets.open({ kind: "secret", name }, options),
-      voters: () => context.raft.status.get().voters,
-    }),
-  );
+  const backupDeps: BackupDeps = {
+    ...volumes.context,
+    local: volumes.local,
+    fillVolume: volumes.fillVolume,
+    readSecret: (name, options) => secrets.open({ kind: "secret", name }, options),
+    voters: () => context.raft.status.get().voters,
+  };
+  const backups = context.resources.use(startBackups(backupDeps));
   const registries = startRegistries(context, secrets.open, (set, options) =>
     secrets.valueSets.open(set, options),
   );
   const images = startImages(context, registries);
+  const clusterBackup = startClusterBackup(context, {
+    ...backupDeps,
+    exportImage: images.exportImage,
+  });
   const apiCertificate = openApiCertificate(context);
   const values = {
     valueSets: secrets.valueSets,
@@ -146,6 +152,7 @@ function startWorkloadFeatures(
     secrets,
     { prestart: reserveHttpPort(context), sandboxPrestart: reserveHttpPort(context) },
     certificates,
+    clusterBackup,
     registries,
     // Last, so that a task that cannot start here binds no storage to this node.
     startPodInputs(context, values, binding.prestart),
@@ -157,5 +164,5 @@ function startWorkloadFeatures(
     },
     { handlers: bindHandlers(blobHandlers, context.content) },
   ]);
-  return { images, volumes, workload, forKubernetes: { ...values, apiCertificate } };
+  return { images, volumes, clusterBackup, workload, forKubernetes: { ...values, apiCertificate } };
 }

@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import type { routes as backup } from "./cluster/backup.ts";
 import type { routes as cluster } from "./cluster/cluster.ts";
+import type { routes as clusterBackup } from "./cluster/cluster-backup.ts";
 import type { routes as nodes } from "./cluster/nodes.ts";
 import type { routes as objectBackup } from "./cluster/object-backup.ts";
 import type { routes as offlineQueue } from "./cluster/offline-queue.ts";
@@ -52,6 +53,7 @@ type Resources = {
   certificateBackup: typeof certificateBackup;
   certificates: typeof certificates;
   cluster: typeof cluster;
+  clusterBackup: typeof clusterBackup;
   connectivity: typeof connectivity;
   debug: typeof debug;
   doctor: typeof doctor;

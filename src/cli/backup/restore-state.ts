@@ -30,17 +30,17 @@ export async function prepareRestore(
   );
   const { services } = values;
   const batches = splitIntoBatches(services);
-  const jobs: string[] = [];
-  for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
+  const checks = await Array.fromAsync(batches, (batch) => checkServices(session, batch));
+  const jobs = checks.flatMap((each) => each.jobs);
   const objects = await prepareObjectRestore(session, content, seed);
   const quotas = await findMissingQuotas(session, content);
   const owners = await prepareOwnerRestore(session, content.owners);
   // A backup cannot tell whether the results of a job survived in its volume.
   if (jobs.length > 0) session.note(`These jobs run again: ${jobs.join(", ")}\n`);
-  const store = async () => {
+  const store = async (options?: { readonly loadsData: boolean }) => {
     await files.store();
     await values.store();
-    await restoreStorageRecords(session, content);
+    await restoreStorageRecords(session, content, options);
     const changes: Change[] = [];
     for (const batch of batches) {
       const { client, signal } = session;
@@ -65,20 +65,17 @@ export async function prepareRestore(
       );
     return changes.filter((change) => !isOldJob(change));
   };
-  return { store };
+  return { store, notices: checks.flatMap((each) => each.notices) };
 }
 
 /**
- * Dry-runs the services and returns the jobs that would start immediately.
+ * Dry-runs the services and returns their warnings and the jobs that would start immediately.
  *
  * @throws CliError if a service exists with a different spec
  */
-async function checkServices(
-  { client, signal }: Session,
-  services: readonly ServiceSpec[],
-): Promise<readonly string[]> {
+async function checkServices({ client, signal }: Session, services: readonly ServiceSpec[]) {
   const body = { services: [...services], dryRun: true };
-  const { changes } = await client.call("applyServices", { body, signal });
+  const { changes, notices = [] } = await client.call("applyServices", { body, signal });
   const other = changes.find(({ action }) => action === "update");
   if (other !== undefined) {
     const key = `${other.namespace}/${other.name}`;
@@ -90,10 +87,11 @@ async function checkServices(
   const nameOf = (service: { readonly namespace: string; readonly name: string }) =>
     `${service.namespace}/${service.name}`;
   const created = new Set(changes.filter(({ action }) => action === "create").map(nameOf));
-  return services
+  const jobs = services
     .filter(isImmediateJob)
     .map(nameOf)
     .filter((name) => created.has(name));
+  return { jobs, notices };
 }
 
 function isImmediateJob({ mode, schedule, isStopped }: ServiceSpec): boolean {

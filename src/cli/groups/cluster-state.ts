@@ -1,9 +1,12 @@
 import type { Command } from "commander";
 import { clientAction, clusterWideAction } from "../command-action.ts";
+import { CliError } from "../session/cli-error.ts";
 import { optionalString, yesFlag } from "./arguments.ts";
 
 const load = {
   backup: () => import("../commands/cluster/backup.ts"),
+  offSite: () => import("../commands/cluster/off-site-backup.ts"),
+  rebuild: () => import("../commands/cluster/rebuild.ts"),
   recover: () => import("../commands/cluster/recover.ts"),
   voters: () => import("../commands/cluster/voters.ts"),
 };
@@ -22,31 +25,8 @@ export function addClusterStateCommands(program: Command): void {
       .argument("[COUNT]", "1, 3, 5 or 7"),
     async (session, [count]) => (await load.voters()).voters(session, optionalString(count)),
   );
-  clientAction(
-    program
-      .command("backup")
-      .description("save the cluster's desired state to a file")
-      .argument("<FILE>", "- for standard output")
-      .option(...passphrase),
-    async (session, [file], options) => {
-      // Only warn: an existing scheduled backup must not start failing because of this flag.
-      if (options.namespace !== undefined)
-        session.note(
-          "warning: a backup covers all namespaces; -n has no effect on it, so leave it out\n",
-        );
-      await (await load.backup()).backup(session, String(file), options);
-    },
-  );
-  clusterWideAction(
-    program
-      .command("restore")
-      .description("restore a backup into this cluster")
-      .argument("<FILE>")
-      .option(...passphrase)
-      .option("-d, --detach", "return when it is accepted"),
-    async (session, [file], options) =>
-      (await load.backup()).restore(session, String(file), options),
-  );
+  addBackup(program);
+  addRestore(program);
   clientAction(
     program
       .command("recover")
@@ -54,5 +34,74 @@ export function addClusterStateCommands(program: Command): void {
       .description("continue with the surviving nodes after a permanent loss of quorum")
       .option(...yesFlag),
     async (session, _, options) => (await load.recover()).recover(session, options),
+  );
+}
+
+function addBackup(program: Command): void {
+  clientAction(
+    program
+      .command("backup")
+      .description("save the cluster's desired state to a file or off-site")
+      .argument("[FILE]", "- for standard output")
+      .option(...passphrase)
+      .option("--to <URL>", "back up on a schedule to this repository: s3:…, sftp:… or a directory")
+      .option("--secret <NAME>", "the secret with the repository's password and credentials")
+      .option("--cron <SCHEDULE>", "when to back up, besides after changes; @hourly at first")
+      .option("--timezone <ZONE>", "the time zone of the schedule; UTC at first")
+      .option("--keep <DURATION>", "how long to keep backups; 30d at first")
+      .option("--now", "take an off-site backup now")
+      .option("--status", "show the off-site backup")
+      .option("--resume", "resume all off-site backups in a restored cluster")
+      .option("--off", "turn the off-site backup of the state off"),
+    async (session, [file], options) => {
+      const { to, secret, cron, timezone, keep, now, status, resume, off } = options;
+      const modes = [file, to ?? secret ?? cron ?? timezone ?? keep, now, status, resume, off];
+      if (
+        modes.filter((each) => each !== undefined).length !== 1 ||
+        (options.passphraseFile && !file)
+      )
+        throw new CliError(
+          "usage",
+          "backup needs exactly one of FILE, --to with its settings, --now, --status, --resume and --off. Only FILE takes a passphrase. See: skein backup --help",
+        );
+      // Only warn: an existing scheduled backup must not start failing because of this flag.
+      if (options.namespace !== undefined)
+        session.note(
+          "warning: a backup covers all namespaces; -n has no effect on it, so leave it out\n",
+        );
+      if (file === undefined) await (await load.offSite()).offSiteBackup(session, options);
+      else await (await load.backup()).backup(session, String(file), options);
+    },
+  );
+}
+
+function addRestore(program: Command): void {
+  clusterWideAction(
+    program
+      .command("restore")
+      .description("restore a backup into this cluster")
+      .argument("[FILE]")
+      .option(...passphrase)
+      .option("--from <URL>", "rebuild services, secrets and data from this backup repository")
+      .option("--secret-file <FILE>", "the repository's secret; - for standard input")
+      .option("--at <TIME>", "use the last backups until this time")
+      .option("--cluster <ID>", "the id or name of the cluster, if the repository has several")
+      .option("--dry-run", "only check, and show the backups that --from would use")
+      .option("--force", "continue although some services cannot be rebuilt")
+      .option("-d, --detach", "return when it is accepted; with --from, when the data is restored"),
+    async (session, [file], options) => {
+      const { from, secretFile, at, cluster, dryRun, force, passphraseFile } = options;
+      if (from !== undefined && (file ?? passphraseFile) === undefined)
+        return await (await load.rebuild()).rebuild(session, options);
+      if (
+        file !== undefined &&
+        (from ?? secretFile ?? at ?? cluster ?? dryRun ?? force) === undefined
+      )
+        return await (await load.backup()).restore(session, String(file), options);
+      throw new CliError(
+        "usage",
+        "restore needs either FILE, which takes only --passphrase-file and --detach, or --from URL with --secret-file. See: skein restore --help",
+      );
+    },
   );
 }

@@ -59,7 +59,7 @@ function parseLines(text: string, invalid: (problem: string) => Error): Credenti
 }
 
 /** Without keys, restic and ssh would look for the credentials of the host or its cloud instance. */
-function requiredKeys(address: string): readonly Key[] {
+export function requiredKeys(address: string): readonly Key[] {
   if (address.startsWith("s3:"))
     return ["RESTIC_PASSWORD", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
   if (address.startsWith("sftp:")) return ["RESTIC_PASSWORD", "SSH_PRIVATE_KEY", "SSH_HOST_KEY"];

@@ -65,6 +65,10 @@ export const warningCodes = {
   firewall_failed: "The firewall or its hook cannot be updated.",
   firewall_stale: "Firewall rules of a former data directory remain.",
   export_failed: "A scheduled export of a volume failed.",
+  cluster_backup_failed:
+    "The off-site backup of the cluster's state has failed, or is incomplete or overdue.",
+  cluster_backup_off: "Volumes are backed up off-site, but the cluster's state is not.",
+  backups_paused: "A restored cluster takes no off-site backups until an admin resumes them.",
   certificate_failed: "A host name has no valid certificate, or its renewal fails.",
   issuer_differs: "Daemons are configured with different certificate issuers.",
   changes_queued: "Changes wait on the node for a quorum or a decision.",

@@ -110,6 +110,8 @@ const publicWarnings: ReadonlySet<NodeWarning["reason"]> = new Set([
   "firewall_stale",
   "certificate_failed",
   "issuer_differs",
+  "cluster_backup_off",
+  "backups_paused",
   "changes_queued",
   "queue_unreadable",
 ]);

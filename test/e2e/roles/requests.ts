@@ -265,6 +265,8 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   backupHttps: "admin",
   restoreHttps: "admin",
   backup: { role: "deploy", unscoped: {} },
+  getClusterBackup: "admin",
+  updateClusterBackup: "admin",
   restoreStorage: "admin",
   backupObjects: "admin",
   restoreObjects: "admin",

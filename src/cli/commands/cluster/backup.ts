@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { serializeBackup } from "../../../features/cluster-backup/io/state/backup-format.ts";
 import type { SavedObjects } from "../../../features/cluster-backup/io/state/backup-objects.ts";
 import type { SavedValues } from "../../../features/cluster-backup/io/state/backup-secrets.ts";
+import { saveBlobs } from "../../../features/cluster-backup/io/state/backup-synced-files.ts";
 import { collectBackup } from "../../../features/cluster-backup/io/state/collect-backup.ts";
 import { deriveSeed } from "../../../features/cluster-backup/io/state/restore-secrets.ts";
 import { escapeControls } from "../../../lib/escape-controls.ts";
@@ -23,7 +24,8 @@ export async function backup(
   file: string,
   flags: PassphraseFlags = {},
 ): Promise<void> {
-  const content = await collectBackup(session, await createLock(session, flags));
+  const state = await collectBackup(session, await createLock(session, flags));
+  const content = { ...state, ...(await saveBlobs(session, state.services)) };
   if (!content.isConfirmed) {
     session.note(
       "degraded: no quorum; the backup has this node's copy of the state, which may be stale\n",

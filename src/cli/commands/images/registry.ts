@@ -1,6 +1,5 @@
 // Implements `skein registry`, which manages the cluster's registry credentials.
 
-import { createInterface } from "node:readline/promises";
 import { findDockerLogin } from "../../../features/images/io/deploy/docker-logins.ts";
 import { storeLogin } from "../../../features/images/io/deploy/store-login.ts";
 import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
@@ -12,6 +11,7 @@ import {
 } from "../../../model/spec/images/registry-login.ts";
 import { maxValueBytes } from "../../../model/spec/storage/stored-value-spec.ts";
 import { formatAge, formatTable } from "../../output/table.ts";
+import { askHidden } from "../../session/ask-hidden.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { type Session, show } from "../../session/session.ts";
 
@@ -77,7 +77,7 @@ async function readLogin(
   const limit = { what: "the password", maxBytes: maxValueBytes.login };
   const typed = passwordStdin
     ? await readSecretFile(session, "-", limit)
-    : await askPassword(session);
+    : await askHidden(session, "Password: ", "Login cancelled. Nothing is stored.");
   const password = typed.toString().replace(/\r?\n$/, "");
   if (password === "")
     throw new CliError(
@@ -85,16 +85,6 @@ async function readLogin(
       "The password is empty. Enter the password or access token for the registry.",
     );
   return { username, password };
-}
-
-async function askPassword({ note, signal }: Session): Promise<string> {
-  // Without an output stream, readline does not echo the input.
-  using lines = createInterface({ input: process.stdin, terminal: true, signal });
-  note("Password: ");
-  const { done, value } = await lines[Symbol.asyncIterator]().next();
-  note("\n");
-  if (done) throw new CliError("interrupted", "Login cancelled. Nothing is stored.");
-  return value;
 }
 
 /** `skein registry ls` */

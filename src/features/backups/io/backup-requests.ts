@@ -8,6 +8,7 @@ import type {
 } from "../../../api/contract/storage/volume-backups.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
 import { type Abortable, codeOf, messageOf } from "../../../lib/index.ts";
+import { pausedMessage } from "../../../model/state/backups/cluster-backup.ts";
 import { backupSpecOf, volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import {
   type ClusterNode,
@@ -44,6 +45,7 @@ export async function* backUpVolume(
       "invalid",
       `No service has \`x-backup\` on a volume ${volume}. Add it, and deploy again.`,
     );
+  if (state.clusterBackup?.isPaused) throw new ApiError("conflict", pausedMessage);
   const only = node === undefined ? undefined : findNode(context, node).id;
   const locations = volumeBackups(state)
     .filter(

@@ -4,9 +4,10 @@ import { type Abortable, isFarAhead } from "../../../lib/index.ts";
 import type { BackupStatus } from "../../../model/state/backups/backup-status.ts";
 import type { VolumeBackup } from "../../../model/state/backups/volume-backups.ts";
 import { BackupError } from "../errors.ts";
+import type { RepositorySnapshot } from "../repository-snapshot.ts";
 import { expiredBackups, parseVolumeBackups, replicaOf } from "../volume-snapshot.ts";
 import type { BackupDeps } from "./backup-deps.ts";
-import { openRepository } from "./open-repository.ts";
+import { openRepository, type RepositoryAccess } from "./open-repository.ts";
 import { toFailure, updateStatus } from "./record-status.ts";
 
 const dayMs = 86_400_000;
@@ -30,7 +31,45 @@ export async function maintainRepository(
   );
   const [first] = members;
   if (first === undefined) return;
-  const repository = await openRepository(deps, first.spec, options);
+  const maintenance: Maintenance = {
+    spec: first.spec,
+    statuses: members.map(({ status }) => status),
+    findExpired: (snapshots) => {
+      const all = parseVolumeBackups(snapshots);
+      return members
+        .flatMap(({ volume, location, status, sinceMs }) =>
+          expiredBackups(all, { ...status, volume, replica: replicaOf(location) }, sinceMs),
+        )
+        .map(({ id }) => id);
+    },
+    record: async (change) => {
+      for (const member of members) await updateStatus(deps, member, change, options);
+    },
+  };
+  const failure = await runMaintenance(deps, maintenance, options);
+  if (failure === undefined) return;
+  const message = `Cannot ${failure.step} the backups of ${first.volume}. ${failure.error}`;
+  deps.recordEvent("BackupMaintenanceFailed", first.volume, message);
+}
+
+type Results = Pick<BackupStatus, "check" | "prune">;
+
+type Maintenance = {
+  readonly spec: RepositoryAccess;
+  readonly statuses: readonly Results[];
+  /** Returns the ids to delete. */
+  readonly findExpired: (all: readonly RepositorySnapshot[]) => readonly string[];
+  readonly record: (change: Results) => Promise<void>;
+};
+
+/** Runs the steps that are due, and returns the one that failed. Throws if the repository is locked. */
+export async function runMaintenance(
+  deps: BackupDeps,
+  { spec, statuses, findExpired, record }: Maintenance,
+  options: Abortable,
+) {
+  const nowMs = deps.clock.now();
+  const repository = await openRepository(deps, spec, options);
   const steps = {
     check: () =>
       repository.check(
@@ -38,22 +77,12 @@ export async function maintainRepository(
         options,
       ),
     prune: async () => {
-      const all = parseVolumeBackups(await repository.snapshots({}, options));
-      const expired = members.flatMap(({ volume, location, status, sinceMs }) =>
-        expiredBackups(all, { ...status, volume, replica: replicaOf(location) }, sinceMs),
-      );
-      await repository.forget(
-        expired.map(({ id }) => id),
-        options,
-      );
+      await repository.forget(findExpired(await repository.snapshots({}, options)), options);
       await repository.prune(options);
     },
   };
-  const record = async (change: Partial<BackupStatus>) => {
-    for (const member of members) await updateStatus(deps, member, change, options);
-  };
   for (const step of ["check", "prune"] as const) {
-    if (!members.some(({ status }) => isDue(status[step], intervalsMs[step], nowMs))) continue;
+    if (!statuses.some((status) => isDue(status[step], intervalsMs[step], nowMs))) continue;
     try {
       await steps[step]();
     } catch (error) {
@@ -63,12 +92,12 @@ export async function maintainRepository(
       const failure = toFailure(deps, error);
       await record({ [isLocked ? "prune" : step]: failure });
       if (isLocked) throw error;
-      const message = `Cannot ${step} the backups of ${first.volume}. ${failure.error}`;
       // In a damaged repository, an expired backup may be the last good one.
-      return deps.recordEvent("BackupMaintenanceFailed", first.volume, message);
+      return { step, error: failure.error };
     }
     await record({ [step]: { atMs: nowMs } });
   }
+  return undefined;
 }
 
 function isDue(last: BackupStatus["check"], intervalMs: number, nowMs: number): boolean {

@@ -15,7 +15,9 @@ export function startBackups(deps: BackupDeps) {
   const { state, self, isSettled, clock, logger } = deps;
   const load = lazy(async () => new (await import("./node-backups.ts")).NodeBackups(deps));
   const hasWork = () =>
-    isSettled.get() && volumeBackups(state.get()).some(({ location }) => location.nodeId === self);
+    isSettled.get() &&
+    !state.get().clusterBackup?.isPaused &&
+    volumeBackups(state.get()).some(({ location }) => location.nodeId === self);
   const controller = startController({
     watch: [filterChanges([state, isSettled], () => mayHaveBackups(state.get()))],
     reconcile: async (pass) => {

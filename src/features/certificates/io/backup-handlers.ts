@@ -1,3 +1,4 @@
+import { X509Certificate } from "node:crypto";
 import type { RouteInput } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
@@ -22,7 +23,7 @@ type Deps = Pick<NodeContext, "state" | "submit"> & {
 };
 
 /**
- * Backs up and restores the TLS state that is hard to recreate: the CA, the ACME account and its
+ * Backs up and restores the TLS state that is hard to recreate: the CA, the ACME account and their
  * certificates.
  */
 export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
@@ -40,7 +41,7 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
       const reseal = (name: SealedName, key: Envelope) =>
         keyService.sealFor(Buffer.from(publicKey, "base64url"), name, key);
       const certificates = [...hosts].flatMap(([host, { record }]) => {
-        if (record.certificate === undefined || !isAcme(record.certificate.source)) return [];
+        if (record.certificate === undefined || !isIssued(record.certificate, authority)) return [];
         const { source, chainPem, sinceMs, key } = record.certificate;
         return { host, source, chainPem, sinceMs, key: reseal(certificateKey(host), key) };
       });
@@ -79,6 +80,18 @@ export const certificateBackupHandlers: Handlers<"certificateBackup", Deps> = {
   },
 };
 
+/** Whether a certificate is from an ACME issuer or from this CA. Any other comes from a secret. */
+function isIssued(
+  { source, chainPem }: { readonly source: string; readonly chainPem: string },
+  authority: { readonly rootPem: string } | undefined,
+): boolean {
+  if (isAcme(source)) return true;
+  return (
+    authority !== undefined &&
+    new X509Certificate(chainPem).verify(new X509Certificate(authority.rootPem).publicKey)
+  );
+}
+
 /** Returns changes that restore each still valid certificate whose host has none. */
 function planHostRestore(
   { state, seal, crypto, clock }: IssuingDeps,
@@ -89,6 +102,7 @@ function planHostRestore(
     const pair = crypto.read(`${saved.chainPem}\n${saved.key}`, host, clock.now());
     if (typeof pair === "string" || record.certificate !== undefined) return [];
     const { chainPem, untilMs, keyPem } = pair;
+    if (!isIssued({ source, chainPem }, state.get().https?.authority)) return [];
     const key = seal(certificateKey(host), keyPem);
     const certificate = { source, chainPem, key, sinceMs, untilMs };
     return { host, seen, record: { certificate, orderedAtMs: [sinceMs] } };

@@ -44,7 +44,16 @@ export function startImages(context: NodeContext, registries: Registries) {
   const ensure = async (image: string, options: Abortable) => {
     await (hasImages ? fetcher.ensure(image, options) : registries.pull(image, options));
   };
-  return { pin, prestart, ensure, warnings, handlers: bindHandlers(imageHandlers, deps) };
+  const exportImage = async (image: string, options: Abortable) =>
+    await (await import("./export-image.ts")).exportImage(deps, image, options);
+  return {
+    exportImage,
+    pin,
+    prestart,
+    ensure,
+    warnings,
+    handlers: bindHandlers(imageHandlers, deps),
+  };
 }
 
 function createDeps(context: NodeContext, registries: Registries): ImageDeps {

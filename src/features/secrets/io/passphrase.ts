@@ -16,6 +16,15 @@ export function derivePassphraseKeys(
   salt: string = randomBytes(16).toString("base64url"),
 ): { readonly lock: PassphraseLock; readonly seed: Uint8Array } {
   const seed = scryptSync(passphrase.normalize("NFC"), Buffer.from(salt, "base64url"), 32, cost);
+  return keysFromSeed(seed, salt);
+}
+
+/** A random key pair, for a backup that is encrypted as a whole and so can contain its seed. */
+export function generateBackupKeys() {
+  return keysFromSeed(randomBytes(32), "");
+}
+
+function keysFromSeed(seed: Buffer, salt: string) {
   const key = Buffer.concat([privatePrefix, seed]);
   const { x = "" } = createPrivateKey({ key, format: "der", type: "pkcs8" }).export({
     format: "jwk",

@@ -4,6 +4,9 @@ import { z } from "zod";
 import { backupSpec } from "../../spec/storage/protection-spec.ts";
 import { backupStatusSchema, maxBackupErrorLength } from "./backup-status.ts";
 
+export const pausedMessage =
+  "Backups are paused since this cluster was restored. Resume them: skein backup --resume";
+
 const statusSchema = backupStatusSchema.extend({
   /** The log index at which the last attempt began. */
   index: z.int(),

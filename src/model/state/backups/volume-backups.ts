@@ -40,7 +40,7 @@ export function mayHaveBackups(state: ClusterState): boolean {
   );
 }
 
-function mountsWithBackup(state: ClusterState) {
+export function mountsWithBackup(state: ClusterState) {
   if (!mayHaveBackups(state)) return [];
   return allStorageMounts(state).flatMap((mount) => {
     const service = state.services.get(mount.service);

@@ -1,7 +1,11 @@
 // Applies changes to the off-site backup of the cluster's state.
 
 import { type ApplyResult, accepted, rejected } from "../apply-result.ts";
-import type { ClusterBackup, ClusterBackupCommand } from "../backups/cluster-backup.ts";
+import {
+  type ClusterBackup,
+  type ClusterBackupCommand,
+  pausedMessage,
+} from "../backups/cluster-backup.ts";
 import { volumeBackups } from "../backups/volume-backups.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findValueVersion } from "../secrets/stored-values.ts";
@@ -24,12 +28,7 @@ export function updateClusterBackup(
           "conflict",
           "The cluster's state has no off-site backup. Turn it on: skein backup --to URL --secret NAME",
         );
-      if (isPaused)
-        return rejected(
-          state,
-          "conflict",
-          "Backups are paused since this cluster was restored. Resume them: skein backup --resume",
-        );
+      if (isPaused) return rejected(state, "conflict", pausedMessage);
       return store(state, { ...current, requestedIndex: state.index });
     case "record":
       if (

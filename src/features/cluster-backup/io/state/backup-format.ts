@@ -9,6 +9,7 @@ import { formatBytes } from "../../../../lib/units.ts";
 import { findNewerSetting } from "../../../../model/spec/index.ts";
 import { type ServiceSpec, serviceSpecSchema } from "../../../../model/spec/service-spec.ts";
 import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
+import { backupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { ownershipSchema } from "../../../../model/state/admission/owner-commands.ts";
 import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
@@ -29,6 +30,14 @@ const fileSchema = z.object({
   skeinBackup: z.int().positive(),
   checksum: z.string(),
 });
+/** Only in a backup repository, which encrypts the whole document. */
+const offSiteSchema = z.object({
+  /** The private key of `lock`, in base64url. */
+  seed: z.string(),
+  spec: backupSpec,
+  /** The backup settings of volumes, by the name of their storage record. */
+  volumes: z.record(z.string(), backupSpec),
+});
 const contentSchema = savedValuesSchema.extend({
   ...savedBlobsSchema.shape,
   ...savedObjectsSchema.shape,
@@ -37,6 +46,7 @@ const contentSchema = savedValuesSchema.extend({
   quotas: z.record(z.string(), quotaSchema).default({}),
   storage: z.array(storageRecordSchema).optional(),
   groups: z.array(volumeGroupSchema).optional(),
+  offSite: offSiteSchema.optional(),
   owners: z.array(ownershipSchema).optional(),
 });
 
@@ -54,12 +64,15 @@ export function isRestorable({ removedAtEnd, template }: ServiceSpec): boolean {
 }
 
 /** Serializes a backup and appends its checksum. */
-export function serializeBackup(backup: Backup & SavedValues & SavedBlobs & SavedObjects): string {
-  const { clusterId, index, takenAt, services, maxVoters, quotas } = backup;
+export function serializeBackup(
+  backup: Backup & SavedValues & SavedBlobs & SavedObjects & Pick<BackupContent, "offSite">,
+): string {
+  const { clusterId, index, takenAt, services, maxVoters, quotas, offSite } = backup;
   const { values, lock, pieces, https, owners, storage, groups, objects, objectBlobs } = backup;
   // Use the oldest format that fits, so that older versions can restore the file.
   const fitsFormat2 = values === undefined && findNewerSetting(services) === undefined;
-  const needsFormat4 = (objects ?? groups) !== undefined || services.some(hasProtectedVolume);
+  const needsFormat4 =
+    (objects ?? groups ?? offSite) !== undefined || services.some(hasProtectedVolume);
   const header = {
     skeinBackup: needsFormat4 ? newestFormat : fitsFormat2 ? 2 : 3,
     clusterId,
@@ -80,6 +93,7 @@ export function serializeBackup(backup: Backup & SavedValues & SavedBlobs & Save
     groups,
     objects,
     objectBlobs,
+    offSite,
   };
   const text = `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
   if (Buffer.byteLength(text) <= maxFileBytes) return text;

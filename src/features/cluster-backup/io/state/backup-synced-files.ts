@@ -87,7 +87,7 @@ export async function restoreBlobs(
   await context.client.call("spreadContent", { body: { pieces: blobs }, signal: context.signal });
 }
 
-function collectBlobs({ template }: ServiceSpec): BlobRef[] {
+export function collectBlobs({ template }: ServiceSpec): BlobRef[] {
   const all = mountsOf(template).flatMap(({ delivery }) => delivery?.pieces ?? []);
   return [...new Map(all.map((blob) => [blob.digest, blob])).values()];
 }

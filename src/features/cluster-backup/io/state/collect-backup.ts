@@ -2,10 +2,12 @@ import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
 import { isRestorable } from "./backup-format.ts";
 import { saveObjects } from "./backup-objects.ts";
 import { saveStoredValues } from "./backup-secrets.ts";
-import { saveBlobs } from "./backup-synced-files.ts";
 import type { BackupContext } from "./context.ts";
 
-/** Collects the desired state. Secrets and keys are sealed for `lock`, or left out without one. */
+/**
+ * Collects the desired state, without images and synced files. Secrets and keys are sealed for
+ * `lock`, or left out without one.
+ */
 export async function collectBackup(context: BackupContext, lock: PassphraseLock | undefined) {
   const committed = await context.client.call("backup", { signal: context.signal });
   const services = committed.services.filter(isRestorable);
@@ -14,6 +16,5 @@ export async function collectBackup(context: BackupContext, lock: PassphraseLock
     services,
     ...(committed.hasObjects && (await saveObjects(context, lock))),
     ...(await saveStoredValues(context, services, lock)),
-    ...(await saveBlobs(context, services)),
   };
 }

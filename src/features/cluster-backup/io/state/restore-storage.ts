@@ -5,10 +5,14 @@ import type { RestoreContext } from "./context.ts";
 
 const batchSize = 200;
 
-/** Restores the storage records. Call it before the services, so that none starts without its data. */
+/**
+ * Restores the storage records. Call it before the services, so that none starts without its data.
+ * With `loadsData`, the caller depends on the records, and reports the missing data itself.
+ */
 export async function restoreStorageRecords(
   { client, signal, note }: RestoreContext,
   { storage, groups = [], services }: Pick<BackupContent, "storage" | "groups" | "services">,
+  { loadsData = false } = {},
 ): Promise<void> {
   const warnUnrecorded = (cause: string) =>
     note(
@@ -25,11 +29,12 @@ export async function restoreStorageRecords(
       const records = storage.slice(at, at + batchSize);
       const body = withGroups(records, { storage, groups });
       const { unconfirmed } = await client.call("restoreStorage", { body, signal });
-      for (const each of unconfirmed) note(describeWait(each));
+      if (!loadsData) for (const each of unconfirmed) note(describeWait(each));
     }
   } catch (error) {
     // An older daemon, a cluster that is not fully upgraded, or a token that is not an admin's.
-    if (!["not_found", "conflict", "forbidden"].includes(codeOf(error) ?? "")) throw error;
+    if (loadsData || !["not_found", "conflict", "forbidden"].includes(codeOf(error) ?? ""))
+      throw error;
     warnUnrecorded(messageOf(error));
   }
 }
@@ -49,8 +54,12 @@ function withGroups(
 }
 
 function describeWait({ name, message }: { readonly name: string; readonly message: string }) {
+  return `warning: ${message}. Services that use it wait for that node, or for one of these:\n${describeRemedies(name)}`;
+}
+
+/** The ways to continue without the recorded data, one per line. */
+export function describeRemedies(name: string): string {
   return [
-    `warning: ${message}. Services that use it wait for that node, or for one of these:\n`,
     `  To use the copy on a node: skein volume adopt ${name} --node NODE\n`,
     name.includes("/") ? "" : `  To load an export: skein volume import ${name} FILE\n`,
     `  To start empty: skein volume reset ${name}\n`,

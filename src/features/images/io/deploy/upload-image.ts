@@ -5,6 +5,7 @@ import type { LocalImageInfo } from "../../../../agent/runtime/image-store.ts";
 import { type DeployContext, DeployError } from "../../../../api/client/deploy-context.ts";
 import { codeOf } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
+import type { ImageManifest } from "../../../../model/spec/image-manifest.ts";
 import { pinByContent, withoutPin } from "../../../../model/spec/index.ts";
 import { openFileBlobStore } from "../../../../transport/blobs/io/file-store.ts";
 import { readImageArchive } from "../archive.ts";
@@ -29,19 +30,27 @@ export async function uploadImage(
         "The daemon is too old to accept images. Upgrade all nodes first.",
       );
     });
-  if (!isThere) await upload(context, image, id);
+  if (!isThere)
+    await uploadImageArchive(context, image, (parse) =>
+      readDocker(context, ["image", "save", id], parse),
+    );
   return notices;
 }
 
-async function upload(context: DeployContext, image: string, id: string): Promise<void> {
+type ParseArchive = (archive: AsyncIterable<Uint8Array>) => Promise<ImageManifest>;
+
+/** Uploads the layers of a `docker save` archive that the connected node lacks, and loads it. */
+export async function uploadImageArchive(
+  context: DeployContext,
+  image: string,
+  read: (parse: ParseArchive) => Promise<ImageManifest>,
+): Promise<void> {
   const { client, signal, now } = context;
   const report = (text: string) => context.note(`${withoutPin(image)}: ${text}\n`);
   report("packing for upload");
   await using directory = await mkdtempDisposable(join(tmpdir(), "skein-image-"));
   const blobs = await openFileBlobStore(directory.path);
-  const manifest = await readDocker(context, ["image", "save", id], (archive) =>
-    readImageArchive(archive, blobs, { signal }),
-  );
+  const manifest = await read((archive) => readImageArchive(archive, blobs, { signal }));
   const load = async () =>
     (await client.call("loadImage", { body: { image, parcel: manifest }, signal })).missing;
   const missing = await load();

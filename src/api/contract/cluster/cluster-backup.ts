@@ -1,0 +1,37 @@
+// API contract for the off-site backup of the cluster's state.
+
+import { z } from "zod";
+import { backupSpec } from "../../../model/spec/storage/protection-spec.ts";
+import {
+  clusterBackupSchema,
+  restorePointSchema,
+} from "../../../model/state/backups/cluster-backup.ts";
+import type { RouteContracts } from "../route-contract.ts";
+
+const view = clusterBackupSchema
+  .omit({ requestedIndex: true })
+  .extend({ warnings: z.array(z.string()) });
+const spec = backupSpec.omit({ stops: true });
+
+export const routes = {
+  getClusterBackup: {
+    method: "GET",
+    path: "/v1/backup/off-site",
+    summary: "Get the settings and status of the off-site backup of the cluster's state",
+    response: view,
+  },
+  updateClusterBackup: {
+    method: "POST",
+    path: "/v1/backup/off-site",
+    summary:
+      "Configure, run or resume that backup and wait for it; or pause all backups for a restore",
+    body: z.discriminatedUnion("kind", [
+      /** Without `spec`, it turns the backup off. Settings whose first backup fails are undone. */
+      z.strictObject({ kind: z.literal("configure"), spec: spec.optional() }),
+      z.strictObject({ kind: z.literal("request") }),
+      z.strictObject({ kind: z.literal("restore"), from: restorePointSchema, spec }),
+      z.strictObject({ kind: z.literal("resume") }),
+    ]),
+    response: view,
+  },
+} as const satisfies RouteContracts;

@@ -1,0 +1,64 @@
+// Implements `skein backup` without a file: the scheduled off-site backup of the cluster's state.
+
+import type { RouteInput, RouteResponse } from "../../../api/contract/routes.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
+import { durationLiteral } from "../../../lib/units.ts";
+import { defaultBackup } from "../../../model/spec/storage/protection.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
+import { type Session, show } from "../../session/session.ts";
+
+type View = RouteResponse<"getClusterBackup">;
+type Flags = Partial<
+  Record<"to" | "secret" | "cron" | "timezone" | "keep", string> &
+    Record<"now" | "status" | "resume" | "off", boolean>
+>;
+
+export async function offSiteBackup(session: Session, flags: Flags): Promise<void> {
+  const { client, signal, note } = session;
+  const before = await client.call("getClusterBackup", { signal });
+  if (!flags.status && !flags.off && session.ask) note("Waiting for the leader's backup...\n");
+  const view = flags.status
+    ? before
+    : await client.call("updateClusterBackup", { body: toChange(flags, before), signal });
+  show(session, view, formatView);
+  for (const warning of view.warnings) note(`warning: ${warning}\n`);
+  if (flags.to)
+    note("Keep the address and the secret outside this cluster: a restore needs both.\n");
+  if (flags.off && before.spec) note(`The existing backups stay in ${before.spec.repository}.\n`);
+  if (flags.resume && before.isPaused) note("Backups of volumes resume on their schedules.\n");
+  if (!flags.status && view.status?.omitted) session.setExitCode(1);
+}
+
+/** A setting that is not given keeps its value. */
+function toChange(flags: Flags, { spec }: View): RouteInput<"updateClusterBackup">["body"] {
+  if (flags.now) return { kind: "request" };
+  if (flags.resume) return { kind: "resume" };
+  if (flags.off) return { kind: "configure" };
+  const base = spec ?? defaultBackup;
+  const {
+    to: repository = spec?.repository,
+    secret = spec?.secret,
+    cron = base.cron,
+    timezone = base.timezone,
+  } = flags;
+  if (!repository || !secret)
+    throw new CliError(
+      "usage",
+      "An off-site backup needs an address and a secret: skein backup --to URL --secret NAME",
+    );
+  const keepMs = flags.keep === undefined ? base.keepMs : parseDurationFlag("--keep", flags.keep);
+  return { kind: "configure", spec: { repository, secret, cron, timezone, keepMs } };
+}
+
+function formatView({ spec, status, isPaused }: View): string {
+  if (spec === undefined) return "The cluster's state has no off-site backup.\n";
+  const last = status?.success;
+  return [
+    `Repository:   ${spec.repository}`,
+    `Secret:       ${spec.secret}`,
+    `Schedule:     ${isPaused ? "paused" : `${spec.cron} (${spec.timezone}), and after changes`}`,
+    `Kept for:     ${durationLiteral(spec.keepMs)}`,
+    `Last backup:  ${last ? `${last.id} of ${formatIsoTime(last.atMs)}` : "none"}\n`,
+  ].join("\n");
+}

@@ -1,0 +1,84 @@
+// API handlers for the off-site backup of the cluster's state. The leader acts on what they commit.
+
+import { ApiError } from "../../api/contract/problem.ts";
+import { commit } from "../../api/server/commit.ts";
+import type { Handlers } from "../../api/server/handler.ts";
+import { whenCell } from "../../lib/index.ts";
+import { durationLiteral } from "../../lib/units.ts";
+import { isTimeZone } from "../../model/spec/cron-time.ts";
+import { nextDueMs, parseCron } from "../../model/spec/index.ts";
+import { findRepositoryProblem, minBackupKeepMs } from "../../model/spec/storage/protection.ts";
+import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
+import { clusterBackupWarnings } from "../../model/state/backups/cluster-backup-warnings.ts";
+import { type ClusterState, storedValueKey, storedValueUsers } from "../../model/state/index.ts";
+import type { NodeContext } from "../../node/context.ts";
+
+type Deps = Pick<NodeContext, "state" | "submit" | "clock">;
+
+export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
+  getClusterBackup: {
+    permission: { role: "admin" },
+    handle: async (_, { state, clock }) => toView(state.get(), clock.now()),
+  },
+  updateClusterBackup: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { state, submit, clock }) => {
+      const { body } = request;
+      const update = (change: typeof body) =>
+        commit(submit, { kind: "update_cluster_backup", change }, request);
+      if ("spec" in body && body.spec) checkSpec(body.spec, clock.now());
+      const earlier = state.get().clusterBackup?.spec;
+      const index = await update(body);
+      const hasEnded = (now: ClusterState) => {
+        const { spec, isPaused, status } = now.clusterBackup ?? {};
+        return (
+          now.index >= index &&
+          (body.kind === "restore" || !spec || isPaused || (status?.index ?? 0) >= index)
+        );
+      };
+      const after = await whenCell(state, hasEnded, request);
+      const { status, requestedIndex } = after.clusterBackup ?? {};
+      if (status?.failure === undefined || status.index < index) return toView(after, clock.now());
+      // A mistyped address must not replace one that works.
+      const isUndone = body.kind === "configure" && requestedIndex === index;
+      if (isUndone) await update({ kind: "configure", ...(earlier && { spec: earlier }) });
+      throw new ApiError(
+        "conflict",
+        `The cluster's state was not backed up${isUndone ? ", so the settings are unchanged" : ""}. ${status.failure.error}`,
+      );
+    },
+  },
+};
+
+function checkSpec({ repository, cron, timezone, keepMs }: BackupSpec, nowMs: number): void {
+  const address = findRepositoryProblem(repository);
+  if (address) throw new ApiError("invalid", `The address ${address.problem}: ${address.remedy}.`);
+  const parsed = parseCron(cron);
+  if (parsed.kind === "invalid")
+    throw new ApiError("invalid", `Invalid schedule "${cron}": ${parsed.message}.`);
+  if (!isTimeZone(timezone))
+    throw new ApiError(
+      "invalid",
+      `Unknown time zone "${timezone}". Write UTC or a name such as Europe/Paris.`,
+    );
+  if (nextDueMs(parsed.cron, timezone, nowMs) === undefined)
+    throw new ApiError("invalid", `The schedule "${cron}" is never due. Check its day and month.`);
+  if (keepMs < minBackupKeepMs)
+    throw new ApiError(
+      "invalid",
+      `Backups cannot be kept for only ${durationLiteral(keepMs)}. Keep them for ${durationLiteral(minBackupKeepMs)} or more.`,
+    );
+}
+
+function toView(state: ClusterState, nowMs: number) {
+  const { requestedIndex: _requested, ...view } = state.clusterBackup ?? {};
+  const warnings = clusterBackupWarnings(state, nowMs).map(({ message }) => message);
+  const key = storedValueKey({ kind: "secret", name: view.spec?.secret ?? "" });
+  const [user] = storedValueUsers(state).get(key) ?? [];
+  if (user)
+    warnings.push(
+      `${user.service} uses the ${key} too, so whoever may deploy it can read the secrets of all namespaces. Give the cluster's backup its own repository and password.`,
+    );
+  return { ...view, warnings };
+}

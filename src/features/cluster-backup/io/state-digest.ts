@@ -1,0 +1,35 @@
+import { createHash } from "node:crypto";
+import type { ClusterState } from "../../../model/state/index.ts";
+import { groupsOf } from "../../../model/state/replication/groups.ts";
+
+/** The parts of the state that {@link digestState} reads. */
+export function backedUpParts(state: ClusterState): readonly unknown[] {
+  const { services, objects, values, https, storage, volumeGroups, quotas } = state;
+  return [services, objects, values, https, storage, volumeGroups, quotas];
+}
+
+/** Changes with whatever deserves a backup before the next scheduled one, such as a deploy. */
+export function digestState(state: ClusterState): string {
+  const digest = createHash("sha256");
+  const add = (...values: readonly unknown[]) => digest.update(JSON.stringify(values));
+  for (const { spec } of state.services.values()) if (!spec.removedAtEnd) add(spec);
+  // Leases and events change all the time.
+  for (const { kind, uid, version } of state.objects?.values() ?? [])
+    if (kind !== "Lease" && kind !== "Event") add(uid, version);
+  for (const [key, { current, versions }] of state.values ?? [])
+    add(key, current, versions.at(-1)?.atMs);
+  for (const [host, { record }] of state.https?.hosts ?? []) add(host, record.certificate?.sinceMs);
+  for (const [name, { locations }] of state.storage ?? [])
+    for (const { slot, nodeId, hasData, backup } of locations)
+      add(
+        name,
+        slot,
+        nodeId,
+        hasData,
+        backup?.lineage,
+        backup?.cluster,
+        backup?.success !== undefined,
+      );
+  for (const { id, epoch } of groupsOf(state).values()) add(id, epoch);
+  return add(...state.quotas).digest("base64url");
+}

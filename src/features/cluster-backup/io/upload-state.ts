@@ -1,0 +1,91 @@
+// Writes one backup of the cluster's state to a repository.
+
+import { type Abortable, CodedError, messageOf } from "../../../lib/index.ts";
+import type { BackupSpec } from "../../../model/spec/storage/protection-spec.ts";
+import { mountsWithBackup } from "../../../model/state/backups/volume-backups.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import { BackupError } from "../../backups/errors.ts";
+import type { Repository } from "../../backups/io/repository.ts";
+import type { ExportedImage } from "../../images/io/export-image.ts";
+import { generateBackupKeys } from "../../secrets/io/passphrase.ts";
+import { clusterHost, parseStateSnapshots, stateTags } from "../snapshots.ts";
+import { type Attachment, listAttachments } from "./attachments.ts";
+import { serializeBackup } from "./state/backup-format.ts";
+import { collectBackup } from "./state/collect-backup.ts";
+import type { BackupContext } from "./state/context.ts";
+
+export type UploadDeps = Pick<NodeContext, "state" | "clock"> &
+  Pick<BackupContext, "client"> & {
+    readonly exportImage: (image: string, options: Abortable) => Promise<ExportedImage>;
+  };
+
+type Deps = UploadDeps & { readonly repository: Repository };
+
+/** Content that no node can provide is listed in `omitted`, so that it does not block the rest. */
+export async function uploadState(deps: Deps, spec: BackupSpec, { signal }: Abortable) {
+  const { repository, client, state, clock } = deps;
+  const omitted: string[] = [];
+  const note = (text: string) => void omitted.push(text.trim());
+  const { lock, seed } = generateBackupKeys();
+  const atMs = clock.now();
+  const before = state.get();
+  const content = await collectBackup({ client, note, signal }, lock);
+  if (!content.isConfirmed)
+    throw new CodedError(
+      "no_quorum",
+      "The cluster has no quorum, so its state may be stale. See: skein status",
+    );
+  const mounts = [before, state.get()].flatMap(mountsWithBackup);
+  const volumes = Object.fromEntries(mounts.map((each) => [each.mount.name, each.spec]));
+  const document = Buffer.from(
+    serializeBackup({ ...content, offSite: { seed: seed.toString("base64url"), spec, volumes } }),
+  );
+
+  const cluster = content.clusterId;
+  const earlier = parseStateSnapshots(
+    await repository.snapshots({ host: clusterHost }, { signal }),
+  );
+  const known = new Map(
+    earlier.flatMap((each) => (each.cluster === cluster ? [...each.attachments] : [])),
+  );
+  const ids: string[] = [];
+  for (const attachment of listAttachments(content)) {
+    try {
+      ids.push(
+        (known.get(attachment.key) ?? (await uploadAttachment(deps, attachment, { signal }))).id,
+      );
+    } catch (error) {
+      if (signal.aborted || error instanceof BackupError) throw error;
+      note(`It lacks ${attachment.label}. ${messageOf(error)}`);
+    }
+  }
+  const name =
+    before.name ?? [...before.nodes.values().take(3)].map((node) => node.name).join(", ");
+  const tags = stateTags({ cluster, name, bytes: document.length }, ids);
+  const written = await repository.write({ host: clusterHost, tags, atMs }, () => [document], {
+    signal,
+  });
+  return { success: { atMs, ...written }, omitted };
+}
+
+async function uploadAttachment(
+  { repository, client, state, clock, exportImage }: Deps,
+  { key, blobs }: Attachment,
+  options: Abortable,
+) {
+  async function* readBlobs() {
+    for (const blob of blobs ?? []) yield* client.download(blob, options);
+  }
+  using image = blobs ? undefined : await exportImage(key, options);
+  const tags = {
+    kind: "attachment",
+    cluster: state.get().clusterId,
+    key,
+    ...(image && { platform: image.platform }),
+  };
+  return await repository.write(
+    { host: clusterHost, tags, atMs: clock.now() },
+    image?.read ?? readBlobs,
+    options,
+  );
+}

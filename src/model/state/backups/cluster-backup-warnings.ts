@@ -1,0 +1,58 @@
+// Says why a cluster could not be rebuilt from its off-site backup.
+
+import type { NodeWarning } from "../../reasons/schemas.ts";
+import { nodeWarning } from "../../reasons/warning.ts";
+import type { ClusterState } from "../cluster-state.ts";
+import { isOverdue } from "./volume-backups.ts";
+
+const paused = nodeWarning(
+  "backups_paused",
+  "all off-site backups are paused, because this cluster was restored from one",
+  {
+    remedy: "If it replaces the original",
+    command: "skein backup --resume",
+  },
+);
+
+const off = nodeWarning(
+  "cluster_backup_off",
+  "volumes are backed up off-site, but the cluster's services, secrets and built images are not",
+  {
+    remedy: "An admin can add them",
+    command: "skein backup --to URL --secret NAME",
+  },
+);
+
+/** The warning for whoever relies on the backups of volumes. */
+export function findBackupGap({
+  clusterBackup,
+}: Pick<ClusterState, "clusterBackup">): NodeWarning | undefined {
+  if (clusterBackup?.isPaused) return paused;
+  return clusterBackup?.spec ? undefined : off;
+}
+
+export function clusterBackupWarnings(
+  { clusterBackup }: ClusterState,
+  nowMs: number,
+): readonly NodeWarning[] {
+  const { spec, status, isPaused } = clusterBackup ?? {};
+  if (isPaused) return [paused];
+  if (spec === undefined || status === undefined) return [];
+  const { failure, omitted, check, prune } = status;
+  const problems = [
+    failure && `has failed. ${failure.error}`,
+    !failure && isOverdue(spec, status, nowMs) && "is overdue",
+    omitted && `is incomplete. ${omitted}`,
+    check?.error && `did not pass its check. ${check.error}`,
+    prune?.error && `was not pruned. ${prune.error}`,
+  ];
+  return problems.flatMap((problem) =>
+    problem
+      ? nodeWarning(
+          "cluster_backup_failed",
+          `the backup of the cluster's state ${problem.replace(/\.$/, "")}`,
+          { remedy: "To try again", command: "skein backup --now" },
+        )
+      : [],
+  );
+}
