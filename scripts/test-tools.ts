@@ -20,8 +20,6 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     "musl-tools": "/usr/bin/musl-gcc",
   },
   full: {
-    postgresql: "/usr/lib/postgresql",
-    sqlite3: "/usr/bin/sqlite3",
     "btrfs-progs": "mkfs.btrfs",
     "docker-compose": "/usr/bin/docker-compose",
     pebble: "/usr/bin/pebble",
@@ -45,6 +43,7 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     nginx: "/usr/sbin/nginx",
     "nghttp2-client": "/usr/bin/h2load",
     "openssh-client": "/usr/bin/ssh",
+    postgresql: "/usr/bin/pg_ctlcluster",
     "postgresql-client": "/usr/bin/psql",
     ufw: "/usr/sbin/ufw",
     zsh: "/usr/bin/zsh",

@@ -7,6 +7,14 @@ shift 2
 hostname "$name"
 mount -t proc proc /proc
 mount -t tmpfs tmpfs /run
+if [ -e "$dir/disk.img" ]; then
+  mkdir -p "$dir/disk"
+  mount -o loop,noinit_itable "$dir/disk.img" "$dir/disk"
+  for folder in docker skein; do
+    mkdir -p "$dir/disk/$folder"
+    mount --bind "$dir/disk/$folder" "$dir/$folder"
+  done
+fi
 mkdir -p /var/lib/skein
 mount --bind "$dir/skein" /var/lib/skein
 # Must precede the engine's start, because the engine caches this file.

@@ -31,6 +31,7 @@ import {
   type TestEngine,
 } from "../../scripts/engines/engines.ts";
 import { skein as ownSkein } from "../../scripts/run.ts";
+import { createDisk, cutPower, whenDetached } from "../disk.ts";
 
 /**
  * Simulated hosts for end-to-end tests. Each has its own network, PID, mount and UTS namespaces, a
@@ -85,6 +86,8 @@ type TestHostsOptions = {
   readonly resolvConf?: string;
   /** Engines by host number. Defaults to the one that the test runs on. */
   readonly engines?: Readonly<Record<number, TestEngine>>;
+  /** Such as `8G`: the daemon and the engine get an ext4 disk, which `kill` leaves unsynced. */
+  readonly diskSize?: string;
   /** Additions to `daemon.json`, by host number. */
   readonly dockerSettings?: Readonly<Record<number, object>>;
 };
@@ -222,6 +225,7 @@ export class TestHosts implements AsyncDisposable {
 
   /** The real path of a host's /var/lib/skein. */
   dataPath(number: number): string {
+    if (this.#options.diskSize) return this.pathOf(number, "/var/lib/skein");
     return join(this.#hostDirectory(number), "skein");
   }
 
@@ -276,7 +280,10 @@ export class TestHosts implements AsyncDisposable {
   /** Simulates power loss: the network goes silent, then all processes die at once. */
   async kill(number: number): Promise<void> {
     ip("-n", this.#namespace(0), "link", "del", `m${number}`);
+    const { diskSize } = this.#options;
+    if (diskSize) cutPower(this.#diskImage(number), this.dataPath(number));
     await this.#destroyInit(number);
+    if (diskSize) await whenDetached(this.#diskImage(number));
     ip("netns", "del", this.#namespace(number));
   }
 
@@ -355,6 +362,10 @@ export class TestHosts implements AsyncDisposable {
     return join(this.#directory, String(number));
   }
 
+  #diskImage(number: number): string {
+    return join(this.#hostDirectory(number), "disk.img");
+  }
+
   #daemonLogFile(number: number): string {
     return join(this.#hostDirectory(number), "daemon.log");
   }
@@ -373,6 +384,8 @@ export class TestHosts implements AsyncDisposable {
     for (const folder of ["etc", "docker", "skein"]) {
       mkdirSync(join(directory, folder), { recursive: true });
     }
+    const { diskSize } = this.#options;
+    if (diskSize && !existsSync(this.#diskImage(number))) createDisk(this.#diskImage(number), diskSize);
     const settings = {
       ...dockerSettings(this.#engine(number), directory),
       bip: `172.29.${number}.1/24`,

@@ -263,7 +263,7 @@ export class BtrfsPool implements Pool {
     const name = snapshotName(snapshot);
     // Without --chroot, a path in the stream could lead anywhere on the host.
     const unpack = (input: AsyncIterable<Uint8Array>, directory: string) =>
-      run(["btrfs", "-q", "receive", "--chroot", directory], { ...options, input });
+      run(["btrfs", "-q", "receive", "--chroot", directory], { signal: options.signal, input });
     await this.#addSnapshot(options, async (directory) => {
       if (this.#records.has(name) || this.snapshots().some(({ uuid }) => uuid === snapshot.uuid))
         throw new Error(`The pool ${this.#root} already has snapshot ${name}.`);
