@@ -385,7 +385,8 @@ export class TestHosts implements AsyncDisposable {
       mkdirSync(join(directory, folder), { recursive: true });
     }
     const { diskSize } = this.#options;
-    if (diskSize && !existsSync(this.#diskImage(number))) createDisk(this.#diskImage(number), diskSize);
+    if (diskSize && !existsSync(this.#diskImage(number)))
+      createDisk(this.#diskImage(number), diskSize);
     const settings = {
       ...dockerSettings(this.#engine(number), directory),
       bip: `172.29.${number}.1/24`,

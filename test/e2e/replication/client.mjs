@@ -17,14 +17,16 @@ const protocols = {
   postgres: {
     port: 5432,
     greeting: frame("", "\0\x03\0\0user\0postgres\0\0"),
-    insert: (id) => frame("Q", `insert into commits values (${id}) returning pg_read_file('/etc/hostname')\0`),
+    insert: (id) =>
+      frame("Q", `insert into commits values (${id}) returning pg_read_file('/etc/hostname')\0`),
     end: "Z\0\0\0\x05I",
     acknowledgement: /m(\d+)\n.*INSERT 0 1.Z/s,
   },
   sqlite: {
     port: 5433,
     greeting: "select 'end';\n",
-    insert: (id) => `insert into commits (id) values (${id});\nselect readfile('/etc/hostname') || 'end';\n`,
+    insert: (id) =>
+      `insert into commits (id) values (${id});\nselect readfile('/etc/hostname') || 'end';\n`,
     end: "end\n",
     acknowledgement: /^m(\d+)\n/,
   },

@@ -61,7 +61,10 @@ export class StorageCluster {
     execFileSync("docker", ["save", "--output", archive, databaseImage]);
     for (const number of numbers) cluster.#closePorts(number);
     const load = `docker load --input ${archive}; sync -f /var/lib/skein`;
-    await Promise.all([cluster.startDaemon(1), ...numbers.map((number) => cluster.sh(number, load))]);
+    await Promise.all([
+      cluster.startDaemon(1),
+      ...numbers.map((number) => cluster.sh(number, load)),
+    ]);
     const flags = ["--join", hosts.address(1), "--token", await cluster.skein("token create")];
     await Promise.all([2, 3].map((number) => cluster.startDaemon(number, ...flags)));
     await cluster.until("all nodes are ready", async () => {
@@ -96,18 +99,27 @@ export class StorageCluster {
   }
 
   /** After a timeout, the error has the cluster's own account of its state. */
-  async until(what: string, test: () => boolean | Promise<boolean>, timeoutMs = 120_000): Promise<void> {
+  async until(
+    what: string,
+    test: () => boolean | Promise<boolean>,
+    timeoutMs = 120_000,
+  ): Promise<void> {
     try {
       await this.watch.until(what, timeoutMs, test);
     } catch (error) {
-      const views = await Promise.all(["status", "ps", "volume ls"].map((words) => this.trySkein(words)));
+      const views = await Promise.all(
+        ["status", "ps", "volume ls"].map((words) => this.trySkein(words)),
+      );
       throw new Error([error, ...views.map(({ stdout, stderr }) => stdout + stderr)].join("\n"));
     }
   }
 
   async startDaemon(number: number, ...flags: readonly string[]): Promise<void> {
     this.hosts.startDaemon(number, "--runtime=docker", ...flags);
-    await this.until(`m${number} responds`, async () => (await this.watch.nodes(number)).length > 0);
+    await this.until(
+      `m${number} responds`,
+      async () => (await this.watch.nodes(number)).length > 0,
+    );
   }
 
   /** Whatever the host has not synced is lost. */

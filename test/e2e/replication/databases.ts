@@ -44,11 +44,28 @@ export class Databases {
     const common = { image: databaseImage, hostname: "{{.Node.Hostname}}", ...service };
     const services = {
       postgres: { command: "serve-postgres", ports: ["5432:5432"], volumes: ["pg:/pg"], ...common },
-      sqlite: { command: "serve-sqlite", ports: ["5433:5433"], volumes: ["lite:/lite", "pg:/pg:ro"], ...common },
+      sqlite: {
+        command: "serve-sqlite",
+        ports: ["5433:5433"],
+        volumes: ["lite:/lite", "pg:/pg:ro"],
+        ...common,
+      },
     };
     const file = join(this.#cluster.directory, "compose.yaml");
-    writeFileSync(file, JSON.stringify({ name: "shop", services, volumes: { pg: keys, lite: {} }, ...project }));
+    writeFileSync(
+      file,
+      JSON.stringify({ name: "shop", services, volumes: { pg: keys, lite: {} }, ...project }),
+    );
     return await this.#cluster.skein(`up -f ${file} ${flags}`.trim());
+  }
+
+  /** Removes the services with their data. */
+  async remove(): Promise<void> {
+    await this.stopClients();
+    await this.#cluster.skein(
+      `down -f ${join(this.#cluster.directory, "compose.yaml")} --volumes --yes`,
+    );
+    this.commits = [];
   }
 
   /** Starts a client on each running host that has none. */
@@ -57,7 +74,10 @@ export class Databases {
       if (this.#clients.has(number)) continue;
       const argv = [process.execPath, join(import.meta.dirname, "client.mjs"), number, intervalMs];
       const child = this.#cluster.hosts.open(number, argv.map(String));
-      this.#clients.set(number, child.on("close", () => this.#clients.delete(number)));
+      this.#clients.set(
+        number,
+        child.on("close", () => this.#clients.delete(number)),
+      );
       createInterface(child.stdout).on("line", (line) => this.commits.push(JSON.parse(line)));
     }
   }
@@ -74,27 +94,58 @@ export class Databases {
     this.startClients();
     const fromMs = Date.now();
     const find = (name: Database) =>
-      this.commits.findLast((each) => each.database === name && each.sentMs > fromMs && on.includes(each.server));
+      this.commits.findLast(
+        (each) => each.database === name && each.sentMs > fromMs && on.includes(each.server),
+      );
     await this.#cluster.until("both databases commit", () => names.every(find));
     return find("postgres")?.server ?? 0;
   }
 
   /** Undefined while the daemon does not respond. */
   async view(): Promise<ProtectedVolumeView | undefined> {
-    const request = this.#cluster.api().call("listProtectedVolumes", { signal: AbortSignal.timeout(5_000) });
+    const request = this.#cluster
+      .api()
+      .call("listProtectedVolumes", { signal: AbortSignal.timeout(5_000) });
     return (await request.catch(() => [])).find(({ name }) => name === "shop_pg");
   }
 
   /** Waits until the standbys are in sync, and returns the hosts by role. */
   async whenProtected(timeoutMs?: number) {
     let copies: readonly number[] = [];
-    await this.#cluster.until("the volumes are protected", async () => {
-      const view = await this.view();
-      copies = view?.copies.map(({ node }) => Number(node.slice(1))) ?? [];
-      return view?.state === "protected" && copies.length === view.desiredCopies;
-    }, timeoutMs);
+    await this.#cluster.until(
+      "the volumes are protected",
+      async () => {
+        const view = await this.view();
+        copies = view?.copies.map(({ node }) => Number(node.slice(1))) ?? [];
+        return view?.state === "protected" && copies.length === view.desiredCopies;
+      },
+      timeoutMs,
+    );
     const [primary = 0, standby = 0] = copies;
-    return { primary, standby, third: numbers.find((each) => each !== primary && each !== standby) ?? 0 };
+    return {
+      primary,
+      standby,
+      third: numbers.find((each) => each !== primary && each !== standby) ?? 0,
+    };
+  }
+
+  /** Waits until a standby has all commits so far. */
+  async whenReplicated(standby: number): Promise<void> {
+    const fromMs = Date.now();
+    await this.#cluster.until(
+      `m${standby} has a new snapshot`,
+      async () => {
+        const copy = (await this.view())?.copies.find(({ node }) => node === `m${standby}`);
+        return Date.parse(copy?.snapshotAt ?? "") > fromMs;
+      },
+      600_000,
+    );
+  }
+
+  /** The commits among `lost` that the snapshot of the last failover should have had. */
+  async olderThanSnapshot(lost: readonly Commit[]): Promise<readonly Commit[]> {
+    const resumedFrom = (await this.view())?.resumedFrom;
+    return lost.filter(({ atMs }) => resumedFrom === undefined || atMs < Date.parse(resumedFrom));
   }
 
   /** Runs a shell script in a database's container. */
@@ -118,14 +169,23 @@ export class Databases {
 
   /** The longest time without a PostgreSQL commit. */
   longestPauseMs(fromMs: number): number {
-    const times = this.commits.flatMap(({ database, atMs }) => (database === "postgres" && atMs > fromMs ? atMs : []));
+    const times = this.commits.flatMap(({ database, atMs }) =>
+      database === "postgres" && atMs > fromMs ? atMs : [],
+    );
     times.sort((a, b) => a - b);
-    return times.reduce((longest, atMs, i) => Math.max(longest, atMs - (times[i - 1] ?? fromMs)), 0);
+    return times.reduce(
+      (longest, atMs, i) => Math.max(longest, atMs - (times[i - 1] ?? fromMs)),
+      0,
+    );
   }
 }
 
 /** `rows` is the output of that database's check. */
-export function findMissing(commits: readonly Commit[], name: Database, rows: string): readonly Commit[] {
+export function findMissing(
+  commits: readonly Commit[],
+  name: Database,
+  rows: string,
+): readonly Commit[] {
   const ids = new Set(rows.split("\n").map(Number));
   return commits.filter(({ database, id }) => database === name && !ids.has(id));
 }
