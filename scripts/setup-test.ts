@@ -2,9 +2,10 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
+import { backupToolsPrefix, findMissingBackupPackages } from "./backup-tools.ts";
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
-import { findMissingKubePackages, installKubePackages } from "./kubernetes/tools.ts";
+import { findMissingKubePackages, installCondaPackages } from "./kubernetes/tools.ts";
 import { run } from "./run.ts";
 import { chooseTier, tierEngines } from "./test-plan.ts";
 import { findMissingPackages, isInstalled } from "./test-tools.ts";
@@ -58,14 +59,18 @@ try {
   console.log(`Debian packages missing for the ${tier} tier: ${missing.join(" ") || "none"}`);
   const engines = tierEngines[tier].filter((engine) => !existsSync(engineDirectory(engine)));
   if (engines.length > 0) console.log(`Engines to unpack: ${engines.join(" ")}`);
-  const kubernetes = tier === "full" || tier === "long" ? findMissingKubePackages() : [];
-  if (kubernetes.length > 0)
-    console.log(`conda-forge packages to install with micromamba: ${kubernetes.join(" ")}`);
+  const isFull = tier === "full" || tier === "long";
+  const kubernetes = isFull ? findMissingKubePackages() : [];
+  const backups = isFull ? findMissingBackupPackages() : [];
+  const conda = [...kubernetes, ...backups];
+  if (conda.length > 0)
+    console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
   if (values.yes) {
     if (missing.length > 0) await install(missing);
     for (const engine of engines) await unpackEngine(engine);
-    if (kubernetes.length > 0) await installKubePackages(kubernetes);
-  } else if (missing.length + engines.length + kubernetes.length > 0) {
+    if (kubernetes.length > 0) await installCondaPackages(kubernetes);
+    if (backups.length > 0) await installCondaPackages(backups, backupToolsPrefix);
+  } else if (missing.length + engines.length + conda.length > 0) {
     console.log("To install them, run this again as root with `-- --yes`.");
   }
 } catch (error) {

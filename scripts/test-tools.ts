@@ -21,6 +21,10 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
   },
   full: {
     "btrfs-progs": "mkfs.btrfs",
+    restic: "/usr/bin/restic",
+    "openssh-server": "/usr/sbin/sshd",
+    acl: "setfacl",
+    attr: "setfattr",
     "docker-compose": "/usr/bin/docker-compose",
     pebble: "/usr/bin/pebble",
     prometheus: "/usr/bin/prometheus",

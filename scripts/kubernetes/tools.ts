@@ -32,17 +32,20 @@ export function findMissingKubePackages(): string[] {
   return Object.values(packages).flat().every(findKubeTool) ? [] : Object.keys(packages);
 }
 
-export async function installKubePackages(names: readonly string[]): Promise<void> {
+export async function installCondaPackages(
+  names: readonly string[],
+  target = prefix,
+): Promise<void> {
   if (!findKubeTool("micromamba"))
     throw new Error(
       `micromamba was not found. Install it, or put the programs of ${names.join(", ")} on the PATH.`,
     );
-  const verb = existsSync(`${prefix}/conda-meta`) ? "install" : "create";
+  const verb = existsSync(`${target}/conda-meta`) ? "install" : "create";
   const options = [
     "--yes",
     "--quiet",
     "--prefix",
-    prefix,
+    target,
     "--override-channels",
     "--channel",
     "conda-forge",

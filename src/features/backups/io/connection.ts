@@ -1,7 +1,14 @@
 // Turns a repository's address and credentials into the arguments and environment of restic.
 
 import { randomUUID } from "node:crypto";
-import { closeSync, openSync, readlinkSync, unlinkSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
 import type { Credentials } from "../credentials.ts";
 import { BackupError } from "../errors.ts";
 
@@ -28,16 +35,22 @@ export function prepareConnection(
 ) {
   const { CA_CERTIFICATE, SSH_PRIVATE_KEY = "", SSH_HOST_KEY = "", ...variables } = credentials;
   const args = CA_CERTIFICATE ? ["--cacert", createMemoryFile(CA_CERTIFICATE, files)] : [];
-  if (address.startsWith("sftp:")) {
+  // restic tends to exit before it has passed on the errors of ssh.
+  const sshLog = address.startsWith("sftp:") ? createMemoryFile("", files) : undefined;
+  if (sshLog !== undefined) {
     const options = [
       ...sshOptions,
       `IdentityFile=${createMemoryFile(SSH_PRIVATE_KEY, files)}`,
       `UserKnownHostsFile=${createMemoryFile(formatKnownHosts(SSH_HOST_KEY, address), files)}`,
     ].map((option) => `-o${option}`);
-    const command = `ssh -F /dev/null ${options.join(" ")} -s ${sshDestination(address)} sftp`;
+    const command = `ssh -F /dev/null -E ${sshLog} ${options.join(" ")} -s ${sshDestination(address)} sftp`;
     args.push("--option", `sftp.command=${command}`);
   }
-  return { args, env: { ...variables, RESTIC_REPOSITORY: address } };
+  return {
+    args,
+    env: { ...variables, RESTIC_REPOSITORY: address },
+    readLog: () => (sshLog ? readFileSync(sshLog, "utf8").replaceAll("\r", "") : ""),
+  };
 }
 
 function sshDestination(address: string): string {

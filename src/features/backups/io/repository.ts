@@ -16,6 +16,7 @@ import { prepareConnection } from "./connection.ts";
 import { checkRepositoryDirectory } from "./repository-directory.ts";
 import {
   findResticProblem,
+  type Invocation,
   type ResticResult,
   resticVersion,
   runRestic,
@@ -48,7 +49,9 @@ type BackupRequest = Labels & {
   readonly parent?: string | undefined;
 };
 
-type RunOptions = Abortable & Streams & { readonly cwd?: string; readonly stallMs?: number };
+type RunOptions = Abortable &
+  Streams &
+  Partial<Pick<Invocation, "cwd" | "stallMs" | "fatal" | "isUnwrapped">>;
 
 const streamName = "data";
 const defaultStallMs = 600_000;
@@ -59,7 +62,9 @@ const maxCauseLength = 300;
 
 /** restic 0.14 exits with 1 for all of these, and suggests a missing repository after any error. */
 const absent =
-  /unable to open config file: .*(?:no such file or directory|(?:file|key|bucket|config>) does not exist)/;
+  /unable to open config file: .*(?:no such file or directory|(?:file|key|config>) does not exist)|Stat: The specified bucket does not exist/;
+const permanent =
+  /bucket does not exist|x509: |signature|Access Key|connection refused|no such host/i;
 const locked = /repository is already locked/;
 const remedies = [
   [/wrong password/, "The password is wrong. Set RESTIC_PASSWORD to the one it was created with."],
@@ -104,6 +109,7 @@ export class Repository {
     const config = await this.#run(["cat", "config", "--no-lock"], {
       signal,
       stallMs: openStallMs,
+      fatal: permanent,
     });
     return z.object({ id: z.string() }).parse(JSON.parse(config)).id;
   }
@@ -239,13 +245,13 @@ export class Repository {
       // Jitter, because nodes that lock at the same time make each other fail.
       const delayMs = backoffMs(retry, { initialMs: 2_000, maxMs: 30_000 }) * (0.5 + Math.random());
       await this.#options.clock.sleep(delayMs, options);
-      await this.#spawn(["unlock"], options);
+      for (const isUnwrapped of [false, true])
+        await this.#spawn(["unlock"], { isUnwrapped, signal: options.signal });
     }
   }
 
   async #spawn(args: readonly string[], options: RunOptions): Promise<ResticResult> {
     const { cacheDirectory, clock, program } = this.#options;
-    const { cwd, input, consume, stallMs = defaultStallMs } = options;
     using files = new DisposableStack();
     const connection = prepareConnection(this.address, this.#credentials, files);
     if (cacheDirectory) createDirectorySync(cacheDirectory);
@@ -254,10 +260,9 @@ export class Repository {
       : ["--no-cache"];
     const all = ["--quiet", ...cache, ...connection.args, ...args];
     const env = { ...connection.env, TMPDIR: cacheDirectory };
-    return await runRestic(
-      { program, args: all, env, cwd, input, consume, stallMs, clock },
-      options,
-    );
+    const invocation = { stallMs: defaultStallMs, ...options, program, args: all, env, clock };
+    const result = await runRestic(invocation, options);
+    return { ...result, stderr: connection.readLog() + result.stderr };
   }
 
   #toError({ status, stderr }: ResticResult): BackupError {

@@ -1,8 +1,10 @@
 // Runs the restic program at a low priority, and ends it when it is cancelled or stalls.
 
 import { execFile, spawn } from "node:child_process";
+import { hash, randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { readFile } from "node:fs/promises";
+import { readFile, readlink } from "node:fs/promises";
+import { hostname } from "node:os";
 import type { Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
@@ -19,12 +21,16 @@ export type Streams = {
   readonly consume?: ((bytes: AsyncIterable<Uint8Array>) => Promise<void>) | undefined;
 };
 
-type Invocation = Program &
+export type Invocation = Program &
   Streams & {
     readonly args: readonly string[];
     /** Nothing but PATH is inherited. */
     readonly env: NodeJS.ProcessEnv;
     readonly cwd?: string | undefined;
+    /** Errors that end it, which it would otherwise retry for 15 minutes. */
+    readonly fatal?: RegExp | undefined;
+    /** Runs it under the host's own name, as an operator would. */
+    readonly isUnwrapped?: boolean | undefined;
     readonly stallMs: number;
     readonly clock: Clock;
   };
@@ -49,10 +55,23 @@ function output(command: readonly string[], options?: Abortable): Promise<string
   );
 }
 
+const setHostname = 'echo "$0" >/proc/sys/kernel/hostname && exec "$@"';
+
+/**
+ * restic takes a lock for stale if it has this host's name and a process id that is not in use here.
+ * Hosts of one name would thus prune each other's running uploads.
+ */
+async function lockHostname(): Promise<string> {
+  const ids = [readFile("/proc/sys/kernel/random/boot_id", "utf8"), readlink("/proc/self/ns/pid")];
+  const scope = await Promise.all(ids).catch(() => [randomUUID()]);
+  return `${hostname().slice(0, 50)}-${hash("sha256", scope.join()).slice(0, 8)}`;
+}
+
 /** The wrappers that work on this host. The first ends restic if the daemon is killed. */
 const findWrappers = lazy(async () => {
   const wrappers = [
     ["setpriv", "--pdeathsig", "INT"],
+    ["unshare", "--uts", "sh", "-c", setHostname, await lockHostname()],
     ["nice", "-n", "10"],
     ["ionice", "-c", "2", "-n", "7"],
   ];
@@ -86,7 +105,7 @@ export async function runRestic(
   { signal }: Abortable,
 ): Promise<ResticResult> {
   const { program = "restic", args, env, cwd, clock } = invocation;
-  const command = [...(await findWrappers()), program, ...args];
+  const command = [...(invocation.isUnwrapped ? [] : await findWrappers()), program, ...args];
   signal.throwIfAborted();
   const child = spawn("env", command, {
     cwd,
@@ -112,6 +131,7 @@ export async function runRestic(
   let stderr = "";
   child.stderr.setEncoding("utf8").on("data", (chunk: string) => {
     stderr = (stderr + chunk).slice(-maxStderrLength);
+    if (!child.killed && invocation.fatal?.test(stderr)) stop().catch(() => undefined);
   });
   const failures: unknown[] = [];
   let hasFailedFirst = false;
@@ -138,7 +158,8 @@ export async function runRestic(
 async function feed(stdin: Writable, { input }: Streams, { signal }: Abortable): Promise<void> {
   stdin.on("error", () => undefined);
   for await (const chunk of input?.() ?? []) {
-    if (signal.aborted || (await new Promise<unknown>((resolve) => stdin.write(chunk, resolve)))) return;
+    if (signal.aborted || (await new Promise<unknown>((resolve) => stdin.write(chunk, resolve))))
+      return;
   }
   stdin.end();
 }
