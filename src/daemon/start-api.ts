@@ -1,6 +1,8 @@
+import { bindHandlers } from "../api/server/handler.ts";
 import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
 import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
+import { clusterBackupHandlers } from "../features/cluster-backup/cluster-backup-handlers.ts";
 import { startDebugging } from "../features/diagnostics/debug/io/start-debugging.ts";
 import { startDiagnostics } from "../features/diagnostics/io/start-diagnostics.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
@@ -61,6 +63,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     startDiagnostics(context, { ...started, facts, recentEvents: eventQueries.recentEvents }),
     startReplicationApi(context, { facts, pools: started.pools }),
     logs,
+    { handlers: bindHandlers(clusterBackupHandlers, { ...context, ...started }) },
   ]);
   started.attachBackup(handlers);
   const debugging = startDebugging(context, handlers);

@@ -178,6 +178,11 @@ export class TestHosts implements AsyncDisposable {
     return spawn("nsenter", this.#enter(number, argv));
   }
 
+  /** The words that make a command line run on a host. */
+  wrapperFor(number: number): readonly string[] {
+    return ["nsenter", ...this.#enter(number, [])];
+  }
+
   /** Runs the CLI on a host, through its local socket. */
   async skein(number: number, ...args: readonly string[]): Promise<CommandResult> {
     return await this.execAsync(number, [this.#skein, ...args]);

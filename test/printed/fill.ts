@@ -71,6 +71,8 @@ const holes: readonly Substitution[] = [
 const blanks: readonly Substitution[] = [
   [/\bINTERFACE\b/, "eth0"],
   [/^(?:NAME|SERVICE|JOB)$/, "backup", jobCommands],
+  [/^NAME$/, "cluster-backup", /^skein backup /],
+  [/^URL$/, "/run/stage/off-site", /^skein (?:backup|restore) /],
   [/^NAME$/, "shop", /-n NAME|^skein ns /],
   [/^NAME$/, "index.html", /DIR\/NAME/],
   [/^NAME$/, "prod", /^skein ctx /],

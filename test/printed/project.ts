@@ -81,6 +81,7 @@ const fixtures = {
   ".docker/config.json": JSON.stringify({
     auths: { "registry.example.com": login, [toServerAddress(registryOf("web"))]: login },
   }),
+  "cluster-backup.env": "RESTIC_PASSWORD=secret\n",
   "data/row": "1\n",
   "dump.sql": "select 1;\n",
   hook: "#!/bin/sh\ncat >/dev/null\n",

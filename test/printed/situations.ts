@@ -31,6 +31,11 @@ const nodes = { testbed: "nodes", manifest: stateless } as const;
 const quorum = { testbed: "quorum", manifest: stateless } as const;
 const login = "skein registry login registry.example.com -u deploy --password-stdin <token.txt";
 const backup = "skein backup cluster.json --passphrase-file phrase.txt";
+const offSite = [
+  "mkdir -p /run/stage/off-site",
+  "skein secret set cluster-backup cluster-backup.env",
+  "skein backup --to /run/stage/off-site --secret cluster-backup",
+];
 const scaling =
   "services: {web: {image: web, ports: ['8080:80'], x-autoscale: {min: 1, max: 20, concurrency: 20}}}";
 const update = "skein up -d -f compose.yaml -f production.yaml";
@@ -105,6 +110,13 @@ const quorumSituations: readonly Situation[] = [
 const nodeSituations: readonly Situation[] = [
   { pattern: /^skein daemon\b/, on: "n7", before: [steps.withToken], after: [steps.dropSpare] },
   { pattern: /^skein proxy --stop /, before: [steps.startSpare], after: [steps.dropSpare] },
+  { pattern: /^skein backup --/, before: offSite, after: ["skein backup --off"] },
+  {
+    pattern: /^skein restore --from /,
+    on: "n7",
+    before: [...offSite, "skein backup --off", steps.startSpare],
+    after: [steps.dropSpare],
+  },
   {
     pattern: /^skein restore /,
     on: "n7",

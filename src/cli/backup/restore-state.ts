@@ -30,8 +30,8 @@ export async function prepareRestore(
   );
   const { services } = values;
   const batches = splitIntoBatches(services);
-  const checks = await Array.fromAsync(batches, (batch) => checkServices(session, batch));
-  const jobs = checks.flatMap((each) => each.jobs);
+  const jobs: string[] = [];
+  for (const batch of batches) jobs.push(...(await checkServices(session, batch)));
   const objects = await prepareObjectRestore(session, content, seed);
   const quotas = await findMissingQuotas(session, content);
   const owners = await prepareOwnerRestore(session, content.owners);
@@ -65,17 +65,17 @@ export async function prepareRestore(
       );
     return changes.filter((change) => !isOldJob(change));
   };
-  return { store, notices: checks.flatMap((each) => each.notices) };
+  return { store };
 }
 
 /**
- * Dry-runs the services and returns their warnings and the jobs that would start immediately.
+ * Dry-runs the services and returns the jobs that would start immediately.
  *
  * @throws CliError if a service exists with a different spec
  */
 async function checkServices({ client, signal }: Session, services: readonly ServiceSpec[]) {
   const body = { services: [...services], dryRun: true };
-  const { changes, notices = [] } = await client.call("applyServices", { body, signal });
+  const { changes } = await client.call("applyServices", { body, signal });
   const other = changes.find(({ action }) => action === "update");
   if (other !== undefined) {
     const key = `${other.namespace}/${other.name}`;
@@ -87,11 +87,10 @@ async function checkServices({ client, signal }: Session, services: readonly Ser
   const nameOf = (service: { readonly namespace: string; readonly name: string }) =>
     `${service.namespace}/${service.name}`;
   const created = new Set(changes.filter(({ action }) => action === "create").map(nameOf));
-  const jobs = services
+  return services
     .filter(isImmediateJob)
     .map(nameOf)
     .filter((name) => created.has(name));
-  return { jobs, notices };
 }
 
 function isImmediateJob({ mode, schedule, isStopped }: ServiceSpec): boolean {

@@ -12,13 +12,38 @@ import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
 import { clusterBackupWarnings } from "../../model/state/backups/cluster-backup-warnings.ts";
 import { type ClusterState, storedValueKey, storedValueUsers } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
+import { fanOut } from "../../transport/rpc.ts";
+import type { CheckStorageSupport } from "../backups/storage-support.ts";
 
-type Deps = Pick<NodeContext, "state" | "submit" | "clock">;
+type Deps = Pick<NodeContext, "state" | "submit" | "clock"> & {
+  readonly checkStorageSupport: CheckStorageSupport;
+};
 
 export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
   getClusterBackup: {
     permission: { role: "admin" },
     handle: async (_, { state, clock }) => toView(state.get(), clock.now()),
+  },
+  checkBackupSupport: {
+    permission: { role: "admin" },
+    audit: "none",
+    handle: async (
+      { body: { repositories, needsPools }, signal },
+      { state, clock, checkStorageSupport },
+    ) => {
+      const { results } = await fanOut(
+        [...state.get().nodes.values()],
+        ({ id }, options) =>
+          checkStorageSupport(id, { repositories, ...(needsPools && { volumes: [] }) }, options),
+        { clock, concurrency: 32, signal },
+      );
+      const problems = [...results].flatMap(([{ name }, support]) =>
+        Object.values(support.repositories)
+          .concat(support.pools?.unsupported ?? [])
+          .map((problem) => `On ${name}: ${problem}`),
+      );
+      return { problems: [...new Set(problems)].sort() };
+    },
   },
   updateClusterBackup: {
     permission: { role: "admin" },

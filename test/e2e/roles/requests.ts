@@ -267,6 +267,7 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   backup: { role: "deploy", unscoped: {} },
   getClusterBackup: "admin",
   updateClusterBackup: "admin",
+  checkBackupSupport: "admin",
   restoreStorage: "admin",
   backupObjects: "admin",
   restoreObjects: "admin",

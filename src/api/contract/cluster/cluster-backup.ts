@@ -34,4 +34,14 @@ export const routes = {
     ]),
     response: view,
   },
+  checkBackupSupport: {
+    method: "POST",
+    path: "/v1/backup/off-site/check",
+    summary: "List what the nodes lack to use some backup repositories, and to have pools",
+    body: z.strictObject({
+      repositories: z.array(z.string().max(2_048)).max(1_000),
+      needsPools: z.boolean(),
+    }),
+    response: z.object({ problems: z.array(z.string()) }),
+  },
 } as const satisfies RouteContracts;

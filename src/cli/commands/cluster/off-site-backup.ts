@@ -23,11 +23,18 @@ export async function offSiteBackup(session: Session, flags: Flags): Promise<voi
     : await client.call("updateClusterBackup", { body: toChange(flags, before), signal });
   show(session, view, formatView);
   for (const warning of view.warnings) note(`warning: ${warning}\n`);
+  if (flags.to) await warnOfOtherLeaders(session, flags.to);
   if (flags.to)
     note("Keep the address and the secret outside this cluster: a restore needs both.\n");
   if (flags.off && before.spec) note(`The existing backups stay in ${before.spec.repository}.\n`);
   if (flags.resume && before.isPaused) note("Backups of volumes resume on their schedules.\n");
   if (!flags.status && view.status?.omitted) session.setExitCode(1);
+}
+
+async function warnOfOtherLeaders({ client, signal, note }: Session, repository: string) {
+  const body = { repositories: [repository], needsPools: false };
+  for (const problem of (await client.call("checkBackupSupport", { body, signal })).problems)
+    note(`warning: backups fail if this node becomes the leader. ${problem}\n`);
 }
 
 /** A setting that is not given keeps its value. */

@@ -89,7 +89,12 @@ async function prepare(session: Session, flags: Flags) {
   for (const each of volumes.data) note(describePlan(each));
   const attachments = await prepareAttachments(session, saved);
   const nodes = await client.call("listNodes", { signal });
+  const body = {
+    repositories: volumes.repositories,
+    needsPools: saved.content.groups !== undefined,
+  };
   const problems = [
+    ...(await client.call("checkBackupSupport", { body, signal })).problems,
     ...findUnplaceable(allServices(saved.content), nodes),
     ...attachments.problems,
     ...volumes.problems,
@@ -106,7 +111,7 @@ async function prepare(session: Session, flags: Flags) {
     pieces: attachments.pieces,
   };
   const state = await prepareRestore(session, content, saved.seed);
-  for (const each of [...problems, ...state.notices]) note(`warning: ${each}\n`);
+  for (const each of problems) note(`warning: ${each}\n`);
   // The clock of a new host may be behind.
   const untilMs =
     selection.untilMs ??

@@ -6,6 +6,7 @@ import type { BackupSpec } from "../../../model/spec/storage/protection-spec.ts"
 import { maxBackupErrorLength } from "../../../model/state/backups/backup-status.ts";
 import type { ClusterBackupStatus } from "../../../model/state/backups/cluster-backup.ts";
 import { nodeName } from "../../../model/state/index.ts";
+import { BackupError } from "../../backups/errors.ts";
 import type { BackupDeps } from "../../backups/io/backup-deps.ts";
 import { lockRepository } from "../../backups/io/lock-repository.ts";
 import { runMaintenance } from "../../backups/io/maintain.ts";
@@ -60,10 +61,12 @@ async function attempt(
     return { ...kept, index, repositoryId, success, ...extent };
   } catch (error) {
     options.signal.throwIfAborted();
+    const isReplaced = error instanceof BackupError && error.reason === "repository_replaced";
+    const remedy = isReplaced ? " To start a new one, turn the backup off and on again." : "";
     return {
       ...kept,
       index,
-      failure: toFailure(deps, `On ${nodeName(state, deps.self)}: ${messageOf(error)}`),
+      failure: toFailure(deps, `On ${nodeName(state, deps.self)}: ${messageOf(error)}${remedy}`),
     };
   }
 }

@@ -1,6 +1,6 @@
 // Starts the off-site backup of the cluster's state. Only a leader that has one to take loads it.
 
-import { bindHandlers, handlerEntries } from "../../../api/server/handler.ts";
+import { handlerEntries } from "../../../api/server/handler.ts";
 import { filterChanges, startController } from "../../../lib/index.ts";
 import {
   clusterBackupWarnings,
@@ -9,7 +9,6 @@ import {
 import { volumeBackups } from "../../../model/state/backups/volume-backups.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { BackupDeps } from "../../backups/io/backup-deps.ts";
-import { clusterBackupHandlers } from "../cluster-backup-handlers.ts";
 import { createLocalClient } from "./local-client.ts";
 import type { UploadDeps } from "./upload-state.ts";
 
@@ -46,7 +45,6 @@ export function startClusterBackup(
 
   return {
     attach,
-    handlers: bindHandlers(clusterBackupHandlers, context),
     warnings: () => (isLeader.get() ? clusterBackupWarnings(state.get(), clock.now()) : []),
     statusWarnings: () => {
       const gap = findBackupGap(state.get());

@@ -2,6 +2,7 @@
 
 import { pluralize } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
+import { findBackupGap } from "../../../model/state/backups/cluster-backup-warnings.ts";
 import { backupSpecOf } from "../../../model/state/backups/volume-backups.ts";
 import { findLocation } from "../../../model/state/index.ts";
 import { describeFailover } from "../../../model/state/replication/failover-rules.ts";
@@ -111,6 +112,8 @@ function* describeReduction(
 }
 
 function* describeBackups({ before, after, services }: ProposedChange): Iterable<Note> {
+  const gap = findBackupGap(after);
+  if (gap) yield [mountsWithBackup(after, services).map(({ name }) => name), gap.message];
   const known = new Map(
     mountsWithBackup(before, services).map(({ name, backup }) => [name, backup]),
   );

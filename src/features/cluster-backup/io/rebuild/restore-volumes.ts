@@ -41,7 +41,8 @@ export async function prepareVolumes(
   const problems = [...listings].flatMap(([name, listing]) =>
     typeof listing === "string" ? `Cannot list the backups of ${name}. ${listing}` : [],
   );
-  return { ...plan, problems, store: () => restoreAll(context, plan.data, sources) };
+  const repositories = [...new Set(sources.values().map(({ from }) => from))];
+  return { ...plan, problems, repositories, store: () => restoreAll(context, plan.data, sources) };
 }
 
 /** For the state's own repository, the operator's address and keys are newer than the saved ones. */
