@@ -42,6 +42,20 @@ t.test("promotion keeps the target's host ports and a compatible update order", 
   });
 });
 
+t.test("promotion keeps the target's copies, and takes no backup repository along", async (t) => {
+  const withVolume = (data: object) => {
+    const services = { web: { image: "web", volumes: ["data:/data"] } };
+    const file = { name: "shop", services, volumes: { data: { name: "data", ...data } } };
+    return webAfter(put(parseValid(JSON.stringify(file)).services[0]));
+  };
+  const [source, target] = [
+    withVolume({ "x-backup": { to: "/b", secret: "key" } }),
+    withVolume({ "x-copies": 2 }),
+  ];
+  const { volumes } = buildPromotedSpec(source, target, { namespace: "prod", isWhole: true });
+  t.strictSame(volumes, target.spec.volumes);
+});
+
 t.test("promotion copies the images of a pod by container name", async (t) => {
   const sidecar = (image: string) => ({ image, network_mode: "service:web" });
   const { image, pod } = buildPromotedSpec(
