@@ -1,11 +1,11 @@
 // Key schema of the top-level `volumes`, with their exports, copies and backups.
 
 import {
+  maxCopies,
   maxKeptSnapshots,
   minBackupKeepMs,
   minIntervalMs,
-} from "../../model/spec/storage/protection.ts";
-import { maxCopies } from "../../model/spec/storage/protection-spec.ts";
+} from "../../model/spec/storage/protection-defaults.ts";
 import {
   boolean,
   choice,

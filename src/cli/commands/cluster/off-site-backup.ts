@@ -3,7 +3,7 @@
 import type { RouteInput, RouteResponse } from "../../../api/contract/routes.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { durationLiteral } from "../../../lib/units.ts";
-import { defaultBackup } from "../../../model/spec/storage/protection.ts";
+import { defaultBackup } from "../../../model/spec/storage/protection-defaults.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
 import { type Session, show } from "../../session/session.ts";

@@ -3,18 +3,18 @@
 import { durationLiteral } from "../../../lib/units.ts";
 import { readInteger } from "../../../model/spec/scalars.ts";
 import type { FileSpec } from "../../../model/spec/service-spec.ts";
+import { findRepositoryProblem } from "../../../model/spec/storage/protection.ts";
 import {
   defaultBackup,
   defaultMaxLossMs,
-  findRepositoryProblem,
-  minMaxLossMs,
-} from "../../../model/spec/storage/protection.ts";
-import {
-  type BackupSpec,
   defaultReplication,
   maxCopies,
-  type Protection,
-  type ReplicationSpec,
+  minMaxLossMs,
+} from "../../../model/spec/storage/protection-defaults.ts";
+import type {
+  BackupSpec,
+  Protection,
+  ReplicationSpec,
 } from "../../../model/spec/storage/protection-spec.ts";
 import { isStoredValueName } from "../../../model/spec/storage/stored-value-spec.ts";
 import { Section } from "../../load/section.ts";

@@ -3,13 +3,16 @@
 import { parseDuration } from "../../../lib/units.ts";
 import { renderChangedProtection } from "../../../model/spec/diff/render-protection.ts";
 import { readInteger } from "../../../model/spec/scalars.ts";
-import { defaultBackup, defaultMaxLossMs } from "../../../model/spec/storage/protection.ts";
 import {
-  type BackupSpec,
+  defaultBackup,
+  defaultMaxLossMs,
   defaultReplication,
   maxCopies,
-  type Protection,
-  type ReplicationSpec,
+} from "../../../model/spec/storage/protection-defaults.ts";
+import type {
+  BackupSpec,
+  Protection,
+  ReplicationSpec,
 } from "../../../model/spec/storage/protection-spec.ts";
 import {
   findInvalidSettings,

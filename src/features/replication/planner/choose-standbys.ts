@@ -1,7 +1,7 @@
 // Chooses the nodes that keep the copies of a volume group.
 
 import type { NodeId } from "../../../lib/index.ts";
-import { maxCopies } from "../../../model/spec/storage/protection-spec.ts";
+import { maxCopies } from "../../../model/spec/storage/protection-defaults.ts";
 import { memberStatus, serviceKeyOf, tasksOnNode } from "../../../model/state/index.ts";
 import { groupsOf } from "../../../model/state/replication/groups.ts";
 import { placementProblem, poolStatusOf } from "../../../model/state/replication/standby-rules.ts";

@@ -1,8 +1,12 @@
 // Renders the settings that protect a volume as Compose keys.
 
 import { durationLiteral } from "../../../lib/units.ts";
-import { defaultBackup, defaultMaxLossMs } from "../storage/protection.ts";
-import { defaultReplication, type Protection } from "../storage/protection-spec.ts";
+import {
+  defaultBackup,
+  defaultMaxLossMs,
+  defaultReplication,
+} from "../storage/protection-defaults.ts";
+import type { Protection } from "../storage/protection-spec.ts";
 
 const dayMs = 86_400_000;
 

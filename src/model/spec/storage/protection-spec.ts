@@ -1,8 +1,9 @@
 // The settings that protect a volume's data: standby copies, snapshots and off-site backups.
 
 import { z } from "zod";
+import { maxCopies } from "./protection-defaults.ts";
 
-export const maxCopies = 5;
+export { defaultReplication } from "./protection-defaults.ts";
 
 const positive = z.int().positive();
 const natural = z.int().nonnegative();
@@ -43,8 +44,3 @@ export const protectionFields = {
 export type ReplicationSpec = z.infer<typeof replicationSpec>;
 export type BackupSpec = z.infer<typeof backupSpec>;
 export type Protection = z.infer<z.ZodObject<typeof protectionFields>>;
-
-export const defaultReplication: ReplicationSpec = {
-  copies: { count: 1, intervalMs: 5_000, failover: "auto", maxLossMs: 60_000 },
-  snapshots: { hourly: 6, daily: 2, weekly: 0 },
-};

@@ -1,21 +1,7 @@
-// Limits of the settings that protect a volume, and queries over them. It loads no schema.
+// Queries over the settings that protect a volume.
 
 import { mountsOf } from "../pod.ts";
 import type { ServiceSpec } from "../service-spec.ts";
-
-export const minIntervalMs = 1_000;
-export const maxKeptSnapshots = 200;
-export const minBackupKeepMs = 3_600_000;
-export const defaultBackup = { cron: "@hourly", timezone: "UTC", keepMs: 30 * 86_400_000 };
-
-/** A healthy standby lags by one interval plus one transfer. */
-export function minMaxLossMs(intervalMs: number): number {
-  return 2 * intervalMs;
-}
-
-export function defaultMaxLossMs(intervalMs: number): number {
-  return Math.max(60_000, 3 * intervalMs);
-}
 
 /** Whether a service has `x-copies`, `x-snapshots` or `x-backup` on one of its volumes. */
 export function hasProtectedVolume({ volumes = {} }: ServiceSpec): boolean {

@@ -3,13 +3,13 @@
 import { durationLiteral } from "../../../lib/units.ts";
 import { parseCron } from "../cron.ts";
 import { isTimeZone } from "../cron-time.ts";
+import { findRepositoryProblem } from "./protection.ts";
 import {
-  findRepositoryProblem,
   maxKeptSnapshots,
   minBackupKeepMs,
   minIntervalMs,
   minMaxLossMs,
-} from "./protection.ts";
+} from "./protection-defaults.ts";
 import type { BackupSpec, Protection, ReplicationSpec } from "./protection-spec.ts";
 
 export type ProtectionField = keyof (BackupSpec &
