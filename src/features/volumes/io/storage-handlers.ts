@@ -12,6 +12,7 @@ import type { Abortable } from "../../../lib/index.ts";
 import {
   allStorageMounts,
   type ClusterNode,
+  type ClusterState,
   compareText,
   describeData,
   findLocation,
@@ -104,12 +105,7 @@ async function reset(request: RouteRequest<"resetStorage">, context: VolumeConte
   });
   if (chosen === undefined && locations.length > 0)
     throw dataIntactError(context, name, locations, "--node");
-  if (chosen && node === undefined && groupOfVolume(context.state.get(), name)?.standbys.length) {
-    throw new ApiError(
-      "conflict",
-      `The volume ${name} has a standby. To start empty anyway, add --node ${locationNodeName(context.state.get(), chosen)}. To use the standby: skein volume failover ${name}`,
-    );
-  }
+  if (chosen) checkPooledReset(context.state.get(), name, chosen, node !== undefined);
   const nodes = chosen === undefined ? [] : [chosen.nodeId];
   const outcome = await context.submit({ kind: "reset_storage", name, nodes }, request);
   if (outcome.kind === "rejected") throw rejectionError(outcome);
@@ -117,6 +113,28 @@ async function reset(request: RouteRequest<"resetStorage">, context: VolumeConte
     name,
     node: chosen === undefined ? null : locationNodeName(context.state.get(), chosen),
   };
+}
+
+function checkPooledReset(
+  state: ClusterState,
+  name: string,
+  location: StorageLocation,
+  hasNode: boolean,
+): void {
+  const { standbys = [], volumes = [] } = groupOfVolume(state, name) ?? {};
+  if (standbys.length > 0 && !hasNode) {
+    throw new ApiError(
+      "conflict",
+      `The volume ${name} has a standby. To start empty anyway, add --node ${locationNodeName(state, location)}. To use the standby: skein volume failover ${name}`,
+    );
+  }
+  const others = volumes.filter((each) => each !== name);
+  if (others.length === 0 || location.lost) return;
+  // A reset promises to delete no files.
+  throw new ApiError(
+    "conflict",
+    `The volume ${name} shares its pool with ${others.join(", ")}, so a reset would delete its files. Remove the volume instead, or replace its files by an import.`,
+  );
 }
 
 async function adopt(request: RouteRequest<"adoptStorage">, context: VolumeContext) {

@@ -72,7 +72,9 @@ export class PooledVolumes implements NamedVolumes {
     const { state, self, pools, engine } = this.#context;
     if (primary !== self && state.get().nodes.has(primary)) return undefined;
     if (primary === self && (await pools.findDamage(id, options)) !== undefined) return undefined;
-    const live = await pools.findLive(id, options);
+    const live = await pools
+      .findLive(id, options)
+      .catch(() => void options.signal.throwIfAborted());
     if (live?.epoch === epoch && isActive)
       return (await engine.probe(live.pathOf(name), options)) && {};
     // Until the pool is mounted and the epoch is active, there is no evidence against the record.
@@ -144,7 +146,8 @@ export class PooledVolumes implements NamedVolumes {
           isMissing: (await this.probe(name, options)) === undefined,
         }),
     );
-    const orphans = (await pools.listOrphans(options)).map((pool) =>
+    // A pool directory that is not mounted must not hide the plain volumes. The node reports it.
+    const orphans = (await pools.listOrphans(options).catch(() => [])).map((pool) =>
       orphanView(nodeName(state.get(), self), pool),
     );
     return [...views, ...orphans.filter(({ name }) => isChosen(name))];

@@ -2,6 +2,7 @@
 
 import type { Abortable } from "../../../../lib/index.ts";
 import { storageKind } from "../../../../model/spec/index.ts";
+import { poolVolumePrefix } from "../../../../model/spec/storage/pool-names.ts";
 import { describeLoss, nodeName, tasksWithVolumes } from "../../../../model/state/index.ts";
 import { locationOn } from "../../../../model/state/replication/groups.ts";
 import type { ReplicationHost } from "../../../replication/host.ts";
@@ -53,7 +54,7 @@ export function createVolumeHost(context: PoolContext, mounts: PoolMounts): Volu
 }
 
 async function findPlainVolume(context: PoolContext, name: string, options: Abortable) {
-  const { self, engine } = context;
+  const { self, engine, pools } = context;
   const [volume, found] = [await engine.find(name, options), await engine.probe(name, options)];
   const state = context.state.get();
   const location = locationOn(state, name, self);
@@ -65,8 +66,14 @@ async function findPlainVolume(context: PoolContext, name: string, options: Abor
       `${describeLoss(state, name, { lost: "missing", ...location })}. See: skein volume locations`,
     );
   // After a reset, the volume starts empty.
-  if (!volume || (!location?.hasData && state.storage?.get(name)?.hasOutdatedCopies))
-    return undefined;
+  if (!location?.hasData && state.storage?.get(name)?.hasOutdatedCopies) return undefined;
+  if (volume === undefined) {
+    const orphan = (await pools.listOrphans(options)).find(({ volumes }) => volumes.includes(name));
+    if (orphan === undefined) return undefined;
+    throw refusal(
+      `it would start empty, although ${node} has its data in a pool of an earlier cluster. That is listed as the volume ${poolVolumePrefix}${orphan.group}: export it if you need the files, and remove it.`,
+    );
+  }
   if (volume.isSuperseded) throw refusal(`${describeSuperseded(name, node)}.`);
   if (storageKind({ name: volume.driver, options: volume.options }) !== "engine")
     throw refusal(`on ${node}, it has a driver or mount options. Import it into a plain volume.`);

@@ -1,0 +1,182 @@
+import { spawnSync } from "node:child_process";
+import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import t from "tap";
+import type { VolumeView } from "../../../src/api/contract/index.ts";
+import { poolsPath } from "../../../src/node/paths.ts";
+import { KubeCluster, kubeClusterUnavailable, outputOf } from "../kubernetes/cluster.ts";
+import { shortTimeouts } from "../one-node.ts";
+
+const timeout = 600_000;
+const image = "skein-test/seeded:1";
+const skip =
+  kubeClusterUnavailable() ?? (spawnSync("btrfs", ["version"]).status !== 0 && "needs btrfs-progs");
+
+t.setTimeout(timeout);
+t.test("pooled volumes on one Docker node", { skip, timeout, bail: true }, async (t) => {
+  const kube = await KubeCluster.start(t, 1);
+  const { hosts, watch, directory } = kube;
+  const pools = poolsPath(hosts.dataPath(1));
+  const skein = (words: string) => kube.skein(...words.split(" "));
+  const onHost = async (line: string) =>
+    outputOf([line], await hosts.execAsync(1, ["sh", "-ec", line]));
+  const inTask = (project: string, line: string) =>
+    kube.skein("exec", `${project}/db`, "sh", "-c", line);
+  const until = (what: string, test: () => Promise<boolean>) => watch.until(what, 90_000, test);
+  const listVolumes = async () =>
+    (await hosts.skeinJson<VolumeView[]>(1, "volume", "ls", "--all")).map(
+      ({ name, status, role }) =>
+        role === "orphan" ? role : `${name} ${status} ${role ?? "plain"}`,
+    );
+  const untilListed = (row: string) => until(row, async () => (await listVolumes()).includes(row));
+  const listImages = () => readdirSync(pools).filter((name) => name.endsWith(".img"));
+
+  async function readRows(): Promise<string | undefined> {
+    let rows: string | undefined;
+    await until("the task runs", async () => {
+      rows = await inTask("shop", "cat /data/rows").catch(() => undefined);
+      return rows !== undefined;
+    });
+    return rows;
+  }
+
+  async function deploy(name: string, data: object, others = {}): Promise<void> {
+    const db = { ...shortTimeouts, image, volumes: ["data:/data"] };
+    const file = join(directory, `${name}.yaml`);
+    writeFileSync(file, JSON.stringify({ name, services: { db, ...others }, volumes: { data } }));
+    await skein(`up -f ${file}`);
+  }
+
+  async function reboot(whileOff: () => void = () => undefined): Promise<void> {
+    await hosts.kill(1);
+    whileOff();
+    await hosts.start(1);
+    hosts.startDaemon(1);
+    await until("the daemon responds", () => watch.seesAllReady(1));
+  }
+
+  async function restoreCluster(backup: string): Promise<void> {
+    await reboot(() => {
+      for (const path of readdirSync(hosts.dataPath(1)).map((name) =>
+        join(hosts.dataPath(1), name),
+      ))
+        if (path !== pools) rmSync(path, { recursive: true });
+    });
+    await skein(`restore ${directory}/${backup}`);
+  }
+
+  await onHost(`docker run --name seed skein-test/web:1 sh -c 'mkdir /data; echo image > /data/rows; busybox chown -R 70:70 /data'
+    docker commit -c 'CMD ["sh", "-c", "trap exit TERM; sleep 1d & wait"]' seed ${image}; docker rm seed`);
+
+  await t.test(
+    "a new volume starts in its pool, with the image's files and owner",
+    { timeout },
+    async (t) => {
+      await deploy(
+        "blog",
+        { "x-copies": 1 },
+        { reader: { ...shortTimeouts, image, volumes_from: ["db"] } },
+      );
+      t.equal(
+        await inTask(
+          "blog",
+          "echo $(cat /data/rows; busybox stat -c %u /data; busybox grep -wo btrfs /proc/mounts)",
+        ),
+        "image 70 btrfs",
+      );
+      await inTask("blog", "echo written > /data/rows");
+      t.equal(await skein("exec blog/reader cat /data/rows"), "written");
+      t.equal(await skein(`run -f ${directory}/blog.yaml --rm db cat /data/rows`), "written");
+      t.strictSame(await listVolumes(), ["blog_data used primary"]);
+      t.notMatch(await skein("events"), /StartFailed|BackingOff/);
+      await skein(`down -f ${directory}/blog.yaml -v --yes`);
+      await until("the pool is deleted", async () => listImages().length === 0);
+      t.equal(await onHost("docker volume ls -q"), "");
+    },
+  );
+
+  await t.test("a conversion keeps the data, and leaves the original", { timeout }, async (t) => {
+    await deploy("shop", {});
+    await inTask("shop", "echo plain > /data/rows");
+    await skein(`backup ${directory}/plain.json`);
+    await deploy("shop", { "x-copies": 1 });
+    await untilListed("shop_data.before-pool left plain");
+    t.equal(await readRows(), "plain");
+    await inTask("shop", "echo pooled > /data/rows");
+    for (const [volume, rows] of Object.entries({
+      shop_data: "pooled",
+      "shop_data.before-pool": "plain",
+    })) {
+      await skein(`volume export ${volume} ${directory}/${rows}.tar`);
+      t.equal(await onHost(`tar -xOf ${directory}/${rows}.tar`), rows);
+    }
+  });
+
+  await t.test("an import replaces the files in the pool", { timeout }, async (t) => {
+    await inTask("shop", "echo later > /data/rows; echo > /data/extra");
+    await skein(`volume import shop_data ${directory}/pooled.tar --replace --yes`);
+    t.strictSame([await readRows(), await inTask("shop", "ls /data")], ["pooled", "rows"]);
+  });
+
+  await t.test(
+    "a reboot loses nothing, and a missing pool is lost until it returns",
+    { timeout },
+    async (t) => {
+      await reboot();
+      t.equal(await readRows(), "pooled");
+      t.notMatch(await skein("events"), "VolumeLost");
+      const [file, away] = [join(pools, listImages().join()), join(hosts.dataPath(1), "away")];
+      await reboot(() => renameSync(file, away));
+      await until("the loss is recorded", async () =>
+        (await skein("events")).includes("VolumeLost"),
+      );
+      t.equal(await onHost("docker ps -q"), "");
+      renameSync(away, file);
+      t.equal(await readRows(), "pooled");
+    },
+  );
+
+  await t.test(
+    "a restored cluster finds the pool, and never starts on the original",
+    { timeout },
+    async (t) => {
+      await skein(`backup ${directory}/pooled.json`);
+      await restoreCluster("pooled.json");
+      t.equal(await readRows(), "pooled");
+      await restoreCluster("plain.json");
+      await untilListed("orphan");
+      await t.rejects(skein("volume adopt shop_data --node m1 --yes"), /does not have shop_data/);
+      await skein("volume prune --yes");
+      t.strictSame(await listVolumes(), [
+        "shop_data.before-pool left plain",
+        "orphan",
+        "shop_data lost plain",
+      ]);
+      t.equal(await onHost("docker ps -q"), "");
+      const orphan = `skein-pool-${listImages().join().replace(".img", "")}`;
+      await skein(`volume export ${orphan} ${directory}/orphan.tar`);
+      t.equal(await onHost(`tar -xOf ${directory}/orphan.tar ./shop_data/rows`), "pooled");
+      await onHost("docker container prune -f");
+      await skein(`volume rm ${orphan} shop_data.before-pool --node m1 --yes`);
+      t.strictSame(listImages(), []);
+    },
+  );
+
+  await t.test("an import replaces a lost pool", { timeout }, async (t) => {
+    await skein(`volume import shop_data ${directory}/plain.tar`);
+    await deploy("shop", { "x-copies": 1 });
+    await untilListed("shop_data.before-pool left plain");
+    await reboot(() => rmSync(join(pools, listImages().join())));
+    await until("the loss is recorded", async () =>
+      (await skein("volume locations")).includes("missing"),
+    );
+    const replace = `volume import shop_data ${directory}/pooled.tar --replace --yes`;
+    await t.rejects(skein(replace), /listed as shop_data.before-pool/);
+    await skein("volume rm shop_data.before-pool --node m1 --yes");
+    await skein(replace);
+    await untilListed("shop_data used primary");
+    t.equal(await readRows(), "pooled");
+    await skein(`down -f ${directory}/shop.yaml -v --yes`);
+    t.strictSame(await listVolumes(), []);
+  });
+});
