@@ -28,6 +28,7 @@ export function memoryVolumes(ownLabels = {}) {
     hasPath: async (path) => paths.has(path),
     probe: async (name) => {
       if (!volumes.has(name)) return paths.has(name) ? {} : undefined;
+      if (volumes.get(name)?.isSuperseded) return { isSuperseded: true };
       return files.has(name) ? {} : { isEmpty: true };
     },
     markSuperseded: async (name) =>

@@ -99,6 +99,7 @@ t.test("a deploy token cannot deploy anything with host access, in any namespace
       "volumes: {data: {x-export: {cron: '0 3 * * *', directory: /etc}}}",
     ],
     ["volumes: ['data:/d']", "the volume skein-files-0", "volumes: {data: {name: skein-files-0}}"],
+    ["volumes: ['data:/d']", "the volume skein-pool-0", "volumes: {data: {name: skein-pool-0}}"],
     ["ports: [{target: 1, published: 443, mode: host}]", "exclusive use of port 443"],
     ["}, side: {image: side, network_mode: 'service:web', privileged: true", "`privileged`"],
   ];

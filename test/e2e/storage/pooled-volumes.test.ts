@@ -4,6 +4,7 @@ import { join } from "node:path";
 import t from "tap";
 import type { VolumeView } from "../../../src/api/contract/index.ts";
 import { poolsPath } from "../../../src/node/paths.ts";
+import { claim, deployment, storageClass } from "../../features/kubernetes/storage/manifests.ts";
 import { KubeCluster, kubeClusterUnavailable, outputOf } from "../kubernetes/cluster.ts";
 import { shortTimeouts } from "../one-node.ts";
 
@@ -92,6 +93,30 @@ t.test("pooled volumes on one Docker node", { skip, timeout, bail: true }, async
       await skein(`down -f ${directory}/blog.yaml -v --yes`);
       await until("the pool is deleted", async () => listImages().length === 0);
       t.equal(await onHost("docker volume ls -q"), "");
+    },
+  );
+
+  await t.test(
+    "a pod gets its subpath and fsGroup, and the pool goes with its claim",
+    { timeout },
+    async (t) => {
+      const volumeMounts = [
+        { name: "data", mountPath: "/all" },
+        { name: "data", mountPath: "/part", subPath: "part" },
+      ];
+      const pod = { securityContext: { runAsUser: 1000, fsGroup: 2000 } };
+      await kube.apply(
+        storageClass("pooled", { parameters: { copies: "1" } }),
+        claim("data", { storageClassName: "pooled" }),
+        deployment("app", "data", { pod, container: { image, volumeMounts } }),
+      );
+      await kube.kubectl("rollout status deploy/app --timeout=90s");
+      const line =
+        "echo > /part/rows; echo $(busybox stat -c %g /all/part/rows; busybox grep -wo btrfs /proc/mounts)";
+      t.equal(await kube.sh("deploy/app", line), "2000 btrfs btrfs");
+      await kube.kubectl("delete deploy/app pvc/data");
+      await until("the pool is deleted", async () => listImages().length === 0);
+      t.strictSame(await listVolumes(), []);
     },
   );
 

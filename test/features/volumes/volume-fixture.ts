@@ -2,6 +2,7 @@ import { buffer } from "node:stream/consumers";
 import type { Test } from "tap";
 import { pack } from "tar-stream";
 import { containerLabels, MemoryHost, MemoryRuntime } from "../../../src/agent/runtime/index.ts";
+import type { LocalPools } from "../../../src/features/replication/local-pools.ts";
 import { runVolumes } from "../../../src/features/volumes/io/start-volumes.ts";
 import { Cell, type Clock, silentLogger, whenCell } from "../../../src/lib/index.ts";
 import { systemClock } from "../../../src/lib/io/system.ts";
@@ -27,6 +28,7 @@ export async function createVolumeFixture(
   spec: Partial<ServiceSpec> = {},
   clock: Clock = systemClock,
   createdAtMs?: number,
+  poolsOf?: (node: string) => LocalPools,
 ) {
   const { hub, signal, ...members } = await threeMembers(t);
   const world = new FakeCluster(["a", "b", "c"]);
@@ -77,6 +79,7 @@ export async function createVolumeFixture(
         events.set([...events.get(), `${reason}: ${message}`]),
       beforeFilling: async (volume) => void filled.push(volume),
       dataDirectory: directory,
+      ...(poolsOf && { pools: poolsOf(id) }),
     });
     t.teardown(() => running[Symbol.asyncDispose]());
     return { id, filled, ...running, ...engine };

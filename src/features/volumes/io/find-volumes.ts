@@ -117,7 +117,8 @@ export async function inferVolumeNode(
         `${found.node} has a volume ${name}, and ${unreachable.node} may have one too but is not responding. Select a node with ${flag}.`,
       );
     }
-    const outdated = volumes.find(isLeftoverCopy);
+    // An original or an orphaned pool has a name of its own, so it cannot be mistaken.
+    const outdated = volumes.find((view) => isLeftoverCopy(view) && !view.originalOf && !view.role);
     if (outdated !== undefined) {
       throw new ApiError(
         "conflict",
