@@ -68,7 +68,7 @@ const routine = [
   /^(?:Updated to|Replaced by|Stopped first, to be updated to) revision \d+(?: before it got traffic)?$/,
   /^[Tt]he service (?:was removed|was stopped|became a job|is no job any more)$/,
   /^(?:A|Stopped, to start anew after a) service that it depends on was updated$/,
-  /^Stopped while its volume is being \w+(?: (?:from|to) \S+)*$/,
+  /^Stopped while its volume is being [a-z ]+(?: (?:from|to|on) \S+){0,2}$/,
   /^Preempted by \S+ \(priority -?\d+ > -?\d+\)$/,
   /^(?:(?:Deleted|Evicted) on request|Its node (?:became unavailable during a rollout|was down for too long))$/,
   /^The (?:job is suspended|run (?:was deleted|exceeded its deadline of [\w .]+))$/,
