@@ -10,7 +10,7 @@ import type { VolumeGroup } from "../../model/state/replication/volume-group.ts"
 type Facts = { readonly state: ClusterState; readonly observations: Observations };
 
 type NodeCopy = {
-  readonly kind: "primary" | "only" | "last_standby" | "standby" | "diverged";
+  readonly kind: "primary" | "only" | "former_primary" | "last_standby" | "standby" | "diverged";
   readonly volume: string;
   readonly text: string;
 };
@@ -29,6 +29,7 @@ export function listNodeCopies(facts: Facts, node: NodeId): readonly NodeCopy[] 
       primary: "the primary copy",
       only: "the only copy",
       last_standby: "what may be the last copy",
+      former_primary: "any writes left out by the failover",
       standby: "a standby copy",
       diverged: pluralize(diverged, "diverged snapshot"),
     };
@@ -46,6 +47,8 @@ function classifyCopy({ state, observations }: Facts, group: VolumeGroup, node: 
     (id) => id !== node && poolStatusOf(observations, group, id)?.newest,
   );
   if (node === primary) return others.length > 0 ? "primary" : "only";
+  // Its last report is that of a primary, so it has not set its diverged data aside yet.
+  if (!isUp(node) && poolStatusOf(observations, group, node)?.standbys) return "former_primary";
   if (!standbys.includes(node)) return undefined;
   const hasPrimary = isUp(primary) && !isPrimaryLost(state, group);
   return hasPrimary || others.some(isUp) ? "standby" : "last_standby";

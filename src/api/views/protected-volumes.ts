@@ -124,8 +124,8 @@ function conversionHealth(
 /** The part of the view that all volumes of a group share. */
 function groupView(facts: ProtectionFacts, group: VolumeGroup) {
   const { state } = facts;
-  const { primary, standbys, retired, policy } = group;
-  const copies = [primary, ...standbys, ...retired].map((node) => copyView(facts, group, node));
+  const { primary, policy } = group;
+  const copies = listCopyNodes(facts, group).map((node) => copyView(facts, group, node));
   const origin = originOf(group);
   const isDraining = state.nodes.get(primary)?.eligibility === "drain" && !group.operation;
   return {
@@ -138,6 +138,12 @@ function groupView(facts: ProtectionFacts, group: VolumeGroup) {
     ...(origin && { resumedFrom: formatIsoTime(origin.atMs) }),
     ...operationFields(state, group, copies),
   };
+}
+
+/** The primary first. A node that has left the group keeps its pool if that has diverged data. */
+export function listCopyNodes({ state, observations }: ProtectionFacts, group: VolumeGroup) {
+  const reporting = state.nodes.keys().filter((node) => poolStatusOf(observations, group, node));
+  return [...new Set([group.primary, ...group.standbys, ...group.retired, ...reporting])];
 }
 
 function copyView(facts: ProtectionFacts, group: VolumeGroup, node: NodeId): VolumeCopyView {

@@ -73,6 +73,7 @@ function checkCopies(facts: ClusterFacts, { id, name }: ClusterNode): string | u
     const remedies = {
       primary: isAlive ? drain : failOver,
       only: isAlive ? drain : `Bring ${name} back, then drain it`,
+      former_primary: `To save them, bring ${name} back`,
       last_standby: failOver,
       diverged: `Save or remove that data, see: \`skein volume snapshots ${volume}\``,
     };

@@ -71,6 +71,7 @@ t.test("failover needs a failed primary, a flag for each risk, and consent", asy
   t.match(cluster.output, /^The copy of data on n2 is from .* ago/);
   t.equal(cluster.group.operation, undefined);
   await failOver(both);
+  t.throws(() => findRemovableNode(cluster.facts, "n1", { isForced: false }), /writes left out/);
   t.match(cluster.events.at(-1), /failed over from n1 to n2.* 1-1 of 1970-01-01T/);
 });
 
@@ -95,6 +96,11 @@ t.test("a snapshot is removed from every node, unless it is automatic", async (t
   cluster.snapshots.set(n1, [stored(1, 1, { hold: "manual" })]);
   await remove();
   t.match(cluster.output, /^n1 deletes 1-1\nn2 deletes 1-1\n/);
+
+  cluster.reportPool(n3, { diverged: 1 });
+  cluster.snapshots.set(n3, [stored(0, 7, { hold: "diverged" })]);
+  await removeSnapshot(cluster.session(), "data", { rm: "diverged" });
+  t.match(cluster.output, "n3 deletes 0-7", "also from a node that has left the group");
 });
 
 t.test("a time selects neither a later nor an abandoned snapshot", async (t) => {

@@ -12,7 +12,7 @@ const transfer = z.object({ sentBytes: z.number(), totalBytes: z.number().option
 
 const copySchema = z.object({
   node: z.string(),
-  /** `primary`, `standby`, or `retired` until the node has deleted it. */
+  /** `primary`, `standby`, or `retired`: it is being deleted, or was kept for its diverged data. */
   role: z.string(),
   isReachable: z.boolean(),
   /** A standby that the primary last found to be within `maxLossMs`. */

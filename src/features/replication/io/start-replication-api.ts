@@ -2,20 +2,16 @@
 
 import { z } from "zod";
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { groupIdSchema, snapshotRefSchema } from "../../../model/state/replication/volume-group.ts";
+import { groupIdSchema } from "../../../model/state/replication/volume-group.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import { serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import type { LocalPools } from "../local-pools.ts";
 import type { RequestDeps } from "../requests/request-deps.ts";
+import { snapshotSchema } from "../snapshot-schema.ts";
 import { replicationHandlers } from "./replication-handlers.ts";
 
 const request = z.object({ group: groupIdSchema });
-const snapshotSchema = snapshotRefSchema.extend({
-  uuid: z.string(),
-  volumes: z.array(z.string()).readonly(),
-  hold: z.enum(["manual", "diverged"]).optional(),
-});
 
 const protocols = {
   list: unaryProtocol({

@@ -3,7 +3,7 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import type { SnapshotView } from "../../../api/contract/storage/replication.ts";
 import type { RouteRequest } from "../../../api/server/handler.ts";
-import { findPrimaryFault } from "../../../api/views/protected-volumes.ts";
+import { findPrimaryFault, listCopyNodes } from "../../../api/views/protected-volumes.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { Abortable, NodeId } from "../../../lib/index.ts";
 import { type ClusterState, memberStatus, nodeName } from "../../../model/state/index.ts";
@@ -29,7 +29,7 @@ export async function collectSnapshots(
 ) {
   const { state, observations } = deps.facts();
   const { results, failures } = await fanOut(
-    [group.primary, ...group.standbys, ...group.retired].filter((node) => state.nodes.has(node)),
+    listCopyNodes({ state, observations }, group).filter((node) => state.nodes.has(node)),
     async (node, options) => {
       if (memberStatus(observations, node) !== "alive")
         throw new NetworkError("unreachable", "It is down.");
