@@ -29,7 +29,7 @@ export function listNodeCopies(facts: Facts, node: NodeId): readonly NodeCopy[] 
       primary: "the primary copy",
       only: "the only copy",
       last_standby: "what may be the last copy",
-      former_primary: "any writes left out by the failover",
+      former_primary: "the last writes before the failover",
       standby: "a standby copy",
       diverged: pluralize(diverged, "diverged snapshot"),
     };

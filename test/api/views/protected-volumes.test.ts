@@ -8,11 +8,11 @@ const fallBehind = (cluster: OperatedCluster) =>
 
 const cases: readonly (readonly [string, (cluster: OperatedCluster) => unknown, RegExp])[] = [
   ["protected", () => undefined, /^an automatic failover to n2 can lose up to .*lag is 2.0 s$/],
-  ["waiting: its primary n1 is down", (c) => c.setStatus(n1, "failed"), /lose the writes since/],
+  ["waiting: its primary n1 is down", (c) => c.setStatus(n1, "failed"), /lose any writes since/],
   [
     "waiting: its primary n1 was removed",
     (c) => c.commit({ kind: "remove_node", nodeId: n1 }),
-    /lose the writes since/,
+    /lose any writes since/,
   ],
   ["degraded: its standby n2 is down", (c) => c.setStatus(n2, "failed"), /^no failover/],
   ["degraded: its standby n2 is not in sync", fallBehind, /needs --accept-loss/],

@@ -71,7 +71,7 @@ t.test("failover needs a failed primary, a flag for each risk, and consent", asy
   t.match(cluster.output, /^The copy of data on n2 is from .* ago/);
   t.equal(cluster.group.operation, undefined);
   await failOver(both);
-  t.throws(() => findRemovableNode(cluster.facts, "n1", { isForced: false }), /writes left out/);
+  t.throws(() => findRemovableNode(cluster.facts, "n1", { isForced: false }), /the last writes/);
   t.match(cluster.events.at(-1), /failed over from n1 to n2.* 1-1 of 1970-01-01T/);
 });
 

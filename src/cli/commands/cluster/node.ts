@@ -160,6 +160,10 @@ export async function drainNode(
       ? `${shown} is drained and runs no tasks. To schedule tasks on it again: skein node resume ${shown}\n`
       : `${shown} is being drained, ${formatRemaining(end, moves)} left. See: skein node inspect ${shown}\n`,
   );
+  if (isEmpty(end, moves) && end.copies)
+    session.note(
+      `notice: ${end.name} still has ${end.copies.join("; ")}. A standby stays until another node is in sync. See: skein volume ls\n`,
+    );
 }
 
 function isEmpty({ taskList }: NodeDetail, { volumes }: DrainMoves): boolean {

@@ -61,7 +61,7 @@ function formatFailover({ failover }: ProtectedVolumeView, nowMs: number): strin
   const { mode, cause, candidate, maxLossMs } = failover;
   if (!candidate?.snapshotAt) return "no failover is possible now: no reachable standby has a copy";
   const { node, isInSync, lagMs, snapshotAt } = candidate;
-  const since = `the writes since ${formatPastTime(snapshotAt, nowMs)}`;
+  const since = `any writes since ${formatPastTime(snapshotAt, nowMs)}`;
   if (!isInSync) return `a failover to ${node} needs --accept-loss, and would lose ${since}`;
   const loss =
     lagMs === null
@@ -115,6 +115,9 @@ export function formatProtectionNotes(views: readonly ProtectedVolumeView[]): st
     const holders = copies.filter(({ diverged }) => diverged > 0).map(({ node }) => node);
     return [
       cause && `notice: ${name} is ${formatState(view)}\n`,
+      view.state === "waiting" &&
+        view.failover?.mode === "manual" &&
+        `To promote a standby: skein volume failover ${name}\n`,
       holders.length > 0 &&
         `notice: ${name} has diverged data on ${holders.join(", ")}, which a failover or restore left out. See: skein volume snapshots ${name}\n`,
     ];
