@@ -15,7 +15,8 @@ import { database, n1, n2, n3, snapshot } from "./planner/planned-cluster.ts";
 const detach = true;
 const move = (cluster: OperatedCluster, to = "n2") =>
   moveVolume(cluster.session(), "data", { to, detach });
-const pinned = () => new OperatedCluster(database({}, ["data", "/srv"])).protect(["data", "/srv"]);
+const pinned = () =>
+  new OperatedCluster(database({ failover: "manual" }, ["data", "/srv"])).protect(["data", "/srv"]);
 
 t.test("move shows its progress, and each change is an event", async (t) => {
   const cluster = new OperatedCluster().protect();
