@@ -45,6 +45,7 @@ const directory = t.testdir({
 });
 const status = statusWith({ hasQuorum: true });
 const readResponses = {
+  listProtectedVolumes: [],
   status,
   listServices: [serviceView({ running: 2 })],
   listTasks: [taskView()],
