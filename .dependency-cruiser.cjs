@@ -298,6 +298,7 @@ const mayImport = {
     "model/spec",
     "model/state",
     "scheduler",
+    "api/contract",
     "api/views",
   ],
   "features/exec": [

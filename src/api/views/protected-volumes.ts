@@ -99,9 +99,16 @@ function unpooledView(facts: ProtectionFacts, name: string) {
     ...(wanted ? conversionHealth(facts, group, node) : { state: "plain" }),
     primary: (node && state.nodes.get(node)?.name) ?? null,
     desiredCopies: wanted?.policy?.copies.count ?? 1,
+    copiesInSync: Number(hasReachableData(facts, name)),
     copies: [],
     ...(group && operationFields(state, group, [])),
   };
+}
+
+function hasReachableData({ state, observations }: ProtectionFacts, name: string): boolean {
+  return (storageOf(state).get(name)?.locations ?? []).some(
+    ({ nodeId, lost }) => !lost && memberStatus(observations, nodeId) === "alive",
+  );
 }
 
 function conversionHealth(
@@ -126,12 +133,14 @@ function groupView(facts: ProtectionFacts, group: VolumeGroup) {
   const { state } = facts;
   const { primary, policy } = group;
   const copies = listCopyNodes(facts, group).map((node) => copyView(facts, group, node));
+  const inSync = copies.filter(({ isInSync, isReachable }) => isInSync && isReachable);
   const origin = originOf(group);
   const isDraining = state.nodes.get(primary)?.eligibility === "drain" && !group.operation;
   return {
     ...groupHealth(facts, group, copies),
     primary: copyNodeName(state, group, primary),
     desiredCopies: policy.copies.count,
+    copiesInSync: inSync.length + (findPrimaryFault(facts, group) ? 0 : 1),
     copies,
     ...(policy.copies.count > 1 && { failover: failoverView(facts, group, copies) }),
     ...(isDraining && { drainObstacle: findMoveObstacle(facts, group) }),

@@ -92,3 +92,11 @@ export function findPortOwnerAction(node: string, port: number): SuggestedAction
 export function startDaemonAction(node: string): SuggestedAction {
   return nodeCommandAction(node, "Start", "sudo systemctl start skein");
 }
+
+export function inspectVolumeAction(volume: string): SuggestedAction {
+  return commandAction("Details", `skein volume inspect ${volume}`, volume);
+}
+
+export function listSnapshotsAction(volume: string): SuggestedAction {
+  return commandAction("Snapshots", `skein volume snapshots ${volume}`, volume);
+}

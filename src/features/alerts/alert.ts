@@ -17,6 +17,20 @@ export const alertReasons = {
   node_warning: "A node reports another warning about itself.",
   drain_blocked: "Tasks cannot leave a draining node.",
   data_lost: "A service's data has disappeared, or its node was removed.",
+  primary_down: "A volume's primary has failed, and no standby has taken over yet.",
+  volume_degraded: "A volume has too few copies in sync. A first copy in progress does not count.",
+  failover_unavailable: "A volume asks for automatic failover, but would need a manual one.",
+  volume_operation_failed:
+    "A volume cannot be converted, moved off a draining node or made writable.",
+  pool_full: "A volume's pool is at least 90% full.",
+  pool_error: "A node reports an error of a volume's pool.",
+  data_diverged: "Writes that a failover or restore left out are kept until they are removed.",
+  backup_failed: "The last backup of a volume has failed.",
+  backup_overdue: "A volume's backup was due more than an hour ago.",
+  backup_check_failed: "A volume's backup repository did not pass its last check.",
+  backup_prune_failed: "A volume's expired backups could not be deleted.",
+  cluster_backup_failed: "The backup of the cluster's state is overdue, incomplete or failing.",
+  backups_paused: "A restored cluster takes no backups until they are resumed.",
   no_place: "Tasks are pending because they fit on no node.",
   dependency: "A service waits for a dependency that is missing, stopped or failing.",
   image_unavailable: "An image cannot be fetched.",
@@ -46,7 +60,7 @@ export type ActiveAlert = {
   readonly id: string;
   readonly severity: "broken" | "warning";
   readonly reason: AlertReason;
-  /** `service/shop/web`, `node/n2` or `cluster`, as in events. */
+  /** `service/shop/web`, `node/n2`, `volume/shop_data` or `cluster`, as in events. */
   readonly object: string;
   readonly namespace: string | null;
   readonly tasks: number;
@@ -80,6 +94,16 @@ export function nodeSubject(name: string, reason: AlertReason, detail?: string):
 
 export function clusterSubject(reason: AlertReason, detail?: string): Subject {
   return subject("cluster", reason, detail);
+}
+
+/** The common fields of a warning about a volume. */
+export function volumeWarning(
+  { name, namespace }: { readonly name: string; readonly namespace: string },
+  reason: AlertReason,
+  detail?: string,
+): Omit<AlertCandidate, "cause" | "remedy" | "actions"> {
+  const about = subject(`volume/${name}`, reason, detail);
+  return { ...about, namespace, severity: "warning", tasks: 0, sinceMs: undefined };
 }
 
 function subject(object: string, reason: AlertReason, detail: string | undefined): Subject {

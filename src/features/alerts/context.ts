@@ -14,6 +14,7 @@ import {
   type Service,
   unknownAfterMs,
 } from "../../model/state/index.ts";
+import { toClause } from "./grammar.ts";
 import type { TaskObservation, TaskObservations } from "./task-observer.ts";
 
 /**
@@ -120,4 +121,9 @@ export function unreachableSinceMs(
   const isConfirmed = member !== undefined && member.status !== "suspect";
   const graceMs = isUpgrading ? upgradeGraceMs : isConfirmed ? 0 : unknownAfterMs;
   return graceMs === 0 || elapsedMs(sinceMs, context.nowMs) > graceMs ? sinceMs : undefined;
+}
+
+/** A node's error as the end of a clause. It may name files and hosts, so viewers do not get it. */
+export function quoteError({ audience }: AlertContext, error: string): string {
+  return audience ? "" : `: ${toClause(error)}`;
 }

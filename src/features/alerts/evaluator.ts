@@ -4,6 +4,7 @@ import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { compareText, onsetKeys } from "../../model/state/index.ts";
 import { type Explanations, explainPending } from "../../scheduler/index.ts";
 import { type ActiveAlert, type AlertCandidate, serviceSubject } from "./alert.ts";
+import { detectBackupAlerts } from "./backup-alerts.ts";
 import { detectCertificateAlerts } from "./certificate-alerts.ts";
 import {
   type AlertContext,
@@ -21,6 +22,7 @@ import {
   mayBePending,
 } from "./pending-alerts.ts";
 import { detectQuorumAlerts } from "./quorum-alerts.ts";
+import { detectReplicationAlerts, isCoveredByReplication } from "./replication-alerts.ts";
 import { RollbackChecker } from "./rollback.ts";
 import { detectServiceAlerts } from "./service-alerts.ts";
 import { detectStorageAlerts, isCoveredByDataLoss } from "./storage-alerts.ts";
@@ -94,7 +96,9 @@ export class AlertEvaluator {
       detectPendingAlerts(
         context,
         each,
-        pendingOf(each).filter((slot) => !isCoveredByDataLoss(losses, slot)),
+        pendingOf(each).filter(
+          (slot) => !isCoveredByDataLoss(losses, slot) && !isCoveredByReplication(context, slot),
+        ),
       ),
     );
     const active = new Set(this.#promote(unschedulable, nowMs).map(({ id }) => id));
@@ -107,6 +111,8 @@ export class AlertEvaluator {
       ...state.nodes.values().flatMap((node) => detectNodeAlerts(context, node)),
       ...services.flatMap((each) => detectServiceAlerts(context, each, alertedVacancies(each))),
       ...losses,
+      ...detectReplicationAlerts(context),
+      ...detectBackupAlerts(context),
       ...unschedulable,
       ...detectCertificateAlerts(context),
     ];

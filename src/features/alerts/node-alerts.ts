@@ -75,10 +75,10 @@ function nodeLostAlert(context: AlertContext, node: ClusterNode, sinceMs: number
   const recovery = hasExited
     ? `Start the daemon on ${name}, or boot the host if it is off`
     : `Check that ${name} is up, its daemon is running and ${node.address} is reachable`;
-  const hasData =
-    (storageLeftOn(state, [id], context.observations) ?? neededVolumesOn(state, [id])).length > 0;
+  const data = storageLeftOn(state, [id], observations) ?? neededVolumesOn(state, [id]);
+  const hasData = data.length > 0;
   const removalAdvice = hasData
-    ? "it holds the only copy of some volumes"
+    ? `it holds the ${data.every((each) => "standbys" in each) ? "primary" : "only"} copy of some volumes`
     : "if it is permanently lost, remove it";
   const removal =
     remaining.length === 0
@@ -180,6 +180,8 @@ const dedicatedReasons = [
   "proxy_down",
   "link_broken",
   "mtu_black_hole",
+  "cluster_backup_failed",
+  "backups_paused",
 ] as const;
 const brokenReasons: ReadonlySet<AlertReason> = new Set([
   "proxy_down",

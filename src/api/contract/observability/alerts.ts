@@ -45,7 +45,7 @@ export const alertViewSchema = z.object({
   severity: z.enum(["broken", "warning"]),
   /** A code such as `no_place` (unschedulable). Later versions may add codes. */
   reason: z.string(),
-  /** `service/shop/web`, `node/n1` or `cluster`, as in events. */
+  /** `service/shop/web`, `node/n1`, `volume/shop_data` or `cluster`, as in events. */
   object: z.string(),
   namespace: z.string().nullable(),
   /** Number of affected tasks. 0 if the alert is not about tasks. */

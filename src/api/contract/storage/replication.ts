@@ -64,6 +64,8 @@ export const protectedVolumeSchema = z.object({
   primary: z.string().nullable(),
   /** Includes the primary. */
   desiredCopies: z.number(),
+  /** The primary if it can serve, and the reachable standbys that are in sync. */
+  copiesInSync: z.number(),
   /** The primary comes first. Empty without a pool. */
   copies: z.array(copySchema),
   /** Absent without a pool, and if no standby is asked for. */
