@@ -60,7 +60,15 @@ function startApiFeatures(context: NodeContext, started: Started) {
     metrics,
     startNodes(context, { facts, listAlerts: live.listAlerts }),
     startServices(context, { ...queue, facts, pending, pinImage, checkStorageSupport }),
-    startDiagnostics(context, { ...started, facts, recentEvents: eventQueries.recentEvents }),
+    startDiagnostics(context, {
+      ...started,
+      facts,
+      recentEvents: eventQueries.recentEvents,
+      checkStorage: async (options) => {
+        const { findMissingPrograms } = await import("../features/backups/missing-programs.ts");
+        return await findMissingPrograms(facts(), checkStorageSupport, options);
+      },
+    }),
     startReplicationApi(context, { facts, pools: started.pools }),
     logs,
     { handlers: bindHandlers(clusterBackupHandlers, { ...context, ...started }) },

@@ -5,6 +5,7 @@ import { commandAction, type SuggestedAction } from "./actions.ts";
 import { type AlertCandidate, serviceSubject } from "./alert.ts";
 import type { AlertContext } from "./context.ts";
 import { toSentence } from "./grammar.ts";
+import { awaitsFailover } from "./replication-alerts.ts";
 
 export const lostDataRemedy =
   "import a backup, restore the data and adopt it, or reset the volume to start empty";
@@ -27,10 +28,11 @@ export function adoptVolumeAction(volume: string, node: string): SuggestedAction
 }
 
 /** Detects lost data of existing services, including stopped and still running ones. */
-export function detectStorageAlerts({ state }: AlertContext): readonly AlertCandidate[] {
+export function detectStorageAlerts(context: AlertContext): readonly AlertCandidate[] {
+  const { state } = context;
   return [...(state.storage ?? [])].flatMap(([name, { kind, locations }]) =>
     locations.flatMap((location) => {
-      if (location.lost === undefined) return [];
+      if (location.lost === undefined || awaitsFailover(context, name)) return [];
       const node = locationNodeName(state, location);
       const isMember = state.nodes.values().some((each) => each.name === node);
       const users = allStorageMounts(state)

@@ -1,4 +1,4 @@
-import { defaultBackup } from "../../../src/model/spec/storage/protection.ts";
+import { defaultBackup } from "../../../src/model/spec/storage/protection-defaults.ts";
 import type { BackupStatus } from "../../../src/model/state/backups/backup-status.ts";
 import { OperatedCluster } from "./operator.ts";
 import { database } from "./planner/planned-cluster.ts";
@@ -20,6 +20,6 @@ export function backedUpCluster(status: Partial<BackupStatus> = {}, count = 2): 
     const locations = record.locations.map((location) => ({ ...location, backup }));
     return [name, { ...record, locations }] as const;
   });
-  cluster.state = { ...state, services: new Map(services), storage: new Map(storage) };
+  cluster.state = { ...state, clusterBackup: { spec }, services: new Map(services), storage: new Map(storage) };
   return cluster;
 }

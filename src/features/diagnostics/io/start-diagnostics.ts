@@ -1,5 +1,6 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
 import type { Abortable, ReadableCell } from "../../../lib/index.ts";
+import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import type { PortProblem } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { Warnings } from "../../../node/feature.ts";
@@ -18,6 +19,7 @@ export function startDiagnostics(
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     /** The node's warnings that the doctor does not detect by itself. */
     readonly componentWarnings: Warnings;
+    readonly checkStorage: (options: Abortable) => Promise<readonly NodeWarning[]>;
     readonly refreshWarnings: (options: Abortable) => Promise<unknown>;
   },
 ) {
@@ -28,6 +30,7 @@ export function startDiagnostics(
     portProblems: () => sources.portProblems.get().map(({ message }) => message),
     warnings: sources.componentWarnings,
     refreshWarnings: sources.refreshWarnings,
+    checkStorage: sources.checkStorage,
     checkDiscovery: discovery.checkDiscovery,
     credentials: () => context.trust.credentials.get(),
   });

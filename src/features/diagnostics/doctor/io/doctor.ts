@@ -38,6 +38,7 @@ const maxLeftovers = 20;
 const maxTextLength = 500;
 const pingTimeoutMs = 4_000;
 const engineTimeoutMs = 3_000;
+const storageTimeoutMs = 5_000;
 /** Covers all of a node's checks, which run concurrently. */
 const checkTimeoutMs = 8_000;
 /** Limits concurrent self-checks, since each writes to the disk. */
@@ -105,6 +106,7 @@ type DoctorOptions = Pick<
   /** Messages about ports that this node cannot serve. */
   readonly portProblems: () => readonly string[];
   readonly warnings: () => readonly NodeWarning[];
+  readonly checkStorage: (options: Abortable) => Promise<readonly NodeWarning[]>;
   readonly refreshWarnings: (options: Abortable) => Promise<unknown>;
   readonly checkDiscovery: (signal: AbortSignal) => Promise<ProbeReport>;
   /** The credentials that this node's proxy presents to its peers. */
@@ -163,7 +165,7 @@ export class Doctor {
       const others = [...state.get().nodes.values()]
         .filter(({ id }) => id !== self)
         .slice(0, maxLinks);
-      const [engine, leftovers, disk, diskSyncMs, forwards, names, links, portProbe] =
+      const [engine, leftovers, disk, diskSyncMs, forwards, names, links, portProbe, storage] =
         await Promise.all([
           this.#checkEngine(signal),
           this.#findLeftovers(signal),
@@ -173,9 +175,10 @@ export class Doctor {
           this.#options.checkDiscovery(signal),
           Promise.all(others.map((other) => this.#checkLink(other, signal))),
           this.#probePublishedPorts(signal),
+          this.#checkStorage(signal),
           this.#options.refreshWarnings({ signal }),
         ]);
-      const reported = warnings().slice(0, maxWarnings);
+      const reported = [...storage, ...warnings()].slice(0, maxWarnings);
       return {
         version,
         ...engine,
@@ -216,6 +219,12 @@ export class Doctor {
     // An unresponsive engine is reported separately.
     const names = await this.#options.runtime.listOrphans?.(limit).catch(() => []);
     return (names ?? []).slice(0, maxLeftovers).map((name) => name.slice(0, 256));
+  }
+
+  async #checkStorage(signal: AbortSignal): Promise<readonly NodeWarning[]> {
+    using limit = deadline(this.#options.clock, { timeoutMs: storageTimeoutMs, signal });
+    // A hung backup directory must not hide the other findings. Its backups raise an alert.
+    return await this.#options.checkStorage(limit).catch(() => []);
   }
 
   #probePublishedPorts(signal: AbortSignal) {
