@@ -30,6 +30,7 @@ export const alertReasons = {
   backup_check_failed: "A volume's backup repository did not pass its last check.",
   backup_prune_failed: "A volume's expired backups could not be deleted.",
   cluster_backup_failed: "The backup of the cluster's state is overdue, incomplete or failing.",
+  cluster_backup_off: "Volumes are backed up off-site, but the cluster's state is not.",
   backups_paused: "A restored cluster takes no backups until they are resumed.",
   no_place: "Tasks are pending because they fit on no node.",
   dependency: "A service waits for a dependency that is missing, stopped or failing.",

@@ -1,6 +1,7 @@
 // Detects failing and overdue backups of volumes. The leader reports those of the cluster's state.
 
 import { splitServiceKey } from "../../lib/index.ts";
+import { findBackupGap } from "../../model/state/backups/cluster-backup-warnings.ts";
 import {
   isOverdue,
   mountsWithBackup,
@@ -9,8 +10,9 @@ import {
 } from "../../model/state/backups/volume-backups.ts";
 import { locationNodeName, recordNameOf } from "../../model/state/index.ts";
 import { commandAction, inspectVolumeAction } from "./actions.ts";
-import { type AlertCandidate, type AlertReason, volumeWarning } from "./alert.ts";
+import { type AlertCandidate, type AlertReason, clusterSubject, volumeWarning } from "./alert.ts";
 import { type AlertContext, quoteError } from "./context.ts";
+import { toSentence } from "./grammar.ts";
 
 type Problem = Pick<AlertCandidate, "cause" | "remedy" | "actions"> & { reason: AlertReason };
 
@@ -19,7 +21,7 @@ export function detectBackupAlerts(context: AlertContext): readonly AlertCandida
   // Paused backups and lost data have their own alerts.
   if (state.clusterBackup?.isPaused) return [];
   const users = new Map(mountsWithBackup(state).map(({ mount }) => [mount.name, mount.service]));
-  return volumeBackups(state).flatMap((backup) => {
+  const failures = volumeBackups(state).flatMap((backup) => {
     const name = recordNameOf(state, backup.volume);
     const service = users.get(name);
     if (service === undefined || backup.location.lost) return [];
@@ -30,6 +32,23 @@ export function detectBackupAlerts(context: AlertContext): readonly AlertCandida
       ...problem,
     }));
   });
+  return [...detectBackupGap(context), ...failures];
+}
+
+function detectBackupGap({ state }: AlertContext): AlertCandidate[] {
+  const { summary, command } = findBackupGap(state)?.details ?? {};
+  if (!summary || !command || volumeBackups(state).length === 0) return [];
+  return [
+    {
+      ...clusterSubject("cluster_backup_off"),
+      severity: "warning",
+      tasks: 0,
+      sinceMs: undefined,
+      cause: toSentence(summary),
+      remedy: "Back up the cluster's state too, so that it can be rebuilt on new hosts.",
+      actions: [commandAction("Set up", command)],
+    },
+  ];
 }
 
 function* findProblems(

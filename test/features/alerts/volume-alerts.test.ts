@@ -195,4 +195,5 @@ t.test("backup alerts: each problem raises one, unless backups are paused", asyn
   ]);
   const state = { ...backedUpCluster().state, clusterBackup: { isPaused: true } };
   t.strictSame(reasons({}, { ...late, state }), []);
+  t.strictSame(reasons({}, { state: { ...state, clusterBackup: {} } }), ["cluster_backup_off"]);
 });

@@ -20,6 +20,11 @@ export function backedUpCluster(status: Partial<BackupStatus> = {}, count = 2): 
     const locations = record.locations.map((location) => ({ ...location, backup }));
     return [name, { ...record, locations }] as const;
   });
-  cluster.state = { ...state, clusterBackup: { spec }, services: new Map(services), storage: new Map(storage) };
+  cluster.state = {
+    ...state,
+    clusterBackup: { spec },
+    services: new Map(services),
+    storage: new Map(storage),
+  };
   return cluster;
 }
