@@ -100,7 +100,8 @@ export class BtrfsPool implements Pool {
       if (await this.#forgetIfDeleted(name)) continue;
       this.#records.set(name, await readJson(this.#recordPath(name), recordSchema));
     }
-    await this.#clearScratch();
+    // A pool that is too full for this must still open, so that it can grow.
+    await this.#clearScratch().catch(() => undefined);
     await this.#clearStaging();
     // A killed daemon may have left a snapshot that is visible, but not yet durable.
     await this.#commit();
