@@ -268,8 +268,14 @@ export const specRules: FieldRules<ServiceSpec> = {
         copies: allow("count", "intervalMs", "failover", "maxLossMs"),
         snapshots: allow("hourly", "daily", "weekly"),
       },
-      // The daemon would connect to any address, or write to any directory.
-      backup: () => "`x-backup`",
+      backup: {
+        repository: "checked",
+        secret: "checked",
+        cron: "checked",
+        timezone: "checked",
+        keepMs: "checked",
+        stops: "checked",
+      },
       export: {
         directory: () => "`x-export.directory`",
         ...allow("cron", "timezone", "keep", "stops"),

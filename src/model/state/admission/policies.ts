@@ -14,6 +14,7 @@ import { parseBindAddress } from "../../spec/network/port-address.ts";
 import { resolveTemplatedName, sampleName } from "../../spec/templates/resolve-name.ts";
 import { serviceKeyOf } from "../cluster-state.ts";
 import { isInRange, parseCidr } from "../network/address-range.ts";
+import { sameValue } from "../same-value.ts";
 import { findPriority } from "../scheduling/priority-classes.ts";
 import { overlaps } from "./overlap.ts";
 import { specsOf } from "./owners.ts";
@@ -80,6 +81,7 @@ function checkConfinement(review: Review) {
     ...findPrivilegedSettings(review.spec),
     ...findPortPrivileges(review),
     ...findVolumePrivileges(review),
+    ...findBackupPrivileges(review),
   ]);
 }
 
@@ -114,6 +116,17 @@ function findVolumePrivileges({ tenant, spec }: Review): readonly string[] {
     .filter((use) => !borrowed.some((each) => overlaps(use, each) && each.access === use.access))
     .map(({ name }) => `the volume ${name}, which is a directory of the host`);
   return [...new Set(names)];
+}
+
+/** The daemon would connect to any address, so a token can only repeat what an admin has deployed. */
+function findBackupPrivileges({ tenant, spec }: Review): readonly string[] {
+  return Object.entries(spec.volumes ?? {}).flatMap(([source, { backup }]) => {
+    const hasSame = ({ namespace, volumes }: ServiceSpec) =>
+      namespace === spec.namespace && sameValue(volumes?.[source]?.backup, backup);
+    return backup && !tenant.ownSpecs.some(hasSame)
+      ? `a new or changed \`x-backup\` on ${source}`
+      : [];
+  });
 }
 
 function checkOwnership({ tenant, spec }: Review): Denial | undefined {

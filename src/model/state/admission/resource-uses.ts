@@ -2,7 +2,9 @@
 
 import { repositoryOf } from "../../spec/images/image-reference.ts";
 import {
+  backupSecretsOf,
   bindSourceOf,
+  certificateSecretsOf,
   containerImages,
   containersOf,
   defaultAttachment,
@@ -11,7 +13,6 @@ import {
   networkName,
   type PortSpec,
   type ServiceSpec,
-  unmountedSecretsOf,
   valueMountsOf,
 } from "../../spec/index.ts";
 import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
@@ -20,7 +21,8 @@ import type { Resource } from "./resource.ts";
 
 export type ResourceUse = Resource & {
   /**
-   * Access that an admin grants separately: `write` or `export` for a volume, the path for a host.
+   * Access that an admin grants separately: `write` or `export` for a volume, the path for a host,
+   * `backup` for a secret that no container gets.
    */
   readonly access?: string;
   /** The file expects that something else creates it. */
@@ -37,7 +39,8 @@ export function resourceUses(spec: ServiceSpec): readonly ResourceUse[] {
     const uses: ResourceUse[] = [
       ...volumeUses(spec),
       ...valueMountsOf(template).map(({ kind, name }) => ({ kind, name })),
-      ...unmountedSecretsOf(spec).map(({ name }) => ({ kind: "secret", name }) as const),
+      ...backupSecretsOf(spec).map((name) => ({ kind: "secret", name, access: "backup" }) as const),
+      ...ingress.flatMap(certificateSecretsOf).map((name) => ({ kind: "secret", name }) as const),
       ...networkUses(spec),
       ...images.map(
         (image) => ({ kind: "image", name: resolveTemplatedName(image, spec) }) as const,
