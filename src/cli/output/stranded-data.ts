@@ -1,4 +1,5 @@
 import type { RouteResponse } from "../../api/contract/routes.ts";
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 
 type Removal = Pick<RouteResponse<"removeNode">, "volumes" | "storage" | "copies">;
@@ -15,13 +16,17 @@ export function describeStrandedData({
       effect: `${services.join(", ")} will start without it: empty, on an older copy, or on another replica's`,
     }));
   }
-  return storage.map(({ name, kind, services, replacement, standbys }) => {
+  return storage.map(({ name, kind, services, replacement, standbys, backupAtMs }) => {
     const prefix =
       kind === "path" ? "in" : kind === "image" ? "in the anonymous volumes of" : "of volume";
     const users = services.join(", ") || "no service uses it now; one that does later";
+    const remedy =
+      backupAtMs === undefined
+        ? `To start empty: skein volume reset ${shellQuoteIfNeeded(name)}`
+        : `To use its backup of ${formatIsoTime(backupAtMs)}: skein volume restore ${name} --from backup`;
     const otherwise = standbys
       ? `start on the standby on ${standbys.join(" or ")}, without the last writes. Unless that happens automatically: skein volume failover ${name}`
-      : `wait until it is restored. To start empty: skein volume reset ${shellQuoteIfNeeded(name)}`;
+      : `wait until it is restored. ${remedy}`;
     const action = replacement ? `start on the backup imported on ${replacement}` : otherwise;
     return { which: `${prefix} ${name}`, effect: `${users} will ${action}` };
   });

@@ -1,3 +1,4 @@
+import { formatIsoTime } from "../../lib/format-time.ts";
 import { shellQuoteIfNeeded } from "../../lib/index.ts";
 import { allStorageMounts, describeLoss, locationNodeName } from "../../model/state/index.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
@@ -27,6 +28,11 @@ export function adoptVolumeAction(volume: string, node: string): SuggestedAction
   );
 }
 
+function restoreBackupAction(volume: string, atMs: number): SuggestedAction {
+  const command = `skein volume restore ${shellQuoteIfNeeded(volume)} --from backup`;
+  return commandAction(`Restore the backup of ${formatIsoTime(atMs)}`, command, volume);
+}
+
 /** Detects lost data of existing services, including stopped and still running ones. */
 export function detectStorageAlerts(context: AlertContext): readonly AlertCandidate[] {
   const { state } = context;
@@ -46,6 +52,9 @@ export function detectStorageAlerts(context: AlertContext): readonly AlertCandid
         cause: toSentence(describeLoss(state, name, location)),
         remedy: toSentence(lostDataRemedy),
         actions: [
+          ...(location.backup?.success
+            ? [restoreBackupAction(name, location.backup.success.atMs)]
+            : []),
           ...(isMember ? [adoptVolumeAction(name, node)] : []),
           resetVolumeAction(name, node),
         ],

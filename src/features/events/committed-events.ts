@@ -132,9 +132,12 @@ function storageEvents({ before, after }: StateTransition): readonly EventDraft[
       ({ lost, nodeId }) =>
         lost && earlier.locations.some((each) => each.nodeId === nodeId && !each.lost),
     );
+    const recovery = losses.some(({ backup }) => backup?.success)
+      ? `Restore its backup: skein volume restore ${name} --from backup`
+      : `Restore the data, or start empty with: skein volume reset ${shellQuoteIfNeeded(name)}`;
     const remedy = groupOfVolume(after, name)?.standbys.length
       ? `Unless a standby takes over automatically, promote one: skein volume failover ${name}`
-      : `Restore the data, or start empty with: skein volume reset ${shellQuoteIfNeeded(name)}`;
+      : recovery;
     return [...new Map(losses.map((each) => [each.nodeId, each])).values()].map((location) => ({
       reason: "VolumeLost" as const,
       object: { kind: "volume" as const, name, namespace: record.namespace },

@@ -98,6 +98,8 @@ export const abandonedStorageSchema = z
       services: z.array(z.string()).readonly(),
       /** The node whose imported backup takes over. Without one, its services wait. */
       replacement: z.string().optional(),
+      /** The time of its last off-site backup. */
+      backupAtMs: z.number().optional(),
       /** The remaining nodes that it can fail over to. */
       standbys: z.array(z.string()).optional(),
     }),

@@ -70,12 +70,9 @@ export async function runMaintenance(
 ) {
   const nowMs = deps.clock.now();
   const repository = await openRepository(deps, spec, options);
+  const part = nextPart(statuses.flatMap(({ check }) => check ?? []));
   const steps = {
-    check: () =>
-      repository.check(
-        { part: (Math.floor(nowMs / intervalsMs.check) % parts) + 1, parts },
-        options,
-      ),
+    check: () => repository.check({ part, parts }, options),
     prune: async () => {
       await repository.forget(findExpired(await repository.snapshots({}, options)), options);
       await repository.prune(options);
@@ -83,6 +80,7 @@ export async function runMaintenance(
   };
   for (const step of ["check", "prune"] as const) {
     if (!statuses.some((status) => isDue(status[step], intervalsMs[step], nowMs))) continue;
+    const scope = step === "check" && { part };
     try {
       await steps[step]();
     } catch (error) {
@@ -90,14 +88,19 @@ export async function runMaintenance(
       // A lock says nothing about the data. It only delays the pruning, and is worth a retry.
       const isLocked = error instanceof BackupError && error.reason === "repository_locked";
       const failure = toFailure(deps, error);
-      await record({ [isLocked ? "prune" : step]: failure });
+      await record(isLocked ? { prune: failure } : { [step]: { ...failure, ...scope } });
       if (isLocked) throw error;
       // In a damaged repository, an expired backup may be the last good one.
       return { step, error: failure.error };
     }
-    await record({ [step]: { atMs: nowMs } });
+    await record({ [step]: { atMs: nowMs, ...scope } });
   }
   return undefined;
+}
+
+/** A part that has failed is read until it passes, so that an intact one cannot hide the damage. */
+function nextPart(checks: readonly NonNullable<Results["check"]>[]): number {
+  return checks.find(({ error }) => error)?.part ?? ((checks[0]?.part ?? 0) % parts) + 1;
 }
 
 function isDue(last: BackupStatus["check"], intervalMs: number, nowMs: number): boolean {

@@ -92,10 +92,11 @@ export async function findResticProblem(
   options: Abortable & Program,
 ): Promise<string | undefined> {
   const version = await resticVersion(options);
-  if (version === 0) return "restic is not installed. Install it, as with `apt install restic`.";
+  if (version === 0)
+    return "restic is not installed. Install it, as with `apt-get install restic`.";
   if (version < 14) return `restic 0.${version} is too old. Install 0.14 or newer.`;
   if (address.startsWith("sftp:") && (await output(["ssh", "-V"], options)) === undefined)
-    return "ssh is not installed. Install it, as with `apt install openssh-client`.";
+    return "The SSH client is not installed. Install it, as with `apt-get install openssh-client`.";
   return undefined;
 }
 

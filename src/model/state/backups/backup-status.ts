@@ -24,7 +24,8 @@ export const backupStatusSchema = z.object({
   /** The last attempt, if it failed. */
   failure: z.object({ atMs: z.number(), error }).optional(),
   prune: resultSchema.optional(),
-  check: resultSchema.optional(),
+  /** `part` is the part of the data that it read. */
+  check: resultSchema.extend({ part: z.int().positive().optional() }).optional(),
 });
 
 export type BackupStatus = Readonly<z.infer<typeof backupStatusSchema>>;

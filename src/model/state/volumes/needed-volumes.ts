@@ -63,6 +63,7 @@ export function storageLeftOn(
         services: needed.get(name) ?? [],
         ...(successor && { replacement: successor.name }),
         ...(standbys.length > 0 && { standbys }),
+        ...(location.backup?.success && { backupAtMs: location.backup.success.atMs }),
       };
     });
 }
