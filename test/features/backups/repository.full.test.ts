@@ -83,18 +83,23 @@ for (const program of programs) {
     await killLockHolder(program, address);
     await repository.restore(id, shortDirectory(t), options);
     t.equal(readdirSync(`${address}/locks`).length, 1, "a restore ignores an exclusive lock");
+    chmodSync(`${path}/sparse`, 0);
     const next = await repository.backup({ ...labels, path, parent: id }, options);
     t.strictSame(readdirSync(`${address}/locks`), [], "a backup removes it");
 
     const confined = `${shortDirectory(t)}/restic`;
     const script = `#!/bin/sh\nexec setpriv --bounding-set=-dac_override,-dac_read_search --groups=71 ${program} "$@"`;
     writeFileSync(confined, script, { mode: 0o755 });
-    chmodSync(`${path}/sparse`, 0);
+    const unread = await open(confined, address, "password").backup(
+      { ...labels, path, parent: next.id },
+      options,
+    );
+    t.equal(unread.bytes, next.bytes, "an unchanged file is not opened");
     await t.rejects(
       open(confined, address, "password").backup({ ...labels, path }, options),
       /Cannot read .*data\/sparse, so backup \w+ was discarded/,
     );
-    await repository.forget([id], options);
+    await repository.forget([id, unread.id], options);
     await repository.prune(options);
     t.strictSame(await repository.snapshots({}, options), [{ ...labels, id: next.id }]);
     await repository.check({ part: 1, parts: 1 }, options);
@@ -173,7 +178,7 @@ t.test("a missing restic and an unmounted disk are named", async (t) => {
   const directory = shortDirectory(t);
   t.match(
     await findResticProblem(directory, { ...options, program: `${directory}/restic` }),
-    /apt install restic/,
+    /apt-get install restic/,
   );
   const fstab = `${directory}/fstab`;
   writeFileSync(fstab, `/dev/a / ext4 defaults\n# /dev/b ${directory} ext4 nofail\n`);

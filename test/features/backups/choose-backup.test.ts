@@ -1,0 +1,70 @@
+import t from "tap";
+import type { BackupView } from "../../../src/api/contract/storage/volume-backups.ts";
+import { chooseBackup } from "../../../src/features/backups/choose-backup.ts";
+import { expiredBackups } from "../../../src/features/backups/volume-snapshot.ts";
+import { nodeId } from "../../../src/lib/index.ts";
+
+const series = { volume: "data", replica: "1", lineage: "own", cluster: "ours" };
+const at = (second: number, fields: Partial<BackupView> = {}): BackupView => ({
+  ...series,
+  id: String(second),
+  atMs: second * 1_000 + 500,
+  method: "live",
+  isEmpty: false,
+  siblings: [],
+  ...fields,
+});
+const backup = { ...series, repository: "/mnt", sinceMs: 0 };
+const present = { slot: 1, nodeId: nodeId("a"), nodeName: "a", users: [], hasData: true, backup };
+const lost = { ...present, lost: "restored" } as const;
+const choose = (all: BackupView[], fields: Partial<Parameters<typeof chooseBackup>[1]> = {}) =>
+  chooseBackup(all, { volume: "data", repository: "/mnt", location: lost, ...fields });
+
+t.test("lost data gets the newest backup of its own replica, lineage and cluster", async (t) => {
+  const all = [
+    at(1),
+    at(2),
+    at(3, { replica: "2" }),
+    at(4, { cluster: "rehearsal" }),
+    at(5, { lineage: "new" }),
+  ];
+  t.match(choose(all), { backup: { id: "2" }, warning: /backup 5 .* other data/ });
+  t.strictSame(choose(all, { atMs: 1_000 }), { backup: at(1) });
+  t.equal(choose(all, { id: "4" }).backup.cluster, "rehearsal");
+  t.throws(() => choose(all, { atMs: 0 }), { code: "not_found", reason: "no_backup" });
+});
+
+t.test("a volume that started over is never silently the latest", async (t) => {
+  for (const location of [present, undefined])
+    t.throws(
+      () => choose([at(1, { lineage: "old" }), at(2)], { location }),
+      /Unrelated.*backup 1 .*backup 2 /s,
+    );
+  t.throws(() => choose([at(1), at(2, { isEmpty: true })]), /has no files/);
+  t.equal(choose([at(1, { isEmpty: true })]).backup.id, "1");
+});
+
+t.test("volumes that belong together get the last instant that all of them have", async (t) => {
+  const siblings = ["wal"];
+  const all = [at(1, { siblings }), at(1, { volume: "wal" }), at(2, { siblings })];
+  t.match(choose(all), { backup: { id: "1" }, warning: /skipped/ });
+});
+
+t.test("retention covers the period, and spares other series and the last files", async (t) => {
+  const expired = (all: BackupView[], sinceMs: number) =>
+    expiredBackups(all, series, sinceMs)
+      .map(({ id }) => id)
+      .join();
+  const others = Object.keys(series).map((key) => at(0, { [key]: "other" }));
+  const seconds = [1, 2, 3, 4, 5, 6, 7];
+  const all = [...others, ...seconds.map((each) => at(each))];
+  t.equal(expired(all, 4_000), "1,2");
+  t.equal(expired(all, Infinity), "1,2,3,4");
+  t.equal(
+    expired(
+      seconds.map((each) => at(each, { isEmpty: each > 2 })),
+      Infinity,
+    ),
+    "1,3,4",
+  );
+});

@@ -1,0 +1,96 @@
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import t from "tap";
+import { isInstalled } from "../../../scripts/test-tools.ts";
+import { NodeBackups } from "../../../src/features/backups/io/node-backups.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
+import { defaultBackup } from "../../../src/model/spec/storage/protection-defaults.ts";
+import { volumeBackups } from "../../../src/model/state/backups/volume-backups.ts";
+import { putSecret } from "../../api/server/admission/fixture.ts";
+import { shortDirectory } from "../../e2e/directory.ts";
+import { web } from "../../scheduler/fake-cluster.ts";
+import { createVolumeFixture } from "../volumes/volume-fixture.ts";
+
+const [hourMs, timeout] = [3_600_000, 600_000];
+t.setTimeout(timeout);
+
+t.test(
+  "scheduled backups of two replicas",
+  { skip: !isInstalled("restic") && "needs restic", timeout },
+  async (t) => {
+    let nowMs = Date.parse("2024-01-01T00:30Z");
+    const clock = { ...systemClock, now: () => nowMs };
+    const { a, b, world, settle } = await createVolumeFixture(
+      t,
+      { mode: { kind: "replicated", replicas: 2 } },
+      clock,
+    );
+    const repository = `${shortDirectory(t)}/repository`;
+    mkdirSync(repository);
+    const backup = { ...defaultBackup, repository, secret: "key", keepMs: hourMs };
+    world.submit(putSecret("key"));
+    world.put({ ...world.state.services.get(web)?.spec, volumes: { data: { backup } } });
+    settle();
+    for (const { id, store } of [a, b]) {
+      const mountpoint = shortDirectory(t);
+      writeFileSync(`${mountpoint}/rows`, id);
+      const find = store.find.bind(store);
+      store.find = (...args) => find(...args).then((volume) => volume && { ...volume, mountpoint });
+    }
+    /** Each call is a restarted daemon. */
+    const on = ({ context, local, fillVolume }: typeof a) =>
+      new NodeBackups({
+        ...context,
+        local,
+        fillVolume,
+        voters: () => [],
+        readSecret: async () => Buffer.from("password"),
+      });
+    const options = { signal: new AbortController().signal, report: () => undefined };
+    const after = async (hours: number, nodes = [a]) => {
+      nowMs += hours * hourMs;
+      await Promise.all(nodes.map((node) => on(node).runDue(options)));
+      return volumeBackups(world.state)[0]?.status;
+    };
+    const replicas = async () =>
+      (await on(a).list("data", backup, options))
+        .map(({ replica }) => replica)
+        .sort()
+        .join("");
+
+    t.match(await after(0, [a, b]), { sinceMs: nowMs, success: undefined }, "nothing is due yet");
+    const first = await after(1, [a, b]);
+    t.strictSame(
+      [first?.success?.atMs, first?.check, first?.prune],
+      [nowMs, { atMs: nowMs, part: 1 }, { atMs: nowMs }],
+    );
+    t.equal(readdirSync(`${repository}/keys`).length, 1, "one node has created the repository");
+    for (const hours of [0.1, 5, 1, 1]) await after(hours);
+    t.equal(await replicas(), "11112", "one backup covers all missed times");
+    const last = await after(24);
+    t.equal(await replicas(), "1112", "a node prunes only its own series");
+
+    await a.local.markIncomplete("data");
+    t.match(await after(1), { success: last?.success, failure: { error: /incomplete/ } });
+    await a.local.markComplete("data");
+
+    rmSync(`${repository}/data`, { recursive: true });
+    const damaged = await after(7 * 24);
+    t.match(damaged, {
+      success: { atMs: nowMs },
+      failure: undefined,
+      check: { error: /restic failed/ },
+    });
+    t.strictSame(damaged?.prune, last?.prune, "a damaged repository is not pruned");
+    t.match(
+      await after(7 * 24),
+      { check: { atMs: nowMs, part: 2 } },
+      "the failed part is read again",
+    );
+
+    renameSync(repository, `${repository}.gone`);
+    mkdirSync(repository);
+    t.match(await after(1), { failure: { error: /has disappeared.*--init/ } });
+    await on(a).backUp("data", { ...options, init: true });
+    t.equal(await replicas(), "1");
+  },
+);
