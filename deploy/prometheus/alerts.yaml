@@ -114,6 +114,75 @@ groups:
           summary: "{{ $labels.namespace }}/{{ $labels.task }} is throttled by its CPU limit."
           description: Raise the limit, or add replicas.
 
+  - name: skein-volumes
+    rules:
+      - alert: SkeinVolumePrimaryDown
+        expr: max by (job, namespace, volume) (skein_volume_primary_up) == 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: The primary of {{ $labels.volume }} is down, and no standby has taken over.
+          description: Bring it back, or fail over. See `skein status`.
+      - alert: SkeinVolumeDegraded
+        expr: |
+          max by (job, namespace, volume) (skein_volume_copies_in_sync)
+            < max by (job, namespace, volume) (skein_volume_copies_desired)
+            unless max by (job, namespace, volume) (skein_volume_seeding) == 1
+            unless max by (job, namespace, volume) (skein_volume_primary_up) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Fewer copies of {{ $labels.volume }} are in sync than desired.
+          description: A standby is down, fails or lags by more than max_loss. See `skein status`.
+      - alert: SkeinVolumeFailoverUnavailable
+        expr: |
+          max by (job, namespace, volume) (skein_volume_failover_unavailable) == 1
+            and max by (job, namespace, volume) (skein_volume_copies_in_sync) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The volume {{ $labels.volume }} would not fail over automatically.
+          description: See `skein status`.
+      - alert: SkeinVolumePoolFull
+        expr: |
+          max by (job, namespace, volume, node) (skein_volume_pool_used_bytes)
+            / max by (job, namespace, volume, node) (skein_volume_pool_size_bytes) > 0.9
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The pool of {{ $labels.volume }} on {{ $labels.node }} is {{ $value | humanizePercentage }} full.
+          description: It cannot grow. Free disk space on that node.
+      - alert: SkeinVolumeDiverged
+        expr: max by (job, namespace, volume) (skein_volume_diverged_snapshots) > 0
+        for: 5m
+        labels: { severity: info }
+        annotations:
+          summary: A failover or restore left out writes to {{ $labels.volume }}.
+          description: They are kept until you remove them. See `skein status`.
+      - alert: SkeinVolumeBackupOverdue
+        expr: max by (job, namespace, volume) (skein_volume_backup_overdue) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The backup of {{ $labels.volume }} is overdue.
+          description: See `skein status`.
+      - alert: SkeinVolumeBackupFailing
+        expr: |
+          max by (job, namespace, volume) (skein_volume_backup_failed) == 1
+            unless max by (job, namespace, volume) (skein_volume_backup_overdue) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The backup of {{ $labels.volume }}, or its check or prune, is failing.
+          description: See `skein status`.
+      - alert: SkeinClusterBackupFailing
+        expr: max by (job) (skein_cluster_backup_overdue + skein_cluster_backup_failed) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: The backup of the cluster's state is overdue, paused, incomplete or failing.
+          description: See `skein status`.
+
   - name: skein-traffic
     rules:
       # Requires a failure every ten seconds, so that a nearly idle service does not alert.

@@ -131,7 +131,8 @@ t.test("metrics of a Docker node and a process-runtime node", { skip, timeout },
     for (const each of queries) {
       const result = eventually(
         () => query(each),
-        ({ length }) => length > 0,
+        // This cluster has no protected volumes, so their queries only have to be valid.
+        ({ length }) => length > 0 || /skein_volume_|_backup_/.test(each),
       );
       await t.resolves(result, each);
     }

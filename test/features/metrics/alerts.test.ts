@@ -16,6 +16,7 @@ const rules = groups.flatMap((group) => group.rules);
 
 const nodeLabels = (node: string) => `job="skein",instance="${node}",node="${node}"`;
 const web = `${nodeLabels("n1")},namespace="shop",service="web"`;
+const data = `${nodeLabels("n1")},namespace="shop",volume="shop_data"`;
 const day = 86_400;
 
 /** Healthy series, close to the thresholds: each with its first value and its gain per minute. */
@@ -49,6 +50,18 @@ const healthy = {
     `skein_certificate_expiry_timestamp_seconds{${nodeLabels("n1")},host="a.test"}`,
     8 * day,
   ],
+  primary: [`skein_volume_primary_up{${data}}`, 1],
+  inSync: [`skein_volume_copies_in_sync{${data}}`, 2],
+  copies: [`skein_volume_copies_desired{${data}}`, 2],
+  seeding: [`skein_volume_seeding{${data}}`, 0],
+  noFailover: [`skein_volume_failover_unavailable{${data}}`, 0],
+  pool: [`skein_volume_pool_used_bytes{${data}}`, 89],
+  allPool: [`skein_volume_pool_size_bytes{${data}}`, 100],
+  diverged: [`skein_volume_diverged_snapshots{${data}}`, 0],
+  overdue: [`skein_volume_backup_overdue{${data}}`, 0],
+  backupFailed: [`skein_volume_backup_failed{${data}}`, 0],
+  stateOverdue: [`skein_cluster_backup_overdue{${nodeLabels("n1")}}`, 0],
+  stateFailed: [`skein_cluster_backup_failed{${nodeLabels("n1")}}`, 0],
 } as const;
 
 type Change = { readonly [Name in keyof typeof healthy]?: readonly [first: number, gain?: number] };
@@ -77,6 +90,16 @@ const cases: readonly (readonly [Change, string?])[] = [
   [{ good: [0, 1], errors: [0, 1] }],
   [{ quick: [0, 90] }, "SkeinRequestsSlow"],
   [{ certificate: [6 * day] }, "SkeinCertificateEnding"],
+  [{ primary: [0], inSync: [1] }, "SkeinVolumePrimaryDown"],
+  [{ inSync: [1], noFailover: [1] }, "SkeinVolumeDegraded"],
+  [{ inSync: [1], noFailover: [1], seeding: [1] }],
+  [{ noFailover: [1] }, "SkeinVolumeFailoverUnavailable"],
+  [{ pool: [91] }, "SkeinVolumePoolFull"],
+  [{ diverged: [1] }, "SkeinVolumeDiverged"],
+  [{ overdue: [1], backupFailed: [1] }, "SkeinVolumeBackupOverdue"],
+  [{ backupFailed: [1] }, "SkeinVolumeBackupFailing"],
+  [{ stateOverdue: [1] }, "SkeinClusterBackupFailing"],
+  [{ stateFailed: [1] }, "SkeinClusterBackupFailing"],
 ];
 
 function toPromtoolTest([change, alert]: (typeof cases)[number]) {
@@ -121,7 +144,10 @@ t.test("Prometheus alerts use only metrics that the daemon exports", async (t) =
     ...metricFamilies.map(({ name }) => name),
     `${requestDurationHistogram.name}_bucket`,
   ];
-  const named = rules.flatMap(({ expr }) => expr.match(/\bskein_\w+/g) ?? []);
+  const dashboard = readFileSync(join(file, "../dashboard.json"), "utf8");
+  const named = [...rules, { expr: dashboard }].flatMap(
+    ({ expr }) => expr.match(/\bskein_\w+/g) ?? [],
+  );
   t.strictSame(
     named.filter((name) => !known.includes(name)),
     [],

@@ -11,11 +11,12 @@ import {
   trafficOffsets,
 } from "../../../lib/stats/index.ts";
 import { type HostUsage, memberStatus } from "../../../model/state/index.ts";
+import { type VolumeScrape, volumeFamilies } from "./volume-families.ts";
 
 export type MetricLabels = Readonly<Record<string, string>>;
 
 /** The inputs of one scrape. */
-export type Scrape = {
+export type Scrape = VolumeScrape & {
   readonly facts: ClusterFacts;
   readonly node: NodeView;
   readonly host: HostUsage | undefined;
@@ -300,4 +301,5 @@ export const metricFamilies: readonly MetricFamily[] = [
   ...taskFamilies,
   ...routeFamilies,
   ...clusterFamilies,
+  ...volumeFamilies,
 ];

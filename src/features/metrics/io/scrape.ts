@@ -1,5 +1,6 @@
 import { ApiError } from "../../../api/contract/index.ts";
 import { nodeViews } from "../../../api/views/node-views.ts";
+import { protectedVolumeViews } from "../../../api/views/protected-volumes.ts";
 import { type ClusterFacts, serviceViews } from "../../../api/views/service-views.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
@@ -41,6 +42,8 @@ export function buildScrape(facts: ClusterFacts, { totals, ...readings }: Readin
       };
     }),
     services: isLeader ? serviceViews(facts) : [],
+    volumes: isLeader ? protectedVolumeViews(facts) : [],
+    clusterBackup: isLeader ? state.clusterBackup : undefined,
     certificates: [...(isLeader ? certificateViews(state, nowMs).values() : [])].flatMap(
       ({ host, endsAt }) => (endsAt === undefined ? [] : { host, endsAtMs: Date.parse(endsAt) }),
     ),
