@@ -329,6 +329,7 @@ const mayImport = {
     "features/events",
     "features/autoscale",
     "features/exec",
+    "features/replication",
   ],
   "features/logs": [
     "lib",
@@ -365,6 +366,7 @@ const mayImport = {
     "features/nodes",
     "features/diagnostics",
     "features/backups",
+    "features/replication",
   ],
   "features/offline-queue": [
     "lib",

@@ -17,6 +17,7 @@ import {
   compareText,
   memberStatus,
   nodeName,
+  type Observations,
 } from "../../model/state/index.ts";
 import {
   compareOutcome,
@@ -27,6 +28,7 @@ import {
   withoutTasksOn,
 } from "../../scheduler/index.ts";
 import { type SimulatedLoad, simulateLoad } from "../autoscale/index.ts";
+import type * as Replication from "../replication/what-if/index.ts";
 
 /** Dry runs of the scheduler, for `skein why` and `skein plan`. */
 
@@ -75,6 +77,8 @@ function formatDelay(untilMs: number | undefined, now: number): string {
 type Scenario = {
   readonly commands: readonly Command[];
   readonly kill: readonly string[];
+  /** Set if any volume is protected, or would be. */
+  readonly replication?: typeof Replication | undefined;
   readonly addNodes: readonly { readonly cpuMillis: number; readonly memoryBytes: number }[];
 };
 
@@ -118,7 +122,10 @@ function outcomeView(
     if (node !== undefined) return node.id;
     throw new ApiError("not_found", `Node "${name}" not found. See: skein node ls`);
   });
-  const result = whatIf({ state, observations, now }, { ...scenario, kill });
+  const { replication } = scenario;
+  const advanceGroups = (state: ClusterState, observations: Observations) =>
+    replication?.simulateGroups({ state, observations, voters: facts.log.voters.length }) ?? [];
+  const result = whatIf({ state, observations, now, advanceGroups }, { ...scenario, kill });
   if (result.kind === "rejected") throw rejectionError(result);
   const killed = new Set(kill);
   const undecided = explainQuorumLoss(facts, killed);
@@ -131,9 +138,18 @@ function outcomeView(
       to: to === undefined ? null : nodeName(after, to),
     })),
   }));
-  if (undecided !== "") return { services, pending: [], isComplete: true, undecided };
+  const hasQuorum = undecided === "";
+  const volumes = replication?.listVolumeOutcomes({
+    before: facts,
+    after,
+    killed,
+    hasQuorum,
+    nowMs: now,
+  });
+  const view = { services, ...(volumes && { volumes }), undecided };
+  if (!hasQuorum) return { ...view, pending: [], isComplete: true };
   const pending = [...result.explanations.values()].flat().map(pendingView);
-  return { services, pending, isComplete: result.isComplete, undecided };
+  return { ...view, pending, isComplete: result.isComplete };
 }
 
 /** The planner ignores voters, so a loss of quorum is detected here. Empty if the quorum holds. */

@@ -9,12 +9,14 @@ import { ForbiddenError, type TokenScope } from "../../api/server/rbac/scope.ts"
 import { diffReplicas, diffService, findOrphanedServices } from "../../api/views/changes.ts";
 import { redactPendingView } from "../../api/views/redact.ts";
 import { serviceKey } from "../../lib/index.ts";
+import { hasProtectedVolume } from "../../model/spec/storage/protection.ts";
 import {
   apply,
   type Command,
   placeholderValueCommands,
   serviceKeyOf,
 } from "../../model/state/index.ts";
+import { usesProtection } from "../../model/state/replication/protection-rules.ts";
 import { whatIfView } from "../diagnostics/planning.ts";
 import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
@@ -100,22 +102,29 @@ export const planHandlers: Handlers<"plan", Deps> = {
         ...collectStorageNotices({ ...deps.facts(), state: adopted }, specs, { within }),
         ...warnings,
       ];
+      const isProtected = usesProtection(adopted) || specs.some(hasProtectedVolume);
+      const replication = isProtected ? await import("../replication/what-if/index.ts") : undefined;
       return {
         changes,
         others,
         ...(notices.length > 0 && { notices }),
         ...promised,
-        ...whatIfView(deps.facts(), { commands, kill, addNodes, ...(load && { load }) }, nowMs),
+        ...whatIfView(
+          deps.facts(),
+          { commands, kill, addNodes, replication, ...(load && { load }) },
+          nowMs,
+        ),
       };
     },
   },
 };
 
 function filterPlan(view: RouteResponse<"whatIf">, scope: TokenScope): RouteResponse<"whatIf"> {
-  const { services: moved, pending } = view;
+  const { services: moved, pending, volumes } = view;
   return {
     ...view,
     services: filterByService(moved, scope),
     pending: filterByService(pending, scope),
+    ...(volumes && { volumes: volumes.filter(({ namespace }) => scope.has(namespace)) }),
   };
 }

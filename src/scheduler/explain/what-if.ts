@@ -48,6 +48,10 @@ export type WhatIfInput = {
   /** Wall clock, ms. */
   readonly now: number;
   readonly settings?: SchedulerSettings;
+  /** Returns the next commands for volume groups. It is called whenever the scheduler has none. */
+  readonly advanceGroups?:
+    | ((state: ClusterState, observations: Observations) => readonly Command[])
+    | undefined;
 };
 
 const maxRounds = 500;
@@ -89,7 +93,11 @@ export function whatIf(input: WhatIfInput, scenario: WhatIfScenario): WhatIfResu
     const step = plan({ state, observations, now, newTaskId, stoppedForMs, ...settings });
     explanations = step.explanations;
     now += roundMs;
-    if (step.command !== undefined) {
+    const advanced =
+      !step.command && applyAccepted(state, input.advanceGroups?.(state, observations));
+    if (advanced) {
+      state = advanced;
+    } else if (step.command !== undefined) {
       const applied = apply(state, state.index + 1, step.command);
       if (applied.outcome.kind === "rejected") break;
       state = applied.state;
@@ -105,6 +113,16 @@ export function whatIf(input: WhatIfInput, scenario: WhatIfScenario): WhatIfResu
     }
   }
   return { kind: "planned", state: withoutTasksOn(state, gone), explanations, isComplete: false };
+}
+
+/** Undefined if no command is accepted. */
+function applyAccepted(before: ClusterState, commands: readonly Command[] = []) {
+  let state = before;
+  for (const command of commands) {
+    const applied = apply(state, state.index + 1, command);
+    if (applied.outcome.kind === "accepted") state = applied.state;
+  }
+  return state === before ? undefined : state;
 }
 
 function isUpdating({ tasks, services }: ClusterState): boolean {
@@ -185,7 +203,16 @@ function simulateObservations(
     const volumes = [...listStorageToProbe(state)].map(
       (name) => report.volumes?.find((probe) => probe.name === name) ?? { name, isThere: false },
     );
-    nextReports.set(id, { ...report, appliedIndex: state.index, tasks, images, volumes });
+    // Nor do they report on pools before the first protected volume. A deploy checks that itself.
+    const replication = report.replication ?? { freeBytes: Number.MAX_SAFE_INTEGER, pools: [] };
+    nextReports.set(id, {
+      ...report,
+      appliedIndex: state.index,
+      tasks,
+      images,
+      volumes,
+      replication,
+    });
   }
   return { members: nextMembers, reports: nextReports };
 }

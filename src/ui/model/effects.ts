@@ -30,7 +30,11 @@ export function subtractBaseline(
       (move) => move.from === drainedNode || !known.has(keyOf(each.service, move)),
     ),
   }));
-  return { ...plan, services };
+  const volumes = plan.volumes?.filter(
+    ({ name, effect }) =>
+      !baseline.volumes?.some((each) => each.name === name && each.effect === effect),
+  );
+  return { ...plan, services, volumes };
 }
 
 /**
@@ -38,7 +42,7 @@ export function subtractBaseline(
  * services, since others may be pending already.
  */
 export function describePlanEffect(
-  { services, pending, isComplete }: WhatIfView,
+  { services, pending, volumes = [], isComplete }: WhatIfView,
   isAffected: (service: string) => boolean,
 ): readonly Phrase[] {
   const moves = services.flatMap(({ service, moves: all }) => {
@@ -59,6 +63,7 @@ export function describePlanEffect(
   return [
     ...describePending(pending.filter(({ service }) => isAffected(service))),
     ...moves,
+    ...volumes.map(({ name, effect }) => plainPhrase(`Volume ${name} ${effect}.`)),
     ...(isComplete
       ? []
       : [

@@ -9,6 +9,22 @@ import { adoptionSchema } from "../storage/takeover.ts";
 import { pendingViewSchema } from "./placement.ts";
 import { requestedServiceSchema } from "./services.ts";
 
+const volumeOutcomeSchema = z.object({
+  name: z.string(),
+  namespace: z.string(),
+  /**
+   * `stays`, `converts`, `moves`, `blocks_drain`, `fails_over`, `awaits_failover`, `fenced`,
+   * `backup_only` or `lost`.
+   */
+  outcome: z.string(),
+  /** The killed nodes that have a copy. */
+  lostCopies: z.array(z.string()),
+  /** Continues a sentence that begins with the volume. */
+  effect: z.string(),
+});
+
+export type VolumeOutcomeView = z.infer<typeof volumeOutcomeSchema>;
+
 export const whatIfViewSchema = z.object({
   /** The changes to the submitted and scaled services. */
   changes: submittedSchema.shape.changes,
@@ -28,6 +44,8 @@ export const whatIfViewSchema = z.object({
     }),
   ),
   pending: z.array(pendingViewSchema),
+  /** The affected volumes that have copies, snapshots or backups. */
+  volumes: z.array(volumeOutcomeSchema).optional(),
   /** The replica counts that the simulated loads would cause. */
   loads: z
     .array(z.object({ service: z.string(), replicas: z.number(), reason: z.string() }))

@@ -144,7 +144,7 @@ function isInProject(project: string | undefined, { service }: ServiceEntry): bo
 }
 
 function formatTaskMoves(
-  { services, pending }: WhatIfView,
+  { services, pending, volumes = [] }: WhatIfView,
   isShown: (entry: ServiceEntry) => boolean,
 ): string {
   const waiting = new Set(pending.map(({ service, slot, node }) => `${service}.${node ?? slot}`));
@@ -155,7 +155,10 @@ function formatTaskMoves(
       return `  ${slot}  ${from ?? "new"} -> ${to ?? end}\n`;
     }),
   ]);
-  return [...moves, ...pending.filter(isShown).map(formatPendingTask)].join("");
+  const effects = volumes
+    .filter(({ namespace }) => isShown({ service: `${namespace}/` }))
+    .map(({ name, effect }) => `volume ${name} ${effect}\n`);
+  return [...moves, ...effects, ...pending.filter(isShown).map(formatPendingTask)].join("");
 }
 
 /** Parses `web=200`, `web=1.5cpu` or `web=200,1.5cpu`. */
