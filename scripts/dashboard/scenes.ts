@@ -25,7 +25,7 @@ function listViews(service: string, node: string): Scene["views"] {
     ...{ why: `why/${service}`, "why-then": `why/${service}?at=NOW` },
     ...{ history: `history/${service}`, task, shell: `service/${service} s` },
     ...{ nodes: "nodes", node: `node/${node}`, doctor: "doctor" },
-    ...{ events: "events", logs: "logs", queue: "queue" },
+    ...{ events: "events", logs: "logs", volumes: "volumes", queue: "queue" },
     ...{ "go-to": " : s h o p", keys: " ?" },
   };
 }

@@ -125,6 +125,7 @@ const tabs: readonly (readonly [string, UiRoute, ...UiRoute["kind"][]])[] = [
   ["Nodes", { kind: "nodes" }, "node", "doctor"],
   ["Events", { kind: "events" }],
   ["Logs", { kind: "logs", objects: [] }],
+  ["Volumes", { kind: "volumes" }],
 ];
 
 function TopBar({ route }: { readonly route: UiRoute }) {

@@ -8,6 +8,7 @@ const pathFields: Readonly<Record<UiRoute["kind"], string>> = {
   namespaces: "",
   services: "namespace",
   tasks: "namespace",
+  volumes: "namespace",
   service: "service",
   task: "service",
   nodes: "",

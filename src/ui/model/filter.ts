@@ -5,6 +5,7 @@ import {
   describeServiceState,
   describeTaskWithAlerts,
 } from "./status-labels.ts";
+import type { VolumeRow } from "./volumes.ts";
 
 /**
  * Compiles the row filter typed after `/`. Every word must match, ignoring case. `!word` excludes,
@@ -47,6 +48,8 @@ export const searchableText = {
       `${node.name} ${describeNodeState(node, mirror).text} ${node.role} ${node.address} ${node.version}`,
       ...Object.entries(node.labels).map(([name, value]) => `${name}=${value}`),
     ].join(" "),
+  volume: ({ id, state, nodes, backup, services }: VolumeRow): string =>
+    [id, state.text, nodes, backup.text, ...services].join(" "),
   event: ({ object, type, reason, message }: EventView): string =>
     `${object} ${type} ${reason} ${message}`,
 };

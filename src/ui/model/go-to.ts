@@ -46,6 +46,11 @@ const views: readonly View[] = [
   },
   { names: "why", forService: (service) => ({ kind: "why", service }) },
   { names: "history rs", forService: (service) => ({ kind: "history", service }) },
+  {
+    names: "volumes volume vol pvc pv",
+    route: { kind: "volumes" },
+    forNamespace: (namespace) => ({ kind: "volumes", namespace }),
+  },
   { names: "queue waiting", route: { kind: "queue" } },
   { names: "doctor", route: { kind: "doctor" } },
 ];

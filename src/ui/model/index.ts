@@ -1,6 +1,6 @@
 /**
  * The model that the dashboard and the terminal UI share: routes, labels, shortcuts and live state.
- * It also runs in browsers, so it imports only types from the API.
+ * It also runs in browsers, so it imports only types and errors from the API.
  */
 
 export {
@@ -87,6 +87,15 @@ export {
   type Tone,
   taskMarks,
 } from "./status-labels.ts";
+export {
+  findVolumeAlerts,
+  hasVolumeProblem,
+  loadVolumes,
+  noVolumesHint,
+  type VolumeRow,
+  volumeRows,
+  volumesIntervalMs,
+} from "./volumes.ts";
 export {
   type Condition,
   type ConnectionState,

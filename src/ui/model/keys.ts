@@ -42,6 +42,7 @@ const table = {
   nodes: { keys: ["4"], label: "nodes", group: "views", route: { kind: "nodes" } },
   allEvents: { keys: ["5"], label: "events", group: "views", route: { kind: "events" } },
   allLogs: { keys: ["6"], label: "logs", group: "views", route: { kind: "logs", objects: [] } },
+  volumes: { keys: ["7"], label: "volumes", group: "views", route: { kind: "volumes" } },
 
   wrap: { keys: ["w"], label: "wrap", group: "logs" },
   times: { keys: ["t"], label: "times", group: "logs" },

@@ -10,6 +10,7 @@ export type UiRoute =
   | { readonly kind: "namespaces" }
   | { readonly kind: "services"; readonly namespace?: string }
   | { readonly kind: "tasks"; readonly namespace?: string }
+  | { readonly kind: "volumes"; readonly namespace?: string }
   | { readonly kind: "service"; readonly service: string }
   /**
    * `name` is like `web.2`. If the slot has two tasks, `id` picks one; the default is the newer.
@@ -53,12 +54,14 @@ export function resolveTaskRoute(
 }
 
 /**
- * Takes `service/shop/web`, `task/shop/web.2` or `node/n1`. Anything else leads to the node list.
+ * Takes `service/shop/web`, `task/shop/web.2`, `node/n1` or `volume/shop_data`. Anything else
+ * leads to the node list.
  */
 export function routeToObject(object: string): UiRoute {
   const rest = objectName(object);
   if (object.startsWith("service/")) return { kind: "service", service: rest };
   if (object.startsWith("node/")) return { kind: "node", name: rest };
+  if (object.startsWith("volume/")) return { kind: "volumes" };
   if (!object.startsWith("task/")) return { kind: "nodes" };
   return { kind: "task", service: rest.replace(/\.[^.]*$/, ""), name: objectName(rest) };
 }
@@ -69,6 +72,7 @@ export function listBreadcrumbs(route: UiRoute): readonly string[] {
   switch (route.kind) {
     case "services":
     case "tasks":
+    case "volumes":
       return defined(route.kind, route.namespace);
     case "service":
       return ["services", route.service];

@@ -206,6 +206,7 @@ const alertLabels: Readonly<Record<string, string>> = {
   link_broken: "link broken",
   mtu_black_hole: "MTU black hole",
   clock_wrong: "clock wrong",
+  primary_down: "primary down",
   dependency: "awaits dependency",
   image_unavailable: "no image",
   start_failed: "cannot start",

@@ -98,7 +98,8 @@ export function breadcrumbLine(
     .filter((action) => keyBindings[action].group === "views")
     .map((action) => [quiet(`${keyBindings[action].keys[0]} ${keyBindings[action].label}`)]);
   const right = joinFitting(views, width);
-  return lineWidth(left) + lineWidth(right) + 2 > width ? left : justify(left, right, width);
+  const space = width - lineWidth(left) - lineWidth(right);
+  return space < 2 ? left : [...left, blank(space), ...right];
 }
 
 /** Shows as many key hints as fit, then `? keys`. */

@@ -45,6 +45,10 @@ export class Feeds {
     this.#options = options;
   }
 
+  get namespace(): string | undefined {
+    return this.#options.namespace;
+  }
+
   stop(): void {
     for (const { controller } of this.#feeds.values()) controller.abort();
     this.#feeds.clear();

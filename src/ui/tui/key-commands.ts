@@ -94,12 +94,13 @@ export function nodeKeyCommands(node: LiveNode): readonly KeyCommand[] {
   ];
 }
 
-/** Takes `service/shop/web` or `node/n1`. */
+/** Takes `service/shop/web`, `node/n1` or `volume/shop_data`. */
 export function objectKeyCommands(object: string, mirror: Mirror): readonly KeyCommand[] {
   if (object.startsWith("service/"))
     return serviceKeyCommands(object.slice("service/".length), mirror);
   const node = mirror.nodes.all.find(({ name }) => object === `node/${name}`);
-  return node === undefined ? [navigateCommand("open", { kind: "nodes" })] : nodeKeyCommands(node);
+  const list = object.startsWith("volume/") ? "volumes" : "nodes";
+  return node === undefined ? [navigateCommand("open", { kind: list })] : nodeKeyCommands(node);
 }
 
 /** Undefined for an action that needs the CLI. */

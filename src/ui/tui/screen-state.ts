@@ -35,7 +35,7 @@ export class ScreenState {
 
   /** Handles the sort and "problems only" actions. Returns false for others. */
   arrange(action: KeyAction): boolean {
-    const hasMetrics = this.route.kind !== "events" && this.route.kind !== "namespaces";
+    const hasMetrics = !["events", "namespaces", "volumes"].includes(this.route.kind);
     if (action === "problems") this.isProblemsOnly = !this.isProblemsOnly;
     else if (hasMetrics && (action === "byCpu" || action === "byMemory" || action === "byName")) {
       this.order = action;

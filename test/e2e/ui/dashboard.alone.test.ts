@@ -376,7 +376,7 @@ t.test("the dashboard", { skip, timeout: 580_000 }, async (t) => {
       await n1.skein("node", "label", "n1", `note=${markup}`);
       const at = encodeURIComponent(new Date().toISOString());
       const views = [
-        ...["", "services", "namespaces", "tasks", "nodes", "node/n1", "events", "logs"],
+        ...["", "services", "namespaces", "tasks", "nodes", "node/n1", "events", "logs", "volumes"],
         ...["service/shop/web", "history/shop/web", `why/shop/web?at=${at}`, "queue", "doctor"],
         `service/shop/${encodeURIComponent(markup)}`,
       ];

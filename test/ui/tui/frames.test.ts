@@ -76,7 +76,7 @@ t.test("the overview starts with the alerts", async (t) => {
   t.equal(
     await tui.render(),
     `prod  1 alert   3 of 5 tasks running   2 of 2 nodes ready           live from n1
-overview              1 overview  2 services  3 tasks  4 nodes  5 events  6 logs
+overview   1 overview  2 services  3 tasks  4 nodes  5 events  6 logs  7 volumes
 
 ✗ shop/search  for 5m   w why   = scale to 1…
   2 of 3 tasks are pending: each reserves 4 CPUs, and the most available is 1
@@ -103,7 +103,7 @@ t.test(
     t.equal(
       await tui.type(":po\rG"),
       `prod  1 alert   3 of 5 tasks running   2 of 2 nodes ready           live from n1
-tasks                 1 overview  2 services  3 tasks  4 nodes  5 events  6 logs
+tasks      1 overview  2 services  3 tasks  4 nodes  5 events  6 logs  7 volumes
 
   TASK             STATE      NODE  AGE  RESTARTS   CPU  WHY
 ◌ shop/search (2)  pending                               2 of 3 tasks are pendi…

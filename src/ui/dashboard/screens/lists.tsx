@@ -65,10 +65,10 @@ function NamespaceTasks({ namespace }: NamespaceProps) {
   );
 }
 
-function NamespaceSelect({
+export function NamespaceSelect({
   kind,
   namespace,
-}: NamespaceProps & { readonly kind: "services" | "tasks" }) {
+}: NamespaceProps & { readonly kind: "services" | "tasks" | "volumes" }) {
   const { live, navigate } = useDashboard();
   useLive(({ mirror }) => [mirror.services.all]);
   return (

@@ -11,6 +11,7 @@ import { NodeScreen, NodesScreen } from "./nodes.tsx";
 import { OverviewScreen } from "./overview.tsx";
 import { ServiceFrame, ServiceScreen } from "./service.tsx";
 import { TaskScreen } from "./task.tsx";
+import { VolumesScreen } from "./volumes.tsx";
 import { PastStateScreen, WhyScreen } from "./why.tsx";
 
 export function Router({ route }: { readonly route: UiRoute }) {
@@ -40,6 +41,8 @@ export function Router({ route }: { readonly route: UiRoute }) {
       return <NodesScreen />;
     case "node":
       return <NodeScreen route={route} />;
+    case "volumes":
+      return <VolumesScreen namespace={route.namespace} />;
     case "events":
       return <EventsScreen object={route.object} />;
     case "logs":

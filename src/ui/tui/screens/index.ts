@@ -14,6 +14,7 @@ import { serviceScreen } from "./service.ts";
 import { namespacesScreen, servicesScreen } from "./services.ts";
 import { taskScreen } from "./task.ts";
 import { tasksScreen } from "./tasks.ts";
+import { volumesScreen } from "./volumes.ts";
 import { whyScreen } from "./why.ts";
 
 /** Builds the terminal UI screen for the current route. */
@@ -46,6 +47,8 @@ export function buildScreen(
       return tasksScreen(route.namespace, context);
     case "nodes":
       return nodesScreen(context);
+    case "volumes":
+      return volumesScreen(route.namespace, context);
     case "events":
       return eventsScreen(route.object, context);
     case "logs":

@@ -1,0 +1,110 @@
+// The volume list screen.
+
+import { pluralize } from "../../../lib/index.ts";
+import {
+  findVolumeAlerts,
+  hasVolumeProblem,
+  loadVolumes,
+  missingValue,
+  noVolumesHint,
+  searchableText,
+  type VolumeRow,
+  volumeRows,
+  volumesIntervalMs,
+} from "../../model/index.ts";
+import { AlertList } from "../components/alert-list.tsx";
+import { Heading } from "../components/heading.tsx";
+import {
+  Link,
+  Placeholder,
+  PolledResult,
+  QualifiedName,
+  StatusText,
+} from "../components/primitives.tsx";
+import { type Column, filterAndSortRows, ListTools, Table } from "../components/table.tsx";
+import { useDashboard } from "../context.ts";
+import { useLive, usePolled } from "../hooks.ts";
+import { NamespaceSelect } from "./lists.tsx";
+
+const columns: readonly Column<VolumeRow>[] = [
+  { title: "Name", class: "name long", cell: (row) => <VolumeName row={row} /> },
+  { title: "State", class: "short medium", cell: ({ state }) => <StatusText phrase={state} /> },
+  { title: "Copies", class: "numeric", cell: ({ copies }) => copies },
+  { title: "Lag", class: "numeric", cell: ({ lag }) => lag },
+  {
+    title: "Last backup",
+    class: "apart backup",
+    cell: ({ backup }) => <StatusText phrase={backup} />,
+  },
+  {
+    title: "Nodes, primary first",
+    class: "medium",
+    cell: ({ nodes }) => <span title={nodes}>{nodes}</span>,
+  },
+  { title: "Pool", class: "word widest quiet", cell: ({ pool }) => pool },
+  { title: "Used by", class: "wide", cell: (row) => <Users row={row} /> },
+];
+
+export function VolumesScreen({ namespace }: { readonly namespace: string | undefined }) {
+  const { live, uiState } = useDashboard();
+  const [alerts] = useLive(({ mirror }) => [mirror.alerts.all]);
+  const polled = usePolled(loadVolumes, [alerts.length], volumesIntervalMs);
+  const all = volumeRows(polled?.value ?? [[], []], namespace, live.now());
+  const rows = filterAndSortRows(all, uiState.get(), {
+    textOf: searchableText.volume,
+    hasProblem: (row) => hasVolumeProblem(row, live.mirror),
+  });
+  return (
+    <>
+      <Heading title="Volumes" line={polled?.value && pluralize(all.length, "volume")}>
+        <ListTools>
+          <NamespaceSelect kind="volumes" namespace={namespace} />
+        </ListTools>
+      </Heading>
+      <AlertList alerts={findVolumeAlerts(rows, live.mirror)} />
+      <div class="volumes">
+        <PolledResult result={polled}>
+          {() =>
+            all.length === 0 ? (
+              <Placeholder>{noVolumesHint}</Placeholder>
+            ) : (
+              <Table label="Volumes" rows={rows} columns={columns} />
+            )
+          }
+        </PolledResult>
+      </div>
+    </>
+  );
+}
+
+function VolumeName({ row: { id, state } }: { readonly row: VolumeRow }) {
+  return (
+    <>
+      <span class="object" title={id}>
+        {id}
+      </span>
+      <span class="narrow">
+        <br />
+        <StatusText phrase={state} />
+      </span>
+    </>
+  );
+}
+
+function Users({ row: { services } }: { readonly row: VolumeRow }) {
+  const [service, ...others] = services;
+  if (service === undefined) return missingValue;
+  return (
+    <>
+      <Link to={{ kind: "service", service }}>
+        <QualifiedName of={service} />
+      </Link>
+      {others.length > 0 && (
+        <span class="quiet" title={others.join(", ")}>
+          {" "}
+          +{others.length}
+        </span>
+      )}
+    </>
+  );
+}
