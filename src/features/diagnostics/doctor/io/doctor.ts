@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 import type { DoctorView } from "../../../../api/contract/index.ts";
-import { deadline } from "../../../../lib/async.ts";
+import { deadline, raceAbort } from "../../../../lib/async.ts";
 import { type Abortable, messageOf, type NodeId, nodeId } from "../../../../lib/index.ts";
 import {
   isLegacyTunnelTimeout,
@@ -224,7 +224,7 @@ export class Doctor {
   async #checkStorage(signal: AbortSignal): Promise<readonly NodeWarning[]> {
     using limit = deadline(this.#options.clock, { timeoutMs: storageTimeoutMs, signal });
     // A hung backup directory must not hide the other findings. Its backups raise an alert.
-    return await this.#options.checkStorage(limit).catch(() => []);
+    return await raceAbort(this.#options.checkStorage(limit), limit.signal).catch(() => []);
   }
 
   #probePublishedPorts(signal: AbortSignal) {
