@@ -1,8 +1,14 @@
 import t from "tap";
+import { TokenScope } from "../../../src/api/server/rbac/scope.ts";
+import { plan as planCommand } from "../../../src/cli/commands/deploy/plan.ts";
 import { whatIfView } from "../../../src/features/diagnostics/planning.ts";
 import * as replication from "../../../src/features/replication/what-if/index.ts";
+import { planHandlers } from "../../../src/features/services/plan-handlers.ts";
+import { assert } from "../../../src/lib/index.ts";
+import { systemClock } from "../../../src/lib/io/system.ts";
 import type { Command } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
+import { quietSession } from "../../cli/views.ts";
 import { backedUpCluster } from "./backed-up-cluster.ts";
 import { OperatedCluster } from "./operator.ts";
 import { database, n1, n2, n3 } from "./planner/planned-cluster.ts";
@@ -96,4 +102,22 @@ t.test("what-if: a new volume is placed before any node has reported pool suppor
     "null -> n1",
     "converts: gets a pool on n1; gets a standby on n2",
   ]);
+});
+
+t.test("skein plan prints a volume's outcome only to a token of its namespace", async (t) => {
+  const { facts } = protect();
+  const { handle, permission } = planHandlers.whatIf;
+  assert("filter" in permission, "the route has a filter");
+  const print = async (namespace: string) => {
+    const scope = new TokenScope({ role: "viewer", namespaces: [namespace] }, facts);
+    const deps = { facts: () => facts, clock: systemClock };
+    const call = async (_: string, request: object) =>
+      permission.filter(await handle({ query: {}, ...request } as never, deps as never), scope);
+    const lines: string[] = [];
+    const session = quietSession({ call } as never, { print: (text) => lines.push(text) });
+    await planCommand(session, { kill: ["n1"] });
+    return lines.join("");
+  };
+  t.match(await print("shop"), /n1 -> n2\nvolume data loses its copy on n1; fails over to n2/);
+  t.equal(await print("blog"), "no task would start, stop or move\n");
 });
