@@ -179,17 +179,20 @@ function detectMissingCopies(context: AlertContext, subject: Subject): AlertCand
 function explainMissingCopy(context: AlertContext, { view, group }: Subject) {
   const { maxLossMs, count } = group.policy.copies;
   for (const [index, id] of group.standbys.entries()) {
-    const { node, isInSync, lagMs, message } = view.copies[index + 1] ?? {};
+    const { node, isInSync, lagMs, transfer, message } = view.copies[index + 1] ?? {};
     const sinceMs = downSinceMs(context, id);
     if (sinceMs !== undefined) {
       const remedy = `Bring back ${node}, or make sure that another node can replace it.`;
       return { cause: `its standby ${node} is down`, remedy, sinceMs };
     }
-    if (isInSync || poolStatusOf(context.observations, group, id)?.error) continue;
+    const { error, newest } = poolStatusOf(context.observations, group, id) ?? {};
+    if (isInSync || error) continue;
     const remedy = `Check the network and the disks of ${view.primary} and ${node}.`;
     if (message)
       return { cause: `replication to ${node} fails${quoteError(context, message)}`, remedy };
-    if ((lagMs ?? 0) >= maxLossMs)
+    // A new or restarted primary knows the lag only after its first transfer.
+    const ageMs = transfer && newest ? context.nowMs - newest.atMs : 0;
+    if ((lagMs ?? ageMs) >= maxLossMs)
       return { cause: `${node} lags by more than max_loss (${formatDuration(maxLossMs)})`, remedy };
   }
   if (group.standbys.length >= count - 1 || view.message !== undefined) return undefined;

@@ -27,7 +27,7 @@ const textOf = (...args: Parameters<typeof alertsOf>) =>
 const reasonsOf = (...args: Parameters<typeof alertsOf>) =>
   alertsOf(...args).map(({ reason }) => reason);
 
-function fallBehind(cluster: OperatedCluster, link: { lagMs?: number; error?: string }) {
+function fallBehind(cluster: OperatedCluster, link: object) {
   cluster.change({ kind: "set_in_sync", before: [n2], nodes: [] });
   cluster.reportPool(n1, { standbys: [{ node: n2, ...link }] });
 }
@@ -40,7 +40,20 @@ function drain(cluster: OperatedCluster, ...nodes: (typeof n1)[]) {
 
 const cases: [string, (cluster: OperatedCluster) => unknown, string[], RegExp?][] = [
   ["all copies are in sync", () => {}, []],
-  ["a standby receives its first copy", (c) => fallBehind(c, {}), []],
+  [
+    "a standby receives its first copy",
+    (c) => {
+      fallBehind(c, { transfer: { sentBytes: 1 } });
+      c.reportPool(n2, { newest: undefined });
+    },
+    [],
+  ],
+  [
+    "an old copy takes long to catch up",
+    (c) => fallBehind(c, { transfer: { sentBytes: 1 } }),
+    ["volume_degraded"],
+    /n2 lags/,
+  ],
   ["a drain moves the volume", (c) => drain(c, n1), []],
   [
     "a standby lags",
