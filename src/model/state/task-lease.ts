@@ -29,7 +29,7 @@ export function mayRenewLease(state: ClusterState, task: Task): boolean {
 }
 
 /** Whether the cluster is large enough to keep its quorum when a node fails. */
-export function canHaveThreeVoters({ nodes, maxVoters = defaultMaxVoters }: ClusterState): boolean {
+function canHaveThreeVoters({ nodes, maxVoters = defaultMaxVoters }: ClusterState): boolean {
   return Math.min(nodes.size, maxVoters) >= 3;
 }
 

@@ -55,6 +55,9 @@ t.test("a diff names the protection keys as the file does", async (t) => {
   t.strictSame(formatSpecDiff(compile("x-copies: 2"), compile("x-copies: 3")), [
     "volume shop_data x-copies count 2 -> 3",
   ]);
+  t.strictSame(formatSpecDiff(compile(""), compile("x-copies: 1")), [
+    "volume shop_data x-copies count added: 1",
+  ]);
 });
 
 t.test("protection is hidden from old clients, and never dropped for old daemons", async (t) => {

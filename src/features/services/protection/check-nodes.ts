@@ -124,7 +124,7 @@ function reservePools(
     (holders.includes(node) ? plainBytes : initialPoolBytes(pooledBytes + plainBytes));
   const freeOn = (node: NodeId) => answers.get(node)?.pools?.freeBytes ?? Number.MAX_SAFE_INTEGER;
   const problems = collectProblems(nodes, (node) => {
-    const shortage = `Its pools need ${formatBytes(neededOn(node))}, but ${formatBytes(freeOn(node))} is free. Free disk space, or add a disk with --pool-dir.`;
+    const shortage = `Its pools need ${formatBytes(neededOn(node))}, but ${formatBytes(freeOn(node))} is available for them. Free disk space, or add a disk with --pool-dir.`;
     return (
       answers.get(node)?.pools?.unsupported ??
       (freeOn(node) < neededOn(node) ? shortage : undefined)

@@ -11,7 +11,7 @@ import { redactDriverOption } from "../storage/volume-drivers.ts";
 import { compareField } from "./compare-field.ts";
 import { listPodLabels, listProjections, listVariables } from "./pod-fields.ts";
 import { renderHttps, renderRouteOptions } from "./render-ingress.ts";
-import { renderProtection } from "./render-protection.ts";
+import { renderChangedProtection } from "./render-protection.ts";
 import { renderStrategy } from "./render-rollout.ts";
 
 /**
@@ -133,8 +133,7 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
   set("rollback", spec.rollback);
   set("balance", spec.balance);
   set("failover", spec.failover);
-  for (const [name, { replication, backup, ...settings }] of Object.entries(spec.volumes ?? {}))
-    set(`volume ${name}`, { ...settings, ...renderProtection({ replication, backup }) });
+  addVolumeFields(fields, spec);
   set("paths that must exist", spec.requiredPaths);
   each(
     fields,
@@ -161,6 +160,18 @@ function flattenSpec(spec: ServiceSpec): ReadonlyMap<string, string> {
     Object.entries(spec.extensions ?? {}).map(([key, value]) => [key, JSON.stringify(value)]),
   );
   return fields;
+}
+
+function addVolumeFields(fields: Map<string, string>, { volumes = {} }: ServiceSpec): void {
+  for (const [name, { replication, backup, ...settings }] of Object.entries(volumes)) {
+    const changed = renderChangedProtection({ replication, backup });
+    flatten(fields, `volume ${name}`, {
+      ...settings,
+      "x-copies": { count: replication?.copies.count, ...changed.copies },
+      "x-snapshots": changed.snapshots,
+      "x-backup": changed.backup,
+    });
+  }
 }
 
 function addSandboxFields(fields: Map<string, string>, sandbox: SandboxSpec): void {

@@ -10,8 +10,7 @@ import type { Protection } from "../storage/protection-spec.ts";
 
 const dayMs = 86_400_000;
 
-/** Includes the defaults, so that a diff shows both values. */
-export function renderProtection({ replication, backup }: Protection) {
+function renderProtection({ replication, backup }: Protection) {
   const copies = replication?.copies;
   return {
     "x-copies": copies && {
