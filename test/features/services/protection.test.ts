@@ -14,6 +14,7 @@ import { matchWhole } from "../../match-whole.ts";
 const gib = 2 ** 30;
 const db = serviceKey("shop", "db");
 const backup = "x-backup: {to: /b, secret: key}";
+const noStateBackup = "secrets and built images are not";
 const noBtrfs = { pools: { unsupported: "Install btrfs-progs.", freeBytes: 0, volumeBytes: {} } };
 const secret = { kind: "secret", name: "key" } as const;
 
@@ -107,6 +108,7 @@ t.test("protection that cannot work is refused, also in a dry run", async (t) =>
     [file("x-copies: 2, external: true"), /it is external/],
     [file("x-copies: 2, driver: rclone"), /the plugin rclone/],
     [file("x-snapshots: {}, driver_opts: {type: nfs, device: ':/a'}"), /shared storage/],
+    [file(`${backup}, driver: rclone`), /cannot have backups: the plugin/],
     [file(`${backup}, x-shared: true`), /cannot have backups/],
     [file("x-copies: 2, name: 'a{{.Task.ID}}'"), /depends on the node or task/],
     [file("x-copies: 2, name: 'a{{.Node.Hostname}}'"), /depends on the node or task/],
@@ -186,8 +188,9 @@ t.test("a node that is down causes a warning, and a redeploy asks no node", asyn
   const cluster = new Cluster();
   cluster.support.set("n3", "down");
   const text = file(`x-copies: 3, ${backup}`);
-  matchWhole(t, (await cluster.up(text)).notices, ["not checked on n3"]);
-  t.same([(await cluster.up(text.replace("db:1", "db:2"))).notices, cluster.calls], [[], 3]);
+  matchWhole(t, (await cluster.up(text)).notices, ["not checked on n3", noStateBackup]);
+  matchWhole(t, (await cluster.up(text.replace("db:1", "db:2"))).notices, [noStateBackup]);
+  t.equal(cluster.calls, 3);
 });
 
 t.test("a deploy says what a failover loses, what joins the pool and what stops", async (t) => {
@@ -220,7 +223,7 @@ t.test("a backup's secret must exist, and stays while it is in use", async (t) =
   const cluster = new Cluster();
   await t.rejects(cluster.up(file(backup.replace("key", "other"))), { code: "not_found" });
   await cluster.up(file(""));
-  matchWhole(t, (await cluster.up(file(backup))).notices, ["while they change"]);
+  matchWhole(t, (await cluster.up(file(backup))).notices, [noStateBackup, "while they change"]);
   t.equal(cluster.submit({ kind: "remove_value", value: secret }).kind, "rejected");
   await cluster.up(file(""));
   t.equal(cluster.state.values, undefined);

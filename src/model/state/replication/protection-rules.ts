@@ -74,8 +74,8 @@ function* checkVolumes(spec: ServiceSpec): Iterable<string> {
       `Volume ${mount.source} of ${serviceKeyOf(spec)} cannot have ${what}: ${describeObstacle(spec, mount, storage)}, or remove ${keys}.`;
     if (replication && !(storage && canBePooled(spec, storage)))
       yield refuse("copies or snapshots", "`x-copies` and `x-snapshots`");
-    if (backup && (storage?.kind !== "volume" || storage.isShared))
-      yield refuse("backups", "`x-backup`");
+    const isOnDisk = storageKind(mount.driver) === "engine" && !mount.isShared;
+    if (backup && !(storage?.kind === "volume" && isOnDisk)) yield refuse("backups", "`x-backup`");
   }
 }
 
