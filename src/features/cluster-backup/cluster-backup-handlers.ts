@@ -4,7 +4,7 @@ import { ApiError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { whenCell } from "../../lib/index.ts";
-import { durationLiteral } from "../../lib/units.ts";
+import { formatDuration } from "../../lib/units.ts";
 import { isTimeZone } from "../../model/spec/cron-time.ts";
 import { nextDueMs, parseCron } from "../../model/spec/index.ts";
 import { findRepositoryProblem } from "../../model/spec/storage/protection.ts";
@@ -93,7 +93,7 @@ function checkSpec({ repository, cron, timezone, keepMs }: BackupSpec, nowMs: nu
   if (keepMs < minBackupKeepMs)
     throw new ApiError(
       "invalid",
-      `Backups cannot be kept for only ${durationLiteral(keepMs)}. Keep them for ${durationLiteral(minBackupKeepMs)} or more.`,
+      `Backups cannot be kept for only ${formatDuration(keepMs)}. Keep them for ${formatDuration(minBackupKeepMs)} or more.`,
     );
 }
 

@@ -45,7 +45,7 @@ export function planVolumes(inputs: Inputs) {
 }
 
 function choose(name: string, location: StorageLocation, { listings, cluster, untilMs }: Inputs) {
-  const listing = listings.get(name) ?? "It had no off-site backup.";
+  const listing = listings.get(name) ?? "It had no `x-backup`.";
   if (typeof listing === "string") return { problem: listing };
   const volume = location.source ?? name;
   // Another cluster may use the same repository and names.

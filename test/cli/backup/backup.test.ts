@@ -19,6 +19,7 @@ import type { ApiTransport } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { backup, restore } from "../../../src/cli/commands/cluster/backup.ts";
 import type { Session } from "../../../src/cli/session/session.ts";
+import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import { serviceSpec, template } from "../../builders.ts";
 import { matchWhole } from "../../match-whole.ts";
 
@@ -100,6 +101,43 @@ t.test("backup saves services, quotas and the voter count, and restore applies t
     { body: { maxVoters: 3 } },
   ]);
   t.match(printed.join(""), "quota of namespace team set\nmaximum number of voters set to 3\n");
+});
+
+t.test("a backup with volume groups or protected volumes has format 4", async (t) => {
+  const directory = t.testdir();
+  const format = () => JSON.parse(readFileSync(join(directory, "all.json"), "utf8")).skeinBackup;
+  await takeBackup(directory, {
+    services: [serviceSpec({ volumes: { data: { replication: defaultReplication } } })],
+  });
+  t.equal(format(), 4);
+
+  const storage = Array.from({ length: 300 }, (_, i) => ({
+    name: `v${i}`,
+    kind: "volume",
+    locations: [],
+  }));
+  const roles = { primary: "n1", standbys: [], inSync: [], retired: [] };
+  const group = {
+    id: "g",
+    namespace: "shop",
+    volumes: ["v0", "v299"],
+    policy: defaultReplication,
+    epoch: 1,
+    origins: [],
+    isActive: true,
+    ...roles,
+  };
+  await takeBackup(directory, { services: [], storage, groups: [group] });
+  t.equal(format(), 4);
+  const { session, changed } = clusterWith(directory, {
+    "/v1/backup/storage": { unconfirmed: [] },
+  });
+  await restore(session, "all.json", { detach: true });
+  t.strictSame(
+    changed()[0]?.body,
+    { records: [...storage.slice(0, 200), storage[299]], groups: [group] },
+    "a group is not split between requests",
+  );
 });
 
 const oneOffs = [

@@ -2,7 +2,7 @@
 
 import type { RouteInput, RouteResponse } from "../../../api/contract/routes.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
-import { durationLiteral } from "../../../lib/units.ts";
+import { formatDuration } from "../../../lib/units.ts";
 import { defaultBackup } from "../../../model/spec/storage/protection-defaults.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { parseDurationFlag } from "../../session/duration.ts";
@@ -65,7 +65,7 @@ function formatView({ spec, status, isPaused }: View): string {
     `Repository:   ${spec.repository}`,
     `Secret:       ${spec.secret}`,
     `Schedule:     ${isPaused ? "paused" : `${spec.cron} (${spec.timezone}), and after changes`}`,
-    `Kept for:     ${durationLiteral(spec.keepMs)}`,
+    `Kept for:     ${formatDuration(spec.keepMs)}`,
     `Last backup:  ${last ? `${last.id} of ${formatIsoTime(last.atMs)}` : "none"}\n`,
   ].join("\n");
 }

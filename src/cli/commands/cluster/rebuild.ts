@@ -63,7 +63,7 @@ export async function rebuild(session: Session, flags: Flags): Promise<void> {
     if (needed.length > 0)
       throw new CliError(
         "failed",
-        `The cluster is restored, except for ${[...new Set(needed.map(({ name }) => name))].join(", ")}. Their services wait for the steps above.`,
+        `The cluster is restored, except for ${[...new Set(needed.map(({ name }) => name))].join(", ")}. Services that use this data wait for the steps above.`,
       );
     if (!flags.detach) await followNamespaces(session, changes);
   } finally {
@@ -174,7 +174,10 @@ function describePlan({ name, location, backup, problem, warning }: PlannedData)
 
 function describeLeft({ name, location, backup, problem }: PlannedData): string {
   const subject = `warning: ${name} from ${location.nodeName} is not restored.`;
-  if (backup === undefined) return `${subject} ${problem}\n${describeRemedies(name)}`;
+  const other = location.backup?.success
+    ? `  To load a backup from ${location.backup.repository}, see: skein volume restore --help\n`
+    : "";
+  if (backup === undefined) return `${subject} ${problem}\n${other}${describeRemedies(name)}`;
   if (problem !== undefined) return `${subject} ${problem}\n  Fix this, then repeat the command.\n`;
   return `${subject} Its global service is stopped. Restore backup ${backup.id} on a node of your choice, then start it. See: skein volume restore --help\n`;
 }

@@ -4,6 +4,7 @@ import type { ApiClient } from "../../../../api/client/client.ts";
 import type { BackupView } from "../../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, codeOf, messageOf } from "../../../../lib/index.ts";
 import { systemClock } from "../../../../lib/io/system.ts";
+import { formatDuration } from "../../../../lib/units.ts";
 import type { BackupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { perNodeSlot } from "../../../../model/state/index.ts";
 import { Repository } from "../../../backups/io/repository.ts";
@@ -16,6 +17,8 @@ import type { SavedState } from "./read-state.ts";
 type Context = RestoreContext & { readonly client: Pick<ApiClient, "stream"> };
 type Source = { readonly from: string; readonly credentials: string };
 
+const progressIntervalMs = 30_000;
+
 /** Reads every repository once. `store` needs the restored state, and returns what it left out. */
 export async function prepareVolumes(
   context: Context,
@@ -25,13 +28,7 @@ export async function prepareVolumes(
   const sources = new Map(
     Object.entries(saved.volumes).map(([name, spec]) => [name, findSource(saved, spec, given)]),
   );
-  const cache = new Map<string, Promise<readonly BackupView[] | string>>();
-  const listings = new Map<string, readonly BackupView[] | string>();
-  for (const [name, source] of sources)
-    listings.set(
-      name,
-      await cache.getOrInsertComputed(JSON.stringify(source), () => listBackups(source, context)),
-    );
+  const listings = await listAll(saved, sources, context);
   const plan = planVolumes({
     ...saved.snapshot,
     storage: saved.content.storage ?? [],
@@ -60,16 +57,36 @@ function findSource(
   return { from: repository, credentials };
 }
 
-async function listBackups({ from, credentials }: Source, { signal }: Abortable) {
-  try {
-    const repository = new Repository({ address: from, secret: credentials, clock: systemClock });
-    await repository.open({ signal });
-    return parseVolumeBackups(await repository.snapshots({}, { signal }));
-  } catch (error) {
-    signal.throwIfAborted();
-    // A repository is created with its first backup.
-    return codeOf(error) === "not_found" ? [] : messageOf(error);
+/** By storage record, the backups in its repository, or the error message. */
+async function listAll(
+  { content }: SavedState,
+  sources: ReadonlyMap<string, Source>,
+  options: Abortable,
+) {
+  const cache = new Map<string, Promise<readonly BackupView[]>>();
+  const listings = new Map<string, readonly BackupView[] | string>();
+  for (const [name, source] of sources) {
+    try {
+      listings.set(
+        name,
+        await cache.getOrInsertComputed(JSON.stringify(source), () => listBackups(source, options)),
+      );
+    } catch (error) {
+      options.signal.throwIfAborted();
+      const { locations = [] } = content.storage?.find((each) => each.name === name) ?? {};
+      // A repository is created with its first backup. One that existed may just not be mounted.
+      const isUnused =
+        codeOf(error) === "not_found" && !locations.some(({ backup }) => backup?.repositoryId);
+      listings.set(name, isUnused ? [] : messageOf(error));
+    }
   }
+  return listings;
+}
+
+async function listBackups({ from, credentials }: Source, { signal }: Abortable) {
+  const repository = new Repository({ address: from, secret: credentials, clock: systemClock });
+  await repository.open({ signal });
+  return parseVolumeBackups(await repository.snapshots({}, { signal }));
 }
 
 /** One at a time, so that the cluster can place each volume beside those that it is tied to. */
@@ -78,7 +95,7 @@ async function restoreAll(
   data: readonly PlannedData[],
   sources: ReadonlyMap<string, Source>,
 ) {
-  const { client, signal, note } = context;
+  const { client, signal, note, now } = context;
   const { storage = [] } = await client.call("backup", { signal });
   // The rest was found on its host, or restored by an earlier run, and may have newer writes.
   const waiting = data.filter(({ name, location }) =>
@@ -99,6 +116,11 @@ async function restoreAll(
       body: { ...sources.get(each.name), id, replica },
       signal,
     };
+    const startMs = now();
+    using _progress = setInterval(
+      () => report(`still downloading after ${formatDuration(now() - startMs)}`),
+      progressIntervalMs,
+    );
     try {
       let last: string | undefined;
       for await (const { step, node, warning } of client.stream("restoreVolumeBackup", request)) {
