@@ -77,7 +77,10 @@ export const commands = {
       scenario.cluster.commit({ kind: "set_eligibility", nodeId, eligibility });
     return set("drain") && later(scenario, () => set("active"));
   },
-  failover: (scenario) => failOver(scenario, scenario.context.chance(0.5)),
+  // While a volume has yet to join the group, the command refuses to leave it behind.
+  failover: (scenario) =>
+    scenario.group?.volumes.length === scenario.file.volumes.length &&
+    failOver(scenario, scenario.context.chance(0.5)),
   restore(scenario, host) {
     const snapshot = scenario.context.pick(scenario.poolOn(host)?.snapshots() ?? []);
     return (

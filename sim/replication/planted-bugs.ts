@@ -42,7 +42,7 @@ export const plantedReplicationBugs: readonly PlantedStorageBug[] = [
     seeds: 400,
     file: "features/replication/replicator/rules.ts",
     find: "(inSync.includes(node) ? maxLossMs :",
-    replace: "(inSync.includes(node) ? Infinity :",
+    replace: "(inSync.includes(node) ? 1e9 :",
   },
   {
     name: "does not hold the old primary's last writes",

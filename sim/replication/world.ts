@@ -77,7 +77,10 @@ async function recover(scenario: ReplicationScenario): Promise<void> {
   scenario.isIdle = true;
   for (const endMs = context.now + recoveryMs; !isHealthy(scenario); await context.advance(5_000)) {
     const { group } = scenario;
-    if (context.now > endMs) throw new Error(`liveness: no recovery from ${JSON.stringify(group)}`);
+    if (context.now > endMs) {
+      const pending = [...(cluster.leader?.scheduler?.explanations.get().values() ?? [])];
+      throw new Error(`liveness: no recovery from ${JSON.stringify({ pending, group })}`);
+    }
     if (group === undefined || group.operation || !isPrimaryLost(cluster.state, group)) continue;
     const hasCopy = cluster.hosts.some((host) =>
       findPromotable(scenario.poolOn(host)?.snapshots() ?? [], group),

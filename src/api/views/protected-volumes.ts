@@ -14,6 +14,11 @@ import {
   recordNameOf,
   storageOf,
 } from "../../model/state/index.ts";
+import {
+  desiredGroupOf,
+  desiredGroups,
+  protectionOf,
+} from "../../model/state/replication/desired-groups.ts";
 import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import {
   groupForVolume,
@@ -24,11 +29,6 @@ import {
 } from "../../model/state/replication/groups.ts";
 import { findPinnedStorage, poolStatusOf } from "../../model/state/replication/standby-rules.ts";
 import type { GroupOperation, VolumeGroup } from "../../model/state/replication/volume-group.ts";
-import {
-  protectionOf,
-  wantedGroupOf,
-  wantedGroups,
-} from "../../model/state/replication/wanted-groups.ts";
 import { failoverProblem, standbyProblem } from "../../scheduler/index.ts";
 import type { ProtectedVolumeView, VolumeCopyView } from "../contract/storage/replication.ts";
 import type { ClusterFacts } from "./service-views.ts";
@@ -57,7 +57,7 @@ export function protectedVolumeViews(facts: ProtectionFacts): ProtectedVolumeVie
     backups.set(mount.name, backup);
     namespaces.set(mount.name, spec.namespace);
   }
-  for (const { namespace, volumes } of [...wantedGroups(state), ...groupsOf(state).values()])
+  for (const { namespace, volumes } of [...desiredGroups(state), ...groupsOf(state).values()])
     for (const name of volumes) namespaces.set(name, namespace);
   const mounts = Map.groupBy(allStorageMounts(state), ({ name }) => name);
   return [...namespaces]
@@ -65,7 +65,7 @@ export function protectedVolumeViews(facts: ProtectionFacts): ProtectedVolumeVie
     .map(([name, namespace]) => {
       const group = groupOfVolume(state, name);
       const backup = backups.get(name);
-      const members = (group ?? wantedGroupOf(state, name))?.volumes ?? [];
+      const members = (group ?? desiredGroupOf(state, name))?.volumes ?? [];
       return {
         name,
         namespace,
@@ -94,7 +94,7 @@ function unpooledView(facts: ProtectionFacts, name: string) {
   const { state } = facts;
   const group = groupForVolume(state, name);
   const node = group?.primary ?? storageOf(state).get(name)?.locations[0]?.nodeId;
-  const wanted = wantedGroupOf(state, name);
+  const wanted = desiredGroupOf(state, name);
   return {
     ...(wanted ? conversionHealth(facts, group, node) : { state: "plain" }),
     primary: (node && state.nodes.get(node)?.name) ?? null,

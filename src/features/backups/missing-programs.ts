@@ -10,9 +10,9 @@ import {
   recordNameOf,
   storageOf,
 } from "../../model/state/index.ts";
+import { desiredGroups } from "../../model/state/replication/desired-groups.ts";
 import { groupOfVolume, groupsOf } from "../../model/state/replication/groups.ts";
 import { placementProblem } from "../../model/state/replication/standby-rules.ts";
-import { wantedGroups } from "../../model/state/replication/wanted-groups.ts";
 import type { CheckStorageSupport } from "./storage-support.ts";
 
 type Facts = {
@@ -43,7 +43,7 @@ function needsPools(facts: Facts): boolean {
   const { self, state } = facts;
   const isUnplacedOrHere = (volume: string) =>
     (storageOf(state).get(volume)?.locations ?? []).every(({ nodeId }) => nodeId === self);
-  if (wantedGroups(state).some(({ volumes }) => volumes.every(isUnplacedOrHere))) return true;
+  if (desiredGroups(state).some(({ volumes }) => volumes.every(isUnplacedOrHere))) return true;
   return [...groupsOf(state).values()].some((group) => {
     const holders = [group.primary, ...group.standbys];
     const isShort = holders.length < group.policy.copies.count;

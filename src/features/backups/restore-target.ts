@@ -16,8 +16,8 @@ import {
   type StorageLocation,
   storageOf,
 } from "../../model/state/index.ts";
+import { desiredGroupOf } from "../../model/state/replication/desired-groups.ts";
 import { newPoolProblem } from "../../model/state/replication/standby-rules.ts";
-import { wantedGroupOf } from "../../model/state/replication/wanted-groups.ts";
 import { selectableLabels } from "../../model/state/scheduling/node-labels.ts";
 import { replicaOf } from "./volume-snapshot.ts";
 
@@ -101,7 +101,7 @@ function rankNodes(
   const users = mounts.filter(
     (each) => each.name === volume && findLocation(state, each) === location,
   );
-  const group = wantedGroupOf(state, volume);
+  const group = desiredGroupOf(state, volume);
   const tied = (
     group?.mounts ??
     mounts.filter((each) =>

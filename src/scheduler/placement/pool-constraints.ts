@@ -1,17 +1,17 @@
 // Places a new volume with copies or snapshots on a node that can have a pool.
 
 import { findLocation, type StorageMount } from "../../model/state/index.ts";
+import { desiredGroupOf } from "../../model/state/replication/desired-groups.ts";
 import { newPoolProblem } from "../../model/state/replication/standby-rules.ts";
-import { wantedGroupOf } from "../../model/state/replication/wanted-groups.ts";
 import type { SchedulerView } from "../scheduler-view.ts";
 import type { StorageConstraint } from "./storage-search.ts";
 
 /** For a mount without a location. Each cause excludes the nodes that have it. */
 export function poolConstraints(view: SchedulerView, { name }: StorageMount): StorageConstraint[] {
-  const wanted = wantedGroupOf(view.state, name);
+  const requested = desiredGroupOf(view.state, name);
   const isLocated = (mount: StorageMount) =>
-    wanted?.volumes.includes(mount.name) && findLocation(view.state, mount) !== undefined;
-  if (wanted === undefined || wanted.mounts.some(isLocated)) return [];
+    requested?.volumes.includes(mount.name) && findLocation(view.state, mount) !== undefined;
+  if (requested === undefined || requested.mounts.some(isLocated)) return [];
   const nodes = view.nodesInOrder.map(({ node: { id } }) => {
     const report = view.report(id)?.replication;
     const isAwaited = report === undefined;

@@ -3,22 +3,17 @@
 import { type NodeId, taskId } from "../../lib/index.ts";
 import { withoutKey } from "../../lib/persistent-map.ts";
 import { templateResources } from "../../model/state/held-resources.ts";
-import {
-  describeData,
-  memberStatus,
-  tasksOf,
-  tasksWithVolumes,
-  templateOf,
-} from "../../model/state/index.ts";
+import { memberStatus, tasksOf, tasksWithVolumes, templateOf } from "../../model/state/index.ts";
+import { usersOfGroup } from "../../model/state/replication/desired-groups.ts";
 import { minFencedVoters } from "../../model/state/replication/failover-rules.ts";
 import {
+  describePinnedStorage,
   findPinnedStorage,
   newPoolProblem,
   placementProblem,
   poolStatusOf,
 } from "../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
-import { usersOfGroup } from "../../model/state/replication/wanted-groups.ts";
 import {
   defaultSchedulerSettings,
   SchedulerView,
@@ -63,8 +58,7 @@ export function failoverProblem(cluster: Cluster, group: VolumeGroup): string | 
   if (policy.copies.count < 2) return "it has one copy";
   if (policy.copies.failover === "manual") return "its failover is set to manual";
   const pinned = findPinnedStorage(cluster.state, group);
-  if (pinned !== undefined)
-    return `${pinned.service} also needs ${describeData(pinned.name)}, which would stay behind`;
+  if (pinned !== undefined) return describePinnedStorage(pinned);
   const [standby] = inSync;
   if (standby === undefined) return "no standby is in sync";
   if (fence === undefined) return `the cluster has fewer than ${minFencedVoters} voters`;

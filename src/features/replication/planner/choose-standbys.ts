@@ -3,10 +3,10 @@
 import type { NodeId } from "../../../lib/index.ts";
 import { maxCopies } from "../../../model/spec/storage/protection-defaults.ts";
 import { memberStatus, serviceKeyOf, tasksOnNode } from "../../../model/state/index.ts";
+import { usersOfGroup } from "../../../model/state/replication/desired-groups.ts";
 import { groupsOf } from "../../../model/state/replication/groups.ts";
 import { placementProblem, poolStatusOf } from "../../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
-import { usersOfGroup } from "../../../model/state/replication/wanted-groups.ts";
 import { copyProblem, standbyProblem } from "../../../scheduler/index.ts";
 import type { PlanInput } from "./plan-input.ts";
 

@@ -9,6 +9,10 @@ import {
   storageOfTask,
   tasksOf,
 } from "../../../model/state/index.ts";
+import {
+  type DesiredGroup,
+  desiredGroupOf,
+} from "../../../model/state/replication/desired-groups.ts";
 import type { GroupChange, GroupCommand } from "../../../model/state/replication/group-commands.ts";
 import {
   groupForVolume,
@@ -16,21 +20,20 @@ import {
   locationOn,
 } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
-import { type WantedGroup, wantedGroupOf } from "../../../model/state/replication/wanted-groups.ts";
 import { mayRetry } from "./conditions.ts";
 import type { PlanInput } from "./plan-input.ts";
 
 /** Creates a group where its data is or, for new volumes, where the scheduler has placed a task. */
-export function planNewGroup(input: PlanInput, wanted: WantedGroup): GroupCommand | undefined {
+export function planNewGroup(input: PlanInput, requested: DesiredGroup): GroupCommand | undefined {
   const { state, observations } = input;
-  const { namespace, policy } = wanted;
-  if (policy === undefined || wanted.volumes.some((name) => groupForVolume(state, name)))
+  const { namespace, policy } = requested;
+  if (policy === undefined || requested.volumes.some((name) => groupForVolume(state, name)))
     return undefined;
-  const mounts = pooledMounts(wanted);
+  const mounts = pooledMounts(requested);
   const located = mounts.flatMap((mount) => findLocation(state, mount)?.nodeId ?? []);
   const [primary] = [...located, ...mounts.flatMap((mount) => nodesWithTask(input, mount))];
   if (primary === undefined || memberStatus(observations, primary) !== "alive") return undefined;
-  const volumes = convertibleVolumes(input, wanted, primary);
+  const volumes = convertibleVolumes(input, requested, primary);
   if (volumes.length === 0) return undefined;
   return { kind: "create_volume_group", namespace, volumes, policy, primary };
 }
@@ -40,8 +43,8 @@ export function planConversion(input: PlanInput, group: VolumeGroup): GroupChang
   const { state, observations } = input;
   const { primary, epoch } = group;
   const known = epoch === 0 ? joiningVolumes(group) : group.volumes;
-  const volumes = [...new Set(known.flatMap((name) => wantedGroupOf(state, name) ?? []))]
-    .flatMap((wanted) => convertibleVolumes(input, wanted, primary))
+  const volumes = [...new Set(known.flatMap((name) => desiredGroupOf(state, name) ?? []))]
+    .flatMap((requested) => convertibleVolumes(input, requested, primary))
     .filter((name) => !group.volumes.includes(name))
     .filter((name) => (groupForVolume(state, name) ?? group).id === group.id);
   const isAlive = memberStatus(observations, primary) === "alive";
@@ -54,8 +57,8 @@ export function planConversion(input: PlanInput, group: VolumeGroup): GroupChang
 }
 
 /** The volumes that are on a node or may be created there. None while one of them is lost. */
-function convertibleVolumes(input: PlanInput, wanted: WantedGroup, node: NodeId) {
-  const mounts = pooledMounts(wanted);
+function convertibleVolumes(input: PlanInput, requested: DesiredGroup, node: NodeId) {
+  const mounts = pooledMounts(requested);
   if (mounts.some((mount) => findLocation(input.state, mount)?.lost)) return [];
   const here = mounts.filter((mount) => {
     const { locations = [], hasOutdatedCopies } = input.state.storage?.get(mount.name) ?? {};
@@ -66,7 +69,7 @@ function convertibleVolumes(input: PlanInput, wanted: WantedGroup, node: NodeId)
   return [...new Set(here.map(({ name }) => name))].sort();
 }
 
-function pooledMounts({ mounts, volumes }: WantedGroup): readonly StorageMount[] {
+function pooledMounts({ mounts, volumes }: DesiredGroup): readonly StorageMount[] {
   return mounts.filter(({ name }) => volumes.includes(name));
 }
 

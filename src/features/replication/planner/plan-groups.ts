@@ -2,6 +2,7 @@
 
 import { defaultReplication } from "../../../model/spec/storage/protection-spec.ts";
 import { memberStatus, sameValue } from "../../../model/state/index.ts";
+import { desiredGroups, usersOfGroup } from "../../../model/state/replication/desired-groups.ts";
 import { groupLeaseMs, isPrimaryLost } from "../../../model/state/replication/failover-rules.ts";
 import {
   type GroupChange,
@@ -11,7 +12,6 @@ import {
 import { groupsOf, isDeleted } from "../../../model/state/replication/groups.ts";
 import { findPinnedStorage } from "../../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
-import { usersOfGroup, wantedGroups } from "../../../model/state/replication/wanted-groups.ts";
 import { chooseMoveTarget, chooseStandbys } from "./choose-standbys.ts";
 import { isDown, mayRetry } from "./conditions.ts";
 import { planConversion, planNewGroup } from "./plan-conversions.ts";
@@ -24,7 +24,9 @@ export function planGroups(input: PlanInput): readonly GroupCommand[] {
     const change = isDeleted(group) ? undefined : planGroup(input, group);
     return change === undefined ? [] : updateGroup(group, change);
   });
-  const created = wantedGroups(input.state).flatMap((wanted) => planNewGroup(input, wanted) ?? []);
+  const created = desiredGroups(input.state).flatMap(
+    (requested) => planNewGroup(input, requested) ?? [],
+  );
   return [...updates, ...created];
 }
 
@@ -57,10 +59,10 @@ function planAbort(input: PlanInput, { operation, primary }: VolumeGroup): Group
 
 function planConfiguration(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
   const { state, voters } = input;
-  const { services, policy: wanted } = usersOfGroup(state, group);
+  const { services, policy: requested } = usersOfGroup(state, group);
   // Removing a service keeps the copies. Removing the setting from a service drops them.
   const unwanted = services.length > 0 && { copies: defaultReplication.copies };
-  const policy = wanted ?? { ...group.policy, ...unwanted };
+  const policy = requested ?? { ...group.policy, ...unwanted };
   const standbys = chooseStandbys(input, group, policy.copies.count - 1);
   // A lease costs availability, which only a possible failover makes up for.
   const needed = findPinnedStorage(state, group)

@@ -11,10 +11,10 @@ import {
   type StorageMount,
 } from "../../../model/state/index.ts";
 import {
+  type DesiredGroup,
+  desiredGroups,
   protectionOf,
-  type WantedGroup,
-  wantedGroups,
-} from "../../../model/state/replication/wanted-groups.ts";
+} from "../../../model/state/replication/desired-groups.ts";
 
 export type ProposedChange = {
   readonly before: ClusterState;
@@ -24,8 +24,8 @@ export type ProposedChange = {
   readonly services: ReadonlySet<ServiceKey>;
 };
 
-export function involvedGroups({ after, services }: ProposedChange): readonly WantedGroup[] {
-  return wantedGroups(after).filter(({ mounts }) =>
+export function involvedGroups({ after, services }: ProposedChange): readonly DesiredGroup[] {
+  return desiredGroups(after).filter(({ mounts }) =>
     mounts.some(({ service }) => services.has(service)),
   );
 }

@@ -4,10 +4,10 @@ import { ApiError } from "../../../api/contract/problem.ts";
 import { type Abortable, type Clock, type NodeId, pluralize } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
+import { desiredGroupOf } from "../../../model/state/replication/desired-groups.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { initialPoolBytes } from "../../../model/state/replication/replication-report.ts";
 import { poolStatusOf } from "../../../model/state/replication/standby-rules.ts";
-import { wantedGroupOf } from "../../../model/state/replication/wanted-groups.ts";
 import { fanOut } from "../../../transport/rpc.ts";
 import type { CheckStorageSupport, StorageSupport } from "../../backups/storage-support.ts";
 import {
@@ -68,7 +68,7 @@ function findPoolNeeds(change: ProposedChange) {
   return involvedGroups(change).flatMap(({ volumes, mounts, policy }) => {
     const count = policy?.copies.count ?? 1;
     const isKnown = (name: string) => {
-      const known = wantedGroupOf(before, name) ?? groupOfVolume(before, name);
+      const known = desiredGroupOf(before, name) ?? groupOfVolume(before, name);
       return known !== undefined && (known.policy?.copies.count ?? 1) >= count;
     };
     if (volumes.every(isKnown)) return [];
@@ -95,7 +95,7 @@ function findBackupNeeds(change: ProposedChange) {
   return mountsWithBackup(after, services).flatMap((mount) => {
     const { repository } = mount.backup;
     if (known.get(mount.name) === repository) return [];
-    const { policy, mounts = [mount] } = wantedGroupOf(after, mount.name) ?? {};
+    const { policy, mounts = [mount] } = desiredGroupOf(after, mount.name) ?? {};
     const dataNode = findDataNode(after, mounts);
     const nodes = candidates(dataNode, policy?.copies.count ?? 1, eligibleNodes(change, mounts));
     return { volume: mount.name, repository, dataNode, nodes };

@@ -5,13 +5,13 @@ import { formatDuration } from "../../../lib/units.ts";
 import { findBackupGap } from "../../../model/state/backups/cluster-backup-warnings.ts";
 import { backupSpecOf } from "../../../model/state/backups/volume-backups.ts";
 import { findLocation } from "../../../model/state/index.ts";
+import {
+  type DesiredGroup,
+  desiredGroupOf,
+  protectionOf,
+} from "../../../model/state/replication/desired-groups.ts";
 import { describeFailover } from "../../../model/state/replication/failover-rules.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
-import {
-  protectionOf,
-  type WantedGroup,
-  wantedGroupOf,
-} from "../../../model/state/replication/wanted-groups.ts";
 import { eligibleNodes, involvedGroups, mountsWithBackup, type ProposedChange } from "./change.ts";
 
 type Note = readonly [volumes: readonly string[], text: string];
@@ -44,7 +44,7 @@ function formatNotes(notes: readonly Note[]): string[] {
 }
 
 function* describeCopies(
-  { volumes, policy, services }: WantedGroup,
+  { volumes, policy, services }: DesiredGroup,
   voters: number,
 ): Iterable<Note> {
   if (policy === undefined || policy.copies.count < 2) return;
@@ -54,11 +54,11 @@ function* describeCopies(
 
 function* describeConversion(
   { before, after }: ProposedChange,
-  group: WantedGroup,
+  group: DesiredGroup,
 ): Iterable<Note> {
   const { volumes, mounts, services } = group;
   const added = volumes.filter(
-    (name) => !wantedGroupOf(before, name) && !groupOfVolume(before, name),
+    (name) => !desiredGroupOf(before, name) && !groupOfVolume(before, name),
   );
   const asksItself = (name: string) =>
     mounts.some(
@@ -83,7 +83,7 @@ function* describeConversion(
 
 function* describeShortage(
   change: ProposedChange,
-  { volumes, policy, mounts }: WantedGroup,
+  { volumes, policy, mounts }: DesiredGroup,
 ): Iterable<Note> {
   const count = policy?.copies.count ?? 1;
   const { length } = eligibleNodes(change, mounts);
@@ -97,10 +97,10 @@ function* describeShortage(
 
 function* describeReduction(
   { before }: ProposedChange,
-  { volumes, policy }: WantedGroup,
+  { volumes, policy }: DesiredGroup,
 ): Iterable<Note> {
   const name = volumes.find((each) => groupOfVolume(before, each));
-  const old = name && (wantedGroupOf(before, name) ?? groupOfVolume(before, name))?.policy;
+  const old = name && (desiredGroupOf(before, name) ?? groupOfVolume(before, name))?.policy;
   if (!old) return;
   const dropped = old.copies.count - (policy?.copies.count ?? 1);
   if (policy === undefined)
@@ -128,7 +128,7 @@ function* describeBackups({ before, after, services }: ProposedChange): Iterable
       yield [[name], `backups older than ${formatDuration(backup.keepMs)} will be deleted.`];
   }
   for (const { name, backup, isWritten } of mountsWithBackup(after, services))
-    if (!known.has(name) && isWritten && !backup.stops && !wantedGroupOf(after, name))
+    if (!known.has(name) && isWritten && !backup.stops && !desiredGroupOf(after, name))
       yield [
         [name],
         "backups read the files while they change, which can corrupt the backup of a database. Add `x-copies: 1` for snapshots, or `stop: true`.",

@@ -7,18 +7,18 @@ import {
   type StorageMount,
   serviceKeyOf,
 } from "../../../model/state/index.ts";
+import { desiredGroups } from "../../../model/state/replication/desired-groups.ts";
 import {
   findUnreplicated,
   usesProtection,
 } from "../../../model/state/replication/protection-rules.ts";
-import { wantedGroups } from "../../../model/state/replication/wanted-groups.ts";
 import { describeMount } from "../describe-mount.ts";
 
 /** The anonymous volumes of an image are known only after its first start. */
 export function pinnedStorageNotices(state: ClusterState, specs: readonly ServiceSpec[]): string[] {
   if (!usesProtection(state)) return [];
   const services = new Set(specs.map(serviceKeyOf));
-  const notices = wantedGroups(state)
+  const notices = desiredGroups(state)
     .filter(({ policy }) => (policy?.copies.count ?? 1) > 1)
     .flatMap((group) => findUnreplicated(state, group))
     .filter(({ service }) => services.has(service))

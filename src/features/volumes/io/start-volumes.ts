@@ -21,7 +21,7 @@ import {
   usesOfVolume,
 } from "../../../model/state/index.ts";
 import { recordsOf } from "../../../model/state/objects/stored-object.ts";
-import { protectionOf } from "../../../model/state/replication/wanted-groups.ts";
+import { protectionOf } from "../../../model/state/replication/desired-groups.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { type PrestartHook } from "../../../node/feature.ts";
 import { podScratchPath } from "../../../node/paths.ts";

@@ -6,7 +6,7 @@ import { backupSecretsOf, nextDueMs, parseCron } from "../../spec/index.ts";
 import type { BackupSpec } from "../../spec/storage/protection-spec.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { recordsOf } from "../objects/stored-object.ts";
-import { protectionOf } from "../replication/wanted-groups.ts";
+import { protectionOf } from "../replication/desired-groups.ts";
 import { recordNameOf } from "../volumes/engine-volumes.ts";
 import { locationSlot, storageOf } from "../volumes/storage.ts";
 import { allStorageMounts } from "../volumes/storage-mounts.ts";

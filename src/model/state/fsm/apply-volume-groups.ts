@@ -4,12 +4,16 @@ import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-r
 import type { ClusterState } from "../cluster-state.ts";
 import { advanceOperation, staleGroup } from "../replication/advance-operation.ts";
 import { beginOperation } from "../replication/begin-operation.ts";
-import { endOperation, markDeleted, withGroup } from "../replication/group-changes.ts";
+import {
+  endOperation,
+  markDeleted,
+  withGroup,
+  withoutEmptyLocations,
+} from "../replication/group-changes.ts";
 import type { GroupChange } from "../replication/group-commands.ts";
 import { groupsOf, isDeleted, joiningVolumes } from "../replication/groups.ts";
 import type { VolumeGroup } from "../replication/volume-group.ts";
 import { sameValue } from "../same-value.ts";
-import { withRecords } from "../volumes/storage-changes.ts";
 
 export function createVolumeGroup(
   state: ClusterState,
@@ -99,13 +103,6 @@ function configure(
 
 /** Gives up a first conversion. Volumes that never held data may then be placed elsewhere. */
 function discard(state: ClusterState, group: VolumeGroup): ClusterState {
-  const changes = joiningVolumes(group).flatMap((name) => {
-    const record = state.storage?.get(name);
-    if (record === undefined) return [];
-    const locations = record.locations.filter(
-      ({ nodeId, hasData, users }) => nodeId !== group.primary || hasData || users.length > 0,
-    );
-    return [[name, { ...record, locations }] as const];
-  });
-  return withGroup(withRecords(state, changes), markDeleted(state, group));
+  const released = withoutEmptyLocations(state, joiningVolumes(group), group.primary);
+  return withGroup(released, markDeleted(state, group));
 }

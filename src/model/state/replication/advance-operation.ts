@@ -7,9 +7,17 @@ import type { ClusterNode, ClusterState } from "../cluster-state.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { sameValue } from "../same-value.ts";
 import { tasksWithVolumes } from "../volumes/volume-uses.ts";
-import { affectedVolumes, endOperation, relocateVolumes, withGroup } from "./group-changes.ts";
+import { usersOfGroup } from "./desired-groups.ts";
+import {
+  affectedVolumes,
+  endOperation,
+  relocateVolumes,
+  withGroup,
+  withoutEmptyLocations,
+} from "./group-changes.ts";
 import type { GroupChange } from "./group-commands.ts";
 import { awaitsPool, describeGroup, isAncestor } from "./groups.ts";
+import { describePinnedStorage, findPinnedStorage } from "./standby-rules.ts";
 import type { GroupOperation, SnapshotRef, VolumeGroup } from "./volume-group.ts";
 
 /** A copy that has missed more epochs is treated as diverged. */
@@ -33,6 +41,11 @@ export function advanceOperation(state: ClusterState, group: VolumeGroup, step: 
       return accepted(withGroup(state, endOperation(group, step.error)));
     case "stop": {
       if (operation.phase !== "preparing") return stale;
+      // A deploy may have added such storage during a long first copy.
+      const isLeaving = "to" in operation.request && operation.request.to !== group.primary;
+      const pinned = isLeaving ? findPinnedStorage(state, group) : undefined;
+      if (pinned !== undefined)
+        return accepted(withGroup(state, endOperation(group, `${describePinnedStorage(pinned)}.`)));
       const conflict = findStopConflict(state, group);
       return conflict === undefined ? enter("stopping") : rejected(state, "conflict", conflict);
     }
@@ -117,7 +130,10 @@ function startEpoch(
       ? each === group.primary
       : offers.some((offer) => sameValue(offer, { node: each, snapshot }));
   const released = kind === "failover" ? withoutFencedPods(state, group) : state;
-  return withGroup(relocateVolumes(released, volumes, group.primary, node), {
+  const moved = relocateVolumes(released, volumes, group.primary, node);
+  const left =
+    node.id === group.primary ? [] : usersOfGroup(state, group).mounts.map(({ name }) => name);
+  return withGroup(withoutEmptyLocations(moved, left, group.primary), {
     ...group,
     volumes,
     epoch,

@@ -8,11 +8,11 @@ import { withLocks } from "../fsm/apply-volumes.ts";
 import { locationSlot } from "../volumes/storage.ts";
 import { withRecords } from "../volumes/storage-changes.ts";
 import { tasksWithVolumes } from "../volumes/volume-uses.ts";
+import { desiredGroupOf } from "./desired-groups.ts";
 import { describePurpose, endOperation, withGroup } from "./group-changes.ts";
 import type { GroupChange } from "./group-commands.ts";
 import { describeGroup, groupForVolume, locationOn } from "./groups.ts";
 import type { GroupOperation, OperationRequest, VolumeGroup } from "./volume-group.ts";
-import { wantedGroupOf } from "./wanted-groups.ts";
 
 type Request<Kind> = Extract<OperationRequest, { kind: Kind }>;
 
@@ -107,7 +107,7 @@ function beginConversion(state: ClusterState, group: VolumeGroup, request: Reque
   const { primary, namespace } = group;
   let next = state;
   for (const name of request.volumes) {
-    const mount = wantedGroupOf(state, name)?.mounts.find((each) => each.name === name);
+    const mount = desiredGroupOf(state, name)?.mounts.find((each) => each.name === name);
     const record = state.storage?.get(name) ?? { kind: "volume", namespace, locations: [] };
     const location = locationOn(state, name, primary);
     const isTaken =

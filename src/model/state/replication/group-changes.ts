@@ -74,18 +74,31 @@ export function relocateVolumes(
   return withRecords(state, changes);
 }
 
+/** Drops the locations on a node that never held data, so that these volumes can go elsewhere. */
+export function withoutEmptyLocations(
+  state: ClusterState,
+  volumes: readonly string[],
+  node: NodeId,
+): ClusterState {
+  const changes = volumes.flatMap((name) => {
+    const [record, location] = [state.storage?.get(name), locationOn(state, name, node)];
+    if (record?.kind !== "volume" || location?.hasData !== false) return [];
+    const locations = record.locations.filter((each) => each !== location);
+    return [[name, { ...record, locations }] as const];
+  });
+  return withRecords(state, changes);
+}
+
 function lockOf(state: ClusterState, group: VolumeGroup): VolumeLock | undefined {
   const { id, primary, operation, isActive } = group;
+  if (operation === undefined || operation.phase === "preparing") return undefined;
   const volumes = affectedVolumes(group);
-  const isStopped = operation
-    ? operation.phase !== "preparing"
-    : !isActive && group.volumes.length > 0;
   // Tasks wait for a group's first epoch, so only those that use plain data have to stop.
   const isNew =
-    operation?.request.kind === "convert" &&
+    operation.request.kind === "convert" &&
     !isActive &&
     (group.epoch === 1 || volumes.every((name) => !locationOn(state, name, primary)?.hasData));
-  if (!isStopped || isNew) return undefined;
+  if (isNew) return undefined;
   const purpose = describePurpose(state, group);
   return { id, group: id, holder: primary, volumes, nodes: [primary], purpose };
 }

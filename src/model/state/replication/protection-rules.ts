@@ -21,9 +21,9 @@ import {
   type StorageMount,
   slotCount,
 } from "../volumes/storage-mounts.ts";
+import { canBePooled, type DesiredGroup, desiredGroups } from "./desired-groups.ts";
 import { groupOfVolume } from "./groups.ts";
 import { volumeListSchema } from "./volume-group.ts";
-import { canBePooled, type WantedGroup, wantedGroups } from "./wanted-groups.ts";
 
 const checkedCommands: readonly Command["kind"][] = [
   "put_object",
@@ -58,7 +58,7 @@ function* findViolations(state: ClusterState): Iterable<string> {
   for (const { spec } of state.services.values())
     if (hasProtectedVolume(spec)) yield* checkVolumes(spec);
   const mounts = Map.groupBy(allStorageMounts(state), ({ name }) => name);
-  for (const group of wantedGroups(state)) {
+  for (const group of desiredGroups(state)) {
     for (const name of group.volumes) yield* checkUsers(state, name, mounts.get(name) ?? []);
     yield* checkTies(state, group);
     yield* checkHostPaths(state, group);
@@ -113,7 +113,7 @@ function* checkUsers(state: ClusterState, name: string, mounts: readonly Storage
 }
 
 /** Volumes that are mounted together must be able to enter one pool. */
-function* checkTies(state: ClusterState, { volumes, mounts }: WantedGroup) {
+function* checkTies(state: ClusterState, { volumes, mounts }: DesiredGroup) {
   const pooled = volumes.filter((name) => groupOfVolume(state, name));
   const [first, second] = Map.groupBy(pooled, (name) => groupOfVolume(state, name)).values();
   if (first && second) {
@@ -129,7 +129,7 @@ function* checkTies(state: ClusterState, { volumes, mounts }: WantedGroup) {
     yield `Copies and snapshots need the data on one node, but ${one.service} has ${one.name} on ${one.node}, and ${other.service} has ${other.name} on ${other.node}. First ${one.name === other.name ? "scale down to one replica" : "move one of the volumes"}.`;
 }
 
-function* checkHostPaths(state: ClusterState, group: WantedGroup) {
+function* checkHostPaths(state: ClusterState, group: DesiredGroup) {
   const { count = 1, failover } = group.policy?.copies ?? {};
   if (count < 2 || failover === "manual") return;
   for (const { kind, name, service } of findUnreplicated(state, group))
@@ -140,7 +140,7 @@ function* checkHostPaths(state: ClusterState, group: WantedGroup) {
 /** The storage of a group's services that stays out of its pool, and may tie them to a node. */
 export function findUnreplicated(
   state: ClusterState,
-  { volumes, mounts }: WantedGroup,
+  { volumes, mounts }: DesiredGroup,
 ): readonly StorageMount[] {
   return mounts.filter((mount) => {
     if (volumes.includes(mount.name) || mount.isShared) return false;

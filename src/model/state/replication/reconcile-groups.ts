@@ -64,9 +64,10 @@ function reconcileGroup(
   });
 }
 
-/** Why a planned operation can no longer complete. */
+/** Why an operation can no longer complete. */
 function findObstacle(state: ClusterState, { operation, primary }: VolumeGroup) {
-  if (operation?.phase !== "preparing" && operation?.phase !== "stopping") return undefined;
+  if (!operation || operation.phase === "fencing" || operation.phase === "choosing")
+    return undefined;
   const { request } = operation;
   if (!state.nodes.has(primary) || ("to" in request && !state.nodes.has(request.to)))
     return "A node that it needed was removed.";

@@ -8,8 +8,9 @@ import type { ClusterState } from "../cluster-state.ts";
 import { describeUnmetConstraint, findUnmetConstraint } from "../constraints.ts";
 import { type Observations } from "../observations.ts";
 import { selectableLabels } from "../scheduling/node-labels.ts";
-import { findLocation, isSharedWith } from "../volumes/storage.ts";
+import { describeData, findLocation, isSharedWith } from "../volumes/storage.ts";
 import type { StorageMount } from "../volumes/storage-mounts.ts";
+import { usersOfGroup } from "./desired-groups.ts";
 import { locationOn } from "./groups.ts";
 import {
   initialPoolBytes,
@@ -18,7 +19,6 @@ import {
   type ReplicationReport,
 } from "./replication-report.ts";
 import type { VolumeGroup } from "./volume-group.ts";
-import { usersOfGroup } from "./wanted-groups.ts";
 
 type Cluster = { readonly state: ClusterState; readonly observations: Observations };
 
@@ -31,9 +31,14 @@ export function findPinnedStorage(
     const location = group.volumes.includes(mount.name) ? undefined : findLocation(state, mount);
     return (
       location?.nodeId === group.primary &&
+      (location.hasData || mount.kind !== "volume") &&
       !isSharedWith(state, mount.name, location, networkShareId)
     );
   });
+}
+
+export function describePinnedStorage({ service, name }: StorageMount): string {
+  return `${service} also needs ${describeData(name)}, which would stay behind`;
 }
 
 export function poolStatusOf(

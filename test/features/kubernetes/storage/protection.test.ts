@@ -1,7 +1,7 @@
 import t from "tap";
 import { listClaimWarnings } from "../../../../src/features/kubernetes/storage/claim-warnings.ts";
 import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
-import { wantedGroups } from "../../../../src/model/state/replication/wanted-groups.ts";
+import { desiredGroups } from "../../../../src/model/state/replication/desired-groups.ts";
 import { matchWhole } from "../../../match-whole.ts";
 import { KubeHarness } from "../harness.ts";
 import { claim, deployment, localVolume, statefulSet, storageClass } from "./manifests.ts";
@@ -27,7 +27,7 @@ function annotate(api: KubeHarness, name: string, annotations: object) {
 }
 
 const counts = ({ cluster }: KubeHarness) =>
-  wantedGroups(cluster.state).map(({ policy }) => policy?.copies.count);
+  desiredGroups(cluster.state).map(({ policy }) => policy?.copies.count);
 
 t.test("a class with copies gives each claim of a StatefulSet its own group", async (t) => {
   await using api = await start();

@@ -11,11 +11,14 @@ import {
   type Task,
 } from "../../../../model/state/index.ts";
 import {
+  desiredGroupOf,
+  protectionOf,
+} from "../../../../model/state/replication/desired-groups.ts";
+import {
   groupForVolume,
   groupOfVolume,
   locationOn,
 } from "../../../../model/state/replication/groups.ts";
-import { protectionOf, wantedGroupOf } from "../../../../model/state/replication/wanted-groups.ts";
 import type { PrestartHook } from "../../../../node/feature.ts";
 import { storageRefusal } from "../prepare-mounts.ts";
 import type { PoolContext } from "./pool-context.ts";
@@ -119,7 +122,7 @@ export class PoolMounts {
     const { self, engine, observations } = this.#context;
     const state = this.#context.state.get();
     const { name } = mount;
-    const [group, wanted] = [groupForVolume(state, name), wantedGroupOf(state, name)];
+    const [group, wanted] = [groupForVolume(state, name), desiredGroupOf(state, name)];
     const message = `volume ${name} is not in its pool yet`;
     if (group?.operation && group.operation.phase !== "preparing")
       return { kind: "waiting", message };

@@ -17,7 +17,7 @@ import { groupOfVolume } from "./groups.ts";
 import type { VolumeGroup } from "./volume-group.ts";
 
 /** Volumes that replicas mount together, of which at least one asks for a pool or is in one. */
-export type WantedGroup = {
+export type DesiredGroup = {
   readonly namespace: string;
   readonly volumes: readonly string[];
   /** Absent if the volumes are in a pool, but no service asks for that any more. */
@@ -46,11 +46,11 @@ const servicesWithPools = filterIndex<ServiceKey, Service>(({ spec }) =>
 const volumesWithPools = filterIndex<string, PersistentVolume>(
   ({ record }) => record.replication !== undefined,
 );
-const noGroups: readonly WantedGroup[] = [];
-const indexes = new WeakMap<readonly WantedGroup[], ReadonlyMap<string, WantedGroup>>();
-const cache = new WeakMap<ClusterState, readonly WantedGroup[]>();
+const noGroups: readonly DesiredGroup[] = [];
+const indexes = new WeakMap<readonly DesiredGroup[], ReadonlyMap<string, DesiredGroup>>();
+const cache = new WeakMap<ClusterState, readonly DesiredGroup[]>();
 
-export function wantedGroups(state: ClusterState): readonly WantedGroup[] {
+export function desiredGroups(state: ClusterState): readonly DesiredGroup[] {
   const isUsed =
     state.volumeGroups !== undefined ||
     servicesWithPools(state.services).size > 0 ||
@@ -58,9 +58,9 @@ export function wantedGroups(state: ClusterState): readonly WantedGroup[] {
   return isUsed ? cache.getOrInsertComputed(state, deriveGroups) : noGroups;
 }
 
-export function wantedGroupOf(state: ClusterState, volume: string): WantedGroup | undefined {
+export function desiredGroupOf(state: ClusterState, volume: string): DesiredGroup | undefined {
   const index = indexes.getOrInsertComputed(
-    wantedGroups(state),
+    desiredGroups(state),
     (groups) => new Map(groups.flatMap((group) => group.volumes.map((name) => [name, group]))),
   );
   return index.get(volume);
@@ -70,8 +70,8 @@ export function wantedGroupOf(state: ClusterState, volume: string): WantedGroup 
 export function usersOfGroup(
   state: ClusterState,
   { volumes }: VolumeGroup,
-): Pick<WantedGroup, "services" | "mounts" | "policy"> {
-  const parts = [...new Set(volumes.flatMap((name) => wantedGroupOf(state, name) ?? []))];
+): Pick<DesiredGroup, "services" | "mounts" | "policy"> {
+  const parts = [...new Set(volumes.flatMap((name) => desiredGroupOf(state, name) ?? []))];
   return {
     services: parts.flatMap(({ services }) => services),
     mounts: parts.flatMap(({ mounts }) => mounts),
@@ -85,13 +85,13 @@ type Replica = {
   readonly pooled: readonly StorageMount[];
 };
 
-function deriveGroups(state: ClusterState): readonly WantedGroup[] {
+function deriveGroups(state: ClusterState): readonly DesiredGroup[] {
   const uses = listReplicas(state).flatMap((replica) =>
     replica.pooled.map((mount) => ({ replica, mount })),
   );
   const usesByVolume = Map.groupBy(uses, ({ mount }) => mount.name);
   const seen = new Set<string>();
-  const groups: WantedGroup[] = [];
+  const groups: DesiredGroup[] = [];
   for (const { replica, mount } of uses) {
     if (seen.has(mount.name)) continue;
     if (!protectionOf(replica.spec, mount).replication && !groupOfVolume(state, mount.name))
