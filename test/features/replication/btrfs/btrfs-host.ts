@@ -78,11 +78,13 @@ export class BtrfsHost implements PoolHost {
     return createPoolStore(this, { clock });
   }
 
-  /** Also replaces a large file with a clone of itself, so that streams clone from their base. */
+  /** Also clones large files, so that streams clone from their base and from themselves. */
   write(pool: Pool, volume: string, value: string): void {
     appendFileSync(join(pool.pathOf(volume), "writes"), `${value}\n`);
-    const clone = "cp --reflink large twin; cp --reflink large new; mv new large";
-    sh(pool.pathOf(volume), `[ -e large ] || head -c 128K /dev/urandom >large; ${clone}`);
+    const script = `[ ! -e old ] || { cp --reflink old copy; mv copy old; }
+      head -c 128K /dev/urandom >new; cp --reflink new twin
+      [ -e old ] || cp --reflink=never new old`;
+    sh(pool.pathOf(volume), script);
   }
 
   read(pool: Pool, volume: string, snapshot?: Snapshot): readonly string[] | undefined {
