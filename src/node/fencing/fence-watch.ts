@@ -163,7 +163,10 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     const expired = tasks.filter((task) => stopAtMs(task) <= now).map(({ id }) => id);
     const next = new Set(expired);
     if (next.symmetricDifference(fencedOff.get()).size > 0) {
-      const newlyExpired = expired.filter((id) => leases.has(id) && !fencedOff.get().has(id));
+      // The lease of a stopping task runs out on purpose.
+      const newlyExpired = expired
+        .filter((id) => leases.has(id) && !fencedOff.get().has(id))
+        .filter((id) => state.get().tasks.get(id)?.desired === "running");
       if (newlyExpired.length > 0)
         logger.warn(
           { tasks: newlyExpired },
