@@ -1,4 +1,4 @@
-import t from "tap";
+import t, { type Test } from "tap";
 import { numbers, StorageCluster, skip } from "./cluster.ts";
 import { Databases } from "./databases.ts";
 
@@ -20,6 +20,31 @@ t.test("outdated and lost copies", { skip, timeout: 1_200_000 }, async (t) => {
       number,
       `docker events --since ${sinceMs / 1_000} --until 0s -f event=start -f label=skein.task`,
     );
+  const startBeforePool = (t: Test, number: number) =>
+    t.rejects(
+      cluster.sh(number, "docker start $(docker ps -aq -f label=skein.task)"),
+      /no such file/,
+      "the engine cannot start the tasks before their pool is mounted",
+    );
+
+  await t.test(
+    "a primary whose engine was too early serves its data, and takes it back",
+    async (t) => {
+      const { primary, standby } = await databases.whenProtected();
+      await databases.whenServing();
+      // Without a quorum, there is no failover in the meantime.
+      hosts.freezeDaemon(standby, "SIGSTOP");
+      await cluster.cutPower(primary);
+      await cluster.boot(primary, async () => {
+        await startBeforePool(t, primary);
+        hosts.freezeDaemon(standby, "SIGCONT");
+      });
+      await databases.whenServing([primary]);
+      for (const to of [standby, primary])
+        await cluster.skein(`volume move shop_pg --to m${to} --detach`);
+      t.strictSame(await databases.verify([primary]), []);
+    },
+  );
 
   await t.test("a standby beyond max_loss is promoted only with --accept-loss", async (t) => {
     const { primary, standby, third } = await databases.whenProtected();
@@ -48,12 +73,7 @@ t.test("outdated and lost copies", { skip, timeout: 1_200_000 }, async (t) => {
     await t.test("the former primary starts nothing, although it boots alone", async (t) => {
       await cluster.boot(primary, async () => {
         hosts.cut(primary);
-        const start = cluster.sh(primary, "docker start $(docker ps -aq -f label=skein.task)");
-        await t.rejects(
-          start,
-          /no such file/,
-          "the engine cannot start them before the pool is mounted",
-        );
+        await startBeforePool(t, primary);
       });
       await cluster.until("it has given up on its peers", async () => {
         const nodes = await watch.nodes(primary);

@@ -83,6 +83,17 @@ t.test("any running container is a writer, and so is a silent engine", async (t)
   t.ok(await host.hasWriters(["data"], { signal }));
 });
 
+t.test("a binding that the engine refuses to remove does not hold up the next epoch", async (t) => {
+  const { a, start, convert, signal } = await createPoolFixture(t);
+  convert();
+  await start();
+  const removals = t.capture(a.store, "remove", () =>
+    Promise.reject(new Error("volume has active mounts")),
+  );
+  await t.resolves((await a.loadReplicationHost()).releaseVolumes("g", ["data"], { signal }));
+  t.equal(removals().length, 1);
+});
+
 t.test("a pool that is not mounted yet is not lost, but a damaged one is", async (t) => {
   const { api, world, pool, start, convert } = await createPoolFixture(t);
   convert();

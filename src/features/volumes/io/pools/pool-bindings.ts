@@ -2,7 +2,9 @@
 
 import { hash } from "node:crypto";
 import type { VolumeStore } from "../../../../agent/runtime/index.ts";
+import { readMounts } from "../../../../agent/runtime/io/mount-table.ts";
 import type { Abortable } from "../../../../lib/index.ts";
+import { runTool } from "../../../../lib/io/run-tool.ts";
 import { poolVolumePrefix } from "../../../../model/spec/storage/pool-names.ts";
 import type { VolumeGroup } from "../../../../model/state/replication/volume-group.ts";
 
@@ -53,16 +55,31 @@ export class PoolBindings {
     return { name, [Symbol.asyncDispose]: release };
   }
 
-  /** Removes the bindings of the selected volumes. An exited container keeps its own, unmounted. */
-  async sweep(isSelected: (volume: string) => boolean, options: Abortable): Promise<void> {
+  /** Removes the bindings of the selected volumes. Returns the directories of idle ones that stay. */
+  async sweep(isSelected: (volume: string) => boolean, options: Abortable): Promise<string[]> {
     const selected = (await this.#engine.list(options)).filter(({ name }) => {
       const volume = this.volumeOf(name);
       return volume !== undefined && !this.#borrowed.has(name) && isSelected(volume);
     });
     const users = selected.length > 0 ? await this.#engine.users(options) : [];
-    for (const { name } of selected) {
-      if (!users.some(({ volume }) => volume === name)) await this.#engine.remove(name, options);
+    const idle: string[] = [];
+    for (const { name, mountpoint } of selected) {
+      const own = users.filter(({ volume }) => volume === name);
+      if (own.length === 0)
+        await this.#engine.remove(name, options).catch(() => idle.push(mountpoint));
+      else if (!own.some(({ isRunning }) => isRunning)) idle.push(mountpoint);
     }
+    options.signal.throwIfAborted();
+    return idle;
+  }
+
+  /**
+   * Frees data that is never mounted again. After a failed start, Docker 20.10 miscounts a volume's
+   * users, and neither unmounts nor removes it until the engine restarts.
+   */
+  async release(volumes: readonly string[], options: Abortable): Promise<void> {
+    const idle = await this.sweep((name) => volumes.includes(name), options);
+    for (const { at } of await readMounts()) if (idle.includes(at)) await runTool("umount", [at]);
   }
 
   #define(key: string, volume: string, device: string) {

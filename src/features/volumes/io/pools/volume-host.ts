@@ -48,8 +48,7 @@ export function createVolumeHost(context: PoolContext, mounts: PoolMounts): Volu
     },
     findPlainVolume: (name, options) => findPlainVolume(context, name, options),
     isIncomplete: async (name) => context.isIncomplete(name),
-    releaseVolumes: (_group, volumes, options) =>
-      bindings.sweep((name) => volumes.includes(name), options),
+    releaseVolumes: (_group, volumes, options) => bindings.release(volumes, options),
   };
 }
 
