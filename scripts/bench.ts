@@ -15,6 +15,7 @@ import { raftBench } from "./bench/raft.ts";
 import { type Bench, type BenchOptions, formatResults } from "./bench/report.ts";
 import { scaleBench } from "./bench/scale.ts";
 import { uiBench } from "./bench/ui.ts";
+import { volumesBench } from "./bench/volumes.ts";
 import { wanBench } from "./bench/wan.ts";
 import { watchBench } from "./bench/watch.ts";
 
@@ -30,6 +31,7 @@ const benches: readonly Bench[] = [
   idleBench,
   imagesBench,
   kubernetesBench,
+  volumesBench,
   watchBench,
   discoveryBench,
   orchestrateBench,

@@ -1,10 +1,10 @@
 import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Test } from "tap";
 import type { ApiClient } from "../../src/api/client/client.ts";
 import { createApiClient } from "../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../src/api/client/io/http-transport.ts";
 import type { NodeView, TaskView } from "../../src/api/contract/index.ts";
+import type { TestScope } from "./directory.ts";
 import type { CommandResult, TestHosts } from "./test-hosts.ts";
 
 const pollMs = 100;
@@ -22,7 +22,7 @@ export function allowedMs(nominalMs: number): number {
 
 /** Observes a cluster on test hosts from outside, as an operator would. */
 export class ClusterObserver {
-  readonly #t: Test;
+  readonly #t: TestScope;
   readonly #hosts: TestHosts;
   readonly #numbers: readonly number[];
   readonly #hostFlags: readonly string[];
@@ -30,7 +30,7 @@ export class ClusterObserver {
 
   /** `socketPath` is needed if the daemons use a non-default data directory. */
   constructor(
-    t: Test,
+    t: TestScope,
     hosts: TestHosts,
     numbers: readonly number[],
     { socketPath }: { readonly socketPath?: string } = {},

@@ -3,13 +3,12 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Test } from "tap";
 import type { ApiClient } from "../../../src/api/client/client.ts";
 import { createApiClient } from "../../../src/api/client/io/create-client.ts";
 import { socketTransport } from "../../../src/api/client/io/http-transport.ts";
 import { findMissingSupport } from "../../../src/features/replication/io/btrfs/host-support.ts";
 import { ClusterObserver, defaultSocket } from "../cluster-observer.ts";
-import { shortDirectory } from "../directory.ts";
+import { shortDirectory, type TestScope } from "../directory.ts";
 import { denyAllBut } from "../firewall.ts";
 import { buildImage } from "../images/build.ts";
 import { outputOf } from "../kubernetes/cluster.ts";
@@ -25,6 +24,8 @@ export const skip: string | false =
 type Options = {
   /** The disks are sparse. */
   readonly diskSize?: string;
+  /** For timings. A power loss then keeps the writes that were not synced. */
+  readonly usesHostDisk?: boolean;
   /** This host accepts no connections at all. */
   readonly dialOutOnly?: number;
 };
@@ -40,7 +41,7 @@ export class StorageCluster {
   readonly avoided = new Set<number>();
   readonly #options: Options;
 
-  constructor(t: Test, hosts: TestHosts, options: Options) {
+  constructor(t: TestScope, hosts: TestHosts, options: Options) {
     this.hosts = hosts;
     this.watch = new ClusterObserver(t, hosts, numbers);
     this.directory = shortDirectory(t);
@@ -48,8 +49,11 @@ export class StorageCluster {
   }
 
   /** Starts a cluster that is torn down with the test. */
-  static async start(t: Test, options: Options = {}): Promise<StorageCluster> {
-    const hosts = await TestHosts.start(numbers.length, { diskSize: options.diskSize ?? "12G" });
+  static async start(t: TestScope, options: Options = {}): Promise<StorageCluster> {
+    const hosts = await TestHosts.start(
+      numbers.length,
+      options.usesHostDisk ? {} : { diskSize: options.diskSize ?? "12G" },
+    );
     t.teardown(async () => {
       await using _hosts = hosts;
       const logs = process.env["SKEIN_LOGS"];
