@@ -5,6 +5,11 @@ export function formatIsoTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 
+/** Returns NaN for invalid text. */
+export function parseIsoTime(text: string): number {
+  return Date.parse(text);
+}
+
 /** Formats a local time as `14:05:07`, with the date if it is 12 hours or more from now. */
 export function formatLocalTime(time: string | number, nowMs: number): string {
   const at = new Date(time);

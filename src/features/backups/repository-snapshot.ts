@@ -1,6 +1,7 @@
 // A snapshot in a restic repository, and which snapshots have expired.
 
 import { z } from "zod";
+import { parseIsoTime } from "../../lib/format-time.ts";
 
 export type RepositorySnapshot = {
   /** The short form that restic prints. */
@@ -24,7 +25,7 @@ export const snapshotListSchema = z.array(
     .transform(
       ({ id, time, hostname, tags }): RepositorySnapshot => ({
         id: id.slice(0, 8),
-        atMs: Date.parse(time),
+        atMs: parseIsoTime(time),
         host: hostname,
         tags: Object.fromEntries(new URLSearchParams(tags.join("&"))),
       }),

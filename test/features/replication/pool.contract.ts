@@ -3,7 +3,7 @@
 import type { Test } from "tap";
 import type { Pool, PoolStore, Snapshot } from "../../../src/features/replication/pool.ts";
 
-export const options = { signal: new AbortController().signal };
+export const options: { signal: AbortSignal } = { signal: new AbortController().signal };
 export const poolBytes = 256 * 1024 ** 2;
 
 /** A node whose pool is `g`, and on which a volume is a list of writes. */

@@ -8,6 +8,7 @@ import { z } from "zod";
 import { type Abortable, backoffMs, type Clock, codeOf } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
 import { toolEnvironment } from "../../../lib/io/run-tool.ts";
+import { systemRandom } from "../../../lib/io/system.ts";
 import { findRepositoryProblem } from "../../../model/spec/storage/protection.ts";
 import { type Credentials, parseCredentials, redactCredentials } from "../credentials.ts";
 import { BackupError } from "../errors.ts";
@@ -243,7 +244,8 @@ export class Repository {
       if (result.status === 0 || !locked.test(result.stderr) || retry === lockRetries)
         return result;
       // Jitter, because nodes that lock at the same time make each other fail.
-      const delayMs = backoffMs(retry, { initialMs: 2_000, maxMs: 30_000 }) * (0.5 + Math.random());
+      const delayMs =
+        backoffMs(retry, { initialMs: 2_000, maxMs: 30_000 }) * (0.5 + systemRandom.next());
       await this.#options.clock.sleep(delayMs, options);
       for (const isUnwrapped of [false, true])
         await this.#spawn(["unlock"], { isUnwrapped, signal: options.signal });

@@ -92,7 +92,7 @@ export function runVolumes(base: Omit<VolumeDeps, "signal">) {
   });
   const store = runtime.volumes && local.store;
   const locks = new VolumeLocks(deps);
-  const context = { ...deps, locks, peers: serveVolumes(deps, local) };
+  const context: VolumeContext = { ...deps, locks, peers: serveVolumes(deps, local) };
   const exports = new ScheduledExports(context, local);
 
   const isLocked = () => state.get().volumeLocks !== undefined;

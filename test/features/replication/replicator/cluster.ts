@@ -24,7 +24,7 @@ import { VirtualClock } from "../../../agent/virtual-clock.ts";
 import { MemoryPoolStore } from "../memory-pool.ts";
 import { database, n1, n2, n3, PlannedCluster, writer } from "../planner/planned-cluster.ts";
 
-export const options = { signal: new AbortController().signal };
+export const options: { signal: AbortSignal } = { signal: new AbortController().signal };
 
 export async function hang(limit: Abortable): Promise<void> {
   await whenCell(new Cell(false), Boolean, limit);

@@ -317,7 +317,11 @@ export class BtrfsPool implements Pool {
 
   /** Makes all changes durable. The sync also succeeds if btrfs has given up and is read-only. */
   async #commit(options?: Abortable): Promise<void> {
-    await run(["sync", "--file-system", this.#root], options).finally(() => this.check());
+    try {
+      await run(["sync", "--file-system", this.#root], options);
+    } finally {
+      await this.check();
+    }
   }
 
   /** Has `build` put a durable subvolume `v` into a directory, and publishes that. */
