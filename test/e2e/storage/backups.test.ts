@@ -15,7 +15,8 @@ const timeout = 900_000;
 t.setTimeout(timeout);
 
 t.test("plain and pooled volumes return from their backups", { skip, timeout }, async (t) => {
-  await using hosts = await TestHosts.start(2, { diskSize: "8G" });
+  const hosts = await TestHosts.start(2, { diskSize: "8G" });
+  t.teardown(() => hosts[Symbol.asyncDispose]());
   const watch = new ClusterObserver(t, hosts, [1, 2]);
   const skein = async (words: string) =>
     outputOf([words], await hosts.skein(1, ...words.split(" ")));
@@ -98,7 +99,7 @@ t.test("plain and pooled volumes return from their backups", { skip, timeout }, 
   await hosts.kill(2);
   await until("node ls", /m2.*failed/);
   await t.rejects(skein("volume restore shop_plain --from backup"), /node rm --force m2/);
-  await skein("node rm --force m2 --yes");
+  t.match(await skein("node rm --force m2 --yes"), /To use its backup of/);
   await until("status", /skein volume restore shop_pooled --from backup/);
   for (const name of ["plain", "wal", "pooled"])
     await skein(`volume restore shop_${name} --from backup`);

@@ -1,6 +1,6 @@
 // Fills a volume on this node from a backup.
 
-import { lstat, mkdtemp, readdir, rm } from "node:fs/promises";
+import { chmod, lstat, mkdtemp, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
@@ -44,7 +44,7 @@ export async function restoreVolume(
         { volume, purpose: "restored", replace },
         async (directory, filling) => {
           await using files = await download(deps, request, directory, filling);
-          await runTool(["cp", "--archive", "--link", `${files.path}/.`, directory], filling);
+          await copyTree(files.path, directory, "--link", filling);
         },
         { signal },
       );
@@ -80,9 +80,8 @@ async function replaceFiles(
   const sizeBytes =
     1024 * Number.parseInt(await runTool(["du", "-sk", files.path], { signal }), 10);
   report({ step: "replacing", volume });
-  const flags = ["--archive", "--preserve=xattr", "--reflink=auto"];
-  const copy = async (directory: string, filling: Abortable) =>
-    void (await runTool(["cp", ...flags, `${files.path}/.`, directory], filling));
+  const copy = (directory: string, filling: Abortable) =>
+    copyTree(files.path, directory, "--reflink=auto", filling);
   // This cannot be undone, so it continues if the client disconnects.
   return await deps.fillVolume(
     { volume, purpose: "restored", replace: true, sizeBytes },
@@ -108,4 +107,11 @@ async function download(
   if (name === "" || others.length > 0 || !(await lstat(path)).isDirectory())
     throw new BackupError("invalid", `Backup ${backup.id} does not hold a volume. Choose another.`);
   return Object.assign(cleanup.move(), { path });
+}
+
+/** Also gives `to` the attributes of `from`. */
+async function copyTree(from: string, to: string, method: string, options: Abortable) {
+  // Directories would inherit, and keep, a setgid bit of the former root.
+  await chmod(to, 0o700);
+  await runTool(["cp", "--archive", "--preserve=xattr", method, `${from}/.`, to], options);
 }
