@@ -168,7 +168,7 @@ t.test("pooled volumes on one Docker node", { skip, timeout, bail: true }, async
       await skein(`backup ${directory}/pooled.json`);
       await restoreCluster("pooled.json");
       t.equal(await readRows(), "pooled");
-      await restoreCluster("plain.json");
+      await t.rejects(restoreCluster("plain.json"), /is not confirmed in this cluster/);
       await untilListed("orphan");
       await t.rejects(skein("volume adopt shop_data --node m1 --yes"), /does not have shop_data/);
       await skein("volume prune --yes");
