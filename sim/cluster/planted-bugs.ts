@@ -171,8 +171,8 @@ const apply: readonly Bug[] = [
     name: "reads the local clock in apply",
     seeds: 5,
     file: "model/state/fsm/apply-tasks.ts",
-    find: "createdAtIndex: state.index });",
-    replace: "createdAtIndex: Math.floor(performance.now() * 1_000) });",
+    find: "createdAtIndex: state.index,",
+    replace: "createdAtIndex: Math.floor(performance.now() * 1_000),",
   },
   {
     name: "drops part of the state when restoring a snapshot",
