@@ -36,6 +36,8 @@ export function detectBackupAlerts(context: AlertContext): readonly AlertCandida
 }
 
 function detectBackupGap({ state }: AlertContext): AlertCandidate[] {
+  // The leader reports a pause, under its own reason.
+  if (state.clusterBackup?.isPaused) return [];
   const { summary, command } = findBackupGap(state)?.details ?? {};
   if (!summary || !command || volumeBackups(state).length === 0) return [];
   return [
