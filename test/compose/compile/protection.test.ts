@@ -69,7 +69,11 @@ t.test("protection is hidden from old clients, and never dropped for old daemons
 t.test("invalid protection keys are rejected, without quoting a password", async (t) => {
   for (const [keys, problem] of [
     ["x-copies: 0", "from 1 to 5"],
-    ["x-copies: true", "from 1 to 5"],
+    ["x-copies: ''", "from 1 to 5"],
+    ["x-copies: {cuont: 2}", "did you mean `count`"],
+    ["x-snapshots: {daily: 7, monthly: 3}", "unknown key `monthly`"],
+    ["x-backup: 's3:https://example.com/b'", "`x-backup` must be"],
+    ["x-backup: {to: /b, secret: key, schedule: daily}", "unknown key `schedule`"],
     ["x-copies: {every: 1m, max_loss: 1m}", "at least 120s"],
     ["x-backup: {secret: key}", "`x-backup.to` must be"],
     ["x-backup: {to: /b}", "must name the secret"],
@@ -92,4 +96,23 @@ t.test("a repository is S3, SFTP or an absolute path", async (t) => {
   const invalid =
     "b ./b / s3://b s3:https://example.com s3:example.com/b?key=1 sftp:box sftp:-v:/b sftp:me:pw@box:/b sftp://me:pw@box/b rclone:a:b /a\nb";
   for (const address of invalid.split(" ")) t.ok(findRepositoryProblem(address), address);
+});
+
+t.test("another tool's use of the protection keys deploys as in 0.2, with a warning", async (t) => {
+  for (const key of ["x-backup", "x-copies", "x-snapshots"])
+    for (const value of [
+      "true",
+      "false",
+      "daily",
+      "null",
+      "[a]",
+      "'s3://id:hunter2@b'",
+      "{enabled: true, keep: 7}",
+    ]) {
+      const { services, notices } = parseValid(file(`${key}: ${value}`));
+      t.strictSame(services, [compile("")]);
+      t.match(notices.join(), /is ignored in this form, so Skein (backs up nothing|keeps no)/);
+      t.notMatch(notices.join(), /hunter2/);
+    }
+  t.strictSame(compile("x-backup: true, x-copies: 2"), compile("x-copies: 2"));
 });

@@ -21,8 +21,10 @@ import { Section } from "../../load/section.ts";
 import { failoverModes } from "../../schema/volume-keys.ts";
 import { checkCron } from "../deploy/compile-job.ts";
 import { resolveDeclaredName } from "./compile-file-references.ts";
+import { withoutForeignProtection } from "./foreign-protection.ts";
 
-export function compileProtection(volume: Section, secrets: readonly FileSpec[]): Protection {
+export function compileProtection(declared: Section, secrets: readonly FileSpec[]): Protection {
+  const volume = withoutForeignProtection(declared);
   const replication = (volume.has("x-copies") || volume.has("x-snapshots")) && {
     copies: compileCopies(volume),
     snapshots: compileRetention(volume.child("x-snapshots")),
