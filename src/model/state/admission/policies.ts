@@ -82,6 +82,7 @@ function checkConfinement(review: Review) {
     ...findPortPrivileges(review),
     ...findVolumePrivileges(review),
     ...findBackupPrivileges(review),
+    ...findStateBackupPrivileges(review),
   ]);
 }
 
@@ -127,6 +128,15 @@ function findBackupPrivileges({ tenant, spec }: Review): readonly string[] {
       ? `a new or changed \`x-backup\` on ${source}`
       : [];
   });
+}
+
+/** That secret opens the secrets of all namespaces, and the keys of the cluster's CA. */
+function findStateBackupPrivileges({ tenant, spec }: Review): readonly string[] {
+  const secret = tenant.state.clusterBackup?.spec?.secret;
+  const isRead = resourceUses(spec).some(
+    ({ kind, name, access }) => kind === "secret" && name === secret && access !== "backup",
+  );
+  return isRead ? [`the secret ${secret} of the cluster's backup`] : [];
 }
 
 function checkOwnership({ tenant, spec }: Review): Denial | undefined {

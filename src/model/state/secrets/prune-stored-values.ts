@@ -70,11 +70,8 @@ export function pruneStoredValues(before: ClusterState, after: ClusterState): Cl
     const value = after.values.get(key);
     if (value === undefined) continue;
     const was = neededVersions(before.values?.get(key), referencesBefore);
-    const isForClusterBackup =
-      value.kind === "secret" && value.name === after.clusterBackup?.spec?.secret;
     if (
       value.goesWithUsers &&
-      !isForClusterBackup &&
       referencesBefore.has(key) &&
       !references.has(key) &&
       storageWithSecret(after, value).length === 0

@@ -80,11 +80,13 @@ export function storedValueUsers(
   return users;
 }
 
-/** Names the storage classes and persistent volumes whose backups need a stored value. */
+/** Names what needs a stored value for its backups, other than services. */
 export function storageWithSecret(state: ClusterState, { kind, name }: ValueReference): string[] {
+  if (kind !== "secret") return [];
   return [...recordsOf(state, "storage-class").values(), ...recordsOf(state, "volume").values()]
-    .filter(({ record }) => kind === "secret" && record.backup?.secret === name)
-    .map((each) => `${each.kind} ${each.name}`);
+    .filter(({ record }) => record.backup?.secret === name)
+    .map((each) => `${each.kind} ${each.name}`)
+    .concat(state.clusterBackup?.spec?.secret === name ? "the cluster's state" : []);
 }
 
 /** Pins each unversioned config and secret of a spec to its current version. */
