@@ -38,3 +38,13 @@ export function parseSinceFlag(flag: string, text: string, nowMs: number): numbe
     ? nowMs - parseDurationFlag(flag, text)
     : parseTimeFlag(flag, text, nowMs);
 }
+
+/** Parses the `--at` of a restore. A future time would select the data from after the accident. */
+export function parseRestoreTime(text: string, nowMs: number): number {
+  const atMs = parseSinceFlag("--at", text, nowMs);
+  if (atMs <= nowMs) return atMs;
+  throw new CliError(
+    "usage",
+    `--at: "${text}" is in the future. Check the date, the time zone and this host's clock.`,
+  );
+}

@@ -1,5 +1,9 @@
 import t from "tap";
-import { parseSinceFlag, parseTimeFlag } from "../../../src/cli/output/parse-time.ts";
+import {
+  parseRestoreTime,
+  parseSinceFlag,
+  parseTimeFlag,
+} from "../../../src/cli/output/parse-time.ts";
 import { formatLocalTime } from "../../../src/lib/format-time.ts";
 
 // Local time, in any time zone.
@@ -36,4 +40,9 @@ t.test("a past time can be relative, a time of day or RFC 3339", async (t) => {
 t.test("times are shown in local time, older ones with their date", async (t) => {
   t.equal(formatLocalTime(new Date(now).toISOString(), now + minuteMs), "14:05:00");
   t.equal(formatLocalTime(new Date(now).toISOString(), now + 86_400_000), "2026-01-31 14:05:00");
+});
+
+t.test("a restore refuses a time in the future", async (t) => {
+  t.equal(parseRestoreTime("2h", now), now - 120 * minuteMs);
+  t.throws(() => parseRestoreTime("today 14:06", now), /in the future/);
 });

@@ -115,7 +115,6 @@ t.test("a time selects neither a later nor an abandoned snapshot", async (t) => 
   t.strictSame([10, 19, 40].map(at), ["1-1", "1-1", "3-1"]);
   t.throws(() => at(9), /The oldest is snapshot 1-1/);
   t.throws(() => at(25), /1-2.*abandoned.*1-1/);
-  t.throws(() => at(51), /in the future/);
   t.throws(() => chooseSnapshotById(choices, "diverged"), /several.*1-2.*2-1/s);
 });
 

@@ -12,13 +12,13 @@ import { prepareAttachments } from "../../../features/cluster-backup/io/rebuild/
 import { prepareVolumes } from "../../../features/cluster-backup/io/rebuild/restore-volumes.ts";
 import { describeRemedies } from "../../../features/cluster-backup/io/state/restore-storage.ts";
 import type { PlannedData } from "../../../features/cluster-backup/plan-volumes.ts";
-import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
 import { formatIsoTime } from "../../../lib/format-time.ts";
 import { systemClock } from "../../../lib/io/system.ts";
 import { findBackupGap } from "../../../model/state/backups/cluster-backup-warnings.ts";
 import { perNodeSlot, serviceKeyOf } from "../../../model/state/index.ts";
+import { readRepositorySecret } from "../../backup/repository-secret.ts";
 import { prepareRestore } from "../../backup/restore-state.ts";
-import { parseTimeFlag } from "../../output/parse-time.ts";
+import { parseRestoreTime } from "../../output/parse-time.ts";
 import { followNamespaces } from "../../rollout/follow-namespaces.ts";
 import { askHidden } from "../../session/ask-hidden.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -121,7 +121,7 @@ async function prepare(session: Session, flags: Flags) {
 
 /** A repeated restore keeps to its first choice, even if the original cluster has written more. */
 async function selectBackup({ client, signal, note, now }: Session, { at, cluster }: Flags) {
-  const untilMs = at === undefined ? undefined : parseTimeFlag("--at", at, now());
+  const untilMs = at === undefined ? undefined : parseRestoreTime(at, now());
   const { restoredFrom, isPaused } = await client.call("getClusterBackup", { signal });
   if (restoredFrom === undefined) return { cluster, untilMs };
   if (untilMs !== undefined && untilMs !== restoredFrom.untilMs)
@@ -134,10 +134,7 @@ async function selectBackup({ client, signal, note, now }: Session, { at, cluste
 }
 
 async function readCredentials(session: Session, { from, secretFile }: Flags): Promise<string> {
-  if (secretFile !== undefined)
-    return String(
-      await readSecretFile(session, secretFile, { what: "the secret", maxBytes: 65_536 }),
-    );
+  if (secretFile !== undefined) return await readRepositorySecret(session, secretFile);
   // A private key has several lines.
   if (session.ask === undefined || from.startsWith("sftp:"))
     throw new CliError(

@@ -1,12 +1,11 @@
 // Implements `skein volume backup`, and `skein volume restore` from a backup repository.
 
-import { readFile } from "node:fs/promises";
-import { resolve } from "node:path";
 import type { BackupSource, BackupStep } from "../../../api/contract/storage/volume-backups.ts";
 import { formatLocalTime } from "../../../lib/format-time.ts";
-import { assert, messageOf } from "../../../lib/index.ts";
+import { assert } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
-import { parseSinceFlag } from "../../output/parse-time.ts";
+import { readRepositorySecret } from "../../backup/repository-secret.ts";
+import { parseRestoreTime } from "../../output/parse-time.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { qualifyResourceName } from "../../session/qualify-names.ts";
@@ -79,7 +78,7 @@ export async function restoreFromBackup(
   const { at, snapshot: id, as, node, replica } = flags;
   if (at !== undefined && id !== undefined)
     throw new CliError("usage", "Give either --at TIME or --snapshot ID, not both.");
-  const atMs = at === undefined ? undefined : parseSinceFlag("--at", at, session.now());
+  const atMs = at === undefined ? undefined : parseRestoreTime(at, session.now());
   const body = { ...(await readBackupSource(session, flags)), id, atMs, as, node, replica };
   const request = { params: { volume }, signal };
   const [plan] = await Array.fromAsync(
@@ -125,16 +124,9 @@ async function confirmReplacement(
 }
 
 export async function readBackupSource(
-  { workingDirectory }: Session,
+  session: Session,
   { from, secret, secretFile }: BackupSourceFlags,
 ): Promise<BackupSource> {
-  const credentials =
-    secretFile &&
-    (await readFile(resolve(workingDirectory, secretFile), "utf8").catch((error: unknown) => {
-      throw new CliError(
-        "usage",
-        `Cannot read --secret-file: ${messageOf(error)}. Name a readable file.`,
-      );
-    }));
+  const credentials = secretFile && (await readRepositorySecret(session, secretFile));
   return { from: from === "backup" ? undefined : from, secret, credentials };
 }

@@ -37,8 +37,6 @@ export function chooseSnapshotById({ volume, snapshots, nowMs }: Choices, text: 
 /** The last snapshot that is not later than `atMs`. Times count in whole seconds, as they are shown. */
 export function chooseSnapshotByTime({ volume, snapshots, nowMs }: Choices, atMs: number) {
   const time = formatLocalTime(atMs, nowMs);
-  if (atMs > nowMs)
-    throw new CliError("usage", `--at: ${time} is in the future. Check the date and time zone.`);
   const earlier = snapshots.filter(({ at }) => Math.floor(Date.parse(at) / 1_000) * 1_000 <= atMs);
   const last = earlier.at(-1);
   if (last === undefined) {
