@@ -4,7 +4,7 @@ import { ApiError } from "../../api/contract/index.ts";
 import type { BackupView } from "../../api/contract/storage/volume-backups.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
 import type { StorageLocation } from "../../model/state/index.ts";
-import { replicaOf } from "./volume-snapshot.ts";
+import { hasSiblings, replicaOf } from "./volume-snapshot.ts";
 
 type Request = {
   readonly volume: string;
@@ -31,7 +31,13 @@ export function chooseBackup(all: readonly BackupView[], request: Request): Choi
   const series = narrowToOwn(matching, location);
   const backup = series.findLast((each) => hasSiblings(all, each)) ?? series.at(-1);
   if (backup === undefined) throw noBackupError({ ...request, replica });
-  if (id !== undefined) return { backup };
+  const failed = describeFailedAttempt(backup, location);
+  if (id !== undefined)
+    return withWarnings(backup, [
+      failed,
+      backup.replica !== (replica ?? backup.replica) &&
+        `backup ${backup.id} has the data of replica ${backup.replica}, not of replica ${replica}`,
+    ]);
   const newest = new Map(series.map((each) => [describeSeries(each), each]));
   if (newest.size > 1)
     throw ambiguityError(`Unrelated data was backed up as ${volume}`, [...newest.values()]);
@@ -41,15 +47,21 @@ export function chooseBackup(all: readonly BackupView[], request: Request): Choi
   const other = matching.findLast(
     ({ lineage }) => lineage !== (location?.backup ?? backup).lineage,
   );
-  const warning = [
+  return withWarnings(backup, [
+    failed,
     other && `${describeBackup(other)} is of other data than ${volume} had last`,
     backup !== series.at(-1) &&
       "later backups were skipped, because they lack a volume that is used with it",
     !hasSiblings(all, backup) &&
       `${backup.siblings.join(", ")} may have no backup of the same time`,
-  ]
-    .filter(Boolean)
-    .join("; ");
+  ]);
+}
+
+function withWarnings(
+  backup: BackupView,
+  warnings: readonly (string | false | undefined)[],
+): Choice {
+  const warning = warnings.filter(Boolean).join("; ");
   return { backup, ...(warning && { warning }) };
 }
 
@@ -64,11 +76,13 @@ function narrowToOwn(backups: readonly BackupView[], location: StorageLocation |
   return own.length > 0 ? own : related;
 }
 
-/** False if the node failed between the uploads of volumes that belong together. */
-function hasSiblings(all: readonly BackupView[], { siblings, atMs, cluster }: BackupView): boolean {
-  return siblings.every((volume) =>
-    all.some((each) => each.volume === volume && each.atMs === atMs && each.cluster === cluster),
-  );
+/** Deleting the backup of a failed attempt may have failed as well. */
+function describeFailedAttempt({ id, atMs, lineage }: BackupView, location: Request["location"]) {
+  const { success, failure, sinceMs = 0 } = location?.backup ?? {};
+  if (!failure || lineage !== location?.backup?.lineage) return undefined;
+  return atMs > (success?.atMs ?? sinceMs) && atMs <= failure.atMs
+    ? `backup ${id} is from an attempt that failed, and may lack files`
+    : undefined;
 }
 
 function describeSeries({ replica, lineage, cluster }: BackupView): string {

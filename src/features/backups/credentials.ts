@@ -20,16 +20,16 @@ export type Credentials = { readonly [Each in Key]?: string };
 /** A comment, or an assignment. A value in quotes or of PEM blocks may span lines. */
 const entry =
   /\s*(?:#.*|(?:export +)?(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|((?:\s*-----BEGIN [\s\S]+?-----END [A-Z ]+-----)+|.*)))[ \t]*(?:#.*)?(?:\n|$)/gy;
-/** Distinguishes an assignment from a password that contains `=`. */
-const variable = /^(?:export +)?(?:RESTIC|AWS|SSH|CA)_[A-Z_]+ *=/;
+/** Distinguishes an assignment, also a mistyped one, from a password that contains `=` or `:`. */
+const assignment = /\b(?:(?:RESTIC|AWS|SSH)_[A-Z_]+|CA_CERTIFICATE|PASSWORD)["']?\s*[=:]/i;
 
 /** Accepts a bare password or KEY=VALUE lines, and requires the keys that the address needs. */
 export function parseCredentials(secret: string, address: string): Credentials {
   const invalid = (problem: string) =>
     new BackupError("invalid", `The secret for ${address} ${problem}.`);
-  const text = secret.replaceAll("\r\n", "\n").trim();
+  const text = secret.replace(/\r\n?/g, "\n").trim();
   if (/[\0\uFFFD]/.test(text)) throw invalid("is not text. Save it as UTF-8");
-  const isBare = !text.includes("\n") && !variable.test(text);
+  const isBare = !text.includes("\n") && !assignment.test(text);
   const credentials = isBare ? { RESTIC_PASSWORD: text } : parseLines(text, invalid);
   const missing = requiredKeys(address).filter((key) => !credentials[key]);
   if (missing.length === 0) return credentials;
@@ -45,17 +45,24 @@ function parseLines(text: string, invalid: (problem: string) => Error): Credenti
   for (const [whole, name, ...values] of text.matchAll(entry)) {
     const key = keys.find((each) => each === (name === "AWS_REGION" ? "AWS_DEFAULT_REGION" : name));
     if (name !== undefined && key === undefined) {
-      const subject = variable.test(`${name}=`) ? `the unsupported key ${name}` : "an unknown key";
+      const subject = assignment.test(`${name}=`)
+        ? `the unsupported key ${name}`
+        : "an unknown key";
       throw invalid(`has ${subject} in line ${line()}. Use only ${keys.join(", ")}`);
     }
     const value = values[0] ?? values[1] ?? values[2]?.trim() ?? "";
+    // Tools disagree on this, and a misread password shows only when the backup is needed.
+    if (/[ \t]#/.test(values[2] ?? ""))
+      throw invalid(`has a # in line ${line()} that may begin a comment. Put the value in quotes`);
     if (key !== undefined && (credentials[key] ?? value) !== value)
       throw invalid(`sets ${key} again in line ${line()}. Keep one`);
     if (key !== undefined) credentials[key] = value;
     offset += whole.length;
   }
   if (offset === text.length) return credentials;
-  throw invalid(`has no KEY=VALUE in line ${line()}. Put a value of several lines in quotes`);
+  throw invalid(
+    `has no KEY=VALUE in line ${line()}. Write it so, with a value of several lines in quotes`,
+  );
 }
 
 /** Without keys, restic and ssh would look for the credentials of the host or its cloud instance. */

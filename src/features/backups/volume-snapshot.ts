@@ -40,9 +40,25 @@ export function backupsInSeries(backups: readonly BackupView[], series: Series):
   return backups.filter((each) => keys.every((key) => each[key] === series[key]));
 }
 
-/** The last backup with files never expires, however long the volume has been empty. */
+/** False if the node failed between the uploads of volumes that belong together. */
+export function hasSiblings(
+  all: readonly BackupView[],
+  { siblings, atMs, cluster }: BackupView,
+): boolean {
+  return siblings.every((volume) =>
+    all.some((each) => each.volume === volume && each.atMs === atMs && each.cluster === cluster),
+  );
+}
+
+/**
+ * The last backup with files never expires, however long the volume has been empty. Nor does the
+ * last one that matches its siblings, however long their backups have failed.
+ */
 export function expiredBackups(backups: readonly BackupView[], series: Series, sinceMs: number) {
   const own = backupsInSeries(backups, series);
-  const lastWithFiles = own.findLast(({ isEmpty }) => !isEmpty);
-  return expiredSnapshots(own, sinceMs).filter((each) => each !== lastWithFiles);
+  const kept = [
+    own.findLast(({ isEmpty }) => !isEmpty),
+    own.findLast((each) => hasSiblings(backups, each)),
+  ];
+  return expiredSnapshots(own, sinceMs).filter((each) => !kept.includes(each));
 }

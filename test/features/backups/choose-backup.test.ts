@@ -68,3 +68,19 @@ t.test("retention covers the period, and spares other series and the last files"
     "1,3,4",
   );
 });
+
+t.test("retention spares the last backup that matches a failing sibling", async (t) => {
+  const own = [1, 2, 3, 4, 5, 6].map((each) => at(each, { siblings: ["wal"] }));
+  t.strictSame(expiredBackups([at(2, { volume: "wal" }), ...own], series, Infinity), [
+    own[0],
+    own[2],
+  ]);
+});
+
+t.test("a backup of another replica or of a failed attempt comes with a warning", async (t) => {
+  t.match(choose([at(1, { replica: "2" })], { id: "1" }).warning, /replica 2, not of replica 1/);
+  const results = { success: { ...at(1), bytes: 1 }, failure: { atMs: 3_000, error: "" } };
+  const location = { ...lost, backup: { ...backup, ...results } };
+  t.match(choose([at(2)], { location }).warning, /may lack files/);
+  for (const second of [1, 3]) t.notOk(choose([at(second)], { location }).warning);
+});

@@ -8,15 +8,17 @@ t.test("parseCredentials reads a password as people save it", async (t) => {
     "cGFzcw==",
     "\uFEFFcGFzcw==\r\n\r\n",
     "RESTIC_PASSWORD=cGFzcw==",
+    "# shop\rRESTIC_PASSWORD=cGFzcw==\r",
+    "RESTIC_PASSWORD\t=cGFzcw==",
     "# shop\r\n\r\nexport RESTIC_PASSWORD='cGFzcw==' # keep it\r\n",
     ' RESTIC_PASSWORD = "cGFzcw=="',
   ])
     t.strictSame(parseCredentials(text, "/mnt"), { RESTIC_PASSWORD: "cGFzcw==" });
   t.strictSame(
-    parseCredentials(`CA_CERTIFICATE=${pem}\n${pem}\nRESTIC_PASSWORD=a #$b\nAWS_REGION=eu`, "/mnt"),
+    parseCredentials(`CA_CERTIFICATE=${pem}\n${pem}\nRESTIC_PASSWORD=a#$b\nAWS_REGION=eu`, "/mnt"),
     {
       CA_CERTIFICATE: `${pem}\n${pem}`,
-      RESTIC_PASSWORD: "a #$b",
+      RESTIC_PASSWORD: "a#$b",
       AWS_DEFAULT_REGION: "eu",
     },
   );
@@ -31,6 +33,12 @@ t.test("parseCredentials names what is wrong, and quotes no value", async (t) =>
     ["RESTIC_PASSWORD=a\n\nhidden==", "unknown key in line 3"],
     ["RESTIC_PASSWORD=a\nhidden", "no KEY=VALUE in line 2"],
     ["RESTIC_PASSWORD=a\nRESTIC_PASSWORD=hidden", "again in line 2"],
+    ["RESTIC_PASSWORD: hidden", "no KEY=VALUE in line 1"],
+    ['{"RESTIC_PASSWORD": "hidden"}', "no KEY=VALUE in line 1"],
+    ["restic_password=hidden", "unsupported key restic_password"],
+    ["PASSWORD=hidden", "unsupported key PASSWORD"],
+    ["# RESTIC_PASSWORD=hidden", "lacks RESTIC_PASSWORD"],
+    ["RESTIC_PASSWORD=hidden # checked", "may begin a comment"],
     ["hidden\0", "not text"],
   ] as const)
     t.throws(() => parseCredentials(text, address), new RegExp(`^(?!.*hidden).*${problem}`));

@@ -141,11 +141,11 @@ async function readCredentials(session: Session, { from, secretFile }: Flags): P
       "usage",
       "The repository's secret is missing. Add --secret-file FILE, with - for standard input.",
     );
-  const lines = await Array.fromAsync(
-    requiredKeys(from),
-    async (key) =>
-      `${key}=${await askHidden(session, `${key}: `, "Cancelled. Nothing was changed.")}`,
-  );
+  const lines = await Array.fromAsync(requiredKeys(from), async (key) => {
+    const value = (await askHidden(session, `${key}: `, "Cancelled. Nothing was changed.")).trim();
+    const quote = ['"', "'"].find((each) => !value.includes(each)) ?? "";
+    return `${key}=${quote}${value}${quote}`;
+  });
   return lines.join("\n");
 }
 
