@@ -4,12 +4,8 @@ import { ApiError } from "../../api/contract/problem.ts";
 import { commit } from "../../api/server/commit.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { whenCell } from "../../lib/index.ts";
-import { formatDuration } from "../../lib/units.ts";
-import { isTimeZone } from "../../model/spec/cron-time.ts";
-import { nextDueMs, parseCron } from "../../model/spec/index.ts";
-import { findRepositoryProblem } from "../../model/spec/storage/protection.ts";
-import { minBackupKeepMs } from "../../model/spec/storage/protection-defaults.ts";
 import type { BackupSpec } from "../../model/spec/storage/protection-spec.ts";
+import { findInvalidSettings } from "../../model/spec/storage/validate-protection.ts";
 import { clusterBackupWarnings } from "../../model/state/backups/cluster-backup-warnings.ts";
 import { type ClusterState, storedValueKey, storedValueUsers } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
@@ -53,7 +49,7 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
       const { body } = request;
       const update = (change: typeof body) =>
         commit(submit, { kind: "update_cluster_backup", change }, request);
-      if ("spec" in body && body.spec) checkSpec(body.spec, clock.now());
+      if ("spec" in body && body.spec) checkSpec(body.spec);
       const earlier = state.get().clusterBackup?.spec;
       const index = await update(body);
       const hasEnded = (now: ClusterState) => {
@@ -77,24 +73,11 @@ export const clusterBackupHandlers: Handlers<"clusterBackup", Deps> = {
   },
 };
 
-function checkSpec({ repository, cron, timezone, keepMs }: BackupSpec, nowMs: number): void {
-  const address = findRepositoryProblem(repository);
-  if (address) throw new ApiError("invalid", `The address ${address.problem}: ${address.remedy}.`);
-  const parsed = parseCron(cron);
-  if (parsed.kind === "invalid")
-    throw new ApiError("invalid", `Invalid schedule "${cron}": ${parsed.message}.`);
-  if (!isTimeZone(timezone))
-    throw new ApiError(
-      "invalid",
-      `Unknown time zone "${timezone}". Write UTC or a name such as Europe/Paris.`,
-    );
-  if (nextDueMs(parsed.cron, timezone, nowMs) === undefined)
-    throw new ApiError("invalid", `The schedule "${cron}" is never due. Check its day and month.`);
-  if (keepMs < minBackupKeepMs)
-    throw new ApiError(
-      "invalid",
-      `Backups cannot be kept for only ${formatDuration(keepMs)}. Keep them for ${formatDuration(minBackupKeepMs)} or more.`,
-    );
+function checkSpec(backup: BackupSpec): void {
+  const [invalid] = findInvalidSettings({ backup });
+  if (invalid === undefined) return;
+  const setting = invalid.field === "keepMs" ? "keep" : invalid.field;
+  throw new ApiError("invalid", `The backup's \`${setting}\` ${invalid.problem}.`);
 }
 
 function toView(state: ClusterState, nowMs: number) {
@@ -104,7 +87,7 @@ function toView(state: ClusterState, nowMs: number) {
   const [user] = storedValueUsers(state).get(key) ?? [];
   if (user)
     warnings.push(
-      `${user.service} uses the ${key} too, so whoever may deploy it can read the secrets of all namespaces. Give the cluster's backup its own repository and password.`,
+      `${user.service} uses the ${key} too, so whoever has its files can read the secrets of all namespaces. Give the cluster's backup its own repository and password.`,
     );
   return { ...view, warnings };
 }

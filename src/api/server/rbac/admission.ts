@@ -1,5 +1,6 @@
 import { serviceKey, type TaskId } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../../model/spec/index.ts";
+import { originalSuffix, poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
 import type { StoredValueName } from "../../../model/spec/storage/stored-value-spec.ts";
 import { admit, checkOwner, checkValueChange } from "../../../model/state/admission/admit.ts";
 import { checkPrivileges, type Denial } from "../../../model/state/admission/policies.ts";
@@ -68,6 +69,17 @@ export function checkStoredValue(scope: TokenScope, value: StoredValueName): voi
 
 export function checkOwnership(scope: TokenScope, resource: Ownable): void {
   enforce(checkOwner(scope, resource));
+}
+
+/** Also covers the names that stand for a pool, or for the former files of another volume. */
+export function checkVolumeOwnership(scope: TokenScope, name: string): void {
+  if (name.startsWith(poolVolumePrefix))
+    throw new ForbiddenError(
+      `${name} is a pool, which requires a token with the admin role. Use one, or ask an admin.`,
+    );
+  checkOwnership(scope, { kind: "volume", name });
+  if (name.endsWith(originalSuffix))
+    checkOwnership(scope, { kind: "volume", name: name.slice(0, -originalSuffix.length) });
 }
 
 function enforce(denial: Denial | undefined): void {

@@ -39,6 +39,7 @@ const protocols = {
       access,
       backup: backupViewSchema.extend({ id: z.hex() }),
       replace: z.boolean(),
+      author: z.string(),
     }),
     response: backupStepSchema,
   },

@@ -17,7 +17,7 @@ import {
   nodeName,
 } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
-import { findNode, listNodeVolumes } from "../../volumes/io/find-volumes.ts";
+import { findNode, listNodeVolumes, refuseExistingVolume } from "../../volumes/io/find-volumes.ts";
 import { asApiError, isNodeDown } from "../../volumes/io/volume-rpc.ts";
 import { chooseBackup } from "../choose-backup.ts";
 import { chooseRestoreTarget } from "../restore-target.ts";
@@ -76,7 +76,7 @@ export async function* backUpVolume(
 
 export async function* restoreBackup(
   context: BackupContext,
-  { params, body, signal }: RouteRequest<"restoreVolumeBackup">,
+  { params, body, author, signal }: RouteRequest<"restoreVolumeBackup">,
 ): AsyncGenerator<BackupStep> {
   await context.catchUp({ signal });
   const { as: volume = params.volume } = body;
@@ -92,11 +92,7 @@ export async function* restoreBackup(
   );
   const [view] = await listNodeVolumes(context, node, { name: volume }, { signal });
   const presentData = view && describeReplacement(context, view, node);
-  if (
-    body.as !== undefined &&
-    (presentData || locationsOfVolume(context.state.get(), volume).length > 0)
-  )
-    throw new ApiError("conflict", `A volume ${volume} already exists. Give --as another name.`);
+  if (body.as !== undefined) await refuseExistingVolume(context, volume, { signal });
   if (presentData && !body.replace && !body.dryRun)
     throw new ApiError(
       "conflict",
@@ -109,7 +105,11 @@ export async function* restoreBackup(
   const { backup } = choice;
   const replace = view !== undefined && body.replace === true;
   try {
-    yield* context.backups.restore(node.id, { volume, access, backup, replace }, { signal });
+    yield* context.backups.restore(
+      node.id,
+      { volume, access, backup, replace, author },
+      { signal },
+    );
   } catch (error) {
     const message = `The restore of ${volume} on ${node.name} failed. ${messageOf(error)}`;
     context.recordEvent("VolumeWorkFailed", volume, message);

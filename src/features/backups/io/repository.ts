@@ -1,13 +1,11 @@
 // The operations on a restic repository, alike for restic 0.14 and later.
 
-import { execFile } from "node:child_process";
 import { lstatSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
-import { promisify } from "node:util";
 import { z } from "zod";
 import { type Abortable, backoffMs, type Clock, codeOf } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
-import { toolEnvironment } from "../../../lib/io/run-tool.ts";
+import { runProgram } from "../../../lib/io/run-program.ts";
 import { systemRandom } from "../../../lib/io/system.ts";
 import { findRepositoryProblem } from "../../../model/spec/storage/protection.ts";
 import { type Credentials, parseCredentials, redactCredentials } from "../credentials.ts";
@@ -86,7 +84,7 @@ const remedies = [
 const summarySchema = z.object({ snapshot_id: z.string(), total_bytes_processed: z.number() });
 
 /** Recreates holes, which restic 0.14 fills. It skips programs, which would lose capabilities. */
-const digHoles = `find . -type f -size +64k ! -perm /111 -exec sh -c '
+const digHoles = `find "$0" -type f -size +64k ! -perm /111 -exec sh -c '
   for f; do t=$(stat -c %y "$f"); fallocate --dig-holes "$f"; touch -m -d "$t" "$f"; done' sh {} + 2>/dev/null; true`;
 
 /** Methods throw {@link BackupError}. Reading takes no lock, so that none can block a restore. */
@@ -200,12 +198,7 @@ export class Repository {
     const hasSparse = (await resticVersion({ ...this.#options, signal })) >= 15;
     const flags = ["--no-lock", "--verify", ...(hasSparse ? ["--sparse"] : [])];
     await this.#run(["restore", id, `--target=${target}`, ...flags], { signal });
-    if (hasSparse) return;
-    await promisify(execFile)("sh", ["-c", digHoles], {
-      cwd: target,
-      env: toolEnvironment(),
-      signal,
-    });
+    if (!hasSparse) await runProgram(["sh", "-c", digHoles, target], { signal });
   }
 
   /** Deletes snapshots. Their space is freed by {@link prune}. */
@@ -321,11 +314,11 @@ function summarizeErrors(stderr: string): string {
 
 /** Finds a file that restic could not read, for another reason than that it was deleted. */
 function findUnreadFile(stderr: string, cwd: string): string | undefined {
-  return stderr
-    .split("\n")
-    .filter(
-      (line) => line.startsWith('{"message_type":"error"') && !/no such file|"Err":2\b/.test(line),
-    )
+  const errors = stderr.split("\n").filter((line) => line.startsWith('{"message_type":"error"'));
+  // An error in an unknown format must not pass for a deleted file.
+  if (errors.length === 0) return `a file in ${cwd}`;
+  return errors
+    .filter((line) => !/no such file|"Err":2\b/.test(line))
     .map((line) => resolve(cwd, z.object({ item: z.string() }).parse(JSON.parse(line)).item))
     .find((path) => !isDeleted(path));
 }

@@ -1,15 +1,16 @@
 // Runs the restic program at a low priority, and ends it when it is cancelled or stalls.
 
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { hash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFile, readlink } from "node:fs/promises";
 import { hostname } from "node:os";
 import type { Writable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { promisify } from "node:util";
 import { type Abortable, abortOnDispose, type Clock, onAbort } from "../../../lib/index.ts";
+import { findParentGuard, runProgram } from "../../../lib/io/run-program.ts";
 import { toolEnvironment } from "../../../lib/io/run-tool.ts";
+import { timeoutSignal } from "../../../lib/io/system.ts";
 import { lazy } from "../../../lib/lazy.ts";
 
 type Program = { /** Default: `restic` on the PATH. */ readonly program?: string | undefined };
@@ -48,11 +49,8 @@ const maxStderrLength = 2 ** 20;
 const interruptGraceMs = 5_000;
 
 function output(command: readonly string[], options?: Abortable): Promise<string | undefined> {
-  const settings = { env: toolEnvironment(), timeout: 30_000, signal: options?.signal };
-  return promisify(execFile)("env", command, settings).then(
-    ({ stdout }) => stdout,
-    () => void options?.signal.throwIfAborted(),
-  );
+  const signal = timeoutSignal(30_000, options?.signal);
+  return runProgram(command, { signal }).catch(() => void options?.signal.throwIfAborted());
 }
 
 const setHostname = 'echo "$0" >/proc/sys/kernel/hostname && exec "$@"';
@@ -70,7 +68,7 @@ async function lockHostname(): Promise<string> {
 /** The wrappers that work on this host. The first ends restic if the daemon is killed. */
 const findWrappers = lazy(async () => {
   const wrappers = [
-    ["setpriv", "--pdeathsig", "INT"],
+    await findParentGuard(),
     ["unshare", "--uts", "sh", "-c", setHostname, await lockHostname()],
     ["nice", "-n", "10"],
     ["ionice", "-c", "2", "-n", "7"],

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import type { BackupView } from "../../../api/contract/storage/volume-backups.ts";
 import { type Abortable, messageOf } from "../../../lib/index.ts";
 import { createDirectorySync } from "../../../lib/io/atomic-file.ts";
+import { runProgram } from "../../../lib/io/run-program.ts";
 import { backupSpecOf } from "../../../model/state/backups/volume-backups.ts";
-import { locationsOfVolume } from "../../../model/state/index.ts";
-import { runTool } from "../../volumes/io/run-tool.ts";
+import { locationsOfVolume, recordNameOf, storageOf } from "../../../model/state/index.ts";
 import { BackupError } from "../errors.ts";
 import type { BackupDeps, Reporting } from "./backup-deps.ts";
 import { openRepository, type RepositoryAccess } from "./open-repository.ts";
@@ -21,6 +21,7 @@ export type RestoreRequest = {
   readonly backup: BackupView;
   /** The volume has data, which the operator has agreed to replace. */
   readonly replace: boolean;
+  readonly author: string;
 };
 
 /** Holds downloads that are to replace data. Whatever is in it at a start is left from a crash. */
@@ -41,7 +42,7 @@ export async function restoreVolume(
   const filled = replace
     ? await replaceFiles(deps, request, options)
     : await deps.fillVolume(
-        { volume, purpose: "restored", replace },
+        toFillRequest(deps, request),
         async (directory, filling) => {
           await using files = await download(deps, request, directory, filling);
           await copyTree(files.path, directory, "--link", filling);
@@ -68,6 +69,12 @@ export async function restoreVolume(
   report({ ...filled, step: "done", volume });
 }
 
+/** A copy under a new name belongs to the namespace of its source. */
+function toFillRequest({ state }: BackupDeps, { volume, backup, replace, author }: RestoreRequest) {
+  const { namespace } = storageOf(state.get()).get(recordNameOf(state.get(), backup.volume)) ?? {};
+  return { volume, purpose: "restored", replace, namespace, author };
+}
+
 /** The tasks keep running, and the present data stays, until the whole backup is here and verified. */
 async function replaceFiles(
   deps: BackupDeps,
@@ -78,16 +85,12 @@ async function replaceFiles(
   createDirectorySync(stagingPath(deps));
   await using files = await download(deps, request, stagingPath(deps), { signal });
   const sizeBytes =
-    1024 * Number.parseInt(await runTool(["du", "-sk", files.path], { signal }), 10);
+    1024 * Number.parseInt(await runProgram(["du", "-sk", files.path], { signal }), 10);
   report({ step: "replacing", volume });
   const copy = (directory: string, filling: Abortable) =>
     copyTree(files.path, directory, "--reflink=auto", filling);
   // This cannot be undone, so it continues if the client disconnects.
-  return await deps.fillVolume(
-    { volume, purpose: "restored", replace: true, sizeBytes },
-    copy,
-    deps,
-  );
+  return await deps.fillVolume({ ...toFillRequest(deps, request), sizeBytes }, copy, deps);
 }
 
 /** Restores the volume's root to a temporary directory in `parent`. Disposal deletes that. */
@@ -113,5 +116,5 @@ async function download(
 async function copyTree(from: string, to: string, method: string, options: Abortable) {
   // Directories would inherit, and keep, a setgid bit of the former root.
   await chmod(to, 0o700);
-  await runTool(["cp", "--archive", "--preserve=xattr", method, `${from}/.`, to], options);
+  await runProgram(["cp", "--archive", "--preserve=xattr", method, `${from}/.`, to], options);
 }

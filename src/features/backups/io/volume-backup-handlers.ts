@@ -3,7 +3,7 @@
 import type { BackupSource, BackupStep } from "../../../api/contract/storage/volume-backups.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers } from "../../../api/server/handler.ts";
-import { checkOwnership } from "../../../api/server/rbac/admission.ts";
+import { checkVolumeOwnership } from "../../../api/server/rbac/admission.ts";
 import { unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import { ForbiddenError, type TokenScope } from "../../../api/server/rbac/scope.ts";
@@ -50,7 +50,7 @@ type Request = {
 };
 
 function authorize({ params: { volume }, body }: Request, scope: TokenScope): void {
-  for (const name of [volume, body.as ?? volume]) checkOwnership(scope, { kind: "volume", name });
+  for (const name of [volume, body.as ?? volume]) checkVolumeOwnership(scope, name);
   if ((body.from ?? body.secret ?? body.credentials) === undefined && !body.init) return;
   throw new ForbiddenError(
     "Only an admin may choose or replace a backup repository. Use the volume's own, or ask an admin.",

@@ -2,11 +2,11 @@
 
 import { ApiError } from "../../../api/contract/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
+import { runProgram } from "../../../lib/io/run-program.ts";
 import { storageKind } from "../../../model/spec/index.ts";
 import { findNode, type VolumeContext } from "./find-volumes.ts";
 import { buildDefinition, lockForImport } from "./import-volume.ts";
 import type { LocalVolumes } from "./local-volumes.ts";
-import { runTool } from "./run-tool.ts";
 
 type FillRequest = {
   readonly volume: string;
@@ -56,7 +56,7 @@ export function fillFromDirectory(context: VolumeContext, volumes: LocalVolumes)
       throw conflict("is not empty. To replace its files, add --replace.");
     await local.empty(volume, sizeBytes, options);
     await write(volume.mountpoint, options);
-    await runTool(["sync", "-f", volume.mountpoint], options);
+    await runProgram(["sync", "-f", volume.mountpoint], options);
     await local.markComplete(name);
     const warning = await lock.commit();
     return { services: lock.services, ...(warning && { warning }) };

@@ -198,3 +198,15 @@ export function refuseForeignUser({ name, node, containers }: VolumeView): void 
     `The container ${user.name} on ${node} uses ${name} and is not managed by Skein. Stop it first.`,
   );
 }
+
+/** A copy under a name in use would supersede that volume, on whichever node it is. */
+export async function refuseExistingVolume(
+  context: VolumeContext,
+  name: string,
+  { signal }: Abortable,
+): Promise<void> {
+  const { volumes } = await listClusterVolumes(context, { name }, { signal });
+  const isRecorded = locationsOfVolume(context.state.get(), name).length > 0;
+  if (isRecorded || volumes.some(({ status }) => status !== "incomplete"))
+    throw new ApiError("conflict", `The volume ${name} already exists. Give --as a new name.`);
+}

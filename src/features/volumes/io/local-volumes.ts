@@ -14,6 +14,7 @@ import {
   removeFileSync,
   writeFileInPlaceSync,
 } from "../../../lib/io/atomic-file.ts";
+import { runProgram } from "../../../lib/io/run-program.ts";
 import { poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
 import {
   locationsOfVolume,
@@ -27,7 +28,6 @@ import { describeSuperseded } from "../storage-guard.ts";
 import { originalView, volumeView } from "../volume-views.ts";
 import type { PooledVolumes } from "./pools/pooled-volumes.ts";
 import { resolveOriginal, routeVolumes } from "./route-volumes.ts";
-import { runTool } from "./run-tool.ts";
 import type { VolumeDeps } from "./volume-deps.ts";
 
 const maxOfferedPaths = 50;
@@ -173,7 +173,7 @@ export class LocalVolumes {
     if (this.isPooled(name))
       await (await this.#pooled?.load())?.prepareFill(name, neededBytes, options);
     await this.markIncomplete(name);
-    await runTool(["find", "-H", mountpoint, "-mindepth", "1", "-delete"], options);
+    await runProgram(["find", "-H", mountpoint, "-mindepth", "1", "-delete"], options);
   }
 
   /** Removes the exited task containers that would keep the engine from removing the volume. */

@@ -4,14 +4,13 @@ import { z } from "zod";
 import { ApiError } from "../../../api/contract/index.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import { bindHandlers, type Handlers } from "../../../api/server/handler.ts";
-import { checkOwnership } from "../../../api/server/rbac/admission.ts";
+import { checkVolumeOwnership } from "../../../api/server/rbac/admission.ts";
 import { unfiltered } from "../../../api/server/rbac/checks.ts";
-import { locationsOfVolume } from "../../../model/state/index.ts";
+import { runProgram } from "../../../lib/io/run-program.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import type { StreamClient } from "../../../transport/index.ts";
 import type { FillVolume } from "./fill-directory.ts";
-import { findNode, listClusterVolumes, type VolumeContext } from "./find-volumes.ts";
-import { runTool } from "./run-tool.ts";
+import { findNode, refuseExistingVolume, type VolumeContext } from "./find-volumes.ts";
 import { serveVolumeRpc } from "./volume-rpc.ts";
 
 const protocol = {
@@ -34,8 +33,7 @@ export const snapshotCopyHandlers: Handlers<"snapshotCopy", Deps> = {
     permission: {
       role: "deploy",
       authorize: ({ params, body }, scope) => {
-        for (const { volume } of [params, body])
-          checkOwnership(scope, { kind: "volume", name: volume });
+        for (const { volume } of [params, body]) checkVolumeOwnership(scope, volume);
       },
       filter: unfiltered,
     },
@@ -49,10 +47,7 @@ export const snapshotCopyHandlers: Handlers<"snapshotCopy", Deps> = {
     async *handle({ params, body, author, signal }, deps) {
       const [node, name] = [findNode(deps, body.node), body.volume];
       await deps.catchUp({ signal });
-      const { volumes } = await listClusterVolumes(deps, { name }, { signal });
-      const isRecorded = locationsOfVolume(deps.state.get(), name).length > 0;
-      if (isRecorded || volumes.some(({ status }) => status !== "incomplete"))
-        throw new ApiError("conflict", `The volume ${name} exists. Give --as a new name.`);
+      await refuseExistingVolume(deps, name, { signal });
       for await (const step of deps.copy(node.id, { ...params, name, author }, { signal }))
         yield { step, volume: name, node: node.name };
     },
@@ -74,7 +69,7 @@ export function serveSnapshotCopies(context: VolumeContext, fillVolume: FillVolu
     await fillVolume(
       { volume: name, purpose: "restored", replace: false, namespace: group?.namespace, author },
       async (directory, options) => {
-        await runTool(["cp", "-aT", pin.pathOf(volume), directory], options);
+        await runProgram(["cp", "-aT", pin.pathOf(volume), directory], options);
       },
       options,
     );

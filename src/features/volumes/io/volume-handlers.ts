@@ -5,14 +5,14 @@ import { rejectionError } from "../../../api/contract/problem.ts";
 import type { RouteResponse } from "../../../api/contract/routes.ts";
 import { auditEntry } from "../../../api/server/audit.ts";
 import type { Handlers, RouteRequest } from "../../../api/server/handler.ts";
-import { checkOwnership } from "../../../api/server/rbac/admission.ts";
+import { checkVolumeOwnership } from "../../../api/server/rbac/admission.ts";
 import { anyRequest, unfiltered } from "../../../api/server/rbac/checks.ts";
 import { filterServiceKeys } from "../../../api/server/rbac/filters.ts";
 import { maskValues } from "../../../api/server/rbac/mask-spec.ts";
-import { ForbiddenError, type TokenScope } from "../../../api/server/rbac/scope.ts";
+import type { TokenScope } from "../../../api/server/rbac/scope.ts";
 import { batchChunks } from "../../../lib/chunks.ts";
 import { messageOf } from "../../../lib/index.ts";
-import { originalSuffix, poolVolumePrefix } from "../../../model/spec/storage/pool-names.ts";
+import { originalSuffix } from "../../../model/spec/storage/pool-names.ts";
 import { locationNodeName, locationsOfVolume } from "../../../model/state/index.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import { removalRefusal } from "../deletion.ts";
@@ -101,14 +101,7 @@ function checkOwnVolume(
   { params }: { readonly params: { readonly volume: string } },
   scope: TokenScope,
 ) {
-  const name = params.volume;
-  if (name.startsWith(poolVolumePrefix))
-    throw new ForbiddenError(
-      `${name} is a pool, which requires a token with the admin role. Use one, or ask an admin.`,
-    );
-  checkOwnership(scope, { kind: "volume", name });
-  if (name.endsWith(originalSuffix))
-    checkOwnership(scope, { kind: "volume", name: name.slice(0, -originalSuffix.length) });
+  checkVolumeOwnership(scope, params.volume);
 }
 
 function filterVolumes(

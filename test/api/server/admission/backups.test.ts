@@ -37,3 +37,34 @@ t.test("a deploy token may use only its volume's own repository", async (t) => {
     /Only an admin/,
   );
 });
+
+t.test(
+  "a deploy token may neither read nor change the secret of the cluster's backup",
+  async (t) => {
+    const spec = { ...deployed, secret: "shop_key" };
+    const configure = {
+      kind: "update_cluster_backup",
+      change: { kind: "configure", spec },
+    } as const;
+    const values = [{ kind: "secret" as const, name: spec.secret, version: 1, target: "/key" }];
+    const stored = () => arrange().admin(putSecret(spec.secret));
+    t.equal(stored().commit(db(deployed, { values })), "");
+    for (const command of [db(deployed, { values }), putSecret(spec.secret)])
+      t.match(stored().admin(configure).commit(command), /^forbidden.*the cluster's/);
+  },
+);
+
+t.test("a deploy token may restore only its own volumes, under its own names", async (t) => {
+  for (const [volume, as, refusal] of [
+    ["blog_data", "shop_copy", /not for the volume blog_data/],
+    ["shop_data", "blog_copy", /not for the volume blog_copy/],
+    ["shop_data", "skein-pool-a", /is a pool/],
+  ] as const) {
+    const params = { volume, snapshot: "1" };
+    t.match(await arrange().request("restoreVolumeBackup", { params, body: { as } }), refusal);
+    t.match(
+      await arrange().request("copySnapshot", { params, body: { volume: as, node: "n1" } }),
+      refusal,
+    );
+  }
+});

@@ -9,7 +9,7 @@ import type { FileOwner } from "../../../../agent/runtime/user-remap.ts";
 import { type Abortable, type TaskId, taskId } from "../../../../lib/index.ts";
 import type { MountSpec } from "../../../../model/spec/index.ts";
 import { podScratchPath } from "../../../../node/paths.ts";
-import { runTool } from "../run-tool.ts";
+import { runTool } from "./run-tool.ts";
 import { openSubpath, pathOfHandle } from "./untrusted-tree.ts";
 
 /** Ids are the host's. `root` is who containers see as root, and `gid` is the pod's `fsGroup`. */

@@ -12,8 +12,8 @@ import {
 } from "../../../../model/state/claims/claims.ts";
 import { usesOfVolume } from "../../../../model/state/index.ts";
 import type { LocalVolumes } from "../local-volumes.ts";
-import { runTool } from "../run-tool.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
+import { runTool } from "./run-tool.ts";
 
 type Mount = PersistentVolume["record"]["mount"];
 

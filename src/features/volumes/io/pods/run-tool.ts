@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import type { Abortable } from "../../../lib/index.ts";
+import type { Abortable } from "../../../../lib/index.ts";
 
 /** Runs a system tool. Unlike a system call, it can be cancelled while a file server hangs. */
 export function runTool(
