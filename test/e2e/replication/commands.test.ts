@@ -55,11 +55,21 @@ t.test("the commands of the replication guide", { skip, timeout: 900_000 }, asyn
   await cluster.until("the former primary has diverged", async () =>
     Boolean((await view())?.copies.find(({ node }) => node === `m${spare}`)?.diverged),
   );
+  await run(`skein node drain m${spare}`);
+  await cluster.until("another standby has replaced it", async () =>
+    Boolean((await view())?.copies.some(({ role, diverged }) => role === "retired" && diverged)),
+  );
   await run("skein volume restore shop_data --snapshot diverged --as shop_salvage");
   t.match(
     await cluster.sh(spare, "docker run --rm -v shop_salvage:/v skein-test/web:1 ls /v"),
     "late",
   );
+  t.match(await run(`skein volume move shop_salvage --to ${holders?.[0]}`), "verified the copy");
+
+  await run(`skein node resume m${spare}`);
+  await run("skein exec db mkdir /data/c");
+  await run("skein volume restore shop_data --snapshot diverged");
+  t.strictSame(await files(), ["a", "b", "late"], "the node with the snapshot takes over");
   await run("skein volume snapshot shop_data --rm diverged");
   t.notMatch(await run("skein volume snapshots shop_data"), "diverged");
 });
