@@ -1,6 +1,7 @@
 // The engine volumes through which containers reach a directory in a pool.
 
 import { hash } from "node:crypto";
+import { existsSync } from "node:fs";
 import type { VolumeStore } from "../../../../agent/runtime/index.ts";
 import { readMounts } from "../../../../agent/runtime/io/mount-table.ts";
 import type { Abortable } from "../../../../lib/index.ts";
@@ -79,6 +80,7 @@ export class PoolBindings {
    */
   async release(volumes: readonly string[], options: Abortable): Promise<void> {
     const idle = await this.sweep((name) => volumes.includes(name), options);
+    if (!idle.some((path) => existsSync(path))) return;
     for (const { at } of await readMounts()) if (idle.includes(at)) await runTool("umount", [at]);
   }
 
