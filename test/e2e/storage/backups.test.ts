@@ -103,9 +103,9 @@ t.test("plain and pooled volumes return from their backups", { skip, timeout }, 
   await until("status", /skein volume restore shop_pooled --from backup/);
   for (const name of ["plain", "wal", "pooled"])
     await skein(`volume restore shop_${name} --from backup`);
-  await until("volume inspect shop_pooled", /m1.*primary|primary.*m1/);
+  await until("volume inspect shop_pooled", /state +single/);
   for (const [name, files] of expected) {
-    await until(`ps ${name}`, /m1.*running/);
+    await until(`ps ${name}`, /running.*m1/);
     t.equal(await inData(1, name, describeFiles), files, `${name} is restored on another node`);
   }
 
