@@ -62,10 +62,16 @@ t.test("outdated and lost copies", { skip, timeout: 1_200_000 }, async (t) => {
     await cluster.until("a leader is elected", async () =>
       [standby, third].includes(await watch.leader(cluster.target)),
     );
+    // The third node may still have the standby's report from before its reboot.
+    cluster.avoided.add(third);
+    await cluster.until("the standby reports its pool", async () =>
+      Boolean((await databases.view())?.copies[1]?.pool),
+    );
     const failover = "volume failover shop_pg --primary-is-off --yes";
     t.match(await cluster.trySkein(failover), { stderr: /--accept-loss/ });
     t.equal(await listStarts(standby), "");
     t.comment(await cluster.skein(`${failover} --accept-loss`));
+    cluster.avoided.clear();
     const lost = await databases.verify([standby]);
     t.ok(lost.length > 0);
     t.strictSame(await databases.olderThanSnapshot(lost), []);
