@@ -289,6 +289,13 @@ t.test("The watchdog", async (t) => {
     await t.rejects(harness.watch.confirmLease(t1, never), { code: "no_lease" });
   });
 
+  t.test("lets no container of a deleted task start", async (t) => {
+    await using harness = new FenceHarness();
+    await harness.clock.advance(2_000);
+    harness.state.set({ ...harness.state.get(), tasks: new Map() });
+    await t.rejects(harness.watch.confirmLease(t1, never), { code: "no_lease" });
+  });
+
   t.test("keeps a previous daemon's deadline for a forgotten task, for a while", async (t) => {
     await using harness = new FenceHarness({ found: new Map([[t2, 10_000]]) });
     await harness.clock.advance(20_000);

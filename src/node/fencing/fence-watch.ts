@@ -142,9 +142,10 @@ export function startFenceWatch(options: FenceWatchOptions): FenceWatch {
     started.add(id);
     for (;;) {
       const task = fencedTasks().find((each) => each.id === id);
-      if (task === undefined) return;
+      // A failover deletes its pods, whose start may be in flight in a daemon that hung.
+      if (task === undefined && state.get().tasks.has(id)) return;
       // Do not use `fencedOff`, which is stale in a daemon that has just resumed.
-      if (!leases.has(id) || stopAtMs(task) <= clock.monotonic()) {
+      if (task === undefined || !leases.has(id) || stopAtMs(task) <= clock.monotonic()) {
         throw new CodedError(
           "no_lease",
           `The fenced task ${id} has no valid lease. Its start is retried once this node reaches the quorum.`,
