@@ -211,3 +211,10 @@ t.test("a deploy token reaches neither a pool nor another namespace's original",
   t.throws(authorize("shop", "shop_old_data.before-pool"));
   t.throws(authorize("skein-pool-shop", "skein-pool-shop_1"), /admin role/);
 });
+
+t.test("a volume that a foreign container is using is not converted", async (t) => {
+  const { a, signal } = await createPoolFixture(t);
+  a.store.users = async () => [{ ...user, volume: "data", isRunning: true, isOwn: false }];
+  const host = await a.loadReplicationHost();
+  await t.rejects(host.findPlainVolume("data", { signal }), /on a is using it/);
+});

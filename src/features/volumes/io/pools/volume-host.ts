@@ -64,6 +64,11 @@ async function findPlainVolume(context: PoolContext, name: string, options: Abor
     throw refusal(
       `${describeLoss(state, name, { lost: "missing", ...location })}. See: skein volume locations`,
     );
+  // Otherwise each attempt would stop the tasks in vain.
+  const foreign = (await engine.users(options)).find(
+    (user) => user.volume === name && user.isRunning && !user.isOwn,
+  );
+  if (foreign) throw refusal(`the container ${foreign.name} on ${node} is using it. Stop it.`);
   // After a reset, the volume starts empty.
   if (!location?.hasData && state.storage?.get(name)?.hasOutdatedCopies) return undefined;
   if (volume === undefined) {
