@@ -15,6 +15,8 @@ import {
   tasksByService,
   tasksWithVolumes,
 } from "../model/state/index.ts";
+import { isPrimaryLost } from "../model/state/replication/failover-rules.ts";
+import { groupsOfTask } from "../model/state/replication/groups.ts";
 import type { Explanations } from "./explain/pending.ts";
 import { stopFailedTasks } from "./failures.ts";
 import { planJob } from "./jobs/job.ts";
@@ -149,7 +151,12 @@ function stopMisplaced(draft: PlanDraft, key: ServiceKey): void {
   const { view } = draft;
   for (const task of draft.activeTasks(key)) {
     const node = view.node(task.nodeId);
-    if (draft.isFull || node === undefined || !view.status(task)?.startFailures) continue;
+    if (draft.isFull || node === undefined) continue;
+    // A pool whose file was deleted still accepts writes, but no standby receives them.
+    const isUnreplicated = groupsOfTask(view.state, task).some(
+      (group) => group.standbys.length > 0 && isPrimaryLost(view.state, group),
+    );
+    if (!isUnreplicated && !view.status(task)?.startFailures) continue;
     const isMisplaced =
       view.state.storage !== undefined &&
       storageOfTask(view.state, task).some((mount) =>

@@ -1,6 +1,7 @@
 // Runs the planner of volume groups on the leader.
 
 import {
+  backoffMs,
   type Controller,
   filterChanges,
   type ReadableCell,
@@ -8,6 +9,7 @@ import {
 } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { planGroups } from "./plan-groups.ts";
+import type { PlanInput } from "./plan-input.ts";
 
 type Options = Pick<
   NodeContext,
@@ -16,18 +18,21 @@ type Options = Pick<
 
 /** Limits the rate of plans in a cluster whose gossip never rests. */
 const delayMs = 100;
+const retries = { initialMs: 100, maxMs: 30_000 };
 
 export function startGroupPlanner(options: Options): AsyncDisposable {
   const { state, observations, isLeader, raft, submit, clock, logger } = options;
   /** When each condition was first seen, on the monotonic clock. A new leader starts from zero. */
   let sinceMs = new Map<string, number>();
+  /** Each planned command backs off on its own, so that it delays no other group's failover. */
+  const rejections = new Map<string, number>();
 
   function plan() {
     const [nowMs, before] = [clock.monotonic(), sinceMs];
     sinceMs = new Map();
     if (!isLeader.get()) return [];
     let waitMs = Number.POSITIVE_INFINITY;
-    const commands = planGroups({
+    const input: PlanInput = {
       state: state.get(),
       observations: observations.get(),
       voters: raft.status.get().voters.length,
@@ -37,9 +42,15 @@ export function startGroupPlanner(options: Options): AsyncDisposable {
         if (remainingMs > 0) waitMs = Math.min(waitMs, remainingMs);
         return remainingMs <= 0;
       },
-    });
+    };
+    const planned = new Map(planGroups(input).map((each) => [JSON.stringify(each), each]));
+    for (const [key, count] of rejections) {
+      if (!planned.has(key)) rejections.delete(key);
+      else if (!input.hasLasted(`rejection ${count} of ${key}`, backoffMs(count - 1, retries)))
+        planned.delete(key);
+    }
     if (Number.isFinite(waitMs)) controller.wakeAfter(waitMs);
-    return commands;
+    return [...planned.values()];
   }
 
   const controller: Controller = startController({
@@ -53,9 +64,16 @@ export function startGroupPlanner(options: Options): AsyncDisposable {
     clock,
     logger,
     async reconcile(pass) {
-      const outcomes = await Promise.all(plan().map((command) => submit(command, pass)));
-      const rejection = outcomes.find((outcome) => outcome.kind === "rejected");
-      if (rejection !== undefined) throw new Error(rejection.message);
+      await Promise.all(
+        plan().map(async (command) => {
+          const outcome = await submit(command, pass);
+          if (outcome.kind !== "rejected") return;
+          const key = JSON.stringify(command);
+          rejections.set(key, (rejections.get(key) ?? 0) + 1);
+          logger.debug({ error: outcome.message }, "a change of a volume group was rejected");
+          controller.wake();
+        }),
+      );
     },
   });
   return controller;

@@ -125,8 +125,17 @@ function listReplicas(state: ClusterState): readonly Replica[] {
     const spec = mounts[0] && state.services.get(mounts[0].service)?.spec;
     // A one-off job must not pull the other volumes that it mounts into a group.
     if (spec === undefined || spec.removedAtEnd || oneOffOrigin(spec) !== undefined) return [];
-    return { spec, mounts, pooled: mounts.filter((mount) => canBePooled(spec, mount)) };
+    const pooled = mounts.filter(
+      (mount) => canBePooled(spec, mount) && !isForeignRead(state, spec, mount),
+    );
+    return { spec, mounts, pooled };
   });
+}
+
+/** Reading another namespace's volume gives no right to convert it, move it or set its policy. */
+function isForeignRead(state: ClusterState, spec: ServiceSpec, mount: StorageMount): boolean {
+  const owner = state.storage?.get(mount.name)?.namespace ?? spec.namespace;
+  return owner !== spec.namespace && !mount.isWritten && !protectionOf(spec, mount).replication;
 }
 
 function strictestPolicy(policies: readonly ReplicationSpec[]): ReplicationSpec | undefined {

@@ -1,6 +1,13 @@
 import t from "tap";
+import { startGroupPlanner } from "../../../../src/features/replication/planner/group-planner.ts";
+import { Cell, silentLogger, taskId } from "../../../../src/lib/index.ts";
+import { storageStopReason } from "../../../../src/model/reasons/legacy/state.ts";
+import { rejected } from "../../../../src/model/state/apply-result.ts";
+import { desiredGroups } from "../../../../src/model/state/replication/desired-groups.ts";
 import { isAncestor } from "../../../../src/model/state/replication/groups.ts";
 import { failoverProblem } from "../../../../src/scheduler/index.ts";
+import { plan } from "../../../../src/scheduler/plan.ts";
+import { VirtualClock } from "../../../agent/virtual-clock.ts";
 import { database, n1, n2, n3, PlannedCluster, snapshot, writer } from "./planned-cluster.ts";
 
 const hour = 3_600_000;
@@ -84,11 +91,18 @@ const blockers: Record<string, (cluster: PlannedCluster) => unknown> = {
     cluster.deploy({ ...database(), failover: { afterMs: 60_000 } }),
   "of memory needed": (cluster) =>
     cluster.report(n2, { capacity: { cpuMillis: 1, memoryBytes: 1 } }),
-  "the data in /srv": (cluster) =>
+  "the data in /srv": (cluster) => {
+    // A deploy would refuse automatic failover with this path.
+    const names = ["data", "/srv"];
     Object.assign(
       cluster,
-      new PlannedCluster(database({}, ["data", "/srv"])).protect(["data", "/srv"]),
-    ),
+      new PlannedCluster(database({ failover: "manual" }, names)).protect(names),
+    );
+    const services = new Map(cluster.state.services);
+    for (const [key, service] of services)
+      services.set(key, { ...service, spec: database({}, names) });
+    cluster.state = { ...cluster.state, services };
+  },
 };
 for (const [problem, arrange] of Object.entries(blockers)) {
   t.test(`there is no automatic failover, and the reason says "${problem}"`, async (t) => {
@@ -182,4 +196,58 @@ t.test("removing the primary fails over, and a reset then deletes no copy", asyn
   cluster.step("abort", { error: "Cancelled." });
   cluster.commit({ kind: "reset_storage", name: "data", nodes: [n1] });
   t.equal(cluster.state.volumeGroups, undefined);
+});
+
+t.test("a reader does not pull another namespace's volume into its group", async (t) => {
+  const cluster = new PlannedCluster({ ...database({}, ["orders"]), volumes: {} });
+  cluster.commit({
+    kind: "claim_storage",
+    taskId: writer.id,
+    claims: [{ name: "orders", hasData: true }],
+  });
+  const spec = database({}, ["data", "orders"]);
+  const mounts = spec.template.mounts.map((each) => ({
+    ...each,
+    readOnly: each.source === "orders",
+  }));
+  cluster.deploy({ ...spec, namespace: "reports", template: { ...spec.template, mounts } });
+  t.same(
+    desiredGroups(cluster.state).map(({ volumes }) => volumes),
+    [["data"]],
+  );
+});
+
+t.test("a rejected command backs off, and delays no other", async (t) => {
+  const cluster = new PlannedCluster();
+  const [clock, state] = [new VirtualClock(), new Cell(cluster.state)];
+  const submitted: string[] = [];
+  await using _planner = startGroupPlanner({
+    state,
+    observations: new Cell(cluster.observations),
+    isLeader: new Cell(true),
+    raft: { status: new Cell({ voters: [n1, n2, n3] }) },
+    clock,
+    logger: silentLogger,
+    submit: async ({ kind }) => {
+      submitted.push(kind);
+      return rejected(cluster.state, "stale", "No.").outcome;
+    },
+  });
+  await clock.advance(40_000);
+  t.equal(submitted.splice(0).length, 9);
+  cluster.protect().deploy(database({ count: 3 }));
+  state.set(cluster.state);
+  await clock.advance(150);
+  t.same(submitted, ["update_volume_group"]);
+});
+
+t.test("a task stops when its pool is lost, also with manual failover", async (t) => {
+  const cluster = new PlannedCluster(database({ failover: "manual" })).protect();
+  const isStopped = () =>
+    JSON.stringify(plan({ ...cluster, now: 0, newTaskId: () => taskId("next") })).includes(
+      storageStopReason,
+    );
+  t.notOk(isStopped());
+  cluster.commit({ kind: "mark_storage", name: "data", nodeId: n1, isMissing: true });
+  t.ok(isStopped());
 });
