@@ -32,9 +32,9 @@ export const plantedReplicationBugs: readonly PlantedStorageBug[] = [
     section: "lossless move",
     seeds: 100,
     file: "features/replication/replicator/operations.ts",
-    find: 'await awaitNoWriters(copy, group.volumes, options);\n  if (request.kind === "restore")',
+    find: 'await awaitStop(copy, group.volumes, options);\n  if (request.kind === "restore")',
     replace:
-      'if (request.kind === "restore") await awaitNoWriters(copy, group.volumes, options);\n  if (request.kind === "restore")',
+      'if (request.kind === "restore") await awaitStop(copy, group.volumes, options);\n  if (request.kind === "restore")',
   },
   {
     name: "keeps a lagging standby in sync",

@@ -147,3 +147,21 @@ t.test("node rm accepts a standby, unless it has data that may exist nowhere els
   cluster.setStatus(n1, "failed");
   t.throws(() => remove("n2"), /the last copy of data/);
 });
+
+t.test(
+  "failover uses a host that has rejoined with a later copy than the state knows",
+  async (t) => {
+    const cluster = new OperatedCluster().protect();
+    cluster.commit({ kind: "recover", lost: [n1, n2] });
+    cluster.reportPool(n3, { newest: snapshot(2, 5) });
+    cluster.snapshots.set(n3, [stored(2, 5)]);
+    cluster.plan();
+    cluster.onPoll = () => cluster.complete(n3);
+    await t.rejects(failOverVolume(cluster.session(), "data", { detach }), /add --accept-loss/);
+    await failOverVolume(cluster.session({ ask: async () => "y" }), "data", {
+      detach,
+      acceptLoss: true,
+    });
+    t.equal(cluster.group.primary, n3);
+  },
+);

@@ -99,6 +99,21 @@ export class MemoryPool implements Pool {
     return (snapshot ? this.#find(snapshot) : this.#live)?.volumes.get(volume);
   }
 
+  /** Returns a function that puts the present contents back, as an image of the disk would. */
+  saveImage(): () => void {
+    const [snapshots, live, sequence] = structuredClone([
+      this.#snapshots,
+      this.#live,
+      this.#sequence,
+    ] as const);
+    return () => {
+      this.#snapshots.clear();
+      for (const [uuid, entry] of snapshots) this.#snapshots.set(uuid, entry);
+      this.#live = live;
+      this.#sequence = sequence;
+    };
+  }
+
   requireIntact(): void {
     if (this.isBroken || this.#store.pools.get(this.#group) !== this)
       throw new CodedError("pool_broken", "The pool is broken.");

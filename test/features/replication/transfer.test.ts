@@ -33,7 +33,7 @@ function connect(
   const serving = servePeers(
     { network: network.join(standby), clock },
     {
-      prepare: async () => [],
+      prepare: async () => ({ uuids: [] }),
       transfer: async (_from, _request, bytes, limit) => void (await receive(bytes, limit)),
     },
   );

@@ -10,7 +10,7 @@ import {
   updateGroup,
 } from "../../../model/state/replication/group-commands.ts";
 import { groupsOf, isDeleted } from "../../../model/state/replication/groups.ts";
-import { findPinnedStorage } from "../../../model/state/replication/standby-rules.ts";
+import { findPinnedStorage, poolStatusOf } from "../../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import { chooseMoveTarget, chooseStandbys } from "./choose-standbys.ts";
 import { isDown, mayRetry } from "./conditions.ts";
@@ -36,9 +36,10 @@ function planGroup(input: PlanInput, group: VolumeGroup): GroupChange | undefine
   if (failover !== undefined) return failover;
   if (group.operation !== undefined) return planAbort(input, group);
   if (group.epoch === 0) return planConversion(input, group);
+  if (isPrimaryLost(state, group)) return planFoundCopies(input, group);
   // While the primary is in doubt, every standby and the lease that it confirmed must stay.
   const isAlive = memberStatus(observations, group.primary) === "alive";
-  if (!isAlive || !group.isActive || isPrimaryLost(state, group)) return undefined;
+  if (!isAlive || !group.isActive) return undefined;
   return planConfiguration(input, group) ?? planConversion(input, group) ?? planDrain(input, group);
 }
 
@@ -55,6 +56,20 @@ function planAbort(input: PlanInput, { operation, primary }: VolumeGroup): Group
   const isDrain = isAutomatic && request.kind === "move" && phase === "preparing";
   if (!isDrain || nodes.get(primary)?.eligibility === "drain") return undefined;
   return { kind: "abort", operation: id, error: "The drain was cancelled." };
+}
+
+/** Makes standbys of the hosts that have rejoined with a copy, so that a failover can use them. */
+function planFoundCopies(
+  { state, observations }: PlanInput,
+  group: VolumeGroup,
+): GroupChange | undefined {
+  const { primary, standbys, retired, policy, fence } = group;
+  const known = [primary, ...standbys, ...retired];
+  const found = state.nodes
+    .keys()
+    .find((node) => !known.includes(node) && poolStatusOf(observations, group, node)?.newest);
+  const lease = fence && { leaseMs: fence.leaseMs };
+  return found && { kind: "configure", policy, standbys: [...standbys, found], ...lease };
 }
 
 function planConfiguration(input: PlanInput, group: VolumeGroup): GroupChange | undefined {

@@ -13,18 +13,26 @@ export type PrepareRequest = GroupEpoch & {
   readonly bases: readonly string[];
 };
 
+export type SnapshotList = {
+  readonly uuids: readonly string[];
+  /** The newest snapshot of the present epoch. */
+  readonly newest?: Snapshot | undefined;
+};
+
 export type TransferRequest = GroupEpoch & {
   readonly snapshot: Snapshot;
   /** The uuid of a snapshot that both nodes have. Absent for a full copy. */
   readonly base?: string | undefined;
+  /** The uuid of a snapshot that the standby is to keep, since the primary may lack its writes. */
+  readonly diverged?: string | undefined;
   /** The size of a full copy. */
   readonly dataBytes?: number | undefined;
 };
 
 /** `peer` is the standby for the caller, and the authenticated caller for the standby. */
 export interface ReplicationPeers {
-  /** Returns the uuids of the standby's snapshots. */
-  prepare(peer: NodeId, request: PrepareRequest, options: Abortable): Promise<readonly string[]>;
+  /** Lists the standby's snapshots. */
+  prepare(peer: NodeId, request: PrepareRequest, options: Abortable): Promise<SnapshotList>;
   /** Resolves once the snapshot is durable on the standby. */
   transfer(
     peer: NodeId,

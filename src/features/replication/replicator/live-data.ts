@@ -2,9 +2,9 @@
 
 import { type Abortable, CodedError, Wakeup } from "../../../lib/index.ts";
 import { isAncestor, originOf, snapshotName } from "../../../model/state/replication/groups.ts";
-import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
+import type { SnapshotRef, VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import type { LocalCopy } from "./local-copy.ts";
-import { findHead, findSnapshot } from "./rules.ts";
+import { findHead, findSnapshot, isFromLostEpoch } from "./rules.ts";
 
 const writerPollMs = 500;
 
@@ -40,12 +40,23 @@ export async function retireLive(copy: LocalCopy, group: VolumeGroup, options: A
   }
   using _lock = await copy.lock(options);
   const head = findHead(pool, group);
-  const isKept = head !== undefined && (head.hold === "diverged" || isAncestor(group, head));
+  const isKept = head !== undefined && (head.hold === "diverged" || isInCurrentData(group, head));
   if (wasMounted && (!isKept || (await pool.hasChanges(options)))) {
     const snapshot = await pool.snapshot({ atMs: clock.now(), hold: "diverged" }, options);
     logger.warn({ snapshot: snapshotName(snapshot) }, "kept diverged data as a snapshot");
   }
   await pool.deleteLive(options);
+}
+
+/** A pool that was rolled back uses sequence numbers again, which only their time reveals. */
+function isInCurrentData(group: VolumeGroup, head: SnapshotRef): boolean {
+  const isReused = group.origins.some(
+    ({ snapshot }) =>
+      snapshot.epoch === head.epoch &&
+      snapshot.sequence >= head.sequence &&
+      snapshot.atMs < head.atMs,
+  );
+  return isAncestor(group, head) && !isReused;
 }
 
 /** Creates the writable data of an epoch that is not yet active. */
@@ -56,8 +67,11 @@ export async function createLive(copy: LocalCopy, group: VolumeGroup, options: A
   await retireLive(copy, group, options);
   using _lock = await copy.lock(options);
   // A restored snapshot no longer has writes that the current data lacks.
-  if (origin.hold === "diverged") await pool.setHold(origin, "manual", options);
+  // One from an epoch that the state has lost may have volumes that the group no longer lists.
+  if (origin.hold === "diverged" || isFromLostEpoch(group, origin))
+    await pool.setHold(origin, "manual", options);
   await pool.createLive(group.epoch, origin, options);
+  copy.rollbacks.onLiveCreated();
 }
 
 /** Opens the pool with the snapshot from which the group's epoch starts. */

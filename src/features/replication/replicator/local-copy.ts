@@ -18,6 +18,7 @@ import type { PinnedSnapshot } from "../local-pools.ts";
 import type { Pool, Snapshot } from "../pool.ts";
 import type { ReplicatorDeps } from "./deps.ts";
 import { planRetention } from "./retention.ts";
+import { RollbackDetector } from "./rollback-detector.ts";
 import { findHead, isAhead, roleOf } from "./rules.ts";
 
 export class LocalCopy {
@@ -29,6 +30,7 @@ export class LocalCopy {
    */
   readonly isCurrent: ReadableCell<boolean>;
   readonly groupChanges: Watchable;
+  readonly rollbacks: RollbackDetector;
   /** The snapshot that was last taken or received. */
   readonly added = new Cell<Snapshot | undefined>(undefined);
   /** The uuids of the standbys' bases. After a restart, any snapshot may be one. */
@@ -40,6 +42,7 @@ export class LocalCopy {
   constructor(deps: ReplicatorDeps, id: string, isCurrent: ReadableCell<boolean>) {
     this.deps = { ...deps, logger: deps.logger.child({ group: id }) };
     this.id = id;
+    this.rollbacks = new RollbackDetector(deps);
     this.isCurrent = isCurrent;
     this.groupChanges = selectChanges(deps.state, (state) => [groupsOf(state).get(id)]);
   }
@@ -80,10 +83,22 @@ export class LocalCopy {
   async openLive(group: VolumeGroup, options: Abortable): Promise<Pool> {
     const pool = await this.open(options);
     this.requireNotAhead(pool, group);
-    if (pool?.liveEpoch() === group.epoch) return pool;
+    if (pool?.liveEpoch() === group.epoch) {
+      await this.requireNotRolledBack(pool, group, options);
+      return pool;
+    }
     throw new CodedError(
       "pool_broken",
       `${this.describe()} ${pool ? "lacks the current data" : "is missing"}. Fail over to a standby, or restore a backup.`,
+    );
+  }
+
+  async requireNotRolledBack(pool: Pool, group: VolumeGroup, options: Abortable): Promise<void> {
+    const standby = await this.rollbacks.findStandbyAhead(pool, group, options);
+    if (standby === undefined) return;
+    throw new CodedError(
+      "pool_broken",
+      `${this.describe()} is older than its copy on ${this.nodeName(standby)}, so its disk was rolled back. Fail over to that standby.`,
     );
   }
 
@@ -91,7 +106,7 @@ export class LocalCopy {
     if (pool === undefined || !isAhead(pool, group)) return;
     throw new CodedError(
       "conflict",
-      `${this.describe()} is newer than the cluster's state, and is left as it is. If the cluster was restored, use a later backup of its state.`,
+      `${this.describe()} is newer than the cluster's state, and is left as it is. To use its data, fail over to it or, if the volume has a primary, restore its newest snapshot.`,
     );
   }
 
@@ -128,8 +143,11 @@ export class LocalCopy {
     const head = findHead(pool, group);
     if (head && !hold && !(await pool.hasChanges(options))) return this.pin(pool, head);
     const snapshot = await pool.snapshot({ atMs: this.deps.clock.now(), hold }, options);
-    // An import may have begun meanwhile.
-    await this.requireComplete(group.volumes, options);
+    // An import may have begun meanwhile. Retention would keep its partial files as history.
+    await this.requireComplete(group.volumes, options).catch(async (error: unknown) => {
+      await pool.deleteSnapshots([snapshot], options);
+      throw error;
+    });
     this.added.set(snapshot);
     return this.pin(pool, snapshot);
   }

@@ -5,10 +5,14 @@ import {
   assert,
   backoffMs,
   codeOf,
+  deadline,
   messageOf,
   type NodeId,
 } from "../../../lib/index.ts";
-import { findStopConflict } from "../../../model/state/replication/advance-operation.ts";
+import { formatSeconds } from "../../../lib/units.ts";
+import { stopTimeMs } from "../../../model/spec/index.ts";
+import { tasksWithVolumes, templateOf } from "../../../model/state/index.ts";
+import { findStopConflict, nextEpoch } from "../../../model/state/replication/advance-operation.ts";
 import {
   type GroupChange,
   maxOperationErrorLength,
@@ -23,7 +27,7 @@ import { fanOut } from "../../../transport/index.ts";
 import { awaitNoWriters, createLive } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
 import type { Primary } from "./primary.ts";
-import { findPromotable, findSnapshot, isAhead, isCandidate, isLost, refOf } from "./rules.ts";
+import { findPromotable, findSnapshot, isCandidate, isLost, lastEpochOf, refOf } from "./rules.ts";
 import { ensurePool } from "./space.ts";
 
 type Step = {
@@ -40,6 +44,8 @@ const shortCycleMs = 2_000;
 const maxMoveCycles = 8;
 /** How long a failover waits for the last writes of a primary that is alive. */
 const lastTransferMs = 5_000;
+/** How long the writers get to end, beyond their grace period. */
+const stopMarginMs = 60_000;
 const maxActivationRetries = 6;
 
 /** Does this node's work in the current phase, if it has any. Returns the change that reports it. */
@@ -100,7 +106,8 @@ async function catchUp({ copy, group, primary }: Step, to: NodeId, options: Abor
 /** Retention spares the snapshot for as long as the operation names it. */
 async function checkRestorable({ copy, group }: Step, ref: SnapshotRef, options: Abortable) {
   const pool = await copy.open(options);
-  copy.requireNotAhead(pool, group);
+  // The next epoch must be later than all that the pool has seen.
+  copy.requireNotAhead(pool, { ...group, epoch: nextEpoch(group, ref) - 1 });
   const snapshot = findSnapshot(copy.snapshots(pool), ref);
   if (snapshot === undefined) throw copy.missingSnapshot(snapshotName(ref));
   const missing = group.volumes.find((name) => !snapshot.volumes.includes(name));
@@ -117,10 +124,27 @@ async function promote(step: Step, options: Abortable): Promise<GroupChange> {
     ({ kind: "promote", operation: operation.id, node, snapshot: refOf(snapshot) }) as const;
   if (request.kind === "convert")
     return change(group.primary, await convert(step, request.volumes, options));
-  await awaitNoWriters(copy, group.volumes, options);
+  await awaitStop(copy, group.volumes, options);
   if (request.kind === "restore") return change(request.to, request.snapshot);
   assert(request.kind === "move" && primary, "only an active epoch is moved");
   return change(request.to, await primary.flush(group, request.to, whileStopped, options));
+}
+
+/** The service is down during this wait, so it is limited. */
+async function awaitStop(copy: LocalCopy, volumes: readonly string[], { signal }: Abortable) {
+  const { state, self, clock } = copy.deps;
+  const stopTimesMs = tasksWithVolumes(state.get(), { volumes, nodes: [self] })
+    .flatMap((task) => templateOf(state.get(), task) ?? [])
+    .map((template) => stopTimeMs(template));
+  const timeoutMs = Math.max(0, ...stopTimesMs) + stopMarginMs;
+  using limit = deadline(clock, { timeoutMs, signal });
+  await awaitNoWriters(copy, volumes, { signal: limit.signal }).catch((cause: unknown) => {
+    if (!limit.signal.aborted) throw cause;
+    throw new Error(
+      `Volume ${volumes.join(", ")} was still in use on ${copy.nodeName()} after ${formatSeconds(timeoutMs)}. Check that node's container engine, and stop any other container that mounts it.`,
+      { cause },
+    );
+  });
 }
 
 async function convert({ copy, group }: Step, volumes: readonly string[], options: Abortable) {
@@ -128,7 +152,7 @@ async function convert({ copy, group }: Step, volumes: readonly string[], option
   const all = [...group.volumes, ...volumes];
   // New volumes are not locked: their first task is waiting for this conversion.
   if (state.get().volumeLocks?.some((lock) => lock.group === group.id))
-    await awaitNoWriters(copy, all, options);
+    await awaitStop(copy, all, options);
   await copy.requireComplete(all, options);
   using _lock = await copy.lock(options);
   const pool = await copy.openLive(group, options);
@@ -166,8 +190,12 @@ async function offer(
   // Waits for a transfer that is being completed or cancelled.
   using _lock = await copy.lock(options);
   const pool = await copy.openIntact(options);
+  // This node was the primary of an epoch that the state has lost.
+  if (pool && (pool.liveEpoch() ?? 0) > group.epoch)
+    await pool.snapshot({ atMs: copy.deps.clock.now() }, options);
+  const newest = pool && findPromotable(pool.snapshots(), group);
   const snapshot =
-    pool && !isAhead(pool, group) ? findPromotable(pool.snapshots(), group) : undefined;
+    pool && newest && lastEpochOf(pool) < nextEpoch(group, newest) ? newest : undefined;
   return {
     kind: "offer",
     operation: operation.id,

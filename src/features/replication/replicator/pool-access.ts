@@ -7,7 +7,7 @@ import type { LocalPools, OrphanedPool, VolumeAccess } from "../local-pools.ts";
 import type { ReplicatorDeps } from "./deps.ts";
 import { openOrigin } from "./live-data.ts";
 import type { LocalCopy } from "./local-copy.ts";
-import { isCandidate, isWritable, roleOf } from "./rules.ts";
+import { isAhead, isCandidate, isWritable, roleOf } from "./rules.ts";
 import { ensurePool } from "./space.ts";
 
 type AccessDeps = Pick<ReplicatorDeps, "state" | "store"> & {
@@ -164,16 +164,17 @@ async function openSnapshot(copy: LocalCopy, name: string, options: Abortable) {
   return { pool, snapshot };
 }
 
-/** A standby's broken pool counts too: it gets a new copy once the operator has removed it. */
+/** So is a pool that a standby cannot use: it gets a new copy once the operator has removed that. */
 async function isOrphaned(copy: LocalCopy, options: Abortable): Promise<boolean> {
   const { self, state } = copy.deps;
-  const isBroken = (await copy.openIntact(options)) === undefined;
+  const pool = await copy.openIntact(options);
   const group = copy.group();
   if (!copy.isCurrent.get()) return false;
   if (group === undefined || isDeleted(group)) return roleOf(group, self) === undefined;
   // A group without a primary may still need any copy.
   if (isCandidate(group, self) || !state.get().nodes.has(group.primary)) return false;
-  return roleOf(group, self) === undefined || (roleOf(group, self) === "standby" && isBroken);
+  const role = roleOf(group, self);
+  return role === undefined || (role !== "primary" && (pool === undefined || isAhead(pool, group)));
 }
 
 async function describeOrphan(copy: LocalCopy, options: Abortable): Promise<OrphanedPool> {

@@ -3,7 +3,14 @@
 import { originOf } from "../../../model/state/replication/groups.ts";
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import type { Pool, Snapshot } from "../pool.ts";
-import { findHead, findPromotable, findSnapshot, isAhead, isWritable } from "./rules.ts";
+import {
+  findHead,
+  findPromotable,
+  findSnapshot,
+  isAhead,
+  isFromLostEpoch,
+  isWritable,
+} from "./rules.ts";
 
 const hourMs = 3_600_000;
 /** Kept under any policy, so that a fresh mistake can be undone. */
@@ -58,6 +65,8 @@ export function planRetention(
   const required = [
     findHead(pool, group),
     findPromotable(snapshots, group) ?? snapshots.at(-1),
+    // The standby holds it at its next contact with the primary.
+    snapshots.slice(-1).find((last) => isFromLostEpoch(group, last)),
     request?.kind === "restore" ? findSnapshot(snapshots, request.snapshot) : undefined,
   ];
   const spared = new Set([...uuids.pinned, ...required.map((each) => each?.uuid)]);

@@ -6,6 +6,7 @@ import {
   compareSnapshots,
   isAncestor,
   isDeleted,
+  isPromotable,
   locationOn,
   originOf,
 } from "../../../model/state/replication/groups.ts";
@@ -39,7 +40,16 @@ export function isLost(state: ClusterState, { volumes, primary }: VolumeGroup): 
 
 /** Whether a pool has seen a later epoch than the state, as after a restore of the cluster. */
 export function isAhead(pool: Contents, { epoch }: VolumeGroup): boolean {
-  return Math.max(pool.liveEpoch() ?? 0, pool.snapshots().at(-1)?.epoch ?? 0) > epoch;
+  return lastEpochOf(pool) > epoch;
+}
+
+export function lastEpochOf(pool: Contents): number {
+  return Math.max(pool.liveEpoch() ?? 0, pool.snapshots().at(-1)?.epoch ?? 0);
+}
+
+/** Whether a snapshot is from an epoch of which the group has no record. */
+export function isFromLostEpoch(group: VolumeGroup, { epoch }: SnapshotRef): boolean {
+  return epoch > 0 && originOf(group, epoch) === undefined;
 }
 
 export function refOf({ epoch, sequence, atMs }: SnapshotRef): SnapshotRef {
@@ -65,7 +75,8 @@ export function findHead(pool: Contents, group: VolumeGroup): Snapshot | undefin
 /** The newest snapshot from which a failover could continue. */
 export function findPromotable(snapshots: readonly Snapshot[], group: VolumeGroup) {
   return snapshots.findLast(
-    (each) => isAncestor(group, each) && group.volumes.every((name) => each.volumes.includes(name)),
+    (each) =>
+      isPromotable(group, each) && group.volumes.every((name) => each.volumes.includes(name)),
   );
 }
 

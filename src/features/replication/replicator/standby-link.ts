@@ -164,7 +164,10 @@ export class StandbyLink implements AsyncDisposable {
   async #listRemote(pool: Pool, group: VolumeGroup, options: Abortable): Promise<Set<string>> {
     const { deps, bases = [] } = this.#copy;
     const request = { group: group.id, epoch: group.epoch, bases };
-    const remote = new Set(await deps.peers.prepare(this.#node, request, options));
+    const list = await deps.peers.prepare(this.#node, request, options);
+    this.#copy.rollbacks.record(this.#node, pool, list);
+    await this.#copy.requireNotRolledBack(pool, group, options);
+    const remote = new Set(list.uuids);
     const common = pool.snapshots().filter(({ uuid }) => remote.has(uuid));
     const newest = findPromotable(common, group);
     const base = newest ?? common.at(-1);
@@ -211,7 +214,14 @@ export class StandbyLink implements AsyncDisposable {
     // The standby may store it although the acknowledgement is lost.
     this.bases.set([...this.bases.get(), uuid]);
     const dataBytes = base ? undefined : await this.#measure(pool, snapshot, options);
-    const request = { group: group.id, epoch: group.epoch, snapshot, base: base?.uuid, dataBytes };
+    const request = {
+      group: group.id,
+      epoch: group.epoch,
+      snapshot,
+      base: base?.uuid,
+      diverged: copy.rollbacks.findDiverged(this.#node),
+      dataBytes,
+    };
     this.transfer = { sinceMs: clock.monotonic(), sentBytes: 0, totalBytes: dataBytes };
     // Ends `send` even if the peer never reads the stream to its end.
     using sending = new DisposableStack();

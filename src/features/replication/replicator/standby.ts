@@ -1,20 +1,28 @@
 // A standby's side of replication: it lists its snapshots, and receives those of the primary.
 
-import { CodedError, type NodeId, onAbort } from "../../../lib/index.ts";
+import { type Abortable, CodedError, type NodeId, onAbort } from "../../../lib/index.ts";
+import { isAncestor } from "../../../model/state/replication/groups.ts";
+import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
+import type { Pool } from "../pool.ts";
 import type { GroupEpoch, ReplicationPeers } from "./deps.ts";
 import type { LocalCopy } from "./local-copy.ts";
-import { roleOf } from "./rules.ts";
+import { isFromLostEpoch, roleOf } from "./rules.ts";
 import { ensurePool } from "./space.ts";
 
 export function createStandby(copyOf: (group: string) => LocalCopy): ReplicationPeers {
   return {
     async prepare(from, request, options) {
       const copy = copyOf(request.group);
-      const group = authorize(copy, from, request);
+      // Also while it accepts no transfer: a primary that has just booted checks its pool by this.
+      const group = copy.group();
+      if (group === undefined || !isStandbyOf(copy, from, request)) throw refusal(copy, from);
       const pool = await copy.openIntact(options);
       copy.requireNotAhead(pool, group);
+      if (pool) await holdLostEpoch(copy, pool, group, options);
       copy.bases = request.bases;
-      return copy.snapshots(pool).map(({ uuid }) => uuid);
+      const snapshots = copy.snapshots(pool);
+      const newest = snapshots.findLast(({ epoch }) => epoch === group.epoch);
+      return { uuids: snapshots.map(({ uuid }) => uuid), ...(newest && { newest }) };
     },
 
     async transfer(from, request, stream, { signal }) {
@@ -33,6 +41,8 @@ export function createStandby(copyOf: (group: string) => LocalCopy): Replication
       const { snapshot, dataBytes = 0 } = request;
       const pool = await ensurePool(copy, dataBytes, options);
       copy.requireNotAhead(pool, group);
+      const diverged = pool.snapshots().find(({ uuid }) => uuid === request.diverged);
+      if (diverged) await pool.setHold(diverged, "diverged", options);
       const base = pool.snapshots().find(({ uuid }) => uuid === request.base);
       if (request.base !== undefined && base === undefined)
         throw new Error(
@@ -47,15 +57,25 @@ export function createStandby(copyOf: (group: string) => LocalCopy): Replication
   };
 }
 
-function accepts(copy: LocalCopy, from: NodeId, { epoch }: GroupEpoch): boolean {
+/** Its primary may be gone, so this may be the only copy. `retireLive` keeps writable data. */
+async function holdLostEpoch(copy: LocalCopy, pool: Pool, group: VolumeGroup, options: Abortable) {
+  const last = pool.snapshots().at(-1);
+  if (last === undefined || last.hold !== undefined || last.epoch === pool.liveEpoch()) return;
+  if (!isFromLostEpoch(group, last) || isAncestor(group, last)) return;
+  using _lock = await copy.lock(options);
+  await pool.setHold(last, "diverged", options);
+}
+
+function isStandbyOf(copy: LocalCopy, from: NodeId, { epoch }: GroupEpoch): boolean {
   const group = copy.group();
   return (
-    copy.isCurrent.get() &&
-    roleOf(group, copy.deps.self) === "standby" &&
-    group?.primary === from &&
-    group.epoch === epoch &&
-    group.operation?.phase !== "choosing"
+    roleOf(group, copy.deps.self) === "standby" && group?.primary === from && group.epoch === epoch
   );
+}
+
+function accepts(copy: LocalCopy, from: NodeId, request: GroupEpoch): boolean {
+  const isChoosing = copy.group()?.operation?.phase === "choosing";
+  return copy.isCurrent.get() && !isChoosing && isStandbyOf(copy, from, request);
 }
 
 function authorize(copy: LocalCopy, from: NodeId, request: GroupEpoch) {

@@ -14,7 +14,7 @@ import type { NodeId } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { type ClusterState, memberStatus, nodeName } from "../../../model/state/index.ts";
 import { updateGroup } from "../../../model/state/replication/group-commands.ts";
-import { isAncestor } from "../../../model/state/replication/groups.ts";
+import { isPromotable } from "../../../model/state/replication/groups.ts";
 import type {
   OperationRequest,
   VolumeGroup,
@@ -110,7 +110,7 @@ async function chooseStandby(
   const wanted = body.to === undefined ? undefined : findNodeId(state, body.to);
   const { snapshots } = await collectSnapshots(deps, group, { signal });
   const copies = snapshots
-    .filter((snapshot) => isAncestor(group, snapshot))
+    .filter((snapshot) => isPromotable(group, snapshot))
     .reverse()
     .flatMap(({ nodes, atMs }) => nodes.map((node) => ({ node, atMs })))
     .filter(({ node }) => group.standbys.includes(node) && node === (wanted ?? node));

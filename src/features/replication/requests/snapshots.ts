@@ -58,7 +58,9 @@ export async function findSnapshot(
   options: Abortable,
 ): Promise<LocatedSnapshot> {
   const { snapshots } = await collectSnapshots(deps, group, options);
-  const snapshot = snapshots.find((each) => snapshotName(each) === id);
+  // A pool that was rolled back uses ids again.
+  const named = snapshots.filter((each) => snapshotName(each) === id);
+  const snapshot = named.find(({ hold }) => hold !== undefined) ?? named[0];
   if (snapshot !== undefined) return snapshot;
   throw new ApiError(
     "not_found",

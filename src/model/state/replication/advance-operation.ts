@@ -16,12 +16,14 @@ import {
   withoutEmptyLocations,
 } from "./group-changes.ts";
 import type { GroupChange } from "./group-commands.ts";
-import { awaitsPool, describeGroup, isAncestor } from "./groups.ts";
+import { awaitsPool, describeGroup, isAncestor, isPromotable } from "./groups.ts";
 import { describePinnedStorage, findPinnedStorage } from "./standby-rules.ts";
 import type { GroupOperation, SnapshotRef, VolumeGroup } from "./volume-group.ts";
 
 /** A copy that has missed more epochs is treated as diverged. */
 const maxOrigins = 64;
+/** An outdated record skips this many epochs, because pools may have other data under their numbers. */
+const skippedEpochs = 1_000;
 
 type Step = Extract<GroupChange, { operation: number }>;
 type Promotion = { readonly node: NodeId; readonly snapshot: SnapshotRef };
@@ -57,7 +59,7 @@ export function advanceOperation(state: ClusterState, group: VolumeGroup, step: 
       const isCandidate = request.kind === "failover" && request.candidates.includes(node);
       if (phase !== "choosing" || !isCandidate || offers.some((each) => each.node === node))
         return stale;
-      const isUsable = snapshot !== undefined && isAncestor(group, snapshot);
+      const isUsable = snapshot !== undefined && isPromotable(group, snapshot);
       const offer = isUsable ? { node, snapshot } : { node };
       const inSync = group.inSync.filter((each) => isUsable || each !== node);
       const next = { ...operation, offers: [...offers, offer] };
@@ -113,6 +115,11 @@ function mayPromote(
   }
 }
 
+/** The number of an epoch that would start from this snapshot. */
+export function nextEpoch({ epoch, mayBeOutdated }: VolumeGroup, origin: SnapshotRef): number {
+  return Math.max(epoch, origin.epoch) + 1 + (mayBeOutdated ? skippedEpochs : 0);
+}
+
 function startEpoch(
   state: ClusterState,
   group: VolumeGroup & { readonly operation: GroupOperation },
@@ -121,7 +128,9 @@ function startEpoch(
 ): ClusterState {
   const { offers = [], ...operation } = group.operation;
   const { kind } = operation.request;
-  const [epoch, volumes] = [group.epoch + 1, affectedVolumes(group)];
+  const { mayBeOutdated: _outdated, ...kept } = group;
+  const epoch = nextEpoch(group, snapshot);
+  const volumes = affectedVolumes(group);
   const standbys = [...group.standbys, group.primary].filter(
     (each) => each !== node.id && state.nodes.has(each),
   );
@@ -134,7 +143,7 @@ function startEpoch(
   const left =
     node.id === group.primary ? [] : usersOfGroup(state, group).mounts.map(({ name }) => name);
   return withGroup(withoutEmptyLocations(moved, left, group.primary), {
-    ...group,
+    ...kept,
     volumes,
     epoch,
     origins: [...group.origins, { epoch, snapshot }].slice(-maxOrigins),

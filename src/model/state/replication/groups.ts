@@ -85,6 +85,11 @@ export function originOf(group: VolumeGroup, epoch = group.epoch): SnapshotRef |
   return group.origins.find((origin) => origin.epoch === epoch)?.snapshot;
 }
 
+/** Whether a failover may continue from a snapshot. A later epoch is one that the state has lost. */
+export function isPromotable(group: VolumeGroup, snapshot: SnapshotId): boolean {
+  return snapshot.epoch > group.epoch || isAncestor(group, snapshot);
+}
+
 /** Whether the current data descends from a snapshot. False if that is too long ago to tell. */
 export function isAncestor(group: VolumeGroup, snapshot: SnapshotId): boolean {
   if (snapshot.epoch === group.epoch) return true;

@@ -22,6 +22,7 @@ export function reconcileGroups(
   let { state } = applied;
   if (state.storage === before.storage && state.nodes === before.nodes) return applied;
   if (command.kind === "restore_storage") state = restoreGroups(state, command);
+  if (command.kind === "recover") state = markOutdated(state);
   if (command.kind === "adopt_storage") {
     const { name } = command;
     const group = groupOfVolume(before, name);
@@ -100,6 +101,17 @@ function rejoinPrimary(
   });
 }
 
+/** A recovery may drop entries: a later epoch, or a lost primary's word that a standby lags. */
+function markOutdated(state: ClusterState): ClusterState {
+  return groupsOf(state)
+    .values()
+    .filter(({ epoch }) => epoch > 0)
+    .reduce((next, group) => {
+      const inSync = state.nodes.has(group.primary) ? group.inSync : [];
+      return withGroup(next, { ...group, inSync, mayBeOutdated: true });
+    }, state);
+}
+
 /** Adds the groups of a backup whose records were restored. Their primaries count as removed. */
 function restoreGroups(state: ClusterState, { groups = [] }: CommandOf<"restore_storage">) {
   return groups.reduce((next, { operation: _operation, fence: _fence, ...group }) => {
@@ -113,6 +125,7 @@ function restoreGroups(state: ClusterState, { groups = [] }: CommandOf<"restore_
       ...group,
       volumes,
       isActive: true,
+      mayBeOutdated: true,
       standbys: [],
       inSync: [],
       retired: [],

@@ -66,6 +66,8 @@ export const volumeGroupSchema = z.object({
   policy: replicationSpec,
   /** 0 until the first conversion is complete. Every operation that succeeds raises it. */
   epoch: z.int().nonnegative(),
+  /** The cluster was restored or recovered in this epoch, so pools may have seen later ones. */
+  mayBeOutdated: flag,
   /** The snapshots from which the most recent epochs started, oldest first. */
   origins: z.array(z.object({ epoch: z.int(), snapshot: snapshotRefSchema })).readonly(),
   /** The primary has made this epoch writable. It must never do so again, and tasks may start. */

@@ -206,8 +206,8 @@ export class TestCluster {
     await this.clock.advance(5_000);
   }
 
-  async failOver(node: NodeId): Promise<void> {
-    await this.begin({ kind: "failover", candidates: [node] });
+  async failOver(node: NodeId, acceptsLoss?: true): Promise<void> {
+    await this.begin({ kind: "failover", candidates: [node], ...(acceptsLoss && { acceptsLoss }) });
     const operation = this.group.operation?.id ?? 0;
     if (this.group.operation?.phase === "fencing") await this.change({ kind: "fenced", operation });
     const snapshot = this.group.operation?.offers?.[0]?.snapshot;

@@ -223,3 +223,14 @@ t.test("a pool that is newer than the committed state is left as it is", async (
   t.same(b.pool.read("data"), ["a", "b"]);
   t.match(b.status?.error, /newer than the cluster's state/);
 });
+
+t.test("a move aborts if a writer does not end", async (t) => {
+  const { cluster, clock, a } = await protectedCluster(t);
+  a.hasWriters.set(true);
+  await cluster.begin({ kind: "move", to: n2 });
+  await clock.advance(69_000);
+  t.equal(cluster.group.operation?.phase, "stopping");
+  await clock.advance(2_000);
+  t.match(cluster.group.outcome?.error, /still in use on n1/);
+  t.equal(await a.access(), "ready");
+});

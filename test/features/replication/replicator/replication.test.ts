@@ -219,3 +219,12 @@ t.test("a pool that the state does not know stays until it is removed by name", 
   await a.replicator.removeOrphan(id, options);
   t.equal(a.store.pools.size, 0);
 });
+
+t.test("a snapshot during which an import began is deleted", async (t) => {
+  const { id, a } = await protectedCluster(t);
+  a.store.beforeChange = () => {
+    a.isIncomplete = true;
+  };
+  await t.rejects(a.replicator.takeSnapshot(id, options), { code: "conflict" });
+  t.same(a.held("manual"), []);
+});

@@ -11,6 +11,8 @@ import { type DuplexProtocol, unaryProtocol } from "../../../../transport/index.
 import { snapshotSchema } from "../../snapshot-schema.ts";
 
 export const blockBytes = 512 * 1024;
+/** The output buffer of zstd. Each one that fills costs a round trip to the thread pool. */
+export const zstdChunkBytes = (blockBytes * 3) / 4;
 /** The number of blocks that may be unacknowledged, which bounds the memory of both sides. */
 export const windowBlocks = 16;
 /** The receiver repeats its acknowledgement, so that a dead connection differs from a slow disk. */
@@ -25,7 +27,7 @@ const uuids = z.array(z.string()).readonly();
 export const prepareProtocol = unaryProtocol({
   id: "/skein/replication-prepare/1",
   request: z.object({ ...groupEpoch, bases: uuids }),
-  response: uuids,
+  response: z.object({ uuids, newest: snapshotSchema.optional() }),
   timeoutMs: 10_000,
 });
 
@@ -43,6 +45,7 @@ export const openSchema = z.object({
     ...groupEpoch,
     snapshot: snapshotSchema,
     base: z.string().optional(),
+    diverged: z.string().optional(),
     dataBytes: z.number().nonnegative().optional(),
   }),
 });

@@ -28,6 +28,7 @@ import {
   type TransferStatus,
   transferProtocol,
   windowBlocks,
+  zstdChunkBytes,
 } from "./protocol.ts";
 
 const decompress = promisify(zstdDecompress);
@@ -155,7 +156,10 @@ class IncomingTransfer {
       if (!block?.bytes.length) return;
       this.#queue.set(rest);
       this.#status.set({ kind: "receiving", consumed: block.index + 1 });
-      yield await decompress(block.bytes, { maxOutputLength: blockBytes });
+      yield await decompress(block.bytes, {
+        chunkSize: zstdChunkBytes,
+        maxOutputLength: blockBytes,
+      });
     }
   }
 }

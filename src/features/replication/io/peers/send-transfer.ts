@@ -32,10 +32,14 @@ import {
   statusSchema,
   transferProtocol,
   windowBlocks,
+  zstdChunkBytes,
 } from "./protocol.ts";
 
 const compress = promisify(zstdCompress);
-const compression = { params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+const compression = {
+  chunkSize: zstdChunkBytes,
+  params: { [constants.ZSTD_c_compressionLevel]: 1 },
+};
 const silenceTimeoutMs = 5 * heartbeatMs;
 
 export class TransferSender {
