@@ -29,32 +29,6 @@ t.test("standbys", { skip, timeout }, async (t) => {
     t.match(await cluster.skein("volume ls"), /shop_pg +protected +m3 +standby/);
   });
 
-  await t.test("under a steady load the standby keeps up, and the pool levels off", async (t) => {
-    await databases.exec(primary, "postgres", "pgbench --initialize --quiet");
-    const load = databases.exec(primary, "postgres", `pgbench -n -c4 -R100 -T${loadMs / 1_000}`);
-    const samples = [];
-    for (const endMs = Date.now() + loadMs; Date.now() < endMs; await sleep(500)) {
-      const { state, copies = [] } = (await databases.view()) ?? {};
-      samples.push({
-        state,
-        lagMs: copies[1]?.lagMs ?? 0,
-        usedBytes: copies[0]?.pool?.usedBytes ?? 0,
-      });
-    }
-    t.comment(/^tps.*/m.exec(await load)?.[0]);
-    t.comment(`highest lag: ${Math.max(...samples.map(({ lagMs }) => lagMs))} ms`);
-    const quarters = Map.groupBy(samples, (_, i) => Math.floor((4 * i) / samples.length));
-    const peaks = Array.from(quarters.values(), (each) =>
-      Math.max(...each.map(({ usedBytes }) => usedBytes)),
-    );
-    t.comment(`pool use in each quarter: ${peaks.map(formatBytes).join(", ")}`);
-    t.strictSame([...new Set(samples.map(({ state }) => state))], ["protected"]);
-    // The snapshots of the last ten minutes accumulate first.
-    if (isLong) t.ok((peaks[3] ?? 0) < 1.2 * (peaks[2] ?? 0), "pool use levels off");
-    await databases.whenReplicated(standby);
-    t.strictSame(await databases.verify(), []);
-  });
-
   await t.test("an idle volume causes no snapshots and no log entries", async (t) => {
     await databases.stopClients();
     // PostgreSQL writes by itself for minutes after its last commit.
@@ -116,6 +90,38 @@ t.test("standbys", { skip, timeout }, async (t) => {
     for (const number of [primary, standby])
       await cluster.sh(number, "rm /var/lib/skein/skein-pools/*/fill");
     await databases.whenProtected();
+  });
+
+  // After the case above: a full standby would make room by deleting this history.
+  await t.test("under a steady load the standby keeps up, and the pool levels off", async (t) => {
+    await databases.exec(
+      primary,
+      "postgres",
+      "psql -c 'alter system reset autovacuum' -c 'select pg_reload_conf()'",
+    );
+    await databases.exec(primary, "postgres", "pgbench --initialize --quiet");
+    const load = databases.exec(primary, "postgres", `pgbench -n -c4 -R100 -T${loadMs / 1_000}`);
+    const samples = [];
+    for (const endMs = Date.now() + loadMs; Date.now() < endMs; await sleep(500)) {
+      const { state, copies = [] } = (await databases.view()) ?? {};
+      samples.push({
+        state,
+        lagMs: copies[1]?.lagMs ?? 0,
+        usedBytes: copies[0]?.pool?.usedBytes ?? 0,
+      });
+    }
+    t.comment(/^tps.*/m.exec(await load)?.[0]);
+    t.comment(`highest lag: ${Math.max(...samples.map(({ lagMs }) => lagMs))} ms`);
+    const quarters = Map.groupBy(samples, (_, i) => Math.floor((4 * i) / samples.length));
+    const peaks = Array.from(quarters.values(), (each) =>
+      Math.max(...each.map(({ usedBytes }) => usedBytes)),
+    );
+    t.comment(`pool use in each quarter: ${peaks.map(formatBytes).join(", ")}`);
+    t.strictSame([...new Set(samples.map(({ state }) => state))], ["protected"]);
+    // The snapshots of the last ten minutes accumulate first.
+    if (isLong) t.ok((peaks[3] ?? 0) < 1.2 * (peaks[2] ?? 0), "pool use levels off");
+    await databases.whenReplicated(standby);
+    t.strictSame(await databases.verify(), []);
   });
 
   await t.test("draining a busy database loses nothing", async (t) => {
