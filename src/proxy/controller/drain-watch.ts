@@ -16,6 +16,7 @@ import {
   type Observations,
   type Task,
   tasksOnNode,
+  tasksWithVolumes,
 } from "../../model/state/index.ts";
 import { isStillUsed, type ReadInboundConnections } from "./open-connections.ts";
 
@@ -44,6 +45,11 @@ export type DrainWatch = AsyncDisposable & {
 /** Interval for polling the proxy while a task drains. */
 const pollMs = 100;
 const idleMs = 60_000;
+/**
+ * The limit while a volume group is moved, converted or restored. New clients wait for all of it,
+ * and a database's connections never end by themselves. The stop grace period follows as usual.
+ */
+const groupDrainMs = 2_000;
 
 /**
  * Reports when a task can be stopped without dropping a request: every live node's proxy has
@@ -63,10 +69,14 @@ export function startDrainWatch(options: DrainWatchOptions): DrainWatch {
     if (tasks.length === 0) return unused;
     const counts = await inUse([...sinceMs.keys()], { signal });
     const inputs = { state: state.get(), observations: observations.get() };
+    const locked = (inputs.state.volumeLocks ?? []).flatMap((lock) =>
+      lock.group === undefined ? [] : tasksWithVolumes(inputs.state, lock).map(({ id }) => id),
+    );
     for (const task of tasks) {
       const waitedMs = now - (sinceMs.get(task.id) ?? now);
       const usage = { proxied: counts.get(task.id) ?? 0, waitedMs, readConnections };
-      if (!(await isStillUsed(task, inputs, usage))) unused.add(task.id);
+      const isOverdue = waitedMs >= groupDrainMs && locked.includes(task.id);
+      if (isOverdue || !(await isStillUsed(task, inputs, usage))) unused.add(task.id);
     }
     return unused;
   }

@@ -22,6 +22,7 @@ async function drainedAtMs({
   port = 80,
   proxied = 0,
   isAlone = false,
+  lock = undefined as { group?: string } | undefined,
 }): Promise<number> {
   const clock = new VirtualClock();
   const self = nodeId("n1");
@@ -36,6 +37,18 @@ async function drainedAtMs({
     state: new Cell({
       ...clusterOf("n1"),
       tasks: new Map([old, next].map((each) => [each.id, each])),
+      volumeLocks: lock
+        ? [
+            {
+              id: "l",
+              holder: self,
+              nodes: [self],
+              volumes: [old.service],
+              purpose: "moved",
+              ...lock,
+            },
+          ]
+        : [],
       addresses: { range: "198.18.0.0/15", next: 256, services: new Map() },
     }),
     observations: new Cell<Observations>({
@@ -80,5 +93,13 @@ t.test(
     const program = { isAlone: true, network: processNetwork, port: 20_080 };
     t.equal(await drainedAtMs({ ...program, proxied: 1 }), 1_000);
     t.equal(await drainedAtMs({ ...program, proxied: 2 }), closedAtMs);
+  },
+);
+
+t.test(
+  "the move of a volume group waits 2 s for open connections, and a plain copy fully",
+  async (t) => {
+    t.equal(await drainedAtMs({ proxied: 1, lock: { group: "g" } }), 2_000);
+    t.equal(await drainedAtMs({ proxied: 1, lock: {} }), closedAtMs);
   },
 );
