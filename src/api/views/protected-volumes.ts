@@ -232,11 +232,18 @@ function groupHealth(
       : degraded(`no further node can hold a copy (${problems})`);
   }
   const { node, isReachable, message, snapshotAt } = standby;
-  if (!isReachable) return degraded(`its standby ${node} is down`);
+  if (!isReachable) return degraded(`its standby ${node} is down${describeLastFailover(group)}`);
   if (message) return degraded(`replication to ${node} fails`, message);
   return snapshotAt === null
     ? { state: "seeding", cause: `${node} is receiving its first copy` }
     : degraded(`its standby ${node} is not in sync`);
+}
+
+/** Until a former primary returns with its diverged data, nothing else shows that writes are missing. */
+function describeLastFailover(group: VolumeGroup): string {
+  const [{ outcome }, origin] = [group, originOf(group)];
+  if (outcome?.request.kind !== "failover" || outcome.error !== undefined || !origin) return "";
+  return ` (the last failover went back to the data of ${formatIsoTime(origin.atMs)})`;
 }
 
 function failoverView(

@@ -15,6 +15,17 @@ const cases: readonly (readonly [string, (cluster: OperatedCluster) => unknown, 
     /lose any writes since/,
   ],
   ["degraded: its standby n2 is down", (c) => c.setStatus(n2, "failed"), /^no failover/],
+  [
+    "degraded: its standby n1 is down (the last failover went back to the data of 1970-01-01T00:00:00.000Z)",
+    (c) => {
+      c.setStatus(n1, "failed");
+      c.plan(25_000);
+      c.step("offer", { node: n2, snapshot: { epoch: 1, sequence: 2, atMs: 0 } });
+      c.plan();
+      c.change({ kind: "activate" });
+    },
+    /^no failover/,
+  ],
   ["degraded: its standby n2 is not in sync", fallBehind, /needs --accept-loss/],
   ["degraded: replication to n2 fails: Full.", (c) => c.reportPool(n2, { error: "Full." }), /n2/],
   [
