@@ -5,5 +5,5 @@ export function describeMissingLeader({ voters, votersAlive }: StatusView["quoru
   const reachable = `${votersAlive} of ${voters} voters`;
   return votersAlive > voters / 2
     ? `${reachable}, but no leader; changes wait until one is elected. If this persists: skein doctor`
-    : `${reachable}, no quorum; containers keep running on live nodes, but changes must wait. If the other voters are permanently lost: skein recover`;
+    : `${reachable}, no quorum; containers keep running on live nodes unless they are fenced, but changes must wait. If the other voters are permanently lost: skein recover`;
 }

@@ -164,7 +164,7 @@ function explainQuorumLoss(
     return !killed.has(voter) && status !== "failed" && status !== "left";
   });
   if (left.length > voters.length / 2) return "";
-  return `Only ${left.length} of ${voters.length} voters would be left, which is no quorum: tasks are not rescheduled, and containers on the other nodes keep running. To restore the quorum you would run: skein recover`;
+  return `Only ${left.length} of ${voters.length} voters would be left, which is no quorum: tasks are not rescheduled, and containers on the other nodes keep running unless they are fenced. To restore the quorum you would run: skein recover`;
 }
 
 function sortByNodeName<Each extends { readonly nodeName: string }>(

@@ -48,7 +48,7 @@ for (const [state, arrange, failover] of cases) {
     const cluster = new OperatedCluster().protect();
     arrange(cluster);
     const [first, second] = protectionRows([cluster.view], 0);
-    t.equal(first?.[1], `data on n1, ${state}`);
+    t.equal(first?.[1], `data on ${cluster.group.primary}, ${state}`);
     t.match(second?.[1], failover);
   });
 }

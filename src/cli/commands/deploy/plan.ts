@@ -116,7 +116,9 @@ export async function plan(session: Session, options: PlanOptions): Promise<void
 function formatPlan(view: WhatIfView, project: string | undefined): string {
   const changes = view.changes.length === 0 ? "" : describeChanges({ index: 0, ...view }, false);
   const isOwn = (each: ServiceEntry) => isInProject(project, each);
-  const none = view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
+  // Without a quorum, the line of a fenced volume says that its tasks stop.
+  const mayStop = view.undecided !== "" && (view.volumes ?? []).length > 0;
+  const none = mayStop || view.services.some(isOwn) ? "" : "no task would start, stop or move\n";
   const others = formatTaskMoves(view, (each) => !isOwn(each));
   const incomplete = view.isComplete
     ? ""
