@@ -11,10 +11,13 @@ import {
   rejected,
 } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
+import { groupOfVolume } from "../replication/groups.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { chooseClaimLease } from "../task-lease.ts";
 import { addLegacyTaskLocations } from "../volumes/legacy-locations.ts";
+import { findLocation } from "../volumes/storage.ts";
+import { storageOfTask } from "../volumes/storage-mounts.ts";
 import { volumesOfTask } from "../volumes/volume-uses.ts";
 import { applyRunChanges, countInterruptions, withAttemptCounted } from "./apply-jobs.ts";
 import { applyRolloutChange } from "./apply-rollout.ts";
@@ -57,7 +60,10 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
   for (const task of command.create) {
     if (tasks.has(task.id)) return rejected(state, "stale", `Task ${task.id} already exists.`);
     const others = siblings.getOrInsertComputed(task.service, remainingOf);
-    const problem = checkNewTask(task, state, others) ?? checkVolumeLocks(task, state);
+    const problem =
+      checkNewTask(task, state, others) ??
+      checkVolumeLocks(task, state) ??
+      checkPrimary(task, state);
     if (problem !== undefined) return rejected(state, "stale", problem);
     const claimLeaseMs = chooseClaimLease(state, task);
     tasks.set(task.id, {
@@ -155,4 +161,14 @@ function checkVolumeLocks(task: Task, state: ClusterState): string | undefined {
         volumesOfTask(state, task).some(({ volume }) => volumes.includes(volume))),
   );
   return lock && `A volume of ${task.service} is being ${lock.purpose}.`;
+}
+
+/** Rejects a task that was planned for a former primary, where it would wait forever. */
+function checkPrimary(task: Task, state: ClusterState): string | undefined {
+  if (state.volumeGroups === undefined) return undefined;
+  const moved = storageOfTask(state, task).find((mount) => {
+    const location = groupOfVolume(state, mount.name) && findLocation(state, mount, task.nodeId);
+    return location !== undefined && location.nodeId !== task.nodeId;
+  });
+  return moved && `The volume ${moved.name} of ${task.service} has moved.`;
 }

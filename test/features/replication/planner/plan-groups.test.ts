@@ -1,6 +1,6 @@
 import t from "tap";
 import { startGroupPlanner } from "../../../../src/features/replication/planner/group-planner.ts";
-import { Cell, silentLogger, taskId } from "../../../../src/lib/index.ts";
+import { Cell, silentLogger, taskId, taskId } from "../../../../src/lib/index.ts";
 import { storageStopReason } from "../../../../src/model/reasons/legacy/state.ts";
 import { rejected } from "../../../../src/model/state/apply-result.ts";
 import { desiredGroups } from "../../../../src/model/state/replication/desired-groups.ts";
@@ -8,6 +8,7 @@ import { isAncestor } from "../../../../src/model/state/replication/groups.ts";
 import { failoverProblem } from "../../../../src/scheduler/index.ts";
 import { plan } from "../../../../src/scheduler/plan.ts";
 import { VirtualClock } from "../../../agent/virtual-clock.ts";
+import { updateTasks } from "../../../builders.ts";
 import { database, n1, n2, n3, PlannedCluster, snapshot, writer } from "./planned-cluster.ts";
 
 const hour = 3_600_000;
@@ -250,4 +251,15 @@ t.test("a task stops when its pool is lost, also with manual failover", async (t
   t.notOk(isStopped());
   cluster.commit({ kind: "mark_storage", name: "data", nodeId: n1, isMissing: true });
   t.ok(isStopped());
+});
+
+t.test("a task that was planned before a move is rejected on the former primary", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.change({ kind: "begin", request: { kind: "move", to: n2 } });
+  cluster.step("stop");
+  cluster.commit(updateTasks({ stop: [{ id: writer.id, reason: "Locked." }] }));
+  cluster.step("promote", { node: n2, snapshot: snapshot(1, 3) });
+  cluster.change({ kind: "activate" });
+  const create = (nodeId: typeof n1) => updateTasks({ create: [{ ...writer, id: taskId("t2"), nodeId }] });
+  t.strictSame([n1, n2].map((node) => cluster.commit(create(node))), [false, true]);
 });
