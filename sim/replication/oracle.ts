@@ -17,6 +17,8 @@ export class ReplicationOracle {
   readonly #writtenAtMs = new Map<string, number>();
   /** The writes that were taken away, with the host that has to keep them. */
   readonly #diverged = new Map<string, PoolHost>();
+  /** The primary that the last failover has replaced, until the next start. */
+  #fenced: PoolHost | undefined;
   #lastOperation: OperationRequest["kind"] | undefined;
 
   constructor(context: StorageContext) {
@@ -28,6 +30,7 @@ export class ReplicationOracle {
   }
 
   checkStart(host: PoolHost, mount: Attachment, running: readonly Attachment[]): void {
+    this.#fenced = undefined;
     const volume = volumeOf(mount);
     const other = running.find(
       (each) => volumeOf(each) === volume && each.directory !== mount.directory,
@@ -42,6 +45,7 @@ export class ReplicationOracle {
 
   /** One transaction, on all volumes of a container. */
   write(host: PoolHost, mounts: readonly Attachment[]): void {
+    if (host === this.#fenced) this.#fail("one writer", "a primary writes after it was replaced");
     const value = String(this.#context.serial());
     this.#writtenAtMs.set(value, this.#context.now);
     for (const mount of mounts) {
@@ -57,6 +61,7 @@ export class ReplicationOracle {
     { former, maxLossMs }: { readonly former: PoolHost | undefined; readonly maxLossMs: number },
   ): void {
     this.#lastOperation = kind;
+    this.#fenced = kind === "failover" ? former : undefined;
     if (origin === undefined || kind === "move" || kind === "convert") return;
     for (const volume of origin.snapshot.volumes) {
       const [kept, before] = [

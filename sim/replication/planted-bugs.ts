@@ -12,8 +12,8 @@ export const plantedReplicationBugs: readonly PlantedStorageBug[] = [
     replace: "is fencing`, 0);",
   },
   {
-    name: "promotes a copy that a restore has superseded",
-    section: "current data",
+    name: "takes an abandoned snapshot for an ancestor",
+    section: "diverged data",
     seeds: 400,
     file: "model/state/replication/groups.ts",
     find: "return origin?.epoch === snapshot.epoch && snapshot.sequence <= origin.sequence;",

@@ -1,6 +1,6 @@
 import t from "tap";
 import { startGroupPlanner } from "../../../../src/features/replication/planner/group-planner.ts";
-import { Cell, silentLogger, taskId, taskId } from "../../../../src/lib/index.ts";
+import { Cell, silentLogger, taskId } from "../../../../src/lib/index.ts";
 import { storageStopReason } from "../../../../src/model/reasons/legacy/state.ts";
 import { rejected } from "../../../../src/model/state/apply-result.ts";
 import { desiredGroups } from "../../../../src/model/state/replication/desired-groups.ts";
@@ -260,6 +260,10 @@ t.test("a task that was planned before a move is rejected on the former primary"
   cluster.commit(updateTasks({ stop: [{ id: writer.id, reason: "Locked." }] }));
   cluster.step("promote", { node: n2, snapshot: snapshot(1, 3) });
   cluster.change({ kind: "activate" });
-  const create = (nodeId: typeof n1) => updateTasks({ create: [{ ...writer, id: taskId("t2"), nodeId }] });
-  t.strictSame([n1, n2].map((node) => cluster.commit(create(node))), [false, true]);
+  const create = (nodeId: typeof n1) =>
+    updateTasks({ create: [{ ...writer, id: taskId("t2"), nodeId }] });
+  t.strictSame(
+    [n1, n2].map((node) => cluster.commit(create(node))),
+    [false, true],
+  );
 });
