@@ -153,8 +153,9 @@ function stopMisplaced(draft: PlanDraft, key: ServiceKey): void {
     const node = view.node(task.nodeId);
     if (draft.isFull || node === undefined) continue;
     // A pool whose file was deleted still accepts writes, but no standby receives them.
-    const isUnreplicated = groupsOfTask(view.state, task).some(
-      (group) => group.standbys.length > 0 && isPrimaryLost(view.state, group),
+    // Only a task in a group reads the whole state. It joins one only before it starts.
+    const isUnreplicated = groupsOfTask(view.stateFor(key), task).some(
+      (group) => isPrimaryLost(view.state, group) && group.standbys.length > 0,
     );
     if (!isUnreplicated && !view.status(task)?.startFailures) continue;
     const isMisplaced =

@@ -88,7 +88,8 @@ async function problemWith(words: readonly string[]): Promise<string | undefined
     await idleProgram().parseAsync([...words], { from: "user" });
     return undefined;
   } catch (error) {
-    if (error instanceof CommanderError) return error.message;
+    if (error instanceof CommanderError)
+      return error.code === "commander.helpDisplayed" ? undefined : error.message;
     throw error;
   }
 }
