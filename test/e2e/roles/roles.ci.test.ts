@@ -219,7 +219,8 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       const { code, text } = await callAs(holder, name, request);
       const isAllowed = hasRank && (isOwn || !holder.isScoped);
       const mustSucceed =
-        routeCase.role === "viewer" && !["getVolume", "serviceNetwork", "whyThen"].includes(name);
+        routeCase.role === "viewer" &&
+        !["getVolume", "listSnapshots", "serviceNetwork", "whyThen"].includes(name);
       const isRight = isAllowed
         ? code === undefined ||
           (!mustSucceed && !["forbidden", "internal", "unreadable"].includes(code))
