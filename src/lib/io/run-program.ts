@@ -12,6 +12,9 @@ type Command = readonly string[];
 
 export type ProgramOptions = Partial<Abortable> & {
   readonly input?: AsyncIterable<Uint8Array>;
+  /** The program's whole environment. The default is `toolEnvironment()`. */
+  readonly env?: NodeJS.ProcessEnv;
+  readonly cwd?: string;
   readonly formatFailure?: (command: Command, stderr: string) => string;
 };
 
@@ -39,11 +42,11 @@ export async function* streamProgram(command: Command, options: ProgramOptions) 
 async function* streamPrefixed(
   prefix: Command,
   command: Command,
-  { signal, input, formatFailure = firstErrorLine }: ProgramOptions,
+  { signal, input, env = toolEnvironment(), cwd, formatFailure = firstErrorLine }: ProgramOptions,
 ): AsyncGenerator<Uint8Array> {
   signal?.throwIfAborted();
   const [program = "", ...args] = [...prefix, ...command];
-  const child = spawn(program, args, { env: toolEnvironment() });
+  const child = spawn(program, args, { env, cwd });
   await once(child, "spawn");
   const closed = once(child, "close");
   // A killed `btrfs scrub` would continue in the kernel.
