@@ -45,11 +45,8 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
   const replication = startReplication(context);
-  const { images, volumes, clusterBackup, workload, forKubernetes } = startWorkloadFeatures(
-    context,
-    events,
-    replication,
-  );
+  const { secrets, images, volumes, clusterBackup, workload, forKubernetes } =
+    startWorkloadFeatures(context, events, replication);
   const { agent, fence } = await startNodeAgent(context, {
     gate,
     prestart: workload.prestart,
@@ -96,6 +93,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     discoverOwners: volumes.discoverOwners,
     pools: replication.pools,
     attachBackup: clusterBackup.attach,
+    automationCredentials: secrets.automationCredentials,
     pinImage: images.pin,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
     forKubernetes,
@@ -164,5 +162,12 @@ function startWorkloadFeatures(
     },
     { handlers: bindHandlers(blobHandlers, context.content) },
   ]);
-  return { images, volumes, clusterBackup, workload, forKubernetes: { ...values, apiCertificate } };
+  return {
+    secrets,
+    images,
+    volumes,
+    clusterBackup,
+    workload,
+    forKubernetes: { ...values, apiCertificate },
+  };
 }

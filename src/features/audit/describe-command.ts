@@ -1,5 +1,7 @@
 import { assertNever, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { findPrivilegedSettings, formatSpecDiff } from "../../model/spec/index.ts";
+import type { AutomationName } from "../../model/state/automation/automation.ts";
+import { automationLabels, findAutomation } from "../../model/state/automation/records.ts";
 import {
   type AuditRecord,
   type ClusterState,
@@ -10,6 +12,7 @@ import {
   type Token,
 } from "../../model/state/index.ts";
 import type { ObjectName } from "../../model/state/objects/stored-object.ts";
+import { sameValue } from "../../model/state/same-value.ts";
 import { clusterObject, nodeObject, type StateTransition, serviceObject } from "../events/index.ts";
 
 /** Describes a committed command for the audit log: one record per object that it changed. */
@@ -114,6 +117,9 @@ function describeClusterCommand(
       ];
     case "name_cluster":
       return [createRecord("name", clusterObject, diffField("name", before.name, after.name))];
+    case "put_automation":
+    case "remove_automation":
+      return [describeAutomationChange({ before, after }, command.record)];
     case "update_cluster_backup": {
       const [was, is] = [before, after].map((each) => each.clusterBackup?.spec?.repository);
       return [
@@ -170,6 +176,25 @@ function describeClusterCommand(
     default:
       return assertNever(command);
   }
+}
+
+/** Names the changed settings without their values, since a hook's arguments may hold a secret. */
+function describeAutomationChange(
+  { before, after }: Pick<StateTransition, "before" | "after">,
+  { kind, name }: AutomationName,
+): AuditRecord {
+  const [was, is] = [before, after].map((state): Record<string, unknown> | undefined => {
+    const record = findAutomation(state, kind, name);
+    return record && { ...record.spec, credentials: record.credentials };
+  });
+  const object = {
+    kind: automationLabels[kind],
+    name,
+    ...(kind === "source" && { namespace: name }),
+  };
+  if (is === undefined) return createRecord("rm", object);
+  const changed = Object.keys({ ...was, ...is }).filter((key) => !sameValue(was?.[key], is[key]));
+  return createRecord(was ? "set" : "create", object, changed);
 }
 
 function createRecord(

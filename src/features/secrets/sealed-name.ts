@@ -1,6 +1,7 @@
 // The names to which encrypted data in the replicated state is bound.
 
 import { storedValueKinds } from "../../model/spec/storage/stored-value-spec.ts";
+import type { AutomationName } from "../../model/state/automation/automation.ts";
 import { type ClusterState, type Envelope, findStoredValue } from "../../model/state/index.ts";
 import type { ObjectName } from "../../model/state/objects/stored-object.ts";
 import { findValueSet, type ValueSet } from "../../model/state/secrets/value-sets.ts";
@@ -9,7 +10,13 @@ import { findValueSet, type ValueSet } from "../../model/state/secrets/value-set
  * `certificate` is the private key of a host name, and `https` covers the cluster-wide TLS keys.
  * `Secret` is an API object: the only kind that clients can read back.
  */
-export const sealedKinds = [...storedValueKinds, "certificate", "https", "Secret"] as const;
+export const sealedKinds = [
+  ...storedValueKinds,
+  "certificate",
+  "https",
+  "Secret",
+  "automation",
+] as const;
 
 /** An envelope opens only under the name that it was sealed with. */
 export type SealedName = { readonly kind: (typeof sealedKinds)[number]; readonly name: string };
@@ -18,6 +25,10 @@ export const certificateKey = (host: string): SealedName => ({ kind: "certificat
 export const authorityKey: SealedName = { kind: "https", name: "authority" };
 export const accountKey: SealedName = { kind: "https", name: "account" };
 export const ticketKey: SealedName = { kind: "https", name: "tickets" };
+
+export function automationKey({ kind, name }: AutomationName): SealedName {
+  return { kind: "automation", name: `${kind}/${name}` };
+}
 
 export function secretObjectKey({ namespace, name }: ObjectName): SealedName {
   return { kind: "Secret", name: `${namespace}/${name}` };
@@ -33,12 +44,13 @@ export function findSecretObject(state: ClusterState, sealed: SealedName): Value
 
 /**
  * Returns the envelopes that another node may request from a voter. Excludes the CA and ACME
- * account keys.
+ * account keys, and the credentials of automation records.
  */
 export function findShareableEnvelopes(
   state: ClusterState,
   { kind, name }: SealedName,
 ): readonly Envelope[] {
+  if (kind === "automation") return [];
   if (kind === "Secret") {
     // Only its key can be requested. The box may be in a blob.
     const key = findSecretObject(state, { kind, name })?.record.sealedKey;

@@ -9,6 +9,7 @@ import {
   type TaskTemplate,
 } from "../spec/index.ts";
 import type { Owners } from "./admission/resource.ts";
+import type { Automations } from "./automation/automation.ts";
 import type { ClusterBackup } from "./backups/cluster-backup.ts";
 import type { HttpsState } from "./https.ts";
 import type { JobRun } from "./job-run.ts";
@@ -201,6 +202,8 @@ export type ClusterState = {
   readonly volumeGroups?: VolumeGroups;
   /** Absent until an off-site backup of this state is configured or restored. */
   readonly clusterBackup?: ClusterBackup;
+  /** Git sources, admission policies, receivers and hooks. Absent if there are none. */
+  readonly automations?: Automations;
   /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */

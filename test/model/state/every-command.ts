@@ -89,6 +89,18 @@ const script: Script = {
       { change: { kind: "configure" } },
     ];
   },
+  put_automation: () => [
+    {
+      record: {
+        kind: "ageKey",
+        name: "cluster",
+        spec: {},
+        credentials: { key: "a2V5", box: "Ym94" },
+      },
+      expectedVersion: 0,
+    },
+  ],
+  remove_automation: () => [{ record: { kind: "ageKey", name: "cluster" } }],
   name_cluster: () => [{ name: "staging" }],
   put_token: () => [
     {

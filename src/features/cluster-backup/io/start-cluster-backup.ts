@@ -1,7 +1,7 @@
 // Starts the off-site backup of the cluster's state. Only a leader that has one to take loads it.
 
 import { handlerEntries } from "../../../api/server/handler.ts";
-import { filterChanges, startController } from "../../../lib/index.ts";
+import { runWhile } from "../../../lib/run-while.ts";
 import {
   clusterBackupWarnings,
   findBackupGap,
@@ -21,22 +21,16 @@ export function startClusterBackup(
 
   /** A backup is assembled from the responses of the other features' handlers. */
   function attach(handlers: object): void {
-    let running: AsyncDisposable | undefined;
-    const isNeeded = () =>
-      !running && isLeader.get() && state.get().clusterBackup?.spec !== undefined;
-    const reconcile = async () => {
-      if (!isNeeded()) return;
-      const { runClusterBackups } = await import("./back-up-cluster.ts");
-      const client = createLocalClient(new Map(handlerEntries(handlers)), content);
-      running = runClusterBackups({ ...deps, client, logger });
-    };
-    resources.defer(() => running?.[Symbol.asyncDispose]());
     resources.use(
-      startController({
-        watch: [filterChanges([state, isLeader], isNeeded)],
-        reconcile,
-        retryMaxMs: 60_000,
-        failureMessage: "cannot start the backup of the cluster's state",
+      runWhile({
+        name: "the backup of the cluster's state",
+        watch: [state, isLeader],
+        isNeeded: () => isLeader.get() && state.get().clusterBackup?.spec !== undefined,
+        start: async () => {
+          const { runClusterBackups } = await import("./back-up-cluster.ts");
+          const client = createLocalClient(new Map(handlerEntries(handlers)), content);
+          return runClusterBackups({ ...deps, client, logger });
+        },
         clock,
         logger,
       }),

@@ -31,6 +31,7 @@ import {
   withRewrittenPaths,
 } from "../index.ts";
 import { secretObjectKey } from "../sealed-name.ts";
+import { createAutomationCredentials } from "./automation-credentials.ts";
 import { GrantedKeys } from "./granted-keys.ts";
 import { KeyService } from "./key-service.ts";
 import { isInMemory, MemoryFiles } from "./memory-files.ts";
@@ -120,6 +121,7 @@ export function startSecrets(context: NodeContext) {
     prestart,
     handlers,
     keyService,
+    automationCredentials: createAutomationCredentials(keyService),
     resealSecret: (secret: ObjectName, key: string, publicKey: string) =>
       keyService.sealFor(Buffer.from(publicKey, "base64url"), secretObjectKey(secret), {
         key,

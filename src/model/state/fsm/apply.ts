@@ -11,6 +11,7 @@ import { checkProtection } from "../replication/protection-rules.ts";
 import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
+import { putAutomation, removeAutomation } from "./apply-automations.ts";
 import { markVolume, reconcileClaims } from "./apply-claims.ts";
 import { updateClusterBackup } from "./apply-cluster-backup.ts";
 import { putHosts, putHttps } from "./apply-https.ts";
@@ -84,6 +85,10 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return accepted({ ...state, maxVoters: command.maxVoters });
     case "name_cluster":
       return accepted({ ...state, name: command.name });
+    case "put_automation":
+      return putAutomation(state, command);
+    case "remove_automation":
+      return removeAutomation(state, command);
     case "update_cluster_backup":
       return updateClusterBackup(state, command);
     case "note_deed":

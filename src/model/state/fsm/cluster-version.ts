@@ -174,6 +174,11 @@ const versionGates: readonly {
     name: "An off-site backup of the cluster",
     appliesTo: ({ kind }) => kind === "update_cluster_backup",
   },
+  {
+    rules: storageMinVersion,
+    name: "A source, policy, receiver or hook",
+    appliesTo: ({ kind }) => kind === "put_automation" || kind === "remove_automation",
+  },
   { rules: rolesMinVersion, name: "The audit log", appliesTo: ({ kind }) => kind === "note_deed" },
   {
     rules: rolesMinVersion,

@@ -6,6 +6,7 @@ import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
 import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts";
 import type { TokenAuthority } from "../authority.ts";
+import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { httpsCommandSchemas } from "../https.ts";
 import { validateAddressRange } from "../network/address-range.ts";
@@ -267,6 +268,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...schedulingCommandSchemas,
   ...storageCommandSchemas,
   clusterBackupCommandSchema,
+  ...automationCommandSchemas,
   ...groupCommandSchemas,
   auditCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),

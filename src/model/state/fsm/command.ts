@@ -3,6 +3,7 @@ import type { ErrorFields } from "../../reasons/codes.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import type { OwnerCommand } from "../admission/owner-commands.ts";
 import type { AuditCommand } from "../audit-record.ts";
+import type { AutomationCommand } from "../automation/automation.ts";
 import type { ClusterBackupCommand } from "../backups/cluster-backup.ts";
 import type {
   ClusterNode,
@@ -159,6 +160,7 @@ export type Command =
   | ObjectCommand
   | SchedulingCommand
   | StorageCommand
+  | AutomationCommand
   | ClusterBackupCommand
   | GroupCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */

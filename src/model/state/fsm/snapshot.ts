@@ -45,6 +45,7 @@ type StoredState = {
   readonly storage?: Entries<StorageRecords>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
   readonly volumeGroups?: readonly VolumeGroup[];
+  readonly automations?: ClusterState["automations"];
   readonly clusterBackup?: ClusterState["clusterBackup"];
   /** Absent if no namespace has a quota. */
   readonly quotas?: Entries<ClusterState["quotas"]>;
@@ -79,6 +80,7 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.storage && { storage: [...state.storage] }),
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
     ...(state.volumeGroups && { volumeGroups: [...state.volumeGroups.values()] }),
+    ...(state.automations && { automations: state.automations }),
     ...(state.clusterBackup && { clusterBackup: state.clusterBackup }),
     ...(state.quotas.size === 0 ? {} : { quotas: [...state.quotas] }),
     ...(state.addresses && {
@@ -130,6 +132,7 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.volumeGroups && {
       volumeGroups: persistentMap(stored.volumeGroups.map((each) => [each.id, each])),
     }),
+    ...(stored.automations && { automations: stored.automations }),
     ...(stored.clusterBackup && { clusterBackup: stored.clusterBackup }),
     quotas: new Map(stored.quotas ?? []),
     ...(rules === clusterVersionOf({}) ? {} : { rules }),

@@ -1,0 +1,16 @@
+import { formatBytes } from "../units.ts";
+
+/** Reads a response to its end. @throws as soon as it is too long, which closes the stream. */
+export async function readTextBounded(
+  stream: AsyncIterable<Uint8Array>,
+  maxBytes = 2 ** 20,
+): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of stream) {
+    length += chunk.length;
+    if (length > maxBytes) throw new Error(`the response exceeds ${formatBytes(maxBytes)}`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}

@@ -1,0 +1,3 @@
+import { z } from "zod";
+
+export const heartbeatSchemas = { spec: z.strictObject({}), status: z.object({}) };

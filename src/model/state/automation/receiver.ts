@@ -1,0 +1,3 @@
+import { z } from "zod";
+
+export const receiverSchemas = { spec: z.strictObject({}), status: z.object({}) };

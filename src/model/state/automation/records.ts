@@ -1,0 +1,52 @@
+// Finds automation records, and builds the commands that update them.
+
+import type {
+  Automation,
+  AutomationCommand,
+  AutomationContent,
+  AutomationKind,
+  AutomationName,
+  Automations,
+} from "./automation.ts";
+
+type WithAutomations = { readonly automations?: Automations };
+
+const none = [] as const;
+
+export const automationLabels: Readonly<Record<AutomationKind, string>> = {
+  ageKey: "age key",
+  heartbeat: "heartbeat",
+  nodeHook: "node hook",
+  policy: "policy",
+  receiver: "receiver",
+  source: "source",
+};
+
+export function describeAutomation({ kind, name }: AutomationName): string {
+  return `${automationLabels[kind]} ${name}`;
+}
+
+/** Keeps its identity until a record of that kind changes. */
+export function automationsOf<Kind extends AutomationKind>(
+  { automations }: WithAutomations,
+  kind: Kind,
+): readonly Automation<Kind>[] {
+  return automations?.[kind] ?? none;
+}
+
+export function findAutomation<Kind extends AutomationKind>(
+  state: WithAutomations,
+  kind: Kind,
+  name: string,
+): Automation<Kind> | undefined {
+  return automationsOf(state, kind).find((each) => each.name === name);
+}
+
+/** The command is rejected as `stale` if the record has since been changed or removed. */
+export function toUpdateCommand<Kind extends AutomationKind>(
+  { kind, name, spec, version }: Automation<Kind>,
+  change: Partial<Pick<Automation<NoInfer<Kind>>, "spec" | "status">>,
+): AutomationCommand {
+  const record = { kind, name, spec, ...change } as AutomationContent;
+  return { kind: "put_automation", record, expectedVersion: version };
+}
