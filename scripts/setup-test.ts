@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/index.ts";
 import { backupToolsPrefix, findMissingBackupPackages } from "./backup-tools.ts";
+import { deliveryToolsPrefix, findMissingDeliveryPackages } from "./delivery-tools.ts";
 import { engineDirectory } from "./engines/engines.ts";
 import { unpackEngine } from "./engines/unpack.ts";
 import { findMissingKubePackages, installCondaPackages } from "./kubernetes/tools.ts";
@@ -62,7 +63,8 @@ try {
   const isFull = tier === "full" || tier === "long";
   const kubernetes = isFull ? findMissingKubePackages() : [];
   const backups = isFull ? findMissingBackupPackages() : [];
-  const conda = [...kubernetes, ...backups];
+  const delivery = isFull ? findMissingDeliveryPackages() : [];
+  const conda = [...kubernetes, ...backups, ...delivery];
   if (conda.length > 0)
     console.log(`conda-forge packages to install with micromamba: ${conda.join(" ")}`);
   if (values.yes) {
@@ -70,6 +72,7 @@ try {
     for (const engine of engines) await unpackEngine(engine);
     if (kubernetes.length > 0) await installCondaPackages(kubernetes);
     if (backups.length > 0) await installCondaPackages(backups, backupToolsPrefix);
+    if (delivery.length > 0) await installCondaPackages(delivery, deliveryToolsPrefix);
   } else if (missing.length + engines.length + conda.length > 0) {
     console.log("To install them, run this again as root with `-- --yes`.");
   }
