@@ -104,6 +104,23 @@ export class ClusterObserver {
     return list.filter(({ desired }) => desired === "running");
   }
 
+  /**
+   * Whether every daemon sees all nodes ready and the same `count` running tasks, and the engines run
+   * exactly those. A count of containers alone is also right just before a replacement starts.
+   */
+  async hasSettled(count: number): Promise<boolean> {
+    const areReady = await Promise.all(this.#numbers.map((from) => this.seesAllReady(from)));
+    const containers = this.allContainers();
+    const views = await Promise.all(this.#numbers.map((from) => this.tasks(from)));
+    const isRunning = ({ status, containerId }: TaskView) =>
+      status === "running" && containers.includes(containerId ?? "");
+    return (
+      areReady.every(Boolean) &&
+      containers.length === count &&
+      views.every((tasks) => tasks.length === count && tasks.every(isRunning))
+    );
+  }
+
   /** The running task containers by host, according to the engines: the ground truth. */
   containers(on: readonly number[] = this.#numbers): ReadonlyMap<number, readonly string[]> {
     const filter = ["--no-trunc", "--filter", "label=skein.task"];

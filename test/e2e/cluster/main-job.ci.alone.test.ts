@@ -237,7 +237,7 @@ services:
       await hosts.start(victim);
       hosts.startDaemon(victim);
       await watch.until("it is back", 30_000, () => watch.seesAllReady(1));
-      await watch.until("exactly three", 10_000, () => watch.allContainers().length === 3);
+      await watch.until("exactly three", 30_000, () => watch.hasSettled(3));
       await sleep(2_000);
       t.equal(watch.allContainers().length, 3, "the count is stable");
     },
@@ -259,12 +259,9 @@ services:
     t.comment(`accepted after ${Math.round(tookMs)} ms`);
     t.ok(tookMs < allowedMs(5_000));
     hosts.startDaemon(old);
-    await watch.until(
-      "four, all ready",
-      40_000,
-      async () => (await watch.seesAllReady(other)) && watch.allContainers().length === 4,
-    );
+    await watch.until("four, all ready", 40_000, () => watch.hasSettled(4));
     t.match(await hosts.skein(other, "scale", "web=3"), { status: 0 });
+    await watch.until("three", 30_000, () => watch.hasSettled(3));
   });
 
   await t.test("[A7] 8. all daemons killed at once: no acknowledged change is lost", async (t) => {
@@ -343,7 +340,7 @@ services:
       hosts.heal(3);
       await watch.until("healed", 30_000, () => watch.seesAllReady(3));
       matchWhole(t, await hosts.skeinJson<ServiceView[]>(1, "ls"), [{ desired: 3 }]);
-      await watch.until("exactly three again", 30_000, () => watch.allContainers().length === 3);
+      await watch.until("exactly three again", 30_000, () => watch.hasSettled(3));
     },
   );
 
