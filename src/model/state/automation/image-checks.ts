@@ -1,6 +1,7 @@
 // The parts of a policy record that concern signatures and scanning.
 
 import { z } from "zod";
+import { hookSchema } from "./hook.ts";
 
 const text = z.string().min(1).max(4_096);
 
@@ -23,10 +24,7 @@ const signatureSchema = z
   .refine(({ keys, identities }) => keys.length + identities.length > 0, "needs a key or identity");
 
 const scannerSchema = z.strictObject({
-  hook: z.discriminatedUnion("kind", [
-    z.strictObject({ kind: z.literal("command"), argv: z.array(text).min(1) }),
-    z.strictObject({ kind: z.literal("http"), url: z.url({ protocol: /^https?$/ }) }),
-  ]),
+  hook: hookSchema,
   timeoutMs: z.int().min(1_000).max(3_600_000).optional(),
   /** The verdict depends on the spec, so it is cached by digest and spec. */
   readsSpec: z.literal(true).optional(),
@@ -42,11 +40,9 @@ export const imageChecksSchema = z.strictObject({
 export const defaultScanTimeoutMs = 300_000;
 export const defaultRescanMs = 86_400_000;
 
-export const imageCheckKinds = ["signature", "scanner"] as const;
-
 /** A check that an image did not pass. `unavailable` means that there is no verdict. */
 const findingSchema = z.strictObject({
-  check: z.enum(imageCheckKinds),
+  check: z.enum(["signature", "scanner"]),
   outcome: z.enum(["denied", "unavailable"]),
   image: z.string(),
   /** A clause, which may quote the program's output. */
@@ -57,11 +53,13 @@ const findingSchema = z.strictObject({
 
 /** The status of a policy record, which the leader's rescans write. */
 export const scanStatusSchema = z.strictObject({
-  /** When the last complete rescan began. */
+  /** When a check last changed the status. */
   scannedAtMs: z.number(),
-  /** The ids of the checks that deployed images have passed, most recent first. */
-  passed: z.array(z.string()),
-  findings: z.array(findingSchema.extend({ id: z.string(), namespace: z.string() })),
+  /** The id and time of each check that a deployed or recently deployed image has passed. */
+  passed: z.array(z.tuple([z.string(), z.number()])),
+  findings: z.array(
+    findingSchema.extend({ id: z.string(), namespace: z.string(), services: z.array(z.string()) }),
+  ),
 });
 
 export type ImageChecks = z.infer<typeof imageChecksSchema>;
