@@ -171,8 +171,13 @@ function describeClusterCommand(
     case "raise_rules":
     case "admit_node":
     case "autoscale_service":
-    case "update_tasks":
       return [];
+    case "update_tasks":
+      return command.create
+        .filter(({ isMove }) => isMove)
+        .map(({ service, replaces }) =>
+          createRecord("rebalance", serviceObject(service), [`task ${replaces}`]),
+        );
     default:
       return assertNever(command);
   }

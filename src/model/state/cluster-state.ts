@@ -36,6 +36,8 @@ export type ClusterNode = {
   readonly eligibility: "active" | "drain";
   /** It keeps its tasks, but gets no new ones except those of global services. */
   readonly isCordoned?: true;
+  /** The node hook's request whose token it joined with. Only such nodes are removed when idle. */
+  readonly requestId?: string;
   readonly admittedAtMs: number;
 };
 

@@ -46,6 +46,8 @@ export type Task = {
   readonly placement?: string;
   /** The task that this one replaces. Both may run until this one serves. */
   readonly replaces?: TaskId;
+  /** It was created by a rebalance, so the task that it replaces could also stay. */
+  readonly isMove?: true;
   /** The job run that it belongs to. Absent in long-running services. */
   readonly run?: number;
   /**

@@ -153,6 +153,7 @@ async function announceChange(options: AnnounceOptions): Promise<void> {
     const before = state.get().nodes.get(self);
     const current = await buildNodeRecord(options, before);
     const effective = {
+      ...before,
       ...current,
       labels: effectiveLabels(current.labels, current.assignedLabels),
     };

@@ -14,9 +14,10 @@ import {
   type Task,
   tasksByService,
 } from "../../model/state/index.ts";
+import { findUndecidedMove } from "../../model/state/scheduling/moves.ts";
 
 /**
- * Lists the new tasks of rollouts in progress that this node has not seen serving. The leader
+ * Lists the new tasks of rollouts and moves that this node has not seen serving. The leader
  * relies on a new task only once no node awaits it.
  */
 export function listAwaitedTasks(
@@ -64,6 +65,8 @@ const withMixedRevisions = filterIndex<ServiceKey, readonly Task[]>(
 );
 
 function* listNewRolloutTasks(state: ClusterState): Generator<Task> {
+  const move = findUndecidedMove(state);
+  if (move) yield move.successor;
   for (const [key, tasks] of withMixedRevisions(tasksByService(state))) {
     const revision = state.services.get(key)?.revision;
     yield* tasks.filter((task) => isReplica(task) && task.revision === revision);

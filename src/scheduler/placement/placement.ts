@@ -97,6 +97,17 @@ function chooseNode(
   return { kind: "placed", nodeId: best.node.node.id, why };
 }
 
+/** Whether a node ranks higher than another by more than the last tie-breaker. */
+export function ranksHigher(
+  view: SchedulerView,
+  usages: NodeUsages,
+  request: PlacementRequest,
+  [node, other]: readonly [NodeInfo, NodeInfo],
+): boolean {
+  const rankNode = createRanker(view, usages, request);
+  return compareRanks(rankNode(node).slice(0, -1), rankNode(other)) < 0;
+}
+
 /** Formats the load by which a node is ranked. */
 export function describeLoad(
   usages: NodeUsages,

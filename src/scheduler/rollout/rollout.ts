@@ -20,6 +20,7 @@ import { isUpToDate } from "../scheduler-view.ts";
 import type { SlotState } from "../slots.ts";
 import { wasStoppedFirst } from "../stop-reasons.ts";
 import { canaryQuota } from "./canary.ts";
+import { advanceMove, findMove } from "./move.ts";
 import {
   canTakeOver,
   createUpdateMonitor,
@@ -159,6 +160,8 @@ export function stopRedundantTasks(
   slotState: SlotState,
   monitor: UpdateMonitor,
 ): SlotState {
+  const move = findMove(slotState);
+  if (move) return { ...slotState, staying: [advanceMove(draft, service, move)] };
   const { view } = draft;
   const isPaused = service.rollout === "paused";
   const [kept, ...duplicates] = slotState.staying.toSorted(

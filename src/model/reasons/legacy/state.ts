@@ -23,6 +23,13 @@ export const stopPrefixes = {
 
 export const storageStopReason = "Its data is not on its node.";
 
+/** Why the new task of a move is stopped. */
+export const moveStopReasons = {
+  failing: "The move was cancelled: the new task is unhealthy or keeps exiting.",
+  late: "The move was cancelled: the new task did not become ready in time.",
+  full: "The move was cancelled: the new task no longer fits on its node.",
+} as const;
+
 export const volumesLeftSuffix = " Its volumes wait on its node.";
 
 type StopCode = keyof typeof stopPrefixes;
@@ -73,6 +80,7 @@ const routine = [
   /^(?:(?:Deleted|Evicted) on request|Its node (?:became unavailable during a rollout|was down for too long))$/,
   /^The (?:job is suspended|run (?:was deleted|exceeded its deadline of [\w .]+))$/,
   /^Its data is not on its node$/,
+  /^(?:Rebalanced|The move was cancelled: the new task [a-z ]+)$/,
   /^Scaled down to \d+ replicas?$/,
   /^(?:Another task does the same work|The task on \S+ has done its work)$/,
   /^Run \d+ (?:of the job (?:has succeeded|has failed|is over)|was still going on|took its place)$/,

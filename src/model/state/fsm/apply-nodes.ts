@@ -3,6 +3,7 @@
 import type { NodeId } from "../../../lib/index.ts";
 import { editMap, withEntry } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import { findNodeHook, findRecordedData, nodeHookName } from "../automation/added-nodes.ts";
 import {
   type ClusterNode,
   type ClusterState,
@@ -16,6 +17,7 @@ import {
 import { tasksOnNode } from "../task-indexes.ts";
 import { removeLegacyLocations } from "../volumes/legacy-locations.ts";
 import { withoutStorageOn } from "../volumes/storage-changes.ts";
+import { putAutomation } from "./apply-automations.ts";
 import { recordPlainHosts } from "./apply-https.ts";
 import { countInterruptions } from "./apply-jobs.ts";
 import { clusterVersionOf, httpsMinVersion } from "./cluster-version.ts";
@@ -63,7 +65,9 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
     );
   }
   const existing = state.nodes.get(node.id);
-  const merged: ClusterNode = existing === undefined ? node : mergeRejoinedNode(node, existing);
+  const isRequested = tokenId !== undefined && tokenId === findNodeHook(state)?.status?.request?.id;
+  const joining = isRequested ? { ...node, requestId: tokenId } : node;
+  const merged: ClusterNode = existing === undefined ? joining : mergeRejoinedNode(node, existing);
   const nodes = withEntry(state.nodes, node.id, merged);
   if (tokenId === undefined) {
     return existing === undefined
@@ -87,8 +91,14 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
  * Merges a rejoining node: keeps the cluster's settings for it, and takes the rest from its daemon.
  */
 function mergeRejoinedNode(node: ClusterNode, existing: ClusterNode): ClusterNode {
-  const { eligibility, admittedAtMs, isCordoned } = existing;
-  const merged = { ...node, eligibility, admittedAtMs, ...(isCordoned && { isCordoned }) };
+  const { eligibility, admittedAtMs, isCordoned, requestId } = existing;
+  const merged = {
+    ...node,
+    eligibility,
+    admittedAtMs,
+    ...(isCordoned && { isCordoned }),
+    ...(requestId && { requestId }),
+  };
   if (existing.assignedLabels === undefined) return merged;
   // Drop the removal markers of labels that the daemon no longer sets.
   const kept = Object.entries(existing.assignedLabels).filter(
@@ -176,7 +186,22 @@ export function removeNode(state: ClusterState, command: CommandOf<"remove_node"
       `Cannot remove node ${node.name}: it has been assigned tasks. Try again.`,
     );
   }
-  return accepted(withoutNodes(state, [nodeId]));
+  return command.releasesHost ? releaseNode(state, node) : accepted(withoutNodes(state, [nodeId]));
+}
+
+/** One entry removes the node and queues its `node-idle`, so neither happens without the other. */
+function releaseNode(state: ClusterState, node: ClusterNode): ApplyResult {
+  const { id, name, address, requestId } = node;
+  const hook = findNodeHook(state);
+  const { draining, released = [], ...rest } = hook?.status ?? {};
+  const isDrained = draining?.nodeId === id && node.eligibility === "drain" && !node.isCordoned;
+  if (!hook || !requestId || !isDrained || findRecordedData(state, id) !== undefined)
+    return rejected(state, "stale", `Node ${name} is no longer idle.`);
+  const status = { ...rest, released: [...released, { requestId, node: { id, name, address } }] };
+  return putAutomation(withoutNodes(state, [id]), {
+    kind: "put_automation",
+    record: { ...nodeHookName, spec: hook.spec, status },
+  });
 }
 
 export function recover(state: ClusterState, { lost }: CommandOf<"recover">): ApplyResult {

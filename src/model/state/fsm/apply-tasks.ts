@@ -12,6 +12,7 @@ import {
 } from "../apply-result.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { groupOfVolume } from "../replication/groups.ts";
+import { findUndecidedMove } from "../scheduling/moves.ts";
 import type { Task } from "../task.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { chooseClaimLease } from "../task-lease.ts";
@@ -62,6 +63,7 @@ export function updateTasks(state: ClusterState, command: CommandOf<"update_task
     const others = siblings.getOrInsertComputed(task.service, remainingOf);
     const problem =
       checkNewTask(task, state, others) ??
+      checkMove(task, state) ??
       checkVolumeLocks(task, state) ??
       checkPrimary(task, state);
     if (problem !== undefined) return rejected(state, "stale", problem);
@@ -171,4 +173,13 @@ function checkPrimary(task: Task, state: ClusterState): string | undefined {
     return location !== undefined && location.nodeId !== task.nodeId;
   });
   return moved && `The volume ${moved.name} of ${task.service} has moved.`;
+}
+
+/** Allows one move at a time, however many clients rebalance. */
+function checkMove({ isMove, replaces, service }: Task, state: ClusterState): string | undefined {
+  if (!isMove) return undefined;
+  if (findUndecidedMove(state)) return "Another task is being moved. Try again.";
+  const original = replaces && state.tasks.get(replaces);
+  if (original?.desired === "running") return undefined;
+  return `The task of ${service} was stopped before it could be moved. Try again.`;
 }

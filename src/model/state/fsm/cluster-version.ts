@@ -206,6 +206,17 @@ const versionGates: readonly {
     appliesTo: ({ kind }) => kind === "stop_task" || kind === "delete_run",
   },
   {
+    rules: storageMinVersion,
+    name: "Rebalancing",
+    appliesTo: (command) =>
+      command.kind === "update_tasks" && command.create.some(({ isMove }) => isMove),
+  },
+  {
+    rules: storageMinVersion,
+    name: "Removing an idle node",
+    appliesTo: (command) => command.kind === "remove_node" && command.releasesHost === true,
+  },
+  {
     rules: objectsMinVersion,
     name: "The progress of a Kubernetes workload",
     appliesTo: (command) =>

@@ -62,6 +62,7 @@ const taskSchema = z.object({
   createdAtMs: z.number(),
   placement: z.string().max(1_000).optional(),
   replaces: taskIdSchema.optional(),
+  isMove: z.literal(true).optional(),
   run: z.number().int().positive().optional(),
 });
 
@@ -138,6 +139,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     kind: z.literal("remove_node"),
     nodeId: nodeIdSchema,
     onlyIfUnused: z.boolean().optional(),
+    releasesHost: z.literal(true).optional(),
   }),
   z.object({
     kind: z.literal("label_node"),

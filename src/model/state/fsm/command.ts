@@ -67,6 +67,8 @@ export type Command =
       readonly nodeId: NodeId;
       /** Rejects the command if the node has tasks to run. By default they are removed with it. */
       readonly onlyIfUnused?: boolean;
+      /** Queues `node-idle` for the node hook, which must have drained the node. */
+      readonly releasesHost?: true;
     }
   /** Changes a node's assigned labels. Null removes a label. */
   | {
