@@ -100,7 +100,10 @@ export class OwnershipChecker {
     for (const { namespace, ingress } of command.specs) {
       for (const { host } of ingress) {
         const holders = this.#holders.getOrInsert(host, new Set([namespace]));
-        if (authority?.tokenId === namespace && !holders.has(namespace)) {
+        if (
+          (authority && "tokenId" in authority ? authority.tokenId : undefined) === namespace &&
+          !holders.has(namespace)
+        ) {
           this.#cluster.reportViolation(
             `the token for ${namespace} took ${host} from ${[...holders].join()}`,
           );

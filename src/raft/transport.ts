@@ -25,7 +25,7 @@ export interface RaftTransport {
 /** The state machine that applies committed entries. All methods are synchronous. */
 export interface RaftStateMachine {
   /** Called in order and at most once per index. Must not throw for bad input. */
-  apply(entry: { readonly index: number; readonly data: Uint8Array }): void;
+  apply(entry: { readonly index: number; readonly term?: number; readonly data: Uint8Array }): void;
   snapshot(): Uint8Array;
   restore(snapshot: Uint8Array, index: number): void;
   /** Validates a received snapshot before it is stored. Throws if `restore` would. */

@@ -32,6 +32,7 @@ export function historyView(
       index: record.index,
       by: "cause" in record ? record.cause : "submitted",
       ...("source" in record && { source: record.source }),
+      ...("commit" in record && { commit: record.commit }),
       image: template?.image ?? "",
       changes: fields.map(formatFieldChange),
       fields,

@@ -27,7 +27,8 @@ export function deriveAuditEvents(
   if (command.kind === "note_deed") return [noteToAuditEvent(command, { by: "log", index })];
   // A daemon that predates the audit log sends only the token.
   const actor: Actor | undefined =
-    entry.asker ?? (authority && { node: "", tokenId: authority.tokenId });
+    entry.asker ??
+    (authority && "tokenId" in authority ? { node: "", tokenId: authority.tokenId } : undefined);
   if (actor === undefined) return [];
   return describeCommandForAudit({ before, after, command }).map((record, sequence) =>
     toEvent(truncateAuditRecord(record), { by: "log", index, sequence, timeMs, asker: actor }),

@@ -2,13 +2,13 @@ import { type ClusterEvent, type EventSelection, matchesEventSelection } from ".
 
 /** A filter for audit records. `reasons` holds actions. An empty list matches everything. */
 export type AuditSelection = EventSelection & {
-  /** Token ids or names, client addresses, or `local`. */
+  /** Token ids or names, client addresses, `source` or `local`. */
   readonly actors: readonly string[];
 };
 
 export function isSelectedRecord(record: ClusterEvent, selection: AuditSelection): boolean {
   if (!matchesEventSelection(record, selection)) return false;
-  const { tokenId = "local", tokenName, from } = record.asker ?? {};
+  const { source, tokenId = source ? "source" : "local", tokenName, from } = record.asker ?? {};
   const { actors } = selection;
   return actors.length === 0 || actors.some((each) => [tokenId, tokenName, from].includes(each));
 }

@@ -13,6 +13,8 @@ export type Backend = Pick<
   /** Resolves once this node has applied every entry that was committed before the call. */
   barrier(options: Abortable): Promise<unknown>;
   encode(document: KubeObject): string;
+  /** Receives the state that a command of a dry run would lead to. */
+  onDryRun?(state: View["state"]): void;
   newUid(): string;
   readonly recordAudit: RecordAudit;
 };

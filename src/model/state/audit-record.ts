@@ -17,6 +17,8 @@ export const actorSchema = z.object({
   /** Absent for a request over the local socket. */
   tokenId: name.optional(),
   tokenName: name.optional(),
+  /** Set instead of a token for the sync of a Git source. */
+  source: z.object({ name, commit: name }).optional(),
   /** The client's IP address. Absent if the proxy did not pass it on. */
   from: name.optional(),
   /** For a queued change, the wall-clock time at which it was requested. */

@@ -12,6 +12,15 @@ export type TokenAuthority = {
   readonly nowMs: number;
 };
 
+/** The sync of a Git source on whose behalf a command is submitted. */
+export type SourceAuthority = {
+  readonly name: string;
+  readonly commit: string;
+  /** The generation of the source's record, and the leader's term, when the sync began. */
+  readonly generation: number;
+  readonly term: number;
+};
+
 /** Client roles in ascending order. Each includes the permissions of those before it. */
 export const roles = ["viewer", "deploy", "admin"] as const;
 
@@ -23,6 +32,21 @@ export function grantOf(token: Token | undefined): Grant | undefined {
   if (token === undefined || token.role === "node") return undefined;
   const { role, namespaces } = token;
   return { role, ...(namespaces && { namespaces }) };
+}
+
+/** A source has the rights of a deploy token for the namespace that it is named after. */
+export function grantOfSource({ name }: SourceAuthority): Grant {
+  return { role: "deploy", namespaces: [name] };
+}
+
+export function formatSourceAuthor({ name, commit, generation, term }: SourceAuthority): string {
+  return `source ${name} ${commit} ${generation} ${term}`;
+}
+
+export function parseSourceAuthor(author: string): SourceAuthority | undefined {
+  const [kind, name = "", commit = "", generation, term] = author.split(" ");
+  if (kind !== "source") return undefined;
+  return { name, commit, generation: Number(generation), term: Number(term) };
 }
 
 const tokenAuthor = "token ";
@@ -42,7 +66,7 @@ export function parseAuthorToken(author: string): string | undefined {
 
 /** The origin of a request, as known to the node that received it. */
 export type ActorOrigin = {
-  /** See {@link formatAuthor}. */
+  /** See {@link formatAuthor} and {@link formatSourceAuthor}. */
   readonly author: string;
   /** The client's IP address, if the request came over the network. */
   readonly from?: string | undefined;
@@ -61,8 +85,10 @@ export function resolveActor(
   const { self, author, from, queuedAtMs } = origin;
   const tokenId = parseAuthorToken(author);
   const tokenName = state.tokens.get(tokenId ?? "")?.name;
+  const source = parseSourceAuthor(author);
   return {
     node: nodeName(state, self),
+    ...(source && { source: { name: source.name, commit: source.commit } }),
     ...(tokenId !== undefined && { tokenId }),
     ...(tokenName !== undefined && { tokenName }),
     ...(from !== undefined && { from }),

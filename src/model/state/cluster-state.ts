@@ -57,6 +57,8 @@ export type RevisionRecord = {
   readonly cause: "submitted" | "restart" | "rollback" | "failed";
   /** The revision that a rollback restored. */
   readonly source?: number;
+  /** The commit from which the namespace's Git source deployed it. */
+  readonly commit?: string;
   /** The rollout failed, so the revision is never a default rollback target. */
   readonly hasFailed?: true;
   /** The revision was superseded before it had a task, so it is never a default rollback target. */

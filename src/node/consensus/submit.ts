@@ -1,4 +1,5 @@
-import { admitToken } from "../../model/state/admission/admit.ts";
+import { admitAuthor } from "../../model/state/admission/admit.ts";
+import { parseSourceAuthor } from "../../model/state/authority.ts";
 import { clusterVersionOf, storageMinVersion } from "../../model/state/fsm/cluster-version.ts";
 import {
   type CommandLog,
@@ -29,10 +30,11 @@ export function createSubmit(
     const tokenId = parseAuthorToken(author);
     // A queued change may be in the log already. Only the state machine can tell, so it decides.
     const isReplay = queuedAtMs !== undefined && clusterVersionOf(facts.state) >= storageMinVersion;
-    const denial = isReplay ? undefined : admitToken(tokenId, command, facts);
+    const denial = isReplay ? undefined : admitAuthor(author, command, facts);
     if (denial !== undefined)
       return { kind: "rejected", code: denial.code, message: denial.message };
-    const authority = tokenId === undefined ? undefined : { tokenId, nowMs: tokenNow(tokenId) };
+    const authority =
+      tokenId === undefined ? parseSourceAuthor(author) : { tokenId, nowMs: tokenNow(tokenId) };
     const origin = { self, author, from, queuedAtMs };
     const actor = author === "" ? undefined : resolveActor(facts.state, origin);
     return await store.submit(log, command, {

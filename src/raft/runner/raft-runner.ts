@@ -661,7 +661,7 @@ class Runner implements RaftRunner {
       if (this.#applied.indexOf(id) === undefined) {
         const { stateMachine, clock } = this.#options;
         const startedAtMs = clock.monotonic();
-        stateMachine.apply({ index, data: proposal.data });
+        stateMachine.apply({ index, term: entry.term, data: proposal.data });
         this.#applyMsSinceSnapshot += clock.monotonic() - startedAtMs;
         this.#applied.add(id, index);
       }

@@ -117,7 +117,12 @@ for (const [file, expected] of Object.entries(expectedRejections)) {
       const { state: next, outcome } =
         entry === undefined
           ? applyUnreadable(state, index)
-          : applyAuthorized(entry.authority, state, index, entry.command);
+          : applyAuthorized(
+              entry.authority && "tokenId" in entry.authority ? entry.authority : undefined,
+              state,
+              index,
+              entry.command,
+            );
       state = next;
       if (outcome.kind === "accepted") continue;
       rejections[outcome.code] = [...(rejections[outcome.code] ?? []), index];

@@ -7,10 +7,12 @@ import type { RouteContracts } from "../route-contract.ts";
 
 const time = z.string();
 
-/** The actor behind a change. Without a token, it is a user of the local socket of `node`. */
+/** The actor behind a change. Without a token or source, it uses the local socket of `node`. */
 export const actorViewSchema = z.object({
   tokenId: z.string().nullable(),
   tokenName: z.string().nullable(),
+  /** The Git source that made the change, and the commit that it synced. */
+  source: z.object({ name: z.string(), commit: z.string() }).optional(),
   /** The client's IP address; null on the local socket, and behind a proxy of version 0.1. */
   from: z.string().nullable(),
   /** The node that received the request. Null if its daemon was too old to record that. */

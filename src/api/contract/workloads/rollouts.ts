@@ -16,6 +16,8 @@ export const revisionViewSchema = z.object({
   by: z.enum(["submitted", "restart", "rollback", "failed"]),
   /** The revision that it restored. */
   source: z.number().optional(),
+  /** The commit from which the namespace's Git source deployed it. */
+  commit: z.string().optional(),
   /** Empty if its template is no longer retained, which rules out a rollback to it. */
   image: z.string(),
   changes: z.array(z.string()),

@@ -127,7 +127,9 @@ class EventTable {
       event.reason,
       event.object,
       event.node ?? "-",
-      event.by?.tokenId ? `${event.message} By ${formatActor(event.by)}.` : event.message,
+      event.by?.tokenId || event.by?.source
+        ? `${event.message} By ${formatActor(event.by)}.`
+        : event.message,
     ]);
     this.#widths = headings.map((heading, column) =>
       Math.max(

@@ -188,12 +188,17 @@ function formatHistory(revisions: readonly RevisionView[], nowMs: number): strin
     revisions.map((each) => [
       String(each.revision),
       each.createdAt === null ? "-" : `${formatAge(each.createdAt, nowMs)} ago`,
-      each.by === "failed" ? "restored" : each.by,
+      formatOrigin(each),
       shortImage(each.image) || "-",
       formatChanges(each, revisions),
       formatStatus(each, revisions),
     ]),
   );
+}
+
+function formatOrigin({ by, commit }: RevisionView): string {
+  if (commit !== undefined) return `source@${commit.slice(0, 12)}`;
+  return by === "failed" ? "restored" : by;
 }
 
 /** The diff is available only while both this revision and the previous one are kept. */

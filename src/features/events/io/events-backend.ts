@@ -237,11 +237,12 @@ function eventView(event: ClusterEvent): EventView {
   };
 }
 
-export function toActorView({ tokenId, tokenName, from, node }: Actor): ActorView {
+export function toActorView({ tokenId, tokenName, from, node, source }: Actor): ActorView {
   return {
     tokenId: tokenId ?? null,
     tokenName: tokenName ?? null,
     from: from ?? null,
     node: node || null,
+    ...(source && { source }),
   };
 }

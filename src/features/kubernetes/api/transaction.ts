@@ -3,13 +3,12 @@
 import { rejectionError } from "../../../api/contract/problem.ts";
 import { backoffMs } from "../../../lib/async.ts";
 import { randomBelow } from "../../../lib/index.ts";
-import { admitToken } from "../../../model/state/admission/admit.ts";
+import { admitAuthor } from "../../../model/state/admission/admit.ts";
 import {
   apply,
   type Command,
   checkVersionGates,
   type Outcome,
-  parseAuthorToken,
 } from "../../../model/state/index.ts";
 import type { Findings } from "../findings.ts";
 import type { Entry } from "../projection/kind-cache.ts";
@@ -61,10 +60,11 @@ export class Transaction implements RequestContext {
     const { view } = this;
     const message = checkVersionGates(command, view);
     if (message !== undefined) return { kind: "rejected", code: "conflict", message };
-    const denial = admitToken(parseAuthorToken(this.caller.author), command, view);
+    const denial = admitAuthor(this.caller.author, command, view);
     if (denial !== undefined) return { kind: "rejected", ...denial };
     const { state, outcome } = apply(view.state, view.state.index + 1, command);
     this.view = { ...view, state };
+    this.#operation.backend.onDryRun?.(state);
     return outcome;
   }
 }

@@ -5,7 +5,7 @@ import { type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { findPrivilegedSettings, type ServiceSpec } from "../../spec/index.ts";
 import { resolveTemplatedName } from "../../spec/templates/resolve-name.ts";
 import { mapStrings } from "../../spec/templates/swarm-templates.ts";
-import { grantOf } from "../authority.ts";
+import { grantOf, grantOfSource, parseAuthorToken, parseSourceAuthor } from "../authority.ts";
 import { type ClusterState, serviceKeyOf } from "../cluster-state.ts";
 import { toServiceCommand } from "../fsm/apply-objects.ts";
 import { rollBackService } from "../fsm/apply-rollback.ts";
@@ -133,6 +133,17 @@ export function admitToken(
   const grant = grantOf(state.tokens.get(tokenId ?? ""));
   if (grant === undefined || grant.role === "admin") return undefined;
   return admit(new Tenant(grant, state), command, observations);
+}
+
+/** {@link admit} for the token or Git source behind a request. */
+export function admitAuthor(
+  author: string,
+  command: Command,
+  facts: Parameters<typeof admitToken>[2],
+): Denial | undefined {
+  const source = parseSourceAuthor(author);
+  if (source === undefined) return admitToken(parseAuthorToken(author), command, facts);
+  return admit(new Tenant(grantOfSource(source), facts.state), command, facts.observations);
 }
 
 function firstDenial<Item>(items: readonly Item[], check: (item: Item) => Denial | undefined) {

@@ -3,6 +3,7 @@
 import { assert, Cell, type ReadableCell } from "../../../lib/index.ts";
 import { type ClusterState, emptyClusterState } from "../cluster-state.ts";
 import { applyAuthorized, applyUnreadable } from "./apply.ts";
+import { applyAsSource } from "./apply-as-source.ts";
 import { clusterVersionOf, maxClusterVersion } from "./cluster-version.ts";
 import type { Command, Outcome } from "./command.ts";
 import {
@@ -76,14 +77,16 @@ export class ClusterStore implements StateMachine {
     this.#observers = observers;
   }
 
-  apply({ index, data }: { readonly index: number; readonly data: Uint8Array }): void {
+  apply({ index, term, data }: Parameters<StateMachine["apply"]>[0]): void {
     const before = this.#state.get();
     assert(index > before.index, `entry ${index} comes after the applied ${before.index}`);
     const entry = decodeEntry(data);
     const { state, outcome } =
       entry === undefined
         ? applyUnreadable(before, index)
-        : applyAuthorized(entry.authority, before, index, entry.command);
+        : entry.authority && "commit" in entry.authority
+          ? applyAsSource(entry.authority, before, { index, term }, entry.command)
+          : applyAuthorized(entry.authority, before, index, entry.command);
     if (clusterVersionOf(state) > maxClusterVersion) {
       throw new Error(
         `The cluster is now at cluster version ${clusterVersionOf(state)}, but this daemon supports only up to ${maxClusterVersion}. Upgrade it.`,

@@ -5,7 +5,7 @@ import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
 import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts";
-import type { TokenAuthority } from "../authority.ts";
+import type { SourceAuthority, TokenAuthority } from "../authority.ts";
 import { automationCommandSchemas } from "../automation/automation.ts";
 import { clusterBackupCommandSchema } from "../backups/cluster-backup.ts";
 import { httpsCommandSchemas } from "../https.ts";
@@ -309,7 +309,7 @@ export type EntryMetadata = {
   /** The proposer's wall-clock time, for display only. */
   readonly atMs?: number | undefined;
   /** Absent for internal commands and requests over the local socket. */
-  readonly authority?: TokenAuthority | undefined;
+  readonly authority?: TokenAuthority | SourceAuthority | undefined;
   /** The actor, for the audit log and events. Absent if a daemon proposed the command itself. */
   readonly asker?: Actor | undefined;
 };
@@ -317,7 +317,7 @@ export type EntryMetadata = {
 export function encodeCommand(
   command: Command,
   atMs?: number,
-  authority?: TokenAuthority,
+  authority?: EntryMetadata["authority"],
   actor?: Actor,
 ): Uint8Array {
   return packr.pack({
@@ -335,7 +335,12 @@ export function decodeCommand(bytes: Uint8Array): Command | undefined {
 
 const metadataSchema = z.object({
   atMs: z.number().nonnegative().optional().catch(undefined),
-  authority: z.object({ tokenId: z.string().max(64), nowMs: z.number() }).optional(),
+  authority: z
+    .union([
+      z.object({ tokenId: z.string().max(64), nowMs: z.number() }),
+      z.object({ name: z.string(), commit: z.string(), generation: z.number(), term: z.number() }),
+    ])
+    .optional(),
   asker: actorSchema.optional().catch(undefined),
 });
 

@@ -18,7 +18,7 @@ export interface CommandLog {
 /** The consumer of committed entries. All methods are synchronous, since the state is in memory. */
 export interface StateMachine {
   /** Called in order, exactly once per index. Must not throw for bad input. */
-  apply(entry: { readonly index: number; readonly data: Uint8Array }): void;
+  apply(entry: { readonly index: number; readonly term?: number; readonly data: Uint8Array }): void;
   snapshot(): Uint8Array;
   restore(snapshot: Uint8Array, index: number): void;
 }

@@ -52,6 +52,7 @@ export function HistoryScreen({ service }: { readonly service: LiveService }) {
                   </h3>
                   <p class="quiet">
                     {createdAt && <Time of={createdAt} />} {causes[by]}
+                    {lines.commit && ` from commit ${lines.commit.slice(0, 12)}`}
                   </p>
                 </div>
                 <ul class="changes">

@@ -24,11 +24,12 @@ function pollHistory({ id, version, rollout }: LiveService, { screenState }: Scr
 const origins = { submitted: "", restart: "restart", rollback: "rollback", failed: "restored" };
 
 function revisionHeader(
-  { revision, createdAt, image, by, status, hasFailed }: RevisionView,
+  { revision, createdAt, image, by, status, hasFailed, commit }: RevisionView,
   nowMs: number,
 ): Line {
   const notes = [
     origins[by] !== "" && quiet(origins[by]),
+    commit !== undefined && quiet(`commit ${commit.slice(0, 12)}`),
     hasFailed && span("failed", "broken"),
     status !== "kept" && span(status, status === "current" ? "good" : "quiet"),
   ];

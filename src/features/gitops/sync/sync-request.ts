@@ -1,0 +1,32 @@
+// The input and result of syncing one commit.
+
+import type { SourceAuthority } from "../../../model/state/authority.ts";
+import type { Inventory } from "../../../model/state/automation/source-inventory.ts";
+import type { Rendered } from "../render/rendered.ts";
+
+export type SyncRequest = {
+  /** The name is also the namespace. Writes fail once the generation or the term has changed. */
+  readonly source: Omit<SourceAuthority, "commit">;
+  readonly rendered: Rendered;
+  readonly inventory: Inventory | undefined;
+  /** Commits the inventory, before the first write and between writes. Rejecting ends the sync. */
+  readonly saveInventory: (inventory: Inventory) => Promise<void>;
+  readonly prunes: boolean;
+  /** The drift to correct. `all` includes deletions and rollbacks, and is for a user's request. */
+  readonly corrects: "none" | "modified" | "all";
+  readonly isDryRun: boolean;
+};
+
+export type SyncChange = {
+  readonly resource: string;
+  readonly action: "create" | "update" | "replace" | "prune";
+  /** The changed fields, without the values of secrets, variables and commands. */
+  readonly details: string[];
+};
+
+export type SyncResult = {
+  /** For the caller to save, except after a dry run. */
+  readonly inventory: Inventory;
+  readonly changes: SyncChange[];
+  readonly warnings: string[];
+};

@@ -1,0 +1,139 @@
+// Compares a source's inventory with the replicated state. It needs no repository.
+
+import { containersOf } from "../../spec/index.ts";
+import type { ClusterState, Service } from "../cluster-state.ts";
+import {
+  findLive,
+  fingerprintSettings,
+  fingerprintTemplate,
+  type LiveResource,
+} from "./source-fingerprints.ts";
+import {
+  type Applied,
+  formatResource,
+  type Inventory,
+  type InventoryEntry,
+} from "./source-inventory.ts";
+
+export type Drift = {
+  readonly resource: string;
+  /** `extraneous`: removed from the repository, but not pruned. */
+  readonly kind: "modified" | "missing" | "rolled_back" | "extraneous";
+};
+
+const maxEarlierTemplates = 5;
+
+/** The last comparison of each entry, so that only changed resources are hashed again. */
+const comparisons = new WeakMap<
+  Applied,
+  { readonly version: number; readonly kind: Drift["kind"] | undefined }
+>();
+
+export function findDrift(
+  state: ClusterState,
+  namespace: string,
+  inventory: Inventory | undefined,
+): Drift[] {
+  return (inventory?.resources ?? []).flatMap((entry) => {
+    const live = findLive(state, namespace, entry);
+    const kind = classifyDrift(settleEntry(entry, live), live);
+    return kind ? { resource: formatResource(entry), kind } : [];
+  });
+}
+
+export function classifyDrift(
+  { applied, isRemoved }: InventoryEntry,
+  live: LiveResource | undefined,
+): Drift["kind"] | undefined {
+  if (applied === undefined) return undefined;
+  if (live === undefined) return isRemoved || applied.isTransient ? undefined : "missing";
+  let last = comparisons.get(applied);
+  if (last?.version !== live.version) {
+    last = { version: live.version, kind: compare(applied, live) };
+    comparisons.set(applied, last);
+  }
+  if (!isRemoved) return last.kind;
+  // One that a user has created anew is theirs, unless it is identical, as after a restore.
+  return live.createdAtMs === applied.createdAtMs || !last.kind ? "extraneous" : undefined;
+}
+
+function compare(applied: Applied, live: LiveResource): Drift["kind"] | undefined {
+  const { service } = live;
+  if (service !== undefined) {
+    const template = fingerprintTemplate(service.spec, applied);
+    if (template !== applied.template)
+      return isRolledBack(service, template, applied) ? "rolled_back" : "modified";
+    const { mode, autoscale, isStopped } = service.spec;
+    const isFixed = mode.kind === "replicated" && !autoscale && !isStopped;
+    if (isFixed && mode.replicas !== (applied.replicas ?? mode.replicas)) return "modified";
+  }
+  return fingerprintSettings(live) === applied.settings ? undefined : "modified";
+}
+
+function isRolledBack(
+  { spec, revisions = [], templates }: Service,
+  current: string,
+  applied: Applied,
+): boolean {
+  if (applied.earlierTemplates?.includes(current)) return true;
+  const synced = revisions.findLastIndex(({ commit }) => commit !== undefined);
+  const rollback = revisions.slice(synced + 1).findLast(({ source }) => source !== undefined);
+  if (rollback === undefined) return false;
+  const template = templates.get(rollback.revision) ?? spec.template;
+  return fingerprintTemplate({ ...spec, template }, applied) === current;
+}
+
+/** Resolves the writes that an interrupted sync left pending. Without any, returns its argument. */
+export function settleInventory(
+  state: ClusterState,
+  namespace: string,
+  inventory: Inventory,
+): Inventory {
+  if (!inventory.resources.some(({ pending }) => pending)) return inventory;
+  const resources = inventory.resources
+    .map((entry) => settleEntry(entry, findLive(state, namespace, entry)))
+    .filter(({ applied }) => applied);
+  return { ...inventory, resources };
+}
+
+function settleEntry(entry: InventoryEntry, live: LiveResource | undefined): InventoryEntry {
+  const { pending, ...before } = entry;
+  if (pending === undefined || live === undefined || live.version <= pending.index) return before;
+  if (findSyncedRevision(live, pending.index)) return completeEntry(entry, live);
+  // The change may be a user's. Repeating a write that made no revision restarts nothing.
+  const applied = before.applied ?? completeEntry(entry, live).applied;
+  return { ...before, applied: applied && { ...applied, digest: "", content: "" } };
+}
+
+/** Records that the pending write was committed. */
+export function completeEntry(
+  { pending, ...entry }: InventoryEntry,
+  live: LiveResource | undefined,
+): InventoryEntry {
+  if (pending === undefined) return entry;
+  const { index, ...definition } = pending;
+  const applied = {
+    ...definition,
+    createdAtMs: live?.createdAtMs ?? 0,
+    settings: live ? fingerprintSettings(live) : "",
+  };
+  if (live?.service === undefined) return { ...entry, applied };
+  const { spec, templates, revision } = live.service;
+  // The revision may have been rolled back already.
+  const written = templates.get(findSyncedRevision(live, index)?.revision ?? revision);
+  const template = written ? fingerprintTemplate({ ...spec, template: written }, definition) : "";
+  if (spec.owner === undefined) {
+    const images = written ? containersOf(written).map((each) => each.template.image) : [];
+    const pins = images.filter((image) => image.includes("@sha256:"));
+    return { ...entry, applied: { ...applied, template, pins } };
+  }
+  const { earlierTemplates: earlier = [], template: last = template } = entry.applied ?? {};
+  const earlierTemplates = [...earlier, last]
+    .filter((each) => each !== template)
+    .slice(-maxEarlierTemplates);
+  return { ...entry, applied: { ...applied, template, earlierTemplates } };
+}
+
+function findSyncedRevision({ service }: LiveResource, afterIndex: number) {
+  return service?.revisions?.findLast(({ commit, index }) => commit && index > afterIndex);
+}

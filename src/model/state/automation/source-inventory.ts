@@ -1,0 +1,67 @@
+// The inventory of a source: what it has deployed, and from which definitions.
+
+import { z } from "zod";
+
+export const maxSourceResources = 1_000;
+
+const digest = z.string().max(128);
+
+const definitionSchema = z.object({
+  /** Identifies the inputs in the repository. Empty if unknown, so that the next sync applies them. */
+  digest,
+  /** Identifies what the inputs rendered to. Absent for a Secret, since this hash has no key. */
+  content: digest.optional(),
+  /** Absent if the definition leaves the count to others. */
+  replicas: z.number().optional(),
+  /** The mounted secrets and configs that come from the repository. */
+  values: z.array(z.string()).optional(),
+  /** The definition itself suspends or pauses the workload. */
+  isSuspended: z.literal(true).optional(),
+  /** A hook, or a job with a time to live. Its absence is no drift. */
+  isTransient: z.literal(true).optional(),
+  /** An annotation exempts it from pruning. */
+  isKept: z.literal(true).optional(),
+});
+
+const appliedSchema = definitionSchema.extend({
+  /** Distinguishes the resource from a later one of the same name. */
+  createdAtMs: z.number(),
+  /** Fingerprints of what was stored: the task template, and the rest. */
+  template: digest.optional(),
+  settings: digest,
+  /** The templates of earlier syncs, by which `kubectl rollout undo` is recognized. */
+  earlierTemplates: z.array(digest).optional(),
+  /** What the tags of a Compose service resolved to. */
+  pins: z.array(z.string()).optional(),
+});
+
+const entrySchema = z.object({
+  /** A Kubernetes kind, or `service` for a Compose service. */
+  kind: z.string(),
+  name: z.string(),
+  applied: appliedSchema.optional(),
+  /** Saved before a write, so that the next leader can look for it after this log index. */
+  pending: definitionSchema.extend({ index: z.number() }).optional(),
+  /** The repository no longer has it. */
+  isRemoved: z.literal(true).optional(),
+});
+
+export const inventorySchema = z.object({
+  resources: z.array(entrySchema),
+  /** Built images, by the digest of their inputs. */
+  images: z.record(z.string(), z.string()),
+});
+
+export type Definition = Readonly<z.infer<typeof definitionSchema>>;
+export type Applied = Readonly<z.infer<typeof appliedSchema>>;
+export type InventoryEntry = Readonly<z.infer<typeof entrySchema>>;
+export type Inventory = Readonly<z.infer<typeof inventorySchema>>;
+export type ResourceName = Pick<InventoryEntry, "kind" | "name">;
+
+export const emptyInventory: Inventory = { resources: [], images: {} };
+export const composeKind = "service";
+
+/** `service/web`, `Deployment/web`. */
+export function formatResource({ kind, name }: ResourceName): string {
+  return `${kind}/${name}`;
+}
