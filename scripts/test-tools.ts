@@ -30,6 +30,7 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     prometheus: "/usr/bin/prometheus",
     chromium: "/usr/bin/chromium",
     curl: "/usr/bin/curl",
+    jq: "/usr/bin/jq",
     openssl: "/usr/bin/openssl",
     tmux: "/usr/bin/tmux",
     "qemu-user": "/usr/bin/qemu-aarch64",

@@ -15,6 +15,7 @@ import { startRegistries } from "../features/images/io/start-registries.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-sampling.ts";
 import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
 import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
+import { startImageChecks } from "../features/policy/images/io/start-image-checks.ts";
 import { createTemplatePrestart, reserveHttpPort } from "../features/prestart/io/built-in-hooks.ts";
 import { findVolumeSources } from "../features/prestart/io/volumes-from.ts";
 import {
@@ -45,7 +46,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
   const replication = startReplication(context);
-  const { secrets, images, volumes, clusterBackup, workload, forKubernetes } =
+  const { secrets, images, imageChecks, volumes, clusterBackup, workload, forKubernetes } =
     startWorkloadFeatures(context, events, replication);
   const { agent, fence } = await startNodeAgent(context, {
     gate,
@@ -94,6 +95,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     pools: replication.pools,
     attachBackup: clusterBackup.attach,
     automationCredentials: secrets.automationCredentials,
+    checkImages: imageChecks.checkImages,
     pinImage: images.pin,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
     forKubernetes,
@@ -124,6 +126,11 @@ function startWorkloadFeatures(
     secrets.valueSets.open(set, options),
   );
   const images = startImages(context, registries);
+  const imageChecks = startImageChecks(context, {
+    openLogins: registries.openLogins,
+    exportImage: images.exportImage,
+    openCredentials: secrets.automationCredentials.open,
+  });
   const clusterBackup = startClusterBackup(context, {
     ...backupDeps,
     exportImage: images.exportImage,
@@ -152,6 +159,7 @@ function startWorkloadFeatures(
     certificates,
     clusterBackup,
     registries,
+    imageChecks,
     // Last, so that a task that cannot start here binds no storage to this node.
     startPodInputs(context, values, binding.prestart),
     {
@@ -165,6 +173,7 @@ function startWorkloadFeatures(
   return {
     secrets,
     images,
+    imageChecks,
     volumes,
     clusterBackup,
     workload,

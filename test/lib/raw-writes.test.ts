@@ -16,7 +16,8 @@ const exceptions: Readonly<Record<string, readonly [calls: number, reason: strin
   "src/cli/install/program-copy.ts": [3, "builds inside createAtomic"],
   "src/cli/session/contexts/context-file.ts": [1, "an empty lock file"],
   "src/node/serve-api.ts": [1, "a directory for sockets"],
-  "src/features/backups/io/connection.ts": [2, "on tmpfs: credentials must not reach a disk"],
+  "src/features/policy/images/io/workspace.ts": [3, "scratch files of one image check"],
+  "src/lib/io/memory-file.ts": [2, "on tmpfs: credentials must not reach a disk"],
   "src/features/events/io/event-journal.ts": [1, "events are best effort; the audit log is synced"],
   "src/features/events/io/journal-files.ts": [1, "a torn tail is cut again at the next start"],
   "src/features/file-sync/io/disk-steps.ts": [

@@ -243,6 +243,8 @@ export interface ContainerRuntime extends AsyncDisposable {
   list(options: Abortable): Promise<readonly Container[]>;
   /** Pulls the image unless it is already present. */
   ensureImage(image: string, options: PullOptions): Promise<void>;
+  /** Whether the engine pulls from this registry without verified TLS. */
+  isInsecureRegistry?(registry: string, options: Abortable): Promise<boolean>;
   /** Verifies credentials against a registry. Absent in runtimes that pull no images. */
   checkLogin?(
     registry: string,

@@ -35,6 +35,8 @@ export const alertReasons = {
   no_place: "Tasks are pending because they fit on no node.",
   dependency: "A service waits for a dependency that is missing, stopped or failing.",
   image_unavailable: "An image cannot be fetched.",
+  image_denied: "A deployed image fails the signature check or the scanner of a policy.",
+  image_check_failed: "Deployed images cannot be checked: the scanner or cosign gives no verdict.",
   start_failed: "Containers cannot be started.",
   crash_loop: "Tasks exit repeatedly.",
   out_of_memory: "Tasks were killed for lack of memory in the last ten minutes.",

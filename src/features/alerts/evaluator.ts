@@ -13,6 +13,7 @@ import {
   findOnset,
   toEvaluatedService,
 } from "./context.ts";
+import { detectImageAlerts } from "./image-alerts.ts";
 import { detectNodeAlerts } from "./node-alerts.ts";
 import {
   detectDependencyAlerts,
@@ -112,6 +113,7 @@ export class AlertEvaluator {
       ...services.flatMap((each) => detectServiceAlerts(context, each, alertedVacancies(each))),
       ...losses,
       ...detectReplicationAlerts(context),
+      ...detectImageAlerts(context),
       ...detectBackupAlerts(context),
       ...unschedulable,
       ...detectCertificateAlerts(context),

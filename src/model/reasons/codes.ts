@@ -69,6 +69,7 @@ export const warningCodes = {
     "The off-site backup of the cluster's state has failed, or is incomplete or overdue.",
   cluster_backup_off: "Volumes are backed up off-site, but the cluster's state is not.",
   backups_paused: "A restored cluster takes no off-site backups until an admin resumes them.",
+  checker_missing: "The node lacks cosign or the scanner of an admission policy.",
   storage_unsupported: "The node lacks a program or directory that its pools or backups need.",
   certificate_failed: "A host name has no valid certificate, or its renewal fails.",
   issuer_differs: "Daemons are configured with different certificate issuers.",

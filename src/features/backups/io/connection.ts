@@ -1,14 +1,7 @@
 // Turns a repository's address and credentials into the arguments and environment of restic.
 
-import { randomUUID } from "node:crypto";
-import {
-  closeSync,
-  openSync,
-  readFileSync,
-  readlinkSync,
-  unlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { readFileSync } from "node:fs";
+import { createMemoryFile } from "../../../lib/io/memory-file.ts";
 import type { Credentials } from "../credentials.ts";
 import { BackupError } from "../errors.ts";
 
@@ -34,14 +27,14 @@ export function prepareConnection(
   files: DisposableStack,
 ) {
   const { CA_CERTIFICATE, SSH_PRIVATE_KEY = "", SSH_HOST_KEY = "", ...variables } = credentials;
-  const args = CA_CERTIFICATE ? ["--cacert", createMemoryFile(CA_CERTIFICATE, files)] : [];
+  const args = CA_CERTIFICATE ? ["--cacert", createTextFile(CA_CERTIFICATE, files)] : [];
   // restic tends to exit before it has passed on the errors of ssh.
-  const sshLog = address.startsWith("sftp:") ? createMemoryFile("", files) : undefined;
+  const sshLog = address.startsWith("sftp:") ? createTextFile("", files) : undefined;
   if (sshLog !== undefined) {
     const options = [
       ...sshOptions,
-      `IdentityFile=${createMemoryFile(SSH_PRIVATE_KEY, files)}`,
-      `UserKnownHostsFile=${createMemoryFile(formatKnownHosts(SSH_HOST_KEY, address), files)}`,
+      `IdentityFile=${createTextFile(SSH_PRIVATE_KEY, files)}`,
+      `UserKnownHostsFile=${createTextFile(formatKnownHosts(SSH_HOST_KEY, address), files)}`,
     ].map((option) => `-o${option}`);
     const command = `ssh -F /dev/null -E ${sshLog} ${options.join(" ")} -s ${sshDestination(address)} sftp`;
     args.push("--option", `sftp.command=${command}`);
@@ -69,14 +62,6 @@ function formatKnownHosts(text: string, address: string): string {
   );
 }
 
-/**
- * Returns the path of a file in memory that has no name, so that not even a crash leaves it behind.
- * It leads through this process, because ssh closes inherited descriptors.
- */
-function createMemoryFile(text: string, files: DisposableStack): string {
-  const path = `/dev/shm/skein-${randomUUID()}`;
-  const descriptor = files.adopt(openSync(path, "wx", 0o600), closeSync);
-  unlinkSync(path);
-  writeFileSync(descriptor, `${text.replaceAll("\\n", "\n").trim()}\n`);
-  return `/proc/${readlinkSync("/proc/self")}/fd/${descriptor}`;
+function createTextFile(text: string, files: DisposableStack): string {
+  return createMemoryFile(`${text.replaceAll("\\n", "\n").trim()}\n`, files);
 }

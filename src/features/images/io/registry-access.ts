@@ -3,7 +3,7 @@ import type { ContainerRuntime } from "../../../agent/runtime/index.ts";
 import { type Abortable, CodedError, codeOf, messageOf } from "../../../lib/index.ts";
 import { loginSchema } from "../../../model/spec/images/login-schema.ts";
 import type { RegistryLogin } from "../../../model/spec/images/registry-login.ts";
-import { containerImages, containersOf } from "../../../model/spec/index.ts";
+import { containerImages, containersOf, type ServiceSpec } from "../../../model/spec/index.ts";
 import {
   credentialNamesForImage,
   findStoredValue,
@@ -45,7 +45,9 @@ export class RegistryAccess implements Registries {
     { signal, onProgress }: Parameters<Registries["pull"]>[1],
   ): Promise<void> {
     const failures: unknown[] = [];
-    const ofPods = await this.#readPullSecrets(image, failures, { signal });
+    const ofPods = await this.#readPullSecrets(image, this.#templatesUsing(image), failures, {
+      signal,
+    });
     for (const name of [...ofPods, ...this.loginsFor(image), undefined]) {
       try {
         const login = await this.#open(name, { signal });
@@ -74,6 +76,16 @@ export class RegistryAccess implements Registries {
       if (pinned !== undefined) return pinned;
     }
     return undefined;
+  }
+
+  /** The readable credentials with which a service would pull an image, in that order. */
+  async openLogins(image: string, spec: ServiceSpec, options: Abortable): Promise<RegistryLogin[]> {
+    const logins = await this.#readPullSecrets(image, [spec], [], options);
+    for (const name of this.loginsFor(image, spec.namespace)) {
+      const login = await this.#open(name, options).catch(() => undefined);
+      if (login) logins.push(login);
+    }
+    return logins;
   }
 
   /**
@@ -107,9 +119,14 @@ export class RegistryAccess implements Registries {
   }
 
   /** Skips a Secret that is missing or cannot be opened, since the image may be public. */
-  async #readPullSecrets(image: string, failures: unknown[], options: Abortable) {
+  async #readPullSecrets(
+    image: string,
+    users: readonly Pick<ServiceSpec, "namespace" | "template">[],
+    failures: unknown[],
+    options: Abortable,
+  ) {
     const state = this.#options.state.get();
-    const names = this.#templatesUsing(image).flatMap(({ namespace, template }) =>
+    const names = users.flatMap(({ namespace, template }) =>
       pullSecretsOf(state, namespace, template),
     );
     const logins: RegistryLogin[] = [];

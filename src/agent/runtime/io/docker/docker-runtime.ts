@@ -228,6 +228,11 @@ class DockerRuntime implements ContainerRuntime {
     return await usesCurrentDockerImage(this.#engine, { containerId, image }, options);
   }
 
+  async isInsecureRegistry(registry: string, options: Abortable): Promise<boolean> {
+    const { isInsecureRegistry } = await import("./images/insecure-registries.ts");
+    return await isInsecureRegistry(this.#engine, registry, options);
+  }
+
   async checkLogin(
     registry: string,
     options: { readonly login: RegistryLogin; readonly signal: AbortSignal },

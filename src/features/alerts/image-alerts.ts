@@ -1,0 +1,50 @@
+// Raises alerts for the findings of the leader's image rescans.
+
+import { pluralize, serviceKey } from "../../lib/index.ts";
+import { withoutPin } from "../../model/spec/index.ts";
+import type { ScanStatus } from "../../model/state/automation/image-checks.ts";
+import { automationsOf } from "../../model/state/automation/records.ts";
+import { doctorAction } from "./actions.ts";
+import { type AlertCandidate, clusterSubject, serviceSubject } from "./alert.ts";
+import { type AlertContext, quoteError } from "./context.ts";
+
+const warning = { severity: "warning", tasks: 0, sinceMs: undefined } as const;
+
+export function detectImageAlerts(context: AlertContext): readonly AlertCandidate[] {
+  return automationsOf(context.state, "policy").flatMap(({ name, status }) => [
+    ...describeFindings(context, name, status?.findings ?? []),
+  ]);
+}
+
+function* describeFindings(
+  context: AlertContext,
+  policy: string,
+  findings: ScanStatus["findings"],
+): Iterable<AlertCandidate> {
+  const { denied = [], unavailable = [] } = Object.groupBy(findings, ({ outcome }) => outcome);
+  for (const { check, image, cause, remedy, namespace, services } of denied) {
+    for (const key of services.map((name) => serviceKey(namespace, name))) {
+      if (!context.state.services.has(key)) continue;
+      yield {
+        ...serviceSubject(key, "image_denied", `${policy}:${check}`),
+        ...warning,
+        cause: `The image ${withoutPin(image)} fails the ${check} check of the policy ${policy}${quoteError(context, cause)}.`,
+        remedy,
+        actions: [],
+      };
+    }
+  }
+  // An outage is one alert, however many images it affects.
+  for (const [check, all] of Map.groupBy(unavailable, (each) => each.check)) {
+    const [first] = all;
+    if (first === undefined) continue;
+    const example = context.audience ? "" : ` (${withoutPin(first.image)}: ${first.cause})`;
+    yield {
+      ...clusterSubject("image_check_failed", `${policy}:${check}`),
+      ...warning,
+      cause: `The ${check} check of the policy ${policy} has no verdict on ${pluralize(all.length, "image")}${example}.`,
+      remedy: first.remedy,
+      actions: [doctorAction()],
+    };
+  }
+}
