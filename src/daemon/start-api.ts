@@ -75,7 +75,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
   ]);
   started.attachBackup(handlers);
   const debugging = startDebugging(context, handlers);
-  const kubernetes = startKubernetes(context, {
+  const forKubernetes = {
     ...started.forKubernetes,
     facts,
     recordAudit: audit.note,
@@ -84,7 +84,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     listMetrics: handlers.listFigures.handle,
     readLogs: logs.readLogs,
     openExec,
-  });
+  };
   return {
     // Does not compile unless every route has a handler.
     handlers: withOpenApi({ ...handlers, ...debugging.handlers }, context.version),
@@ -92,7 +92,8 @@ function startApiFeatures(context: NodeContext, started: Started) {
     recordAudit: audit.note,
     facts,
     metrics,
-    kubernetes,
+    kubernetes: startKubernetes(context, forKubernetes),
+    forKubernetes,
     exec: { open: openExec, clock: context.clock },
   };
 }

@@ -76,14 +76,14 @@ export class ObjectClient {
   }
 
   /** Server-side apply. The file wins over changes made by others, as with a Compose file. */
-  async apply({ path, object }: Located, { isDryRun = false } = {}) {
+  async apply({ path, object }: Located, { isDryRun = false, manager = "skein" } = {}) {
     const {
       uid: _uid,
       resourceVersion: _version,
       managedFields: _managers,
       ...metadata
     } = object.metadata ?? {};
-    const query = `fieldManager=skein&force=true&fieldValidation=Strict${isDryRun ? "&dryRun=All" : ""}`;
+    const query = `fieldManager=${manager}&force=true&fieldValidation=Strict${isDryRun ? "&dryRun=All" : ""}`;
     return await this.#send("PATCH", `${path}?${query}`, JSON.stringify({ ...object, metadata }));
   }
 

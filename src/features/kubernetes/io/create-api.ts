@@ -13,8 +13,8 @@ import type { KubernetesDeps } from "./deps.ts";
 import { serveExchange } from "./http.ts";
 import { createResources } from "./resources.ts";
 
-export function createKubernetesApi(deps: KubernetesDeps): ServeKubernetes {
-  const backend: Backend = {
+export function createBackend(deps: KubernetesDeps): Backend {
+  return {
     ...deps,
     view: () => {
       // Not spread: that would compute the node's warnings.
@@ -26,6 +26,10 @@ export function createKubernetesApi(deps: KubernetesDeps): ServeKubernetes {
     encode: encodeDocument,
     newUid: randomUUID,
   };
+}
+
+export function createKubernetesApi(deps: KubernetesDeps): ServeKubernetes {
+  const backend = createBackend(deps);
   const streams = new Map<string, PodStream>([
     ["log", (operation) => serveLogs(operation, deps.readLogs)],
     ["exec", (operation) => serveExec(operation, deps.openExec)],

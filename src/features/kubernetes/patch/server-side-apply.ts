@@ -24,6 +24,10 @@ import { appliedFields, diffFields } from "./object-fields.ts";
 
 const maxConflicts = 100;
 
+/** The manager of Git sources. As in Flux, it also removes the fields that were added by hand. */
+export const sourceManager = "skein-source";
+const manualManagers = /^(?:kubectl.*|k9s|helm|skein)$/;
+
 export type Applier = Writer & {
   readonly live: KubeObject | undefined;
   readonly force: boolean;
@@ -39,10 +43,15 @@ export function applyConfiguration(applier: Applier, configuration: unknown): Ku
   const entry = createEntry(applier, "Apply", appliedFields(shape, applied));
   const managers = readManagers(applier.live) ?? adoptUntracked(applier, live);
   const previous = managers.find((other) => isSameManager(other, entry));
-  const others = managers.filter((other) => other !== previous);
+  const { replaced = [], others = [] } = Object.groupBy(managers, (other) =>
+    other === previous || (manager === sourceManager && manualManagers.test(other.manager ?? ""))
+      ? "replaced"
+      : "others",
+  );
+  const released = union(...replaced.map(({ fieldsV1 }) => fieldsV1));
 
   const owned = union(unowned, entry.fieldsV1, ...others.map(({ fieldsV1 }) => fieldsV1));
-  const merged = prune(shape, mergeApplied(shape, live, applied), previous?.fieldsV1, owned);
+  const merged = prune(shape, mergeApplied(shape, live, applied), released, owned);
   const changes = diffFields(shape, live, merged);
   const inherited = manager === "kubectl" ? findClientAppliedFields(shape, live) : undefined;
   if (!force) checkConflicts(others, difference(changes.written, inherited));

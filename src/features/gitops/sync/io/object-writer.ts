@@ -1,0 +1,146 @@
+// Writes and deletes single objects for a sync, for real or in a dry run.
+
+import { ApiError } from "../../../../api/contract/problem.ts";
+import { codeOf } from "../../../../lib/index.ts";
+import { diffMaps } from "../../../../lib/persistent-map.ts";
+import { dataKinds, findLive } from "../../../../model/state/automation/source-fingerprints.ts";
+import {
+  formatResource,
+  type ResourceName,
+} from "../../../../model/state/automation/source-inventory.ts";
+import { apply, type ClusterState } from "../../../../model/state/index.ts";
+import {
+  hasRecord,
+  noObjects,
+  type StoredObject,
+} from "../../../../model/state/objects/stored-object.ts";
+import { ObjectClient } from "../../../kubernetes/client/object-client.ts";
+import { decodeCached } from "../../../kubernetes/io/body-codec.ts";
+import type { LocalTransport } from "../../../kubernetes/io/local-transport.ts";
+import type { KubeObject } from "../../../kubernetes/object.ts";
+import { formatPaths, union } from "../../../kubernetes/patch/field-set.ts";
+import { diffFields } from "../../../kubernetes/patch/object-fields.ts";
+import { sourceManager } from "../../../kubernetes/patch/server-side-apply.ts";
+import { shapeOf } from "../../../kubernetes/schema/shape.ts";
+import { adaptToLive, type DesiredObject, runOnceKinds } from "../desired-objects.ts";
+import type { SyncProgress } from "../sync-progress.ts";
+import type { SyncChange } from "../sync-request.ts";
+
+export type WriteScope = {
+  readonly progress: SyncProgress;
+  readonly namespace: string;
+  readonly signal: AbortSignal;
+};
+
+export type Written = {
+  readonly action: SyncChange["action"] | "none";
+  readonly details: string[];
+  readonly warnings: readonly string[];
+};
+
+const maxDetails = 20;
+/** The fields of a Job whose change does not run it again. */
+const jobControlField = /^(?:metadata|spec\.(?:suspend|parallelism|ttlSecondsAfterFinished))\b/;
+
+export class ObjectWriter {
+  readonly #transport: LocalTransport;
+  readonly #api: ObjectClient;
+  readonly #scope: WriteScope;
+
+  constructor(transport: LocalTransport, scope: WriteScope) {
+    this.#transport = transport;
+    this.#api = new ObjectClient(transport, scope.signal);
+    this.#scope = scope;
+  }
+
+  async ensureNamespace(): Promise<void> {
+    const metadata = { name: this.#scope.namespace };
+    const located = await this.#api.locate({ apiVersion: "v1", kind: "Namespace", metadata });
+    if ((await this.#api.find(located.path)) === undefined) await this.#api.apply(located);
+  }
+
+  /** For a dry run: finds out whether an object is updated or replaced, by trying. */
+  async plan(desired: DesiredObject): Promise<Written> {
+    const { progress } = this.#scope;
+    const mayReplace =
+      runOnceKinds.includes(desired.kind) &&
+      progress.findLive(desired) &&
+      progress.isChanged(desired);
+    try {
+      const written = await this.write(desired);
+      if (!mayReplace || written.details.every((path) => jobControlField.test(path)))
+        return written;
+    } catch (error) {
+      if (!mayReplace || codeOf(error) !== "invalid") throw error;
+    }
+    return await this.write(desired, { replaces: true });
+  }
+
+  async write(desired: DesiredObject, { replaces = false } = {}): Promise<Written> {
+    const { namespace, progress } = this.#scope;
+    const { path, object: located } = await this.#api.locate(desired.object, namespace);
+    const live = await this.#api.find(path);
+    if (live?.metadata?.deletionTimestamp)
+      throw new ApiError(
+        "conflict",
+        `${formatResource(desired)} is being deleted. The sync continues once it is gone.`,
+      );
+    const adapted = adaptToLive({ ...desired, object: located }, live, progress);
+    if (replaces && !(await this.delete(desired)))
+      throw new ApiError(
+        "conflict",
+        `Cannot replace ${formatResource(desired)}: it owns a claim or volume. Remove that owner reference.`,
+      );
+    // The labels that an admin has given to a namespace or claim must stay.
+    const options = dataKinds.includes(desired.kind) ? {} : { manager: sourceManager };
+    const { object, warnings } = await this.#api.apply({ path, object: adapted }, options);
+    if (replaces || live === undefined)
+      return { action: live ? "replace" : "create", details: [], warnings };
+    const details = listChangedFields(live, object);
+    return { action: details.length > 0 ? "update" : "none", details, warnings };
+  }
+
+  /** Returns false, and keeps the object, if data would be deleted with it. */
+  async delete(resource: ResourceName): Promise<boolean> {
+    const { namespace } = this.#scope;
+    const { kind, name } = resource;
+    const find = () => findLive(this.#transport.state(), namespace, resource)?.object;
+    const stored = find();
+    if (stored === undefined) return true;
+    const { apiVersion } = decodeCached(stored);
+    const located = await this.#api.locate({ apiVersion, kind, metadata: { name } }, namespace);
+    if (hasRecord(stored, "claim-set") && stored.record.deletesWithService) {
+      const spec = { persistentVolumeClaimRetentionPolicy: { whenDeleted: "Retain" } };
+      const object = { ...located.object, spec };
+      await this.#api.apply({ ...located, object }, { manager: "skein-prune" });
+    }
+    if (wouldDeleteData(this.#transport.state(), find() ?? stored)) return false;
+    await this.#api.delete(located);
+    return true;
+  }
+}
+
+function wouldDeleteData(state: ClusterState, object: StoredObject): boolean {
+  const command = { kind: "delete_object", object, basedOn: object.version, nowMs: 0 } as const;
+  const { objects = noObjects } = apply(state, state.index + 1, command).state;
+  return [...diffMaps(state.objects ?? noObjects, objects)].some(
+    ({ before, after }) =>
+      before &&
+      dataKinds.includes(before.kind) &&
+      before.deletedAtMs === undefined &&
+      (after === undefined || after.deletedAtMs !== undefined),
+  );
+}
+
+/** Paths only, since any value may be a secret. */
+function listChangedFields(before: KubeObject, after: KubeObject): string[] {
+  const [version = "", group = ""] = after.apiVersion.split("/").reverse();
+  const contentOf = ({ metadata, ...rest }: KubeObject) => ({
+    ...rest,
+    status: {},
+    metadata: { labels: { ...metadata?.labels }, annotations: { ...metadata?.annotations } },
+  });
+  const shape = shapeOf({ group, version, kind: after.kind });
+  const { written, removed } = diffFields(shape, contentOf(before), contentOf(after));
+  return [...formatPaths(union(written, removed)).take(maxDetails)].map((path) => path.slice(1));
+}

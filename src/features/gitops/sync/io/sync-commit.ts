@@ -1,0 +1,51 @@
+import { DeployError } from "../../../../api/client/deploy-context.ts";
+import type { Abortable } from "../../../../lib/index.ts";
+import { formatSourceAuthor, grantOfSource } from "../../../../model/state/authority.ts";
+import {
+  composeKind,
+  maxSourceResources,
+} from "../../../../model/state/automation/source-inventory.ts";
+import type { NodeContext } from "../../../../node/context.ts";
+import type { KubernetesDeps } from "../../../kubernetes/io/deps.ts";
+import { SyncProgress } from "../sync-progress.ts";
+import type { SyncRequest, SyncResult } from "../sync-request.ts";
+import { pruneServices, syncServices } from "../sync-services.ts";
+import { type ClientDeps, createSourceClient } from "./source-client.ts";
+
+export type SyncDeps = ClientDeps &
+  Pick<KubernetesDeps, keyof KubernetesDeps & keyof NodeContext> & {
+    readonly forKubernetes: Omit<KubernetesDeps, keyof NodeContext>;
+  };
+
+/**
+ * Applies what has changed since the inventory, and prunes what is gone. It does not wait for
+ * rollouts. After a failure, repeat it with the inventory that it saved last.
+ * @throws ApiError, DeployError, RenderError
+ */
+export async function syncCommit(
+  deps: SyncDeps,
+  request: SyncRequest,
+  { signal }: Abortable,
+): Promise<SyncResult> {
+  const { rendered, isDryRun } = request;
+  const isCompose = rendered.format === "compose";
+  const { length } = isCompose ? rendered.services : rendered.objects;
+  if (length > maxSourceResources)
+    throw new DeployError(
+      "usage",
+      `This commit has ${length} services or objects, and the limit is ${maxSourceResources}. Split it into several sources.`,
+    );
+  const source = { ...request.source, commit: rendered.commit };
+  const caller = { author: formatSourceAuthor(source), grant: grantOfSource(source), signal };
+  const progress = new SyncProgress(request, () => deps.state.get());
+  const client = createSourceClient(deps, caller);
+  const sync = { progress, client, caller, namespace: source.name, isDryRun, signal };
+  if (isCompose) await syncServices(sync, rendered);
+  if (!isCompose || progress.listPrunable().some(({ kind }) => kind !== composeKind)) {
+    const { syncObjects } = await import("./sync-objects.ts");
+    const kubernetes = { ...deps, ...deps.forKubernetes };
+    await syncObjects({ ...sync, kubernetes }, isCompose ? undefined : rendered);
+  }
+  await pruneServices(sync);
+  return progress.result;
+}
