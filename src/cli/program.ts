@@ -27,6 +27,7 @@ import { addMetricsCommands } from "./groups/metrics.ts";
 import { addNamespaceCommands } from "./groups/namespaces.ts";
 import { addNodeCommands } from "./groups/nodes.ts";
 import { addObserveCommands } from "./groups/observe.ts";
+import { addPolicyCommands } from "./groups/policies.ts";
 import { addRegistryCommands } from "./groups/registries.ts";
 import { addPromoteCommand, addRolloutCommands } from "./groups/rollouts.ts";
 import { addSecretCommands } from "./groups/secrets.ts";
@@ -71,6 +72,7 @@ export function makeProgram(version: string): Command {
   addQueueCommands(program);
   addVolumeCommands(program);
   addNamespaceCommands(program);
+  addPolicyCommands(program);
   addSecretCommands(program);
   addCertificateCommands(program);
   addTokenCommands(program);

@@ -14,6 +14,7 @@ import { startPrometheus } from "../features/metrics/io/start-prometheus.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
 import { startOfflineQueue } from "../features/offline-queue/io/start-offline-queue.ts";
 import { startPodApi } from "../features/pod-api/io/start-pod-api.ts";
+import { startPolicies } from "../features/policy/io/start-policies.ts";
 import { startReplicationApi } from "../features/replication/io/start-replication-api.ts";
 import { startServices } from "../features/services/io/start-services.ts";
 import { startWatch } from "../features/watch/io/start-watch.ts";
@@ -58,6 +59,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     queue,
     live,
     metrics,
+    startPolicies(context, started),
     startNodes(context, { facts, listAlerts: live.listAlerts }),
     startServices(context, { ...queue, facts, pending, pinImage, checkStorageSupport }),
     startDiagnostics(context, {

@@ -97,6 +97,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     automationCredentials: secrets.automationCredentials,
     checkImages: imageChecks.checkImages,
     pinImage: images.pin,
+    readImageUser: images.readUser,
     checkStorageSupport: serveStorageSupport(context, replication.openStore),
     forKubernetes,
     metrics,

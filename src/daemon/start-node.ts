@@ -4,6 +4,7 @@ import { chooseAddressRange } from "../node/choose-address-range.ts";
 import { startClusterVersionLoop } from "../node/consensus/cluster-version-loop.ts";
 import { watchLeadership } from "../node/consensus/leadership.ts";
 import { trackLogHead } from "../node/consensus/log-head.ts";
+import { PolicyGate } from "../node/consensus/policy-gate.ts";
 import { watchSettled } from "../node/consensus/settled.ts";
 import { startNodeRaft } from "../node/consensus/start-raft.ts";
 import { createSubmit } from "../node/consensus/submit.ts";
@@ -41,8 +42,10 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   const { observations, observeWithLoad, deliverAcks, confirmedRoutesIndex } = resources.use(
     startAcks({ ...connected, isLeader, log: raft.status, gossiped }),
   );
+  const policyGate = new PolicyGate({ ...local, barrier: (options) => raft.barrier(options) });
   const submit = createSubmit({
     ...local,
+    policyGate,
     log: raft,
     observations,
     now: () => clock.now(),
@@ -74,6 +77,7 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   return {
     ...member,
     trust,
+    policyGate,
     isLeader,
     isSettled,
     settlingSinceMs,

@@ -210,6 +210,10 @@ const serviceSituations: readonly Situation[] = [
   // The testbed cannot reach a registry.
   { pattern: /^skein pull(?: |$)/, readsFile: true, status: 1, shows: /could be looked up/ },
   { pattern: /^skein (?:plan|up .*--dry-run)(?: |$)/, readsFile: true },
+  { pattern: /^skein policy set baseline /, after: ["skein policy rm baseline"] },
+  { pattern: /^skein policy set strict /, after: ["skein policy rm strict"] },
+  { pattern: /^skein policy rm strict$/, before: ["skein policy set strict --deny-privileged"] },
+  { pattern: /^skein policy (?:ls|check)\b/ },
   { pattern: /^skein owner (?:ls|set)\b/ },
   { pattern: /^skein owner release /, before: ["skein owner set host old.example.com shop"] },
   { pattern: /^skein ns quota /, after: ["skein ns quota shop --none"] },

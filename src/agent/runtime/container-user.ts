@@ -2,6 +2,7 @@
 
 import { withRemedy } from "../../model/reasons/failure.ts";
 import type { TaskTemplate } from "../../model/spec/index.ts";
+import { isNonRootUser } from "../../model/spec/non-root.ts";
 import { RuntimeError } from "./errors.ts";
 
 /**
@@ -15,8 +16,7 @@ export async function resolveUser(
   const { requiresNonRoot, group } = template.lifecycle ?? {};
   if (!requiresNonRoot && group === undefined) return template;
   const user = (template.user ?? (await readImageUser())).split(":")[0] || "0";
-  // The image can map any name to root.
-  if (requiresNonRoot && !(/^\d+$/.test(user) && Number(user) > 0 && Number(user) < 2 ** 31)) {
+  if (requiresNonRoot && !isNonRootUser(user)) {
     const problem =
       user === "0" ? "would run as root" : `has the user "${user}", which may be root`;
     const summary = `The container sets runAsNonRoot, but ${problem}`;

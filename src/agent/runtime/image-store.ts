@@ -13,6 +13,8 @@ export type LocalImageInfo = {
   readonly platform: string;
   /** The digests of the uncompressed layers, base layer first. */
   readonly layers: readonly string[];
+  /** The `USER`, or empty. */
+  readonly user?: string;
   readonly size: number;
   readonly createdAtMs: number;
   readonly tags: readonly string[];

@@ -39,6 +39,7 @@ import type { routes as namespaces } from "./workloads/namespaces.ts";
 import type { routes as owners } from "./workloads/owners.ts";
 import type { routes as placement } from "./workloads/placement.ts";
 import type { routes as plan } from "./workloads/plan.ts";
+import type { routes as policies } from "./workloads/policies.ts";
 import type { routes as rollouts } from "./workloads/rollouts.ts";
 import type { routes as services } from "./workloads/services.ts";
 import type { routes as tasks } from "./workloads/tasks.ts";
@@ -72,6 +73,7 @@ type Resources = {
   owners: typeof owners;
   placement: typeof placement;
   plan: typeof plan;
+  policies: typeof policies;
   prometheus: typeof prometheus;
   recovery: typeof recovery;
   registries: typeof registries;

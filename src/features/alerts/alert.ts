@@ -49,6 +49,7 @@ export const alertReasons = {
   update_failed: "An update, restart or rollback was paused because its new tasks fail.",
   update_waits: "An update was paused by a user, or is waiting after its canary.",
   update_rolled_back: "An update was rolled back in the last day, and nothing was deployed since.",
+  policy_violation: "The settings of a deployed service violate an admission policy.",
   job_failed: "The last run of a job has failed.",
   certificate: "A host name has no certificate, or its certificate is expiring without renewal.",
   issuer_differs: "Daemons are configured with different certificate issuers.",

@@ -22,6 +22,7 @@ import {
   isPendingAtLeader,
   mayBePending,
 } from "./pending-alerts.ts";
+import { detectPolicyAlerts } from "./policy-alerts.ts";
 import { detectQuorumAlerts } from "./quorum-alerts.ts";
 import { detectReplicationAlerts, isCoveredByReplication } from "./replication-alerts.ts";
 import { RollbackChecker } from "./rollback.ts";
@@ -112,6 +113,7 @@ export class AlertEvaluator {
       ...state.nodes.values().flatMap((node) => detectNodeAlerts(context, node)),
       ...services.flatMap((each) => detectServiceAlerts(context, each, alertedVacancies(each))),
       ...losses,
+      ...detectPolicyAlerts(context),
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
       ...detectBackupAlerts(context),

@@ -48,6 +48,10 @@ export const eventReasons = {
   FieldIgnored: warning(
     "A Kubernetes object was stored with a setting that has no effect, or only a limited one. The message names the field.",
   ),
+  PolicyWarned: warning(
+    "A change violates an admission policy that only warns. See `skein policy check`.",
+  ),
+  PolicyRefused: warning("An admission policy refused a change. See `skein policy ls`."),
   CallsRefused: warning(
     "Networks or `x-network.allow` blocked connections to a service. The count includes DNS queries. A node reports each pair at most once a minute. To allow them, change those settings.",
   ),

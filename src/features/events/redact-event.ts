@@ -34,6 +34,8 @@ const isMessagePublic: Readonly<Record<EventReason, boolean>> = {
   RollbackRequested: true,
   FilesKept: true,
   FieldIgnored: false,
+  PolicyWarned: true,
+  PolicyRefused: true,
   CallsRefused: true,
   Placed: true,
   Moved: true,

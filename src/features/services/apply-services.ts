@@ -17,6 +17,7 @@ import type { NodeContext } from "../../node/context.ts";
 import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-tags.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
 import { foreignOwnerNotices } from "./foreign-owners.ts";
+import { collectWarnings, type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
 import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { commitReplacement, findServicesToRemove, planReplacement } from "./replace-services.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
@@ -26,6 +27,7 @@ import { unusedNetworkNotices } from "./unused-networks.ts";
 
 export type ApplyDeps = ResolveDeps &
   ProtectionDeps &
+  PreviewDeps &
   Pick<NodeContext, "submit" | "clock"> & {
     readonly raft: Pick<NodeContext["raft"], "barrier">;
     readonly change: SubmitOrQueue;
@@ -57,6 +59,8 @@ export async function applyServices(
     ...preconditions,
     nowMs: deps.clock.now(),
   };
+  if (body.dryRun) notes.notices.push(...(await previewPolicies(deps, command, request)));
+  const change = collectWarnings(deps.change, notes.notices);
   if (removed.length > 0) {
     const { state } = deps.facts();
     const steps = planReplacement(
@@ -66,7 +70,7 @@ export async function applyServices(
     );
     const others = findOrphanedServices([...specs, ...removed], state.services);
     if (body.dryRun) return { index: state.index, changes, others, ...notes };
-    const index = await commitReplacement(steps, deps, request);
+    const index = await commitReplacement(steps, { change }, request);
     await acceptRollbacks(deps, specs, request);
     return { index, changes: withRevisions(deps.facts(), index, ...changes), others, ...notes };
   }
@@ -77,7 +81,7 @@ export async function applyServices(
     const others = findOrphanedServices(specs, state.services);
     return { index: state.index, changes, others, ...notes };
   }
-  const index = await commitOrQueue(deps.change, command, request);
+  const index = await commitOrQueue(change, command, request);
   await acceptRollbacks(deps, specs, request);
   const { services } = deps.facts().state;
   const others = findOrphanedServices(specs, services);

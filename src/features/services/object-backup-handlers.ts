@@ -13,14 +13,16 @@ import {
   type ObjectName,
 } from "../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../node/context.ts";
+import { type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
 import { exportStorage } from "./storage-backup.ts";
 
-type Deps = Pick<NodeContext, "clock" | "state" | "submit"> & {
-  readonly raft: Pick<NodeContext["raft"], "barrier">;
-  readonly credentials: { readonly clusterPublicKey: string };
-  /** Seals the data key of a Secret for another public key. */
-  readonly resealSecret: (secret: ObjectName, key: string, publicKey: string) => string;
-};
+type Deps = PreviewDeps &
+  Pick<NodeContext, "clock" | "state" | "submit"> & {
+    readonly raft: Pick<NodeContext["raft"], "barrier">;
+    readonly credentials: { readonly clusterPublicKey: string };
+    /** Seals the data key of a Secret for another public key. */
+    readonly resealSecret: (secret: ObjectName, key: string, publicKey: string) => string;
+  };
 
 export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
   backupObjects: {
@@ -46,11 +48,15 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
   restoreObjects: {
     permission: { role: "admin" },
     audit: "raft-log",
-    handle: async (request, { state, submit, raft, clock, credentials }) => {
+    handle: async (request, deps) => {
+      const { state, submit, raft, clock, credentials } = deps;
       await raft.barrier(request);
       const missing = request.body.objects.filter((saved) => isMissing(state.get(), saved));
-      for (const saved of request.body.dryRun ? [] : missing)
-        await commit(submit, toRestoreCommand(state.get(), saved, clock.now()), request);
+      for (const saved of missing) {
+        const command = toRestoreCommand(state.get(), saved, clock.now());
+        if (request.body.dryRun) await previewPolicies(deps, command, request);
+        else await commit(submit, command, request);
+      }
       return {
         created: missing.map(({ object }) => describeObject(object)),
         publicKey: credentials.clusterPublicKey,

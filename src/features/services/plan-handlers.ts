@@ -21,12 +21,13 @@ import { whatIfView } from "../diagnostics/planning.ts";
 import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
+import { type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
 import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
 import { requireService } from "./service-state.ts";
 import { collectDeployedStorageNotices, collectStorageNotices } from "./storage-notices.ts";
 
-type Deps = ResolveDeps & ProtectionDeps;
+type Deps = ResolveDeps & ProtectionDeps & PreviewDeps;
 
 export const planHandlers: Handlers<"plan", Deps> = {
   storageWarnings: {
@@ -101,6 +102,7 @@ export const planHandlers: Handlers<"plan", Deps> = {
       const notices = [
         ...collectStorageNotices({ ...deps.facts(), state: adopted }, specs, { within }),
         ...warnings,
+        ...(await previewPolicies(deps, { kind: "put_services", specs, nowMs }, { signal })),
       ];
       const isProtected = usesProtection(adopted) || specs.some(hasProtectedVolume);
       const replication = isProtected ? await import("../replication/what-if/index.ts") : undefined;

@@ -19,10 +19,12 @@ import { isPinned } from "../../model/spec/index.ts";
 import { type Command, pinValueVersions } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { refuseSharedDirectory } from "../takeover/check-promotion.ts";
+import { collectWarnings, type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
 import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { checkCommand, requireService, withRevisions } from "./service-state.ts";
 
 type Deps = ProtectionDeps &
+  PreviewDeps &
   Pick<NodeContext, "submit" | "clock"> & { readonly change: SubmitOrQueue };
 
 export const rolloutHandlers: Handlers<"rollouts", Deps> = {
@@ -124,8 +126,9 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         nowMs: clock.now(),
         ...versionPrecondition({ [service]: body.version }),
       };
+      const notices: string[] = [];
       const index = await commitOrQueue(
-        change,
+        collectWarnings(change, notices),
         { kind: "roll_back_service", ...common, ...chosen },
         request,
       );
@@ -136,6 +139,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
           index,
           diffRollback(before, requireService(facts(), service), index),
         ),
+        ...(notices.length > 0 && { notices }),
       };
     },
   },
@@ -146,7 +150,8 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       filter: unfiltered,
     },
     audit: "raft-log",
-    handle: async (request, { facts, clock, submit }) => {
+    handle: async (request, deps) => {
+      const { facts, clock, submit } = deps;
       const { params, body } = request;
       const source = requireService(facts(), serviceKey(params.namespace, params.name));
       const { to, isWhole, dryRun, version } = body;
@@ -162,12 +167,18 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const { image } = spec.template;
       const shown = { changes, version: source.version, image, isPinned: isPinned(image) };
       const command: Command = { kind: "put_services", specs: [spec], nowMs: clock.now() };
+      const notices = dryRun ? [...(await previewPolicies(deps, command, request))] : [];
       if (dryRun) checkCommand(facts().state, command);
       if (dryRun || changes.every(({ action }) => action === "none")) {
-        return { index: facts().state.index, ...shown };
+        return { index: facts().state.index, ...shown, ...(notices.length > 0 && { notices }) };
       }
-      const index = await commit(submit, command, request);
-      return { ...shown, index, changes: withRevisions(facts(), index, ...changes) };
+      const index = await commit(collectWarnings(submit, notices), command, request);
+      return {
+        ...shown,
+        index,
+        changes: withRevisions(facts(), index, ...changes),
+        ...(notices.length > 0 && { notices }),
+      };
     },
   },
 };

@@ -86,6 +86,8 @@ export const errorCodes = {
   address_taken: "Another service has the published port, or the host name and path.",
   token_refused: "The token is missing, unknown, revoked, expired or of the wrong kind.",
   no_backup: "The volume has no backup repository, or that has no matching backup.",
+  policy_denied: "The change violates an admission policy.",
+  policy_unavailable: "An admission policy could not check an image. A retry may succeed.",
   revision_current: "The service already runs the revision to roll back to.",
   disruption_budget: "Evicting the pod would leave fewer ready pods than its budget requires.",
 } as const;

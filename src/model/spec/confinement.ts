@@ -341,8 +341,25 @@ export function findPrivilegedSettings(
   return [...new Set([...findRefused(specRules, { ...spec, template }), ...volumes])];
 }
 
+/** Lists those of a container's settings that are parts of `privileged`, or join a host namespace. */
+export function findHostPrivileges(container: TaskTemplate): readonly string[] {
+  const { capAdd, postStart, preStop, networkMode, sandbox, engine = {} } = container;
+  const { privileged, devices, deviceRules, securityOptions } = engine;
+  const { ipc, pid, uts, userNamespace, cgroupNamespace } = engine;
+  const namespaces = { ipc, pid, uts, userNamespace, cgroupNamespace };
+  const template = {
+    engine: { privileged, devices, deviceRules, securityOptions, ...namespaces },
+    capAdd,
+    postStart,
+    preStop,
+    networkMode,
+    sandbox: { ipc: sandbox?.ipc, pid: sandbox?.pid },
+  };
+  return [...new Set(findRefused(specRules, { template }))];
+}
+
 /** Whether the name is neither a path nor that of a shared copy or a pool, in any task. */
-function isPlainVolume(resolved: string): boolean {
+export function isPlainVolume(resolved: string): boolean {
   const [start = "", ...placeholders] = resolved.split("{{");
   const mayBeCopy = [syncVolumePrefix, poolVolumePrefix].some(
     (prefix) => start.startsWith(prefix) || (placeholders.length > 0 && prefix.startsWith(start)),
@@ -350,15 +367,13 @@ function isPlainVolume(resolved: string): boolean {
   return !mayBeCopy && /^\w[\w.-]*$/.test(sampleName(resolved));
 }
 
-function findMountPrivileges({
-  kind,
-  source,
-  target,
-  readOnly,
-  delivery,
-  driver,
-  subpath,
-}: MountSpec): string[] {
+/** The daemon would create a missing subpath on the host. */
+export function isPublicMount({ source = "", readOnly, subpath }: MountSpec): boolean {
+  return readOnly && !subpath && publicPaths.has(source);
+}
+
+function findMountPrivileges(mount: MountSpec): string[] {
+  const { kind, source, target, readOnly, delivery, driver } = mount;
   if (driver !== undefined && (driver.options["device"] ?? "").startsWith("/"))
     return [`the host path ${driver.options["device"]}`];
   if (driver !== undefined && !isConfinedDriver(driver))
@@ -366,8 +381,7 @@ function findMountPrivileges({
   if (kind === "volume") return [];
   if (delivery !== undefined)
     return readOnly ? [] : [`write access to the shared copy at ${target}`];
-  // The daemon would create a missing subpath on the host.
-  if (kind !== "bind" || (readOnly && !subpath && publicPaths.has(source ?? ""))) return [];
+  if (kind !== "bind" || isPublicMount(mount)) return [];
   return [`the host path ${source}`];
 }
 
@@ -378,7 +392,7 @@ const tmpfsOption =
  * Whether a volume stays in the engine's own storage or in memory. Options are checked against an
  * allow-list, because a template in them is filled in later and could turn into a bind mount.
  */
-function isConfinedDriver({ name, options }: NonNullable<MountSpec["driver"]>): boolean {
+export function isConfinedDriver({ name, options }: NonNullable<MountSpec["driver"]>): boolean {
   const { type, device = "", o = "", size = "", ...unknown } = options;
   return (
     name === "local" &&

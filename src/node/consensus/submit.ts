@@ -16,13 +16,14 @@ import type { NodeContext, Submit } from "../context.ts";
 export function createSubmit(
   options: Pick<NodeContext, "self" | "observations" | "store"> & {
     readonly log: CommandLog;
+    readonly policyGate?: NodeContext["policyGate"];
     /** The wall clock, for entry timestamps. */
     readonly now: () => number;
     /** The wall-clock time against which a token's expiry is checked. */
     readonly tokenNow: (tokenId: string) => number;
   },
 ): Submit {
-  const { self, store, log, observations, now, tokenNow } = options;
+  const { self, store, log, observations, policyGate, now, tokenNow } = options;
   return async (command, { author = "", from, queuedAtMs, ...submitOptions }) => {
     const facts = { state: store.state.get(), observations: observations.get() };
     const message = checkVersionGates(command, facts);
@@ -37,11 +38,13 @@ export function createSubmit(
       tokenId === undefined ? parseSourceAuthor(author) : { tokenId, nowMs: tokenNow(tokenId) };
     const origin = { self, author, from, queuedAtMs };
     const actor = author === "" ? undefined : resolveActor(facts.state, origin);
-    return await store.submit(log, command, {
-      ...submitOptions,
-      atMs: now(),
-      authority,
-      asker: actor,
-    });
+    const propose = () =>
+      store.submit(log, command, {
+        ...submitOptions,
+        atMs: now(),
+        authority,
+        asker: actor,
+      });
+    return await (policyGate?.admit(command, propose, submitOptions) ?? propose());
   };
 }

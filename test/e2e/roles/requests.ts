@@ -71,6 +71,10 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   listOwners: selection,
   setOwners: "admin",
   releaseOwner: { role: "deploy", scoped: (fixture) => ({ body: secret(fixture) }) },
+  listPolicies: "admin",
+  setPolicy: "admin",
+  removePolicy: "admin",
+  listPolicyViolations: "admin",
   setQuota: "admin",
   removeNamespace: {
     role: "deploy",

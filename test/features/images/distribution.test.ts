@@ -288,3 +288,13 @@ t.test(
     t.strictSame(new Set(a.exports), new Set("2"));
   },
 );
+
+t.test(
+  "an uploaded image cannot pass for a registry's by a digest that has the same tag",
+  async (t) => {
+    const { names, deps, signal } = await createNode(t);
+    names.set(toEngineTag(built("1")), "1");
+    t.ok(await deps.localImages.find(built("1"), { signal }));
+    t.equal(await deps.localImages.find(served("1"), { signal }), undefined);
+  },
+);

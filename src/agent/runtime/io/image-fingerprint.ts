@@ -62,6 +62,7 @@ export function parseImageInspection(inspection: unknown): LocalImageInfo {
       image.Config,
     ),
     id: image.Id,
+    user: String(image.Config?.["User"] ?? ""),
     size: image.Size,
     createdAtMs: Date.parse(image.Created) || 0,
     tags: image.RepoTags,

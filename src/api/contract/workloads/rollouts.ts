@@ -33,7 +33,12 @@ export const revisionViewSchema = z.object({
   hasNotRun: z.literal(true).optional(),
 });
 
-export const promotedSchema = appliedSchema.extend({
+const reviewedSchema = appliedSchema.extend({
+  /** The warnings of admission policies. */
+  notices: z.array(z.string()).optional(),
+});
+
+export const promotedSchema = reviewedSchema.extend({
   version: z.number(),
   image: z.string(),
   /** Whether the image is named by its digest. */
@@ -93,7 +98,7 @@ export const routes = {
       revision: z.number().int().positive().optional(),
       version: expectedVersionSchema,
     }),
-    response: appliedSchema,
+    response: reviewedSchema,
   },
   promoteService: {
     method: "POST",

@@ -49,6 +49,7 @@ export async function promote(
       `The image ${preview.image} is not pinned to a digest: each node runs its local image of that name, or pulls it.\n`,
     );
   }
+  for (const notice of preview.notices ?? []) session.note(`warning: ${notice}\n`);
   if (dryRun || !isChange) {
     if (isJson) session.print(`${JSON.stringify(preview, undefined, 2)}\n`);
     return;

@@ -46,6 +46,7 @@ export async function rollBack(
       session.note(`notice: ${messageOf(error)} Nothing is changed.\n`);
     });
   if (applied === undefined) return;
+  for (const notice of applied.notices ?? []) session.note(`warning: ${notice}\n`);
   show(session, applied, (changes) => describeChanges(changes, false));
   if (detach) return;
   const { changes } = applied;

@@ -2,6 +2,7 @@
 
 import type { PinImageOptions, PullOptions } from "../../../agent/runtime/index.ts";
 import type { Abortable } from "../../../lib/index.ts";
+import type { ServiceSpec } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PinOptions } from "../pin-images.ts";
 import type { ImageLedger } from "./image-ledger.ts";
@@ -10,7 +11,11 @@ import type { LocalImages } from "./local-images.ts";
 
 /** The registry operations that this feature needs. */
 export type Registries = {
-  pull(image: string, options: Omit<PullOptions, "login">): Promise<void>;
+  /** Uses the credentials of the service `pullsFor`, or else those of this node's tasks. */
+  pull(
+    image: string,
+    options: Omit<PullOptions, "login"> & { readonly pullsFor?: ServiceSpec },
+  ): Promise<void>;
   /** Like the runtime's `pinImage`, with the credentials of that namespace. */
   pin(
     image: string,

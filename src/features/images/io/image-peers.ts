@@ -35,6 +35,8 @@ const copySchema = z.object({
   fingerprint: z.string().regex(/^[a-f0-9]{64}$/),
   platform: z.string(),
   createdAtMs: z.number(),
+  /** Absent before 0.3. */
+  user: z.string().optional(),
   /** Empty if the image certainly did not come from a registry. */
   digests: z.array(z.string()).readonly(),
 });

@@ -16,6 +16,7 @@ import {
 import {
   isPinned,
   parseImageFingerprint,
+  pinByContent,
   toEngineTag,
   withoutPin,
 } from "../../../model/spec/index.ts";
@@ -70,6 +71,10 @@ export class LocalImages {
     const tag = isPinned(image) ? [toEngineTag(image)] : [];
     for (const name of fingerprint === undefined ? [image, ...tag] : [...tag, withoutPin(image)]) {
       const info = await this.#options.store?.find(name, options);
+      // A digest that begins like an upload's fingerprint has its tag, but is another image.
+      const isByDigestTag = fingerprint === undefined && name !== image;
+      if (info && isByDigestTag && name === toEngineTag(pinByContent(image, info.fingerprint)))
+        continue;
       if (info && (fingerprint ?? info.fingerprint) === info.fingerprint) return { ...info, name };
     }
     return undefined;

@@ -42,13 +42,12 @@ export class RegistryAccess implements Registries {
 
   async pull(
     image: string,
-    { signal, onProgress }: Parameters<Registries["pull"]>[1],
+    { signal, onProgress, pullsFor }: Parameters<Registries["pull"]>[1],
   ): Promise<void> {
     const failures: unknown[] = [];
-    const ofPods = await this.#readPullSecrets(image, this.#templatesUsing(image), failures, {
-      signal,
-    });
-    for (const name of [...ofPods, ...this.loginsFor(image), undefined]) {
+    const users = pullsFor ? [pullsFor] : this.#templatesUsing(image);
+    const ofPods = await this.#readPullSecrets(image, users, failures, { signal });
+    for (const name of [...ofPods, ...this.loginsFor(image, pullsFor?.namespace), undefined]) {
       try {
         const login = await this.#open(name, { signal });
         return await this.#options.runtime.ensureImage(image, { login, signal, onProgress });

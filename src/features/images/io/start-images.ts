@@ -12,6 +12,7 @@ import { ImageLedger } from "./image-ledger.ts";
 import { ImagePeers } from "./image-peers.ts";
 import { startImageReplication } from "./image-replication.ts";
 import { LocalImages } from "./local-images.ts";
+import { createImageUserReader } from "./read-image-user.ts";
 import { pinImage } from "./resolve-pin.ts";
 import { serveImages } from "./serve-images.ts";
 
@@ -49,6 +50,7 @@ export function startImages(context: NodeContext, registries: Registries) {
   return {
     exportImage,
     pin,
+    readUser: createImageUserReader(deps),
     prestart,
     ensure,
     warnings,

@@ -49,12 +49,23 @@ export class Transaction implements RequestContext {
   readonly submit = async (command: Command): Promise<void> => {
     const { author, from, signal } = this.caller;
     const outcome = this.isDryRun
-      ? this.#simulate(command)
+      ? await this.#preview(command)
       : await this.#operation.backend.submit(command, { author, from, signal });
-    if (outcome.kind === "accepted") this.index = outcome.index;
-    else if (outcome.code === "stale") throw new StaleError("Conflict", outcome.message);
+    if (outcome.kind === "accepted") {
+      this.index = outcome.index;
+      for (const warning of outcome.warnings ?? []) this.findings.warn("", warning);
+    } else if (outcome.code === "stale") throw new StaleError("Conflict", outcome.message);
     else throw toStatusError(rejectionError(outcome));
   };
+
+  async #preview(command: Command): Promise<Outcome> {
+    const { state } = this.view;
+    const outcome = this.#simulate(command);
+    const { policyGate } = this.#operation.backend;
+    if (outcome.kind === "rejected" || policyGate === undefined) return outcome;
+    const { refusal, warnings } = await policyGate.preview(command, this.caller, state);
+    return refusal ?? { ...outcome, warnings };
+  }
 
   #simulate(command: Command): Outcome {
     const { view } = this;

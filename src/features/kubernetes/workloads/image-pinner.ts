@@ -4,6 +4,7 @@ import { registryOf } from "../../../model/spec/images/registry-login.ts";
 import { parseImageFingerprint, type ServiceSpec } from "../../../model/spec/index.ts";
 import { admit } from "../../../model/state/admission/admit.ts";
 import { Tenant } from "../../../model/state/admission/tenant.ts";
+import { policiesFor } from "../../../model/state/automation/policy-scope.ts";
 import { findValueSet, pullSecretsOf } from "../../../model/state/secrets/value-sets.ts";
 import { type PinImage, type PinOptions, withPinnedImages } from "../../images/pin-images.ts";
 import { findPullLogins } from "../../images/pull-secrets.ts";
@@ -38,9 +39,10 @@ export class ImagePinner {
     const { view, caller, isDryRun, nowMs } = context;
     const { grant, signal } = caller;
     const command = { kind: "put_services", specs: [spec], nowMs } as const;
+    // A policy judges the pinned image, also in a dry run.
+    if (isDryRun && policiesFor(view.state, spec.namespace).length === 0) return spec;
     // A write that admission is going to refuse must not reach registries or others' images.
-    if (isDryRun || (grant.role !== "admin" && admit(new Tenant(grant, view.state), command)))
-      return spec;
+    if (grant.role !== "admin" && admit(new Tenant(grant, view.state), command)) return spec;
     const sets = pullSecretsOf(view.state, spec.namespace, spec.template).flatMap(
       (name) => findValueSet(view.state, name) ?? [],
     );

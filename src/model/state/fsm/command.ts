@@ -249,7 +249,12 @@ export type ExpectedVersions = Readonly<Record<string, readonly number[]>>;
 
 /** The outcome of a command. A rejected command changed nothing. */
 export type Outcome =
-  | { readonly kind: "accepted"; readonly index: number }
+  | {
+      readonly kind: "accepted";
+      readonly index: number;
+      /** From admission policies. `submit` adds them, not `apply`. */
+      readonly warnings?: readonly string[];
+    }
   | ({
       readonly kind: "rejected";
       readonly code: RejectionCode;
