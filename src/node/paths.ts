@@ -7,6 +7,8 @@ export type Paths = {
   readonly log: string;
   readonly events: string;
   readonly audit: string;
+  /** Temporary checkouts of Git sources. */
+  readonly checkouts: string;
   readonly containers: string;
   readonly content: string;
   readonly fileSync: string;
@@ -86,6 +88,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     log: join(dataDirectory, "raft"),
     events: join(dataDirectory, "events"),
     audit: join(dataDirectory, "audit"),
+    checkouts: join(dataDirectory, "checkouts"),
     containers: join(dataDirectory, "processes"),
     content: join(dataDirectory, "content"),
     fileSync: join(dataDirectory, "deliveries"),

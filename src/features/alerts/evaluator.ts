@@ -27,6 +27,7 @@ import { detectQuorumAlerts } from "./quorum-alerts.ts";
 import { detectReplicationAlerts, isCoveredByReplication } from "./replication-alerts.ts";
 import { RollbackChecker } from "./rollback.ts";
 import { detectServiceAlerts } from "./service-alerts.ts";
+import { detectSourceAlerts } from "./source-alerts.ts";
 import { detectStorageAlerts, isCoveredByDataLoss } from "./storage-alerts.ts";
 import { type TaskObservations, TaskObserver } from "./task-observer.ts";
 
@@ -117,6 +118,7 @@ export class AlertEvaluator {
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
       ...detectBackupAlerts(context),
+      ...detectSourceAlerts(context),
       ...unschedulable,
       ...detectCertificateAlerts(context),
     ];

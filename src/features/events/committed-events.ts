@@ -6,6 +6,7 @@ import { findObject } from "../../model/state/objects/stored-object.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { nodeEvents } from "./committed-node-events.ts";
 import { serviceEvents } from "./committed-service-events.ts";
+import { sourceEvents } from "./committed-source-events.ts";
 import { taskEvents } from "./committed-task-events.ts";
 import { volumeGroupEvents } from "./committed-volume-events.ts";
 import { type ClusterEvent, clusterObject, createEvent, type EventDraft } from "./event.ts";
@@ -37,6 +38,7 @@ function collectDrafts(step: StateTransition): EventDraft[] {
     ...certificateEvents(step),
     ...storageEvents(step),
     ...volumeGroupEvents(step),
+    ...sourceEvents(step),
     ...serviceEvents(step),
     ...taskEvents(step),
     ...objectEvents(step),

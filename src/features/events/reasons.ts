@@ -42,6 +42,13 @@ export const eventReasons = {
     "Fix the cause and deploy again.",
   ),
   RollbackRequested: normal("A user rolled back to an earlier revision."),
+  Synced: normal("A Git source has applied changes."),
+  SyncFailed: warning(
+    "A Git source cannot read its repository or apply a commit. See `skein status`.",
+  ),
+  SourceSuspended: normal("A user suspended a Git source."),
+  SourceResumed: normal("A suspended Git source was resumed."),
+  SourceRemoved: normal("A Git source was removed, alone or with its namespace."),
   FilesKept: warning(
     "File sync left files in a volume unchanged, because the application also modified them or the daemon cannot remove them. Inspect them in a task of the service.",
   ),

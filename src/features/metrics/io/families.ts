@@ -10,6 +10,11 @@ import {
   type TrafficRow,
   trafficOffsets,
 } from "../../../lib/stats/index.ts";
+import {
+  phaseOf,
+  type Source,
+  sourcePhases,
+} from "../../../model/state/automation/source-phase.ts";
 import { type HostUsage, memberStatus } from "../../../model/state/index.ts";
 import { type VolumeScrape, volumeFamilies } from "./volume-families.ts";
 
@@ -36,6 +41,7 @@ export type Scrape = VolumeScrape & {
   readonly routes: readonly SeriesEntry<TrafficRow>[];
   /** Empty except on the leader, to avoid duplicating the series on every node. */
   readonly services: readonly ServiceView[];
+  readonly sources: readonly Source[];
   readonly certificates: readonly { readonly host: string; readonly endsAtMs: number }[];
 };
 
@@ -301,5 +307,24 @@ export const metricFamilies: readonly MetricFamily[] = [
   ...taskFamilies,
   ...routeFamilies,
   ...clusterFamilies,
+  {
+    name: "skein_source_phase",
+    help: "1 for the phase that a Git source is in. Exported by the leader only.",
+    labelNames: ["namespace", "phase"],
+    samples: ({ sources, facts }) =>
+      sources.flatMap((source) => {
+        const current = phaseOf(facts.state, source);
+        return sourcePhases.map(
+          (phase) => [{ namespace: source.name, phase }, phase === current] as const,
+        );
+      }),
+  },
+  {
+    name: "skein_source_sync_timestamp_seconds",
+    help: "Time of the last successful sync of a Git source. Exported by the leader only.",
+    labelNames: ["namespace"],
+    samples: ({ sources }) =>
+      sources.map(({ name, status }) => [{ namespace: name }, thousandths(status?.synced?.atMs)]),
+  },
   ...volumeFamilies,
 ];

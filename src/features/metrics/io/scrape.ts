@@ -3,6 +3,7 @@ import { nodeViews } from "../../../api/views/node-views.ts";
 import { protectedVolumeViews } from "../../../api/views/protected-volumes.ts";
 import { type ClusterFacts, serviceViews } from "../../../api/views/service-views.ts";
 import { splitServiceKey } from "../../../lib/index.ts";
+import { automationsOf } from "../../../model/state/automation/records.ts";
 import { certificateViews } from "../../../model/state/certificates/views.ts";
 import { compareText, taskName } from "../../../model/state/index.ts";
 import { sumTaskLimits } from "../task-limits.ts";
@@ -43,6 +44,7 @@ export function buildScrape(facts: ClusterFacts, { totals, ...readings }: Readin
     }),
     services: isLeader ? serviceViews(facts) : [],
     volumes: isLeader ? protectedVolumeViews(facts) : [],
+    sources: isLeader ? automationsOf(state, "source") : [],
     clusterBackup: isLeader ? state.clusterBackup : undefined,
     certificates: [...(isLeader ? certificateViews(state, nowMs).values() : [])].flatMap(
       ({ host, endsAt }) => (endsAt === undefined ? [] : { host, endsAtMs: Date.parse(endsAt) }),

@@ -43,6 +43,12 @@ export function removeAutomation(
   return rejected(state, "not_found", message);
 }
 
+/** A source goes with its namespace, which its next sync would otherwise recreate. */
+export function withoutSource(state: ClusterState, name: string): ClusterState {
+  return removeAutomation(state, { kind: "remove_automation", record: { kind: "source", name } })
+    .state;
+}
+
 function withAutomation(
   { automations = {}, ...state }: ClusterState,
   { kind, name }: AutomationName,

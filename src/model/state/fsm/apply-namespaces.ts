@@ -1,11 +1,13 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
+import { findAutomation } from "../automation/records.ts";
 import type { ClusterState } from "../cluster-state.ts";
 import { findNamespaceObject, objectsInNamespace } from "../objects/stored-object.ts";
+import { withoutSource } from "./apply-automations.ts";
 import { withoutServices } from "./apply-services.ts";
 import { checkExpectedVersion } from "./expected-versions.ts";
 
-/** Removes a namespace's services and quota. Volume data is kept. */
+/** Removes a namespace's services, source and quota. Volume data is kept. */
 export function removeNamespace(
   state: ClusterState,
   { namespace, expected }: CommandOf<"remove_namespace">,
@@ -29,13 +31,14 @@ export function removeNamespace(
   }
   const quotas = new Map(state.quotas);
   quotas.delete(namespace);
-  return accepted({ ...withoutServices(state, keys), quotas });
+  return accepted({ ...withoutServices(withoutSource(state, namespace), keys), quotas });
 }
 
 export function isNamespaceUnused(state: ClusterState, namespace: string): boolean {
   return (
     servicesIn(state, namespace).length === 0 &&
     !state.quotas.has(namespace) &&
+    !findAutomation(state, "source", namespace) &&
     !hasObjects(state, namespace)
   );
 }
