@@ -45,7 +45,7 @@ export function listDesiredObjects(
     const each = {
       kind: object.kind,
       name: nameOf(object),
-      object,
+      object: object.kind === "Secret" ? encodeStringData(object) : object,
       place,
       definition: define(object, digest),
     };
@@ -73,6 +73,20 @@ export function listDesiredObjects(
   const weightOf = ({ object }: DesiredObject) =>
     Number(listAnnotation(object, "helm.sh/hook-weight")[0]) || 0;
   return [...desired.values()].sort((a, b) => stageOf(a) - stageOf(b) || weightOf(a) - weightOf(b));
+}
+
+/** Server-side apply removes a key from a Secret only if it was applied under `data`. */
+function encodeStringData(secret: KubeObject): KubeObject {
+  const { data, stringData } = asObject(secret);
+  const texts = Object.entries(asObject(stringData));
+  // The API reports what is malformed.
+  if (texts.length === 0 || texts.some(([, text]) => typeof text !== "string")) return secret;
+  const pairs = texts.map(([key, text]) => [key, Buffer.from(String(text)).toString("base64")]);
+  const fields = {
+    stringData: undefined,
+    data: { ...asObject(data), ...Object.fromEntries(pairs) },
+  };
+  return { ...secret, ...fields };
 }
 
 /** Pods start after everything that they may refer to. */

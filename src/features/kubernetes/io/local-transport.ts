@@ -4,6 +4,7 @@ import { Readable } from "node:stream";
 import type { ApiTransport } from "../../../api/client/client.ts";
 import { hideOtherNamespaces } from "../../../api/server/rbac/redaction.ts";
 import { TokenScope } from "../../../api/server/rbac/scope.ts";
+import { Cell } from "../../../lib/index.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import { toStatusError } from "../api/errors.ts";
 import { jsonReply } from "../api/request.ts";
@@ -61,12 +62,11 @@ export function openLocalTransport(
 }
 
 function forkBackend(backend: Backend): Backend {
-  let { state } = backend.view();
+  const state = new Cell(backend.view().state);
   return {
     ...backend,
-    view: () => ({ ...backend.view(), state }),
-    onDryRun: (next) => {
-      state = next;
-    },
+    state,
+    view: () => ({ ...backend.view(), state: state.get() }),
+    onDryRun: (next) => state.set(next),
   };
 }

@@ -98,8 +98,13 @@ export function settleInventory(
 
 function settleEntry(entry: InventoryEntry, live: LiveResource | undefined): InventoryEntry {
   const { pending, ...before } = entry;
-  if (pending === undefined || live === undefined || live.version <= pending.index) return before;
-  if (findSyncedRevision(live, pending.index)) return completeEntry(entry, live);
+  if (pending === undefined) return entry;
+  // A Job that is being replaced is absent for a moment.
+  const isUntouched = live
+    ? live.version <= pending.index
+    : pending.digest === (before.applied ?? pending).digest;
+  if (isUntouched) return before;
+  if (live && findSyncedRevision(live, pending.index)) return completeEntry(entry, live);
   // The change may be a user's. Repeating a write that made no revision restarts nothing.
   const applied = before.applied ?? completeEntry(entry, live).applied;
   return { ...before, applied: applied && { ...applied, digest: "", content: "" } };

@@ -22,6 +22,7 @@ import { formatPaths, union } from "../../../kubernetes/patch/field-set.ts";
 import { diffFields } from "../../../kubernetes/patch/object-fields.ts";
 import { sourceManager } from "../../../kubernetes/patch/server-side-apply.ts";
 import { shapeOf } from "../../../kubernetes/schema/shape.ts";
+import { revisionAnnotation } from "../../../kubernetes/workloads/revisions.ts";
 import { adaptToLive, type DesiredObject, runOnceKinds } from "../desired-objects.ts";
 import type { SyncProgress } from "../sync-progress.ts";
 import type { SyncChange } from "../sync-request.ts";
@@ -138,7 +139,10 @@ function listChangedFields(before: KubeObject, after: KubeObject): string[] {
   const contentOf = ({ metadata, ...rest }: KubeObject) => ({
     ...rest,
     status: {},
-    metadata: { labels: { ...metadata?.labels }, annotations: { ...metadata?.annotations } },
+    metadata: {
+      labels: { ...metadata?.labels },
+      annotations: { ...metadata?.annotations, [revisionAnnotation]: "" },
+    },
   });
   const shape = shapeOf({ group, version, kind: after.kind });
   const { written, removed } = diffFields(shape, contentOf(before), contentOf(after));
