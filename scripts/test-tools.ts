@@ -23,6 +23,7 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     "btrfs-progs": "mkfs.btrfs",
     restic: "/usr/bin/restic",
     "openssh-server": "/usr/sbin/sshd",
+    bubblewrap: "bwrap",
     acl: "setfacl",
     attr: "setfattr",
     "docker-compose": "/usr/bin/docker-compose",

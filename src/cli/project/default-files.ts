@@ -1,19 +1,6 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-
-/** The default Compose file names, in Compose's search order. */
-export const defaultFiles = [
-  "compose.yaml",
-  "compose.yml",
-  "docker-compose.yml",
-  "docker-compose.yaml",
-];
-export const defaultOverrides = [
-  "compose.override.yml",
-  "compose.override.yaml",
-  "docker-compose.override.yml",
-  "docker-compose.override.yaml",
-];
+import { defaultFiles } from "../../compose/load/file-kinds.ts";
 
 /**
  * Points to the nearest project in a parent folder, if any. Compose would use it, but a stray file

@@ -2,20 +2,10 @@
 
 import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isKubernetesManifest } from "../../compose/load/file-kinds.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readTextFile } from "../session/text-file.ts";
-
-export function isKubernetesManifest({ text }: { readonly text: string }): boolean {
-  if (/^\s*\{\s*"/.test(text))
-    return /"apiVersion"\s*:/.test(text) && !/"services"\s*:\s*\{/.test(text);
-  // A document that was pasted from a page may be indented as a whole.
-  const yaml = text.replace(/^\ufeff/, "");
-  const [, indent = ""] = /^( *)[\w"'{]/m.exec(yaml) ?? [];
-  const hasKey = (key: string) =>
-    new RegExp(`^(?:${indent})?(?:\\{ *)?["']?${key}["']? *:`, "m").test(yaml);
-  return hasKey("apiVersion") && !hasKey("services") && !hasKey("include");
-}
 
 /** For the commands that read only Compose files. */
 export function rejectKubernetesManifests(

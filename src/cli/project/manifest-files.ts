@@ -4,6 +4,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { basename, delimiter, dirname, join, resolve } from "node:path";
 import { formatProblem } from "../../compose/load/diagnostics.ts";
 import { readDotEnvFiles } from "../../compose/load/dot-env.ts";
+import { defaultFiles, defaultOverrides } from "../../compose/load/file-kinds.ts";
 import type { ManifestFile } from "../../compose/load/tree-builder.ts";
 import {
   type ManifestOutline,
@@ -17,7 +18,7 @@ import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readGivenFiles, readTextFile, requireText } from "../session/text-file.ts";
 import { validateNamespace } from "../session/validate-namespace.ts";
-import { defaultFiles, defaultOverrides, suggestParentProject } from "./default-files.ts";
+import { suggestParentProject } from "./default-files.ts";
 import { rejectKubernetesManifests } from "./kubernetes-files.ts";
 
 type ProjectContext = Pick<

@@ -1,10 +1,10 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
 import { checkTargetCluster } from "../../api/client/check-cluster.ts";
+import { defaultFiles, defaultOverrides } from "../../compose/load/file-kinds.ts";
 import { codeOf } from "../../lib/index.ts";
 import { readFileBounded } from "../../lib/io/bounded-file.ts";
 import type { Session } from "../session/session.ts";
-import { defaultFiles, defaultOverrides } from "./default-files.ts";
 import type { ManifestFlags } from "./manifest-files.ts";
 
 /**

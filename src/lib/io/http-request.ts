@@ -9,13 +9,15 @@ type Request = Abortable & {
   readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Makes the request a POST. */
   readonly body?: string;
+  /** PEM. Replaces the default certificate authorities. */
+  readonly ca?: string | undefined;
 };
 
 /**
  * Follows no redirect. Errors name nothing of the URL, which may be a credential. Unlike `fetch`, it
  * takes a user and password in the URL, and keeps no second HTTP client in memory.
  */
-export async function sendHttpRequest(url: string, { headers, body, signal }: Request) {
+export async function sendHttpRequest(url: string, { headers, body, ca, signal }: Request) {
   const { request } = await (/^https:/i.test(url) ? import("node:https") : import("node:http"));
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -23,6 +25,7 @@ export async function sendHttpRequest(url: string, { headers, body, signal }: Re
         method: body === undefined ? "GET" : "POST",
         headers: { "user-agent": "skein", ...headers },
         agent: false,
+        ca,
         signal,
       };
       request(url, options, resolve).on("error", reject).end(body);

@@ -572,7 +572,12 @@ export type FileSpec = {
   /** The cluster-wide name. */
   readonly name: string;
   readonly source:
-    | { readonly kind: "file"; readonly path: string }
+    | {
+        readonly kind: "file";
+        readonly path: string;
+        /** Returns the content in place of the file, such as its plaintext. */
+        readonly read?: () => Uint8Array;
+      }
     | {
         readonly kind: "environment";
         readonly variable: string;

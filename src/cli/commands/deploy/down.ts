@@ -1,12 +1,13 @@
 // Implements `skein down`, which removes a project's services and optionally their volumes.
 
 import type { RemovalResult, ServiceView, VolumeView } from "../../../api/contract/index.ts";
+import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import type { ParseManifestOptions } from "../../../compose/parse-manifest.ts";
 import { findOrphans, isManifestService } from "../../../features/services/io/deploy/orphans.ts";
 import { oneOffOrigin, type ServiceSpec } from "../../../model/spec/index.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { suggestDeployedName } from "../../project/deployed-name-hint.ts";
-import { expandDirectories, isKubernetesManifest } from "../../project/kubernetes-files.ts";
+import { expandDirectories } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,

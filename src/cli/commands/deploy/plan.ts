@@ -1,4 +1,5 @@
 import type { WhatIfView } from "../../../api/contract/index.ts";
+import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { checkWriters } from "../../../features/services/io/deploy/check-writers.ts";
 import {
   type PrepareOptions,
@@ -8,7 +9,7 @@ import { pluralize } from "../../../lib/index.ts";
 import { parseBytes } from "../../../lib/units.ts";
 import { readCpuMillis } from "../../../model/spec/scalars.ts";
 import { describeChanges } from "../../output/format-changes.ts";
-import { expandDirectories, isKubernetesManifest } from "../../project/kubernetes-files.ts";
+import { expandDirectories } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,

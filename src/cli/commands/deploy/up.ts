@@ -1,6 +1,7 @@
 // Implements `skein up`, which deploys a Compose project.
 
 import type { ServiceView } from "../../../api/contract/index.ts";
+import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
 import { formatCause } from "../../../features/services/io/rollout/rollout-failures.ts";
 import { codeOf } from "../../../lib/index.ts";
@@ -8,7 +9,7 @@ import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
 import { describeAddresses, formatPortWarnings } from "../../output/format-addresses.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
-import { expandDirectories, isKubernetesManifest } from "../../project/kubernetes-files.ts";
+import { expandDirectories } from "../../project/kubernetes-files.ts";
 import {
   loadManifestFiles,
   type ManifestFlags,

@@ -79,7 +79,10 @@ export class ImageBuilder {
   #resolveSecret(key: string): { readonly path: string } | { readonly value: string } {
     const { environment } = this.#files;
     const source = this.#manifest.secrets.find((each) => each.key === key)?.source;
-    if (source?.kind === "file") return { path: this.#resolvePath(source.path) };
+    if (source?.kind === "file")
+      return source.read
+        ? { value: Buffer.from(source.read()).toString() }
+        : { path: this.#resolvePath(source.path) };
     const { variable, read } = source?.kind === "environment" ? source : { variable: key };
     const value = read?.() ?? environment[variable];
     if (value !== undefined) return { value };

@@ -37,7 +37,7 @@ export async function withBuiltImages(
 ): Promise<Manifest> {
   const builder = new ImageBuilder(context, manifest, options.files);
   const { builds = [] } = manifest;
-  const needed = options.only ? selectBuilds(builds, options.only) : builds;
+  const needed = options.only ? selectBuilds(builds, listImages(options.only)) : builds;
   const pins = new Map<string, string>();
   // Services with the same image name share one build, as in Compose.
   for (const [image, [build]] of Map.groupBy(needed, (each) => each.image)) {
@@ -107,7 +107,7 @@ function hasGeneratedName({ namespace }: Manifest, { service, image }: BuildSpec
   return image === builtImageName(namespace, service);
 }
 
-function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): ServiceSpec {
+export function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): ServiceSpec {
   const pin = <Container extends { readonly image: string }>(container: Container) => ({
     ...container,
     image: pins.get(container.image) ?? container.image,
@@ -122,14 +122,17 @@ function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): Service
   };
 }
 
-/** Selects the builds of these services' images, and of the images that those are based on. */
-function selectBuilds(
-  builds: readonly BuildSpec[],
-  chosen: readonly ServiceSpec[],
-): readonly BuildSpec[] {
-  const images = chosen.flatMap(({ template }) =>
+export function listImages(services: readonly ServiceSpec[]): readonly string[] {
+  return services.flatMap(({ template }) =>
     containersOf(template).map((each) => each.template.image),
   );
+}
+
+/** Selects the builds of these images, and of the images that those are based on. */
+export function selectBuilds(
+  builds: readonly BuildSpec[],
+  images: readonly string[],
+): readonly BuildSpec[] {
   const needed = new Set(builds.filter(({ image }) => images.includes(image)));
   for (const { keys } of needed) {
     const bases = Object.values(keys.additional_contexts).map(parseServiceContext);
@@ -145,6 +148,6 @@ export async function rebuildImages(
   { files, only }: Pick<BuildOptions, "files"> & { readonly only: readonly ServiceSpec[] },
 ): Promise<void> {
   const builder = new ImageBuilder(context, manifest, files);
-  for (const build of selectBuilds(manifest.builds ?? [], only))
+  for (const build of selectBuilds(manifest.builds ?? [], listImages(only)))
     await builder.build(build, { isQuiet: true });
 }

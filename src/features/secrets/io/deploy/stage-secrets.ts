@@ -145,6 +145,7 @@ async function readContent(
       throw new DeployError("usage", `Cannot read ${what}: ${reason}`);
     }
     case "file": {
+      if (source.read) return Buffer.from(source.read());
       const expanded = source.path.replace(
         /^~(?=\/)/,
         () => context.environment["HOME"] ?? homedir(),

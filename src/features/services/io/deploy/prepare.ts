@@ -60,7 +60,7 @@ export async function prepareDeploy(
  * returns specs that reference them by digest or version. No service changes until they are applied.
  * A step that the manifest does not need sends no request. A dry run builds and stores nothing.
  */
-async function uploadDependencies(
+export async function uploadDependencies(
   context: DeployContext,
   source: Manifest,
   options: PrepareOptions,

@@ -1,0 +1,136 @@
+// Renders plain manifests and kustomizations.
+
+import { join } from "node:path";
+import { formatBytes } from "../../../../lib/units.ts";
+import { type ManifestObject, readObjects } from "../../../kubernetes/client/manifests.ts";
+import { isObject, type JsonObject } from "../../../kubernetes/schema/json.ts";
+import { parseYaml } from "../../../kubernetes/schema/yaml.ts";
+import { maxOutputBytes } from "../limits.ts";
+import { RenderError } from "../rendered.ts";
+import { type Checkout, joinPath, withPlace } from "./checkout.ts";
+import type { RenderContext } from "./render-context.ts";
+import { runSandboxed, sandboxRoot } from "./sandbox.ts";
+
+export const kustomizationNames = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/** A YAML file that is no manifest is an error. If it were skipped, a typo would prune its objects. */
+export async function renderManifests(context: RenderContext): Promise<readonly ManifestObject[]> {
+  const { checkout, decryptor, directory, files } = context;
+  const texts = [];
+  let size = 0;
+  for (const name of files.length > 0 ? files : listManifests(checkout, directory)) {
+    const bytes = await decryptor.read(name, context);
+    const text = bytes.toString();
+    if (
+      name.endsWith(".json") &&
+      !/"(?:apiVersion|kind)"/.test(text) &&
+      /[}\]]$/.test(text.trimEnd())
+    )
+      continue;
+    size += bytes.length;
+    if (size > maxOutputBytes)
+      throw new RenderError(
+        "too_large",
+        `${name}: the manifests exceed the limit of ${formatBytes(maxOutputBytes)}. Split the source.`,
+      );
+    texts.push({ name, text });
+  }
+  return readObjects(texts);
+}
+
+function listManifests(checkout: Checkout, directory: string): readonly string[] {
+  return checkout
+    .listFiles(directory, (name) => !/(?:^|\/)\./.test(name))
+    .filter((name) => /\.(?:ya?ml|json)$/.test(name))
+    .map((name) => join(directory, name));
+}
+
+export async function renderKustomization(
+  context: RenderContext,
+  file: string,
+): Promise<readonly ManifestObject[]> {
+  await decryptReferences(context, context.directory, new Set());
+  const output = await runOnCheckout(context, file, [
+    "kustomize",
+    "build",
+    // The sandbox is the restriction. As in Flux, files may be anywhere in the repository.
+    "--load-restrictor=LoadRestrictionsNone",
+    join(sandboxRoot, context.directory),
+  ]);
+  return readOutput(file, output);
+}
+
+/**
+ * Decrypts the files that a kustomization and its bases name. That has to precede the build, whose
+ * changes would invalidate their MACs.
+ */
+async function decryptReferences(
+  context: RenderContext,
+  directory: string,
+  seen: Set<string>,
+): Promise<void> {
+  const { checkout, decryptor } = context;
+  const real = checkout.resolve(directory);
+  const file = checkout.findFile(real, kustomizationNames);
+  if (file === undefined || seen.has(file)) return;
+  seen.add(file);
+  const kustomization = await readMapping(context, file);
+  if (kustomization["helmCharts"])
+    throw new RenderError(
+      "render_failed",
+      `${file}: \`helmCharts\` is not supported. Commit the chart, and use it as the source's path.`,
+    );
+  for (const reference of listReferences(kustomization)) {
+    if (/^(?:[\w+:]+:\/\/|[\w-]+@[\w.-]+:|github\.com\/)/.test(reference))
+      throw new RenderError(
+        "render_failed",
+        `${file}: remote bases and files are not fetched. Commit them, as with: kustomize localize`,
+      );
+    const path = joinPath(real, reference);
+    const kind = withPlace(file, () => checkout.kindOf(path));
+    if (kind === "directory") await decryptReferences(context, path, seen);
+    if (kind === "file") await decryptor.read(path, context);
+  }
+}
+
+function listReferences(kustomization: JsonObject): readonly string[] {
+  const pick = (from: readonly unknown[], ...keys: string[]): readonly unknown[] =>
+    from.filter(isObject).flatMap((each) => keys.flatMap((key) => each[key] ?? []));
+  const top = (...keys: string[]) => pick([kustomization], ...keys);
+  const generators = top("secretGenerator", "configMapGenerator");
+  return [
+    ...top("resources", "bases", "components", "patchesStrategicMerge"),
+    ...pick(top("patches", "patchesJson6902"), "path"),
+    ...pick(generators, "env", "envs"),
+    ...pick(generators, "files").map((each) => String(each).replace(/^[^=]*=/, "")),
+  ].flatMap((each) => (typeof each === "string" && !each.includes("\n") ? each : []));
+}
+
+export async function readMapping(context: RenderContext, file: string): Promise<JsonObject> {
+  const value = parseYaml((await context.decryptor.read(file, context)).toString(), {
+    subject: file,
+  });
+  return isObject(value) ? value : {};
+}
+
+/** Runs a program that sees the decrypted files in place of the encrypted ones. */
+export async function runOnCheckout(
+  { checkout, decryptor, signal }: RenderContext,
+  subject: string,
+  command: readonly [string, ...string[]],
+  extraFiles: Readonly<Record<string, string>> = {},
+): Promise<string> {
+  const files = new Map<string, string | Buffer>(Object.entries(extraFiles));
+  for (const [path, plain] of decryptor.plaintexts) files.set(join(sandboxRoot, path), plain);
+  return (
+    await runSandboxed(command, { subject, checkout: checkout.root, files, signal })
+  ).toString();
+}
+
+/** Reads a program's output, whose line numbers are not those of `file`. */
+export function readOutput(file: string, text: string): readonly ManifestObject[] {
+  return readObjects([{ name: `the output of ${file}`, text }]).map(({ object }) => ({
+    object,
+    place: file,
+  }));
+}

@@ -1,0 +1,75 @@
+// Detects the format of a source's path, and renders it.
+
+import { basename, dirname } from "node:path";
+import { defaultFiles, isKubernetesManifest } from "../../../../compose/load/file-kinds.ts";
+import type { ManifestObject } from "../../../kubernetes/client/manifests.ts";
+import { RenderError, type RenderedCompose, type RenderedObjects } from "../rendered.ts";
+import { joinPath } from "./checkout.ts";
+import { renderChart } from "./render-chart.ts";
+import type { RenderContext } from "./render-context.ts";
+import { kustomizationNames, renderKustomization, renderManifests } from "./render-objects.ts";
+
+export async function renderPath(
+  base: Omit<RenderContext, "directory" | "files">,
+): Promise<RenderedCompose | RenderedObjects> {
+  const context = { ...base, ...locateFiles(base) };
+  const { checkout, directory, files } = context;
+  const withDigests = (objects: readonly ManifestObject[]) =>
+    objects.map((each) => ({ ...each, digest: context.digest(each.object) }));
+  const kustomization = checkout.findFile(directory, kustomizationNames);
+  const chart = checkout.findFile(directory, ["Chart.yaml"]);
+  // A path that names a file settles it, where a directory has several formats.
+  const named =
+    checkout.kindOf(base.settings.path) === "file" ? joinPath(".", base.settings.path) : undefined;
+  const main =
+    named ??
+    (files[0]
+      ? (chart ?? files[0])
+      : (checkout.findFile(directory, defaultFiles) ?? kustomization ?? chart));
+  if (main && main === chart) return checkObjects(context, "helm", await renderChart(context));
+  if (main && main === kustomization)
+    return checkObjects(
+      context,
+      "kustomize",
+      withDigests(await renderKustomization(context, main)),
+    );
+  if (main === undefined || isKubernetesManifest({ text: checkout.read(main).toString() }))
+    return checkObjects(context, "manifests", withDigests(await renderManifests(context)));
+  const { renderCompose } = await import("./render-compose.ts");
+  return await renderCompose(context);
+}
+
+function locateFiles({ checkout, settings }: Pick<RenderContext, "checkout" | "settings">) {
+  const path = joinPath(".", settings.path);
+  const kind = checkout.kindOf(path);
+  if (kind === undefined)
+    throw new RenderError(
+      "render_failed",
+      `The path ${path} does not exist in this commit. Restore it, or change the source's path.`,
+    );
+  const directory = kind === "file" ? dirname(path) : path;
+  const files = (settings.files ?? []).map((name) => joinPath(directory, name));
+  const isInput = kind === "file" && basename(path) !== "Chart.yaml";
+  return { directory, files: isInput ? [path, ...files] : files };
+}
+
+function checkObjects(
+  { directory }: RenderContext,
+  format: RenderedObjects["format"],
+  objects: RenderedObjects["objects"],
+): RenderedObjects {
+  if (objects.length === 0)
+    throw new RenderError(
+      "render_failed",
+      `The path ${directory} renders nothing. It needs a Compose file, or a kustomization, chart or manifests with at least one object.`,
+    );
+  const encrypted = objects.find(({ object }) =>
+    JSON.stringify(object).includes('"ENC[AES256_GCM,'),
+  );
+  if (encrypted !== undefined)
+    throw new RenderError(
+      "render_failed",
+      `${encrypted.place}: a value is still encrypted. Keep the \`sops\` section of its file. In a chart, encrypt only values files.`,
+    );
+  return { format, objects };
+}

@@ -1,0 +1,87 @@
+// Runs a program on untrusted input. Unlike `runProgram`, it does not rely on the program to stop.
+
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { access, constants } from "node:fs/promises";
+import { resolve } from "node:path";
+import { Writable } from "node:stream";
+import { type Abortable, onAbort } from "../../../../lib/index.ts";
+import { findParentGuard } from "../../../../lib/io/run-program.ts";
+import { toolEnvironment } from "../../../../lib/io/run-tool.ts";
+import { maxMemoryBytes, maxOutputBytes, maxRepositoryBytes } from "../limits.ts";
+import { RenderError } from "../rendered.ts";
+
+type Options = Abortable & {
+  readonly env: NodeJS.ProcessEnv;
+  /** The contents of the file descriptors from 3 on. */
+  readonly inputs?: readonly (string | Uint8Array)[];
+};
+
+type Outcome =
+  | { readonly kind: "done"; readonly stdout: Buffer }
+  | { readonly kind: "failed"; readonly stderr: string }
+  | { readonly kind: "overflow" };
+
+const maxErrorLength = 4_000;
+/** The umask makes the modes of a checkout the same on every node. A core dump could hold a key. */
+const setLimits = `umask 022 && ulimit -c 0 && ulimit -d ${maxMemoryBytes / 1024} && ulimit -f ${maxRepositoryBytes / 512} && exec "$@"`;
+
+/** Limits memory, output and file size. Cancelling kills the program and its children. */
+export async function runLimited(
+  command: readonly string[],
+  { env, inputs = [], signal }: Options,
+): Promise<Outcome> {
+  const args = ["-c", setLimits, "sh", ...(await findParentGuard()), ...command];
+  signal.throwIfAborted();
+  const child = spawn("/bin/sh", args, {
+    cwd: "/",
+    env: { ...toolEnvironment(), ...env },
+    detached: true,
+    stdio: ["ignore", "pipe", "pipe", ...inputs.map(() => "pipe" as const)],
+  });
+  using _cancellation = onAbort(signal, () => killGroup(child.pid));
+  for (const [index, input] of inputs.entries()) {
+    const pipe = child.stdio[3 + index];
+    // If the program stops reading, its own error says why.
+    if (pipe instanceof Writable) pipe.on("error", () => undefined).end(input);
+  }
+  const chunks: Buffer[] = [];
+  let size = 0;
+  let stderr = "";
+  child.stdout?.on("data", (chunk: Buffer) => {
+    size += chunk.length;
+    if (size <= maxOutputBytes) chunks.push(chunk);
+    else killGroup(child.pid);
+  });
+  child.stderr?.setEncoding("utf8").on("data", (chunk: string) => {
+    stderr = (stderr + chunk).slice(0, maxErrorLength);
+  });
+  const [status, killedBy] = await once(child, "close");
+  signal.throwIfAborted();
+  if (size > maxOutputBytes) return { kind: "overflow" };
+  if (status === 0) return { kind: "done", stdout: Buffer.concat(chunks) };
+  return { kind: "failed", stderr: stderr.trim() || `it ended with ${killedBy ?? status}` };
+}
+
+function killGroup(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, "SIGKILL");
+  } catch {
+    // All of its processes have exited.
+  }
+}
+
+export async function findProgram(name: string, packageName = name): Promise<string> {
+  for (const directory of toolEnvironment()["PATH"]?.split(":") ?? []) {
+    const path = resolve("/", directory, name);
+    const isExecutable = await access(path, constants.X_OK).then(
+      () => true,
+      () => false,
+    );
+    if (isExecutable) return path;
+  }
+  throw new RenderError(
+    "unavailable",
+    `The program ${name} is missing on the leader. Install ${packageName} on every node that can become a voter.`,
+  );
+}

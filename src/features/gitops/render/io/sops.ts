@@ -1,0 +1,126 @@
+// Decrypts the SOPS files of a checkout into memory.
+
+import { parseAllDocuments, visit } from "yaml";
+import type { Abortable } from "../../../../lib/index.ts";
+import { maxEncryptedFiles } from "../limits.ts";
+import { redactValues } from "../redact.ts";
+import { RenderError } from "../rendered.ts";
+import { ageRecipients, deriveNamespaceKey } from "./age-key.ts";
+import type { Checkout } from "./checkout.ts";
+import { runSandboxed } from "./sandbox.ts";
+
+type Format = "yaml" | "json" | "dotenv" | "ini" | "binary";
+type Keys = { readonly ageKey: string; readonly namespace: string };
+
+export class Decryptor {
+  readonly #checkout: Checkout;
+  readonly #keys: Keys;
+  readonly #plaintexts = new Map<string, Buffer>();
+  #values: readonly string[] = [];
+
+  constructor(checkout: Checkout, keys: Keys) {
+    this.#checkout = checkout;
+    this.#keys = keys;
+  }
+
+  /** The files decrypted so far, by resolved path. */
+  get plaintexts(): ReadonlyMap<string, Buffer> {
+    return this.#plaintexts;
+  }
+
+  /** Returns a file's content, or undefined if {@link read} has yet to decrypt it. */
+  peek(path: string): Buffer | undefined {
+    const stored = this.#checkout.read(path);
+    return detectSopsFormat(path, stored)
+      ? this.#plaintexts.get(this.#checkout.resolve(path))
+      : stored;
+  }
+
+  /** Returns a file's content, decrypted if it is a SOPS file. */
+  async read(path: string, { signal }: Abortable): Promise<Buffer> {
+    const real = this.#checkout.resolve(path);
+    const stored = this.#checkout.read(path);
+    const format = detectSopsFormat(path, stored);
+    const known = this.#plaintexts.get(real);
+    if (format === undefined || known) return known ?? stored;
+    this.#checkDecryptable(path, stored);
+    const { ageKey, namespace } = this.#keys;
+    const plain = await runSandboxed(
+      ["sops", "--decrypt", `--input-type=${format}`, `--output-type=${format}`, "/input"],
+      {
+        subject: path,
+        files: new Map<string, string | Buffer>([
+          ["/input", stored],
+          ["/keys", `${ageKey}\n${deriveNamespaceKey(ageKey, namespace)}\n`],
+        ]),
+        env: { SOPS_AGE_KEY_FILE: "/keys" },
+        signal,
+      },
+    ).catch((error: unknown) => {
+      if (!(error instanceof RenderError) || error.code !== "render_failed") throw error;
+      // The errors of sops can quote a decrypted value, or an unkeyed hash of all values.
+      throw new RenderError(
+        "render_failed",
+        `${path}: cannot decrypt it: it is damaged, was edited without sops, or needs further keys. Encrypt it again.`,
+      );
+    });
+    this.#plaintexts.set(real, plain);
+    const open = new Set(listValues(stored, format));
+    const values = listValues(plain, format).filter((value) => !open.has(value));
+    this.#values = this.#values.concat(
+      values,
+      values.map((value) => Buffer.from(value).toString("base64")),
+    );
+    return plain;
+  }
+
+  redact(text: string): string {
+    return redactValues(text, this.#values);
+  }
+
+  #checkDecryptable(path: string, stored: Buffer): void {
+    const { ageKey, namespace } = this.#keys;
+    const recipients = ageRecipients(ageKey, namespace);
+    if (!Object.values(recipients).some((each) => each && stored.includes(each)))
+      throw new RenderError(
+        "render_failed",
+        `${path}: it is encrypted neither for this cluster nor for namespace ${namespace}. Encrypt it to the age recipient ${recipients.namespace}.`,
+      );
+    if (this.#plaintexts.size >= maxEncryptedFiles)
+      throw new RenderError(
+        "render_failed",
+        `${path}: a source may use at most ${maxEncryptedFiles} SOPS files. Merge some of them.`,
+      );
+  }
+}
+
+/** Goes by content, since names such as `db.env.enc` are common. Undefined for any other file. */
+export function detectSopsFormat(path: string, content: Buffer): Format | undefined {
+  if (!content.includes("ENC[AES256_GCM,")) return undefined;
+  const text = content.toString();
+  if (/^sops_mac=/m.test(text)) return "dotenv";
+  if (/^sops:/m.test(text)) return "yaml";
+  if (/^\[sops\]/m.test(text)) return "ini";
+  if (!/^\s*\{/.test(text) || !/"sops":\s*\{/.test(text)) return undefined;
+  const isWrapped = /^\s*\{\s*"data":\s*"[^"]*",\s*"sops":/.test(text);
+  return isWrapped && !path.endsWith(".json") ? "binary" : "json";
+}
+
+function listValues(content: Buffer, format: Format): readonly string[] {
+  const text = content.toString();
+  if (format !== "yaml" && format !== "json") {
+    const assigned = text
+      .matchAll(/=(.*)/g)
+      .map(([, value = ""]) => value.trim().replaceAll(/^["']|["']$/g, ""));
+    return format === "binary" ? [text.trim(), ...assigned] : [...assigned];
+  }
+  const values: string[] = [];
+  for (const document of parseAllDocuments(text, { uniqueKeys: false })) {
+    visit(document, {
+      Scalar(role, { value }) {
+        if (role !== "key") values.push(String(value));
+      },
+    });
+  }
+  return values;
+}

@@ -1,0 +1,16 @@
+// The limits of a source. docs/reference/git-sources.md states them.
+
+const mebibyte = 2 ** 20;
+
+/** For one commit, both as transferred and as checked out. */
+export const maxRepositoryBytes = 100 * mebibyte;
+/** Files, links and directories. */
+export const maxRepositoryEntries = 50_000;
+/** For the output of a program, and for all manifests together. */
+export const maxOutputBytes = 16 * mebibyte;
+export const maxMemoryBytes = 1024 * mebibyte;
+export const maxEncryptedFiles = 100;
+
+export const listTimeoutMs = 20_000;
+export const fetchTimeoutMs = 120_000;
+export const renderTimeoutMs = 60_000;

@@ -1,0 +1,73 @@
+// Renders commits of a real Git server.
+
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import type { Test } from "tap";
+import { isInstalled } from "../../../scripts/test-tools.ts";
+import { generateAgeKey } from "../../../src/features/gitops/render/io/age-key.ts";
+import { renderCommit } from "../../../src/features/gitops/render/io/render-commit.ts";
+import type { RenderSettings } from "../../../src/features/gitops/render/rendered.ts";
+import { codeOf, messageOf } from "../../../src/lib/index.ts";
+import { type Files, startGitServer } from "./git-server.ts";
+
+export const { signal } = new AbortController();
+
+export function needs(...programs: string[]) {
+  const missing = programs.filter((name) => !isInstalled(name));
+  return { skip: missing.length > 0 && `needs ${missing.join(", ")}`, timeout: 180_000 };
+}
+
+/** Returns the code and message of a rejection. */
+export function failureOf(work: Promise<unknown>): Promise<string> {
+  return work.then(
+    () => "no error",
+    (error: unknown) => `${codeOf(error)}: ${messageOf(error)}`,
+  );
+}
+
+export async function startRendering(t: Test) {
+  const server = await startGitServer();
+  t.teardown(() => server[Symbol.asyncDispose]());
+  const repository = await server.createRepository("shop");
+  const ageKey = generateAgeKey();
+  const directory = join(server.root, "checkouts");
+  /** Commits the changes, and renders `app`. */
+  const open = async (files: Files, given: Partial<RenderSettings> = {}) => {
+    const commit = await repository.commit(files);
+    const settings = { namespace: "shop", path: "app", ...given };
+    return await renderCommit(
+      { remote: repository.https, commit, settings, ageKey, directory },
+      { signal },
+    );
+  };
+  /** Writes a file beside the checkouts, which is `../../../NAME` from the repository's root. */
+  const writeOutside = (name: string, content: string | Uint8Array) => {
+    writeFileSync(join(server.root, name), content);
+    return join(server.root, name);
+  };
+  return {
+    server,
+    repository,
+    ageKey,
+    directory,
+    open,
+    writeOutside,
+    async render(...args: Parameters<typeof open>) {
+      await using rendered = await open(...args);
+      const all = { services: [], objects: [], ...rendered };
+      return { ...all, digests: [...all.services, ...all.objects].map(({ digest }) => digest) };
+    },
+    encrypt: (
+      recipient: string | undefined,
+      name: string,
+      content: string | Uint8Array,
+      ...flags: string[]
+    ) =>
+      execFileSync(
+        "sops",
+        ["--encrypt", `--age=${recipient}`, ...flags, writeOutside(basename(name), content)],
+        { encoding: "utf8" },
+      ),
+  };
+}

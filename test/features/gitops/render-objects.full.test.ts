@@ -1,0 +1,129 @@
+import t from "tap";
+import { failureOf, needs, startRendering } from "./render-harness.ts";
+
+t.setTimeout(400_000);
+const configMap = (name: string, value = "a") =>
+  `apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: ${name}\ndata:\n  key: ${value}\n`;
+const chart = (name: string, rest = "") => `apiVersion: v2\nname: ${name}\nversion: 1.0.0\n${rest}`;
+const dependency = (repository: string) =>
+  chart("app", `dependencies: [{name: common, version: 1.0.0, repository: "${repository}"}]`);
+
+t.test(
+  "manifests are read recursively, and a broken one fails the render",
+  needs("git"),
+  async (t) => {
+    const { render } = await startRendering(t);
+    const { objects } = await render({
+      "app/a.yaml": `${configMap("a")}---\n${configMap("b")}`,
+      "app/more": { link: "../shared" },
+      "shared/c.yml": configMap("c"),
+      "app/.github/ci.yml": "on: push",
+      "app/renovate.json": "{}",
+    });
+    t.strictSame(
+      objects.map(({ place }) => place),
+      ["app/a.yaml:1", "app/a.yaml:7", "app/more/c.yml:1"],
+    );
+    t.match(
+      await failureOf(render({ "shared/c.yml": "kind: ConfigMap" })),
+      /^render_failed: app\/more\/c.yml:1: /,
+    );
+    t.equal((await render({}, { path: "app/a.yaml" })).objects.length, 2);
+  },
+);
+
+t.test("Kustomize sees the repository and nothing else", needs("bwrap", "kustomize"), async (t) => {
+  const { render, writeOutside, repository } = await startRendering(t);
+  const build = (text: string) => render({ "app/kustomization.yaml": text });
+  await repository.commit({
+    "base/kustomization.yaml": "resources: [a.yaml]",
+    "base/a.yaml": configMap("a"),
+  });
+  t.has((await build("resources: [../base]\nnamePrefix: x-")).objects[0]?.object, {
+    metadata: { name: "x-a" },
+  });
+  const canary = writeOutside("canary.yaml", "namePrefix: []");
+  t.match(
+    await failureOf(build(`resources: [${canary}]`)),
+    /kustomization.yaml: .* outside the repository/,
+  );
+  t.match(await failureOf(build(`resources: ["${repository.https.url}"]`)), "remote bases");
+  // Only the sandbox stops these two.
+  t.match(
+    await failureOf(build(`resources: [../base]\nconfigurations: [${canary}]`)),
+    /kustomize failed: .*no such file/,
+  );
+  t.match(
+    await failureOf(build(`resources: [../base]\nconfigurations: ["${repository.https.url}"]`)),
+    "connection refused",
+  );
+  t.match(await failureOf(build("resources: []")), /^render_failed/);
+});
+
+t.test(
+  "a chart with random values keeps its digest until an input changes",
+  needs("bwrap", "helm"),
+  async (t) => {
+    const { render } = await startRendering(t);
+    const settings = { files: ["prod.yaml"], helmValues: "c: 3" };
+    const first = await render(
+      {
+        "app/Chart.yaml": dependency("file://../common"),
+        "app/values.yaml": "{a: 1, b: 1, c: 1}",
+        "app/prod.yaml": "{b: 2, c: 2}",
+        "app/templates/a.yaml": configMap(
+          "{{ .Release.Name }}-{{ .Values.a }}{{ .Values.b }}{{ .Values.c }}",
+          '{{ include "random" . }}',
+        ),
+        "common/Chart.yaml": chart("common"),
+        "common/templates/_a.tpl": '{{ define "random" }}{{ randAlpha 20 }}{{ end }}',
+      },
+      settings,
+    );
+    t.has(first.objects[0], {
+      place: "app/templates/a.yaml",
+      object: { metadata: { name: "shop-123" } },
+    });
+    const second = await render({ "app/README.md": "a", "app/staging.yaml": "b: 4" }, settings);
+    t.notSame(second.objects, first.objects);
+    t.strictSame(second.digests, first.digests);
+    const third = await render(
+      { "common/templates/_a.tpl": '{{ define "random" }}{{ .Files.Get "README.md" }}{{ end }}' },
+      settings,
+    );
+    t.notSame(third.digests, first.digests);
+    t.notSame((await render({ "app/README.md": "b" }, settings)).digests, third.digests);
+  },
+);
+
+t.test(
+  "Helm is confined and limited, and its errors name the template",
+  needs("bwrap", "helm"),
+  async (t) => {
+    const { render, writeOutside, server, repository } = await startRendering(t);
+    const canary = writeOutside("canary.json", "{}");
+    const template = "app/templates/a.yaml";
+    const cases = [
+      [{ [template]: "\n{{ .Values.a.b }}" }, /^render_failed: .*templates\/a.yaml:2/],
+      [{ [template]: "" }, /renders nothing/],
+      [{ [template]: '{{ repeat 2000000000 "a" }}' }, /limit of 1 GiB of memory/],
+      [{ [template]: configMap("a", '{{ repeat 17000000 "a" }}') }, /limit of 16 MiB of output/],
+      [{ [template]: { link: canary } }, /outside the repository/],
+      [{ "app/values.schema.json": `{"$ref": "file://${canary}"}` }, /no such file/],
+      [{ "app/Chart.yaml": dependency(`file://${server.root}`) }, /outside the repository/],
+      [{ "app/Chart.yaml": dependency(repository.https.url) }, /helm dependency build/],
+    ] as const;
+    for (const [files, message] of cases)
+      t.match(
+        await failureOf(
+          render({
+            app: null,
+            "app/Chart.yaml": chart("app"),
+            [template]: configMap("a"),
+            ...files,
+          }),
+        ),
+        message,
+      );
+  },
+);

@@ -1,0 +1,92 @@
+import { spawnSync } from "node:child_process";
+import t from "tap";
+import { ageRecipients } from "../../../src/features/gitops/render/io/age-key.ts";
+import { failureOf, needs, startRendering } from "./render-harness.ts";
+
+t.setTimeout(400_000);
+const options = needs("bwrap", "sops", "kustomize", "helm");
+const { open, render, encrypt, ageKey, directory } = await startRendering(t);
+const { cluster, namespace } = ageRecipients(ageKey, "shop");
+const password = "hV3qz9Lk20wwXe5";
+const secret = (name: string) =>
+  JSON.stringify({
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name },
+    stringData: { password },
+  });
+const onlyData = "--encrypted-regex=^stringData$";
+
+t.test("Kustomize gets all four formats decrypted, and the disk none", options, async (t) => {
+  const binary = Buffer.from([0, 255, 254, 10]);
+  await using rendered = await open({
+    "app/kustomization.yaml":
+      "namePrefix: x-\nresources: [../base, b.json]\nsecretGenerator: [{name: c, envs: [c.env.enc], files: [key=d]}]",
+    "base/kustomization.yaml": "resources: [a.yaml]",
+    "base/a.yaml": encrypt(cluster, "a.yaml", secret("a"), onlyData),
+    "app/b.json": encrypt(namespace, "b.json", secret("b")),
+    "app/c.env.enc": encrypt(cluster, "c.env", `password=${password}`),
+    "app/d": encrypt(cluster, "d", binary),
+  });
+  const [a, b, c] = rendered.format === "kustomize" ? rendered.objects : [];
+  for (const each of [a, b]) t.has(each?.object, { stringData: { password } });
+  t.has(c?.object, { data: { password: btoa(password), key: binary.toString("base64") } });
+  const search = (text: string) => spawnSync("grep", ["-r", text, directory]).status;
+  t.strictSame(["namePrefix", password, ageKey].map(search), [0, 1, 1]);
+});
+
+t.test("a file for one namespace is of no use to another", options, async (t) => {
+  const file = encrypt(namespace, "a.yaml", secret("a"), onlyData);
+  t.has((await render({ app: null, "app/a.yaml": file })).objects[0]?.object, {
+    stringData: { password },
+  });
+  const blog = { namespace: "blog" };
+  t.match(
+    await failureOf(render({}, blog)),
+    "encrypted neither for this cluster nor for namespace blog",
+  );
+  t.match(
+    await failureOf(render({ "app/a.yaml": file.replace(`${namespace}`, cluster) }, blog)),
+    "cannot decrypt",
+  );
+  t.match(
+    await failureOf(render({ "app/a.yaml": file.replace("name: a", "name: b") })),
+    "edited without sops",
+  );
+  t.match(
+    await failureOf(render({ "app/a.yaml": file.replace(/^sops:.*/ms, "") })),
+    "still encrypted",
+  );
+});
+
+t.test(
+  "Compose reads encrypted variables, and its errors do not quote them",
+  options,
+  async (t) => {
+    const file = encrypt(cluster, "a.env", `PASSWORD=${password}`);
+    const compose = (keys: string) => ({
+      "app/compose.yaml": `services: {web: {image: web, ${keys}}}`,
+    });
+    const { services, warnings } = await render({
+      app: null,
+      "app/a.env": file,
+      ...compose("env_file: a.env"),
+    });
+    t.match(JSON.stringify(services), password);
+    t.match(warnings.join(), "stored unencrypted");
+    const message = await failureOf(render({ "app/.env": file, ...compose("restart: $PASSWORD") }));
+    t.match(message, /compose.yaml:1:.*\[redacted\]/);
+    t.notMatch(message, password);
+  },
+);
+
+t.test("Helm reads encrypted values, and its errors do not quote them", options, async (t) => {
+  const files = {
+    app: null,
+    "app/Chart.yaml": "{apiVersion: v2, name: app, version: 1.0.0}",
+    "app/secrets.yaml": encrypt(cluster, "a.yaml", `password: ${password}`),
+    "app/templates/a.yaml":
+      '{{ fail (print "got " (trunc 9 .Values.password) " " (b64enc .Values.password)) }}',
+  };
+  t.match(await failureOf(render(files, { files: ["secrets.yaml"] })), "got [redacted] [redacted]");
+});
