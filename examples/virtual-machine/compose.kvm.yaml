@@ -1,0 +1,6 @@
+services:
+  vm:
+    devices: [/dev/kvm]
+    deploy:
+      placement:
+        constraints: [node.labels.kvm == true]
