@@ -349,6 +349,7 @@ const mayImport = {
     "model/spec",
     "model/state",
     "agent/runtime",
+    "proxy",
     "api/contract",
     "api/views",
     "api/server",

@@ -1,6 +1,11 @@
 import { z } from "zod";
 import { logLevels } from "../lib/index.ts";
 import { nodeWarningSchema } from "../model/reasons/schemas.ts";
+import {
+  accessPageSchema,
+  accessRangeSchema,
+  accessSelectionSchema,
+} from "./access-log-protocol.ts";
 import { discoveryBackends, discoveryStatusSchema, refusalsSchema } from "./discovery/index.ts";
 import { servingKeysSchema } from "./serving-keys.ts";
 import { patchPartSchema } from "./table/table-patch.ts";
@@ -110,6 +115,8 @@ export const controlRequestSchema = z.discriminatedUnion("kind", [
   heldServicesSchema,
   /** Reads per-route metrics since the previous `traffic` request. */
   z.object({ kind: z.literal("traffic") }),
+  z.object({ kind: z.literal("selectAccessLogs"), selection: accessSelectionSchema }),
+  z.object({ kind: z.literal("readAccessLog"), range: accessRangeSchema }),
   /** Reads the discovery status and the connections denied since the previous `names` request. */
   z.object({ kind: z.literal("names") }),
   /** Reads the log level, or sets it if `change` is present. Older proxies refuse this request. */
@@ -197,6 +204,8 @@ export const controlResponseSchema = z.discriminatedUnion("kind", [
   statsSchema,
   z.object({ kind: z.literal("demand"), services: demandSchema }),
   trafficSchema,
+  z.object({ kind: z.literal("selectAccessLogs"), ranges: z.array(accessRangeSchema) }),
+  z.object({ kind: z.literal("readAccessLog"), page: accessPageSchema }),
   heldServicesSchema,
   z.object({
     kind: z.literal("names"),

@@ -16,7 +16,7 @@ export const httpsRevision = 4;
 /** The first revision with middleware and the PROXY protocol. */
 const middlewareRevision = 4;
 
-/** The first revision with frontends, and the matches and options of route records. */
+/** The first revision with access logs, frontends, and the matches and options of route records. */
 const recordsRevision = 5;
 
 type ProxyInfo = { readonly revision: number; readonly socketPath: string };
@@ -75,7 +75,7 @@ export function findUnsupportedHosts(
  * endpoints.
  */
 export function downgradePlan(revision: number, full: RoutePlan): RoutePlan {
-  const plan = revision >= recordsRevision ? full : withoutRecords(full);
+  const plan = revision >= recordsRevision ? full : withoutAccessLogs(withoutRecords(full));
   if (revision >= middlewareRevision) return plan;
   const closed = findUnsupportedHosts(revision, plan.hostRoutes);
   const hostRoutes = keepHighestWeight(plan.hostRoutes).map((route) =>
@@ -97,6 +97,15 @@ function withoutRecords({ names, hostRoutes, ...plan }: RoutePlan): RoutePlan {
       names: { ...names, services: names.services.filter(({ frontend }) => !frontend) },
     }),
   };
+}
+
+/** An older proxy would refuse the whole table for the unknown option. */
+function withoutAccessLogs(plan: RoutePlan): RoutePlan {
+  const hostRoutes = plan.hostRoutes.map((route) => {
+    const { logsAccess, ...options } = route.options ?? {};
+    return logsAccess ? { ...route, options } : route;
+  });
+  return { ...plan, hostRoutes };
 }
 
 /** An older proxy supports one service per route, and might otherwise pick the standby. */

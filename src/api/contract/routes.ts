@@ -14,6 +14,7 @@ import type { routes as certificates } from "./network/certificates.ts";
 import type { routes as connectivity } from "./network/connectivity.ts";
 import type { routes as firewall } from "./network/firewall.ts";
 import type { routes as ingress } from "./network/ingress.ts";
+import type { routes as accessLogs } from "./observability/access-logs.ts";
 import type { routes as alerts } from "./observability/alerts.ts";
 import type { routes as audit } from "./observability/audit.ts";
 import type { routes as debug } from "./observability/debug.ts";
@@ -46,6 +47,7 @@ import type { routes as tasks } from "./workloads/tasks.ts";
 
 /** The resources of the API. Types only: `io/route-index.ts` loads their schemas on demand. */
 type Resources = {
+  accessLogs: typeof accessLogs;
   alerts: typeof alerts;
   audit: typeof audit;
   backup: typeof backup;

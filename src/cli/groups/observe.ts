@@ -83,6 +83,12 @@ function addLogs(program: Command): void {
       .option("--until <TIME>", "not newer than this: 10m, 14:05, or RFC 3339")
       .option("--grep <TEXT>", "only lines that contain this text, ignoring case; not a pattern")
       .option("--tail <N>", "only the last N matching lines of each task")
+      .addOption(
+        new Option(
+          "--access",
+          "the requests of routes with an access log instead, as JSON lines",
+        ).conflicts(["container", "allContainers", "previous"]),
+      )
       .option("--previous", "in a Kubernetes pod, the run before the last restart")
       .option("-c, --container <NAME>", "in a pod, this container instead of the main one")
       .addOption(new Option("--all-containers", "in a pod, all containers").conflicts("container")),

@@ -109,6 +109,7 @@ export const ingressKeys: SectionSchema = {
     "true",
     "Compresses text responses of 1 KiB or more with Brotli or gzip.",
   ),
+  access_log: supported(boolean, "true", "Logs each request, without its headers and query."),
   maintenance: supported(boolean, "true", "Every request gets 503; the replicas keep running."),
   maintenance_page: supported(
     text,

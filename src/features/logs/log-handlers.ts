@@ -3,8 +3,10 @@
 import { splitCommaList } from "../../api/contract/common/queries.ts";
 import type { LogEntry } from "../../api/contract/observability/logs.ts";
 import { ApiError } from "../../api/contract/problem.ts";
+import type { RouteInput } from "../../api/contract/routes.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts";
+import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import { containersOf } from "../../model/spec/index.ts";
 import { type ClusterState, type Task, taskName, tasksOf } from "../../model/state/index.ts";
@@ -38,23 +40,27 @@ type Deps = Pick<NodeContext, "state"> & {
 
 type LogTarget = { readonly service: ServiceKey; readonly task: string | undefined };
 
+type LogQuery = RouteInput<"accessLogs">["query"];
+
+export const logPermission = {
+  role: "viewer",
+  authorize: (request: { readonly query: LogQuery }, scope: TokenScope) => {
+    checkQueryNamespace(request, scope);
+    for (const object of splitCommaList(request.query.object))
+      scope.requireNamespace(object.split("/", 1)[0]);
+  },
+  // The handlers select by `within`.
+  filter: unfiltered,
+} as const;
+
 export const logHandlers: Handlers<"logs", Deps> = {
   logs: {
-    permission: {
-      role: "viewer",
-      authorize: (request, scope) => {
-        checkQueryNamespace(request, scope);
-        for (const object of splitCommaList(request.query.object))
-          scope.requireNamespace(object.split("/", 1)[0]);
-      },
-      // The handler selects tasks by `within`.
-      filter: unfiltered,
-    },
+    permission: logPermission,
     handle: ({ query, within, signal }, deps) => {
-      const { namespace, object, follow, tail, since, until, match, container } = query;
+      const { namespace, object, container } = query;
       const previous = query.previous === "true";
       const state = deps.state.get();
-      const named = splitCommaList(object).map(parseTarget);
+      const named = parseTargets(object);
       for (const each of named) {
         checkExists(state, each);
         checkContainer(state, each.service, container);
@@ -68,12 +74,8 @@ export const logHandlers: Handlers<"logs", Deps> = {
             ? isInNamespace(task)
             : named.some((each) => matchesTarget(each, task, now)),
         {
-          follow: follow === "true" && until === undefined && !previous,
-          ...(previous && { previous }),
-          tail,
-          sinceMs: parseOptionalTime(since),
-          untilMs: parseOptionalTime(until),
-          match: match === "" ? undefined : match,
+          ...parseLogQuery(query),
+          ...(previous && { previous, follow: false }),
           container,
           signal,
         },
@@ -82,10 +84,22 @@ export const logHandlers: Handlers<"logs", Deps> = {
   },
 };
 
-/** Parses `shop/web` or `shop/web/2`. Names may contain dots, but no slashes. */
-function parseTarget(text: string): LogTarget {
-  const [namespace = "", name = "", task] = text.split("/");
-  return { service: serviceKey(namespace, name), task };
+export function parseLogQuery({ follow, tail, since, until, match }: LogQuery) {
+  return {
+    follow: follow === "true" && until === undefined,
+    tail,
+    sinceMs: parseOptionalTime(since),
+    untilMs: parseOptionalTime(until),
+    match: match === "" ? undefined : match,
+  };
+}
+
+/** Parses a list of `shop/web` or `shop/web/2`. Names may contain dots, but no slashes. */
+export function parseTargets(list: string): readonly LogTarget[] {
+  return splitCommaList(list).map((text) => {
+    const [namespace = "", name = "", task] = text.split("/");
+    return { service: serviceKey(namespace, name), task };
+  });
 }
 
 function matchesTarget(
@@ -99,7 +113,7 @@ function matchesTarget(
   return taskName(state, task) === `${splitServiceKey(service).name}.${requested}`;
 }
 
-function checkExists(state: ClusterState, named: LogTarget): void {
+export function checkExists(state: ClusterState, named: LogTarget): void {
   const { service, task } = named;
   const tasks = tasksOf(state, service);
   // The tasks of a service that is being removed still have logs.

@@ -188,6 +188,7 @@ const ingressRules: FieldRules<IngressRule> = {
   options: {
     ...allow("isSticky", "weight", "isH2c", "stripsPrefix", "rewrite", "maxBodyBytes", "timeoutMs"),
     ...allow("idleTimeoutMs", "compresses", "isInMaintenance", "maintenancePage", "trustedProxies"),
+    ...allow("logsAccess"),
     redirect: allow("to", "isPermanent", "dropsPath"),
     requestHeaders: allow("name", "value"),
     responseHeaders: allow("name", "value"),

@@ -1,5 +1,6 @@
 // The dependencies that all connections of a proxy worker share.
 
+import type { AccessLog } from "./access-log/access-log.ts";
 import type { ConcurrencyLimit } from "./concurrency-limit.ts";
 import type { FailureLog } from "./failure-log.ts";
 import type { KeyRing } from "./listeners/key-ring.ts";
@@ -22,6 +23,8 @@ export type ProxyContext = {
   readonly middleware: MiddlewareState;
   /** Set after a hot restart. Every response then closes its connection. */
   isRetired?: boolean;
+  /** Absent until a route has an access log. */
+  accessLog?: AccessLog;
   readonly keys: KeyRing;
   /** Returns the port on which this node serves a host over TLS, if any. */
   readonly findHttpsPort: (host: string) => number | undefined;

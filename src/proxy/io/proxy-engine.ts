@@ -5,12 +5,14 @@
 import { performance } from "node:perf_hooks";
 import {
   type Logger,
+  messageOf,
   type NodeId,
   type Random,
   silentLogger,
   type TaskId,
 } from "../../lib/index.ts";
 import { timeoutSignal } from "../../lib/io/system.ts";
+import { countIndex } from "../../lib/map-index.ts";
 import type {
   ProxyConfiguration,
   ProxyPortProblem,
@@ -18,7 +20,7 @@ import type {
   TrafficCounts,
 } from "../control-protocol.ts";
 import { normalizeHostName } from "../http/client-hello.ts";
-import type { RouteTable } from "../route-table.ts";
+import type { HostRoute, RouteTable } from "../route-table.ts";
 import type { ServingKeys } from "../serving-keys.ts";
 import { flattenTable, indexTable, withoutNodes } from "../table/indexed-table.ts";
 import {
@@ -27,6 +29,7 @@ import {
   PatchReceiver,
   type VersionedTable,
 } from "../table/table-patch.ts";
+import type { AccessLog } from "./access-log/access-log.ts";
 import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import type { Counters, ProxyContext } from "./context.ts";
 import { FailureLog } from "./failure-log.ts";
@@ -49,6 +52,10 @@ import { Dialer } from "./upstream/dialer.ts";
 import { LiveBackends } from "./upstream/live-backends.ts";
 import { LocalUsage } from "./upstream/local-usage.ts";
 import type { WorkerRole } from "./workers/worker-role.ts";
+
+const countLoggedServices = countIndex((routes: readonly HostRoute[]) =>
+  routes.flatMap(({ backend, options }) => (options?.logsAccess ? backend.service : [])),
+);
 
 /** Whether another proxy will be started (`isReplaced`) or is already serving (`hasHandedOver`). */
 export type ProxyCloseOptions = { readonly isReplaced: boolean; readonly hasHandedOver?: boolean };
@@ -140,6 +147,10 @@ export class ProxyEngine implements AsyncDisposable {
     return version === 0 ? undefined : { ...flattenTable(table), version };
   }
 
+  get accessLog(): AccessLog | undefined {
+    return this.#context.accessLog;
+  }
+
   get problems(): readonly ProxyPortProblem[] {
     return [...this.#listeners.problems, ...this.#https.problems, ...this.mesh.network.problems];
   }
@@ -189,11 +200,27 @@ export class ProxyEngine implements AsyncDisposable {
   }
 
   async #accept(next: VersionedTable): Promise<void> {
-    const { head } = next.table;
+    const { head, hostRoutes } = next.table;
+    const logged = countLoggedServices(hostRoutes);
+    if (logged.size > 0 && this.accessLog === undefined) await this.#loadAccessLog();
+    this.accessLog?.setServices(new Set(logged.keys()));
     this.#removedNodes = new Set(head.removedNodes);
     this.#removalNotifier.apply(head);
     await this.#applyTable(next);
     this.#listeners.dropInherited();
+  }
+
+  /** An upgrade may have removed this program's files, which must not stop route updates. */
+  async #loadAccessLog(): Promise<void> {
+    try {
+      const { AccessLog } = await import("./access-log/access-log.ts");
+      this.#context.accessLog = new AccessLog();
+    } catch (error) {
+      this.#options.logger?.error(
+        { error: messageOf(error) },
+        "failed to start access logs; restart the proxy",
+      );
+    }
   }
 
   /**

@@ -206,6 +206,10 @@ async function handleControlRequest(
       return { kind: "demand", services: await pool.demand() };
     case "traffic":
       return { kind: "traffic", ...(await pool.traffic()) };
+    case "selectAccessLogs":
+      return { kind: "selectAccessLogs", ranges: await pool.selectAccessLogs(request.selection) };
+    case "readAccessLog":
+      return { kind: "readAccessLog", page: await pool.readAccessLog(request.range) };
     case "wanted":
       return { kind: "wanted", services: await pool.pollHeldServices(request.services) };
     case "stats":

@@ -212,6 +212,10 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
     }),
   },
   listTasks: selection,
+  accessLogs: {
+    ...list,
+    scoped: ({ namespace, name }) => ({ query: { object: `${namespace}/${name}` } }),
+  },
   logs: {
     ...list,
     scoped: ({ namespace, name }) => ({ query: { object: `${namespace}/${name}` } }),

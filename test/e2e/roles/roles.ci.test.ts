@@ -39,6 +39,7 @@ const hostPort = {
 function createManifest(namespace: string, name: string, version: number, others: object) {
   const route = {
     ...{ host: `${name}.localhost`, port: 80, request_headers: { "X-Plain": "PLANTED-header" } },
+    access_log: true,
     basic_auth: ["ann:{SHA}PLANTEDezRroT3XKqkdPOmY/BfQ="],
   };
   const main = {
@@ -360,7 +361,7 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
   });
 
   await t.test(
-    "a deploy token can deploy an ordinary project, but no privileged service or foreign secret",
+    "[B11] a deploy token can deploy an ordinary project, but no privileged service or foreign secret",
     async (t) => {
       mkdirSync(join(directory, "app/html"), { recursive: true });
       write("app/Dockerfile", `FROM ${testImage}\nCOPY page /page\n`);
@@ -401,6 +402,11 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
       );
       t.match(read, { status: 0, stdout: `built ${unique}deliveredsealed` });
       t.match(await up({ privileged: true }), { status: 8, stderr: /Only an admin.*`privileged`/ });
+      t.match(
+        await up({ build: undefined, image: testImage }, { name: zoo }),
+        { status: 8 },
+        "another namespace",
+      );
       const stolen = { secrets: { password: { external: true, name: `${zoo}_okapi` } } };
       t.match(await up({}, stolen), { status: 8, stderr: /not for the secret zebra/ });
       t.match(await node.json<ServiceView[]>("ls", "-n", shop).then((all) => all[0]), {

@@ -88,6 +88,20 @@ t.test("the pool collects route metrics from all workers exactly once", async (t
   t.strictSame((await pool.traffic()).routes, []);
 });
 
+t.test("the pool reads the access logs of all workers", async (t) => {
+  await route({ hostRoutes: [{ ...hostRoute("a.test", quick), options: { logsAccess: true } }] });
+  await many(get);
+  const ranges = await pool.selectAccessLogs({ services: [web] });
+  const read = () => Promise.all(ranges.map((range) => pool.readAccessLog(range)));
+  t.equal(ranges.filter(({ end }) => end > 0).length, 2, "each worker has some requests");
+  t.equal((await read()).flatMap(({ lines }) => lines).length, burst);
+  await route({});
+  t.strictSame(
+    await read(),
+    ranges.map(({ end }) => ({ dropped: end, lines: [] })),
+  );
+});
+
 t.test("a rate limit is shared across workers and separate per route", async (t) => {
   const options = { rateLimit: { requests: 1, perMs: 3_600_000, burst: 5 } };
   const hosts = ["a.test", "b.test"];

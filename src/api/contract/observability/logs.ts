@@ -23,28 +23,30 @@ export const logEntrySchema = z.object({
 
 export type LogEntry = z.infer<typeof logEntrySchema>;
 
+export const logQuerySchema = z.object({
+  namespace: namespaceName.optional(),
+  /** A comma-separated list of `shop/web` or `shop/web/2`. */
+  object: z.string().max(10_000).default(""),
+  since: z.iso.datetime({ offset: true }).optional(),
+  /** Omits newer lines, and disables `follow`. */
+  until: z.iso.datetime({ offset: true }).optional(),
+  /** Keeps only lines that contain this literal text, ignoring case. */
+  match: z.string().max(maxMatchLength).optional(),
+  follow: z.enum(["true", "false"]).default("false"),
+  /** Number of lines per task, counted from the end after `match` and `until` apply. */
+  tail: z.coerce.number().int().min(0).max(100_000).optional(),
+  /** A container of a pod. Default: the main container. */
+  container: z.string().max(63).optional(),
+  /** In a Kubernetes pod, reads the run before the last restart. Disables `follow`. */
+  previous: z.enum(["true", "false"]).optional(),
+});
+
 export const routes = {
   logs: {
     method: "GET",
     path: "/v1/logs",
     summary: "Stream the logs of the named tasks, of a namespace or of the cluster",
-    query: z.object({
-      namespace: namespaceName.optional(),
-      /** A comma-separated list of `shop/web` or `shop/web/2`. */
-      object: z.string().max(10_000).default(""),
-      since: z.iso.datetime({ offset: true }).optional(),
-      /** Omits newer lines, and disables `follow`. */
-      until: z.iso.datetime({ offset: true }).optional(),
-      /** Keeps only lines that contain this literal text, ignoring case. */
-      match: z.string().max(maxMatchLength).optional(),
-      follow: z.enum(["true", "false"]).default("false"),
-      /** Number of lines per task, counted from the end after `match` and `until` apply. */
-      tail: z.coerce.number().int().min(0).max(100_000).optional(),
-      /** A container of a pod. Default: the main container. */
-      container: z.string().max(63).optional(),
-      /** In a Kubernetes pod, reads the run before the last restart. Disables `follow`. */
-      previous: z.enum(["true", "false"]).optional(),
-    }),
+    query: logQuerySchema,
     response: logEntrySchema,
     stream: true,
   },

@@ -3,9 +3,12 @@
 import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import type { ServiceView } from "../../../api/contract/index.ts";
+import type { RouteInput } from "../../../api/contract/routes.ts";
 import { resolveTaskSelector } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { sidecarNamesOf } from "../../session/sidecars.ts";
+
+export type LogQuery = Omit<RouteInput<"logs">["query"], "object">;
 
 /** One log request. The daemon reads one container per task. */
 type Source = {
@@ -69,7 +72,7 @@ function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceVie
   );
 }
 
-function toObjectFilter({ namespace, name }: ServiceView, task?: string): string {
+export function toObjectFilter({ namespace, name }: ServiceView, task?: string): string {
   const key = `${namespace}/${name}`;
   return task === undefined ? key : `${key}/${task.replace(`${name}.`, "")}`;
 }

@@ -7,9 +7,16 @@ import { findInteractiveProject } from "../../project/project-services.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import type { Session } from "../../session/session.ts";
-import { type LogSelection, mergeLogStreams, resolveLogSources } from "./log-sources.ts";
+import { readAccessLogs } from "./access-logs.ts";
+import {
+  type LogQuery,
+  type LogSelection,
+  mergeLogStreams,
+  resolveLogSources,
+} from "./log-sources.ts";
 
 type LogsOptions = {
+  readonly access?: boolean;
   readonly follow?: boolean;
   readonly timestamps?: boolean;
   readonly logPrefix?: boolean;
@@ -30,7 +37,7 @@ const maxTail = 100_000;
 /** `container` names the sidecar that printed the line, unless `-c` selected it. */
 type Line = LogEntry & { readonly container?: string };
 
-type Search = { readonly match?: string; readonly until?: string };
+type Search = Pick<LogQuery, "match" | "until">;
 
 /** `skein logs [-f] [SERVICE|TASK...]` */
 export async function logs(
@@ -38,7 +45,7 @@ export async function logs(
   texts: readonly string[],
   options: LogsOptions,
 ): Promise<void> {
-  const { client, signal } = session;
+  const { signal } = session;
   const { since, container } = options;
   const search = parseSearch(options, session.now());
   // As in Docker, --until in the past disables --follow.
@@ -52,8 +59,6 @@ export async function logs(
   const isUnscoped = texts.length === 0 && !options.allNamespaces;
   const namespace =
     session.namespace ?? (isUnscoped ? await findInteractiveProject(session) : undefined);
-  const { allContainers = false } = options;
-  const { sources, names } = await resolveLogSources(session, texts, { namespace, allContainers });
   const finished = new AbortController();
   const query = {
     follow: follow ? "true" : "false",
@@ -63,24 +68,10 @@ export async function logs(
     ...(options.previous && { previous: "true" as const }),
     ...(tail === undefined ? {} : { tail }),
   } as const;
-  const streams = sources.map(async function* ({ object, sidecar }): AsyncIterable<Line> {
-    const chosen = container ?? sidecar;
-    const entries = client.stream("logs", {
-      query: { ...query, object, ...(chosen === undefined ? {} : { container: chosen }) },
-      signal: AbortSignal.any([signal, finished.signal]),
-    });
-    if (container !== undefined || sidecar === undefined) yield* entries;
-    else for await (const entry of entries) yield { ...entry, container: sidecar };
-  });
+  const reading = { ...session, signal: AbortSignal.any([signal, finished.signal]) };
   try {
-    const sent = reportMissing(session, mergeLogStreams(streams, { areEndless: follow }));
-    const entries = Object.keys(search).length === 0 ? sent : filterMatches(session, sent, search);
-    if (session.output !== "json") {
-      for await (const entry of markRuns(session, entries))
-        session.print(formatLine(entry, names, options), { verbatim: true });
-    } else if (follow) {
-      for await (const entry of entries) session.print(`${JSON.stringify(entry)}\n`);
-    } else await printJsonArray(session, entries);
+    if (options.access) await printJson(session, readAccessLogs(reading, texts, query), follow);
+    else await printTaskLogs(reading, texts, query, options);
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {
@@ -92,6 +83,33 @@ export async function logs(
   else if (follow) {
     throw new CliError("unreachable", "The daemon is shutting down. Connect to another node.");
   }
+}
+
+async function printTaskLogs(
+  session: Session,
+  texts: readonly string[],
+  query: LogQuery,
+  options: LogsOptions,
+): Promise<void> {
+  const { client, signal } = session;
+  const { container, allContainers = false } = options;
+  const { namespace, match, until } = query;
+  const follow = query.follow === "true";
+  const { sources, names } = await resolveLogSources(session, texts, { namespace, allContainers });
+  const streams = sources.map(async function* ({ object, sidecar }): AsyncIterable<Line> {
+    const chosen = container ?? sidecar;
+    const entries = client.stream("logs", {
+      query: { ...query, object, ...(chosen === undefined ? {} : { container: chosen }) },
+      signal,
+    });
+    if (container !== undefined || sidecar === undefined) yield* entries;
+    else for await (const entry of entries) yield { ...entry, container: sidecar };
+  });
+  const sent = reportMissing(session, mergeLogStreams(streams, { areEndless: follow }));
+  const entries = (match ?? until) === undefined ? sent : filterMatches(session, sent, query);
+  if (session.output === "json") return await printJson(session, entries, follow);
+  for await (const entry of markRuns(session, entries))
+    session.print(formatLine(entry, names, options), { verbatim: true });
 }
 
 /** Reports missing logs on stderr, once per outage. Fails the command if no line was available. */
@@ -157,8 +175,16 @@ async function* filterMatches(
   }
 }
 
-/** Streams the entries as one JSON array, which may not fit in memory. */
-async function printJsonArray(session: Session, entries: AsyncIterable<LogEntry>): Promise<void> {
+/** Prints one entry per line. With `--json` they form an array, unless they are followed. */
+async function printJson(
+  session: Session,
+  entries: AsyncIterable<object>,
+  follow: boolean,
+): Promise<void> {
+  if (follow || session.output !== "json") {
+    for await (const entry of entries) session.print(`${JSON.stringify(entry)}\n`);
+    return;
+  }
   let separator = "[";
   for await (const entry of entries) {
     session.print(`${separator}\n${JSON.stringify(entry)}`);

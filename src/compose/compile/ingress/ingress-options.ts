@@ -41,6 +41,7 @@ const readers: {
   maintenancePage: readMaintenancePage,
   hsts: readHsts,
   trustedProxies: readRanges,
+  logsAccess: readFlag,
 };
 
 /** Undefined when the entry sets none. */

@@ -27,6 +27,7 @@ const translations: Readonly<Record<string, Translation>> = {
   "kubernetes.io/ingress.allow-http": (value) =>
     value === "false" ? { redirectsToHttps: true } : {},
   "nginx/rewrite-target": (rewriteTarget) => ({ rewriteTarget }),
+  "nginx/enable-access-log": (value) => (value === "true" ? { logsAccess: true } : {}),
   "nginx/use-regex": () => ({}),
   "nginx/app-root": (appRoot) => ({ appRoot }),
   "nginx/ssl-redirect": (value) => ({ redirectsToHttps: value === "true" }),
@@ -78,11 +79,23 @@ const disabled = /^(?:false|off|none|0\.0\.0\.0\/0(?:, ?::\/0)?)$/;
 const unenforced =
   "Skein's proxy would not enforce this, and would serve the route to everyone. Protect the application itself, or put a proxy pod in front of it, and remove the annotation";
 
+const accessLogAnnotation = "skein.internal/access-log";
+
+/** Reads Skein's own annotations, which apply to an HTTPRoute too. */
+export function readOwnAnnotations(
+  findings: Findings,
+  annotations: Readonly<Record<string, string>> = {},
+): ProxyOptions {
+  const value = annotations[accessLogAnnotation];
+  findings.oneOf(`metadata.annotations[${accessLogAnnotation}]`, value, ["true", "false"]);
+  return value === "true" ? { logsAccess: true } : {};
+}
+
 export function translateAnnotations(
   findings: Findings,
   annotations: Readonly<Record<string, string>> = {},
 ): IngressSettings {
-  let all: IngressSettings = {};
+  let all: IngressSettings = readOwnAnnotations(findings, annotations);
   // In this order, `force-ssl-redirect` overrides `ssl-redirect`.
   for (const key of Object.keys(annotations).sort().reverse()) {
     const value = annotations[key]?.trim();

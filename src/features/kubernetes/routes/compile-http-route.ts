@@ -17,6 +17,7 @@ import type { Findings } from "../findings.ts";
 import { checkName, checkPort } from "../names.ts";
 import { namespaceOf } from "../object.ts";
 import type { WriteContext } from "../resource.ts";
+import { readOwnAnnotations } from "./annotations.ts";
 import { compileFilters } from "./http-filters.ts";
 import {
   checkHost,
@@ -37,8 +38,9 @@ export function compileHttpRoute(
   const { hostnames = [], rules: sources = [] } = route.spec;
   for (const [i, host] of hostnames.entries()) checkHost(findings, `spec.hostnames[${i}]`, host);
   const hosts = hostnames.length > 0 ? hostnames : [anyHost];
+  const shared = readOwnAnnotations(findings, route.metadata?.annotations);
   const paths = sources.flatMap((rule, i) =>
-    compileRule(findings, `spec.rules[${i}]`, rule, namespaceOf(route)),
+    compileRule(findings, `spec.rules[${i}]`, rule, { namespace: namespaceOf(route), shared }),
   );
   const count = hosts.length * paths.reduce((sum, { targets }) => sum + targets.length, 0);
   const rules = checkTargetCount(findings, count)
@@ -81,10 +83,13 @@ function compileRule(
   findings: Findings,
   at: string,
   rule: IHTTPRouteRule,
-  namespace: string,
+  { namespace, shared }: { readonly namespace: string; readonly shared: ProxyOptions },
 ): Omit<RouteRule, "host">[] {
   const { backendRefs = [], filters, matches } = rule;
-  const options = compileFilters(findings, at, filters, compileTimeouts(findings, at, rule));
+  const options = compileFilters(findings, at, filters, {
+    ...shared,
+    ...compileTimeouts(findings, at, rule),
+  });
   const { redirectParts, rewrite } = options;
   if (redirectParts && backendRefs.length > 0)
     findings.invalid(at, "RequestRedirect", "remove the redirect or the backendRefs");

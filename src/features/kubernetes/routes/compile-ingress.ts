@@ -96,9 +96,16 @@ function compileRewrite(
   return options;
 }
 
-function compileAppRoot(findings: Findings, spec: Spec, { appRoot }: IngressSettings): RouteRule[] {
+function compileAppRoot(
+  findings: Findings,
+  spec: Spec,
+  { appRoot, logsAccess }: IngressSettings,
+): RouteRule[] {
   if (appRoot === undefined || appRoot === "/") return [];
-  const options = { redirect: { to: appRoot, dropsPath: true } } as const;
+  const options = {
+    redirect: { to: appRoot, dropsPath: true },
+    ...(logsAccess && { logsAccess }),
+  } as const;
   checkOptions(findings, "metadata.annotations", appRoot, options);
   return listHosts(spec).map((host) => ({
     host,

@@ -97,6 +97,7 @@ export const routeOptionTable: { readonly [F in Field]: Option<NonNullable<Route
       }),
   },
   trustedProxies: { key: "trusted_proxies" },
+  logsAccess: { key: "access_log" },
 };
 
 export const routeOptionFields = Object.keys(routeOptionTable) as readonly Field[];

@@ -72,6 +72,7 @@ export const routeOptionsSpec = z.strictObject({
     .optional(),
   /** Added to the daemon's trusted proxies. */
   trustedProxies: z.array(text).optional(),
+  logsAccess: optionalTrue,
 });
 
 /** With `isAdded`, existing headers of that name stay. */

@@ -156,6 +156,11 @@ const versionGates: readonly {
   },
   {
     rules: storageMinVersion,
+    name: "`access_log`",
+    appliesTo: inSomeService(({ ingress }) => ingress.some(({ options }) => options?.logsAccess)),
+  },
+  {
+    rules: storageMinVersion,
     name: "`x-balance.locality`",
     appliesTo: inSomeService(({ balance }) => balance?.locality !== undefined),
   },

@@ -14,6 +14,7 @@ import type { LogLevelChange } from "../../../lib/io/log-level.ts";
 import type { NodeWarning } from "../../../model/reasons/schemas.ts";
 import { nodeWarning } from "../../../model/reasons/warning.ts";
 import { sameValue } from "../../../model/state/index.ts";
+import type { AccessPage, AccessRange, AccessSelection } from "../../access-log-protocol.ts";
 import { type DemandMetrics, proxyRevision } from "../../control-protocol.ts";
 import type { DiscoveryStatus, PolicyRefusal } from "../../discovery/index.ts";
 import { ProxyError } from "../../errors.ts";
@@ -233,6 +234,16 @@ export class ProxyClient implements AsyncDisposable {
 
   async takeTraffic(options: Abortable): Promise<TrafficCounts> {
     return await this.#requireSession().connection.request({ kind: "traffic" }, options);
+  }
+
+  async selectAccessLogs(selection: AccessSelection, options: Abortable): Promise<AccessRange[]> {
+    const { connection } = this.#requireSession();
+    return (await connection.request({ kind: "selectAccessLogs", selection }, options)).ranges;
+  }
+
+  async readAccessLog(range: AccessRange, options: Abortable): Promise<AccessPage> {
+    const { connection } = this.#requireSession();
+    return (await connection.request({ kind: "readAccessLog", range }, options)).page;
   }
 
   /** Long-polls until traffic is held for any of `services`, and returns those services. */

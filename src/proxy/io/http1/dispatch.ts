@@ -22,6 +22,8 @@ import type { ClientOrigin } from "./origin.ts";
 /** A route of the current table. */
 export type LiveRoute = RoutePolicy & {
   readonly backend: LiveBackend;
+  /** The route's name, if it has an access log. */
+  readonly loggedAs?: string | undefined;
   /** Set if this is the first of several weighted routes that share the requests. */
   readonly split?: RouteSplit<LiveRoute>;
 };
@@ -46,7 +48,7 @@ export function dispatchRequest(
   downstream: Downstream,
   client: ExchangeClient,
 ): ClientExchange {
-  const { origin, route, context } = downstream;
+  const { route, context } = downstream;
   const keyAuthorization = context.keys.findHttpChallenge(head.target);
   if (keyAuthorization !== undefined) {
     const page = { type: "application/octet-stream", text: keyAuthorization };
@@ -60,12 +62,10 @@ export function dispatchRequest(
     const message = `No route matches ${host} and this path. Check the URL and the service's ingress rules.`;
     return new LocalExchange({ status: 404, message }, { head, bytes, context, client });
   }
-  if (!canSkipMiddleware(found, downstream))
-    return dispatchWithMiddleware(found, { head, bytes, downstream, client });
-  const unavailable = checkAvailability(found);
-  if (unavailable !== undefined)
-    return respondLocally(found, unavailable, { head, bytes, downstream, client });
-  return createUpstreamExchange(forwardRequest(head, bytes, origin), found, downstream, client);
+  const input = { head, bytes, downstream, client };
+  return found.loggedAs === undefined
+    ? dispatchToRoute(found, input)
+    : dispatchWithLog(found, found.loggedAs, input);
 }
 
 type DispatchInput = {
@@ -74,6 +74,25 @@ type DispatchInput = {
   readonly downstream: Downstream;
   readonly client: ExchangeClient;
 };
+
+function dispatchWithLog(found: LiveRoute, route: string, input: DispatchInput): ClientExchange {
+  const { head, downstream, client } = input;
+  const { accessLog } = downstream.context;
+  if (accessLog === undefined) return dispatchToRoute(found, input);
+  const { origin } = new RequestPipeline(head, found, downstream);
+  return accessLog.observe(found.backend.service, { route, head, origin, client }, (observer) =>
+    dispatchToRoute(found, { ...input, client: observer }),
+  );
+}
+
+function dispatchToRoute(found: LiveRoute, input: DispatchInput): ClientExchange {
+  const { head, bytes, downstream, client } = input;
+  if (!canSkipMiddleware(found, downstream)) return dispatchWithMiddleware(found, input);
+  const unavailable = checkAvailability(found);
+  if (unavailable !== undefined) return respondLocally(found, unavailable, input);
+  const request = forwardRequest(head, bytes, downstream.origin);
+  return createUpstreamExchange(request, found, downstream, client);
+}
 
 function dispatchWithMiddleware(
   found: LiveRoute,

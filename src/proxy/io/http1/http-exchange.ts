@@ -1,5 +1,6 @@
 // Proxies one HTTP request to a replica, with retries.
 
+import type { TaskId } from "../../../lib/index.ts";
 import { tickAt, ticksBetween } from "../../../lib/stats/index.ts";
 import { affinityToken } from "../../balancer/affinity.ts";
 import type { ProxyContext } from "../context.ts";
@@ -13,7 +14,7 @@ import type {
   ResponseHook,
   UpstreamFailure,
 } from "../upstream/exchange.ts";
-import { describeUpstreamFailure } from "../upstream/exchange.ts";
+import { clientClosedStatus, describeUpstreamFailure } from "../upstream/exchange.ts";
 import {
   describeNoEndpoint,
   hasEndpointDied,
@@ -41,9 +42,6 @@ export type ForwardedRequest = {
   /** Returns extra header lines for an error response that the proxy generates. */
   readonly localFields?: (() => string) | undefined;
 };
-
-/** nginx's status for a client that closed the connection before the response. */
-const clientClosedStatus = 499;
 
 /**
  * One request and its response. Picks an endpoint and sends the request, and retries if that is
@@ -126,6 +124,10 @@ export class HttpExchange implements Exchange, ClientExchange {
     this.#isSent = true;
     // In HTTP/1, the body's own framing marks its end.
     if (this.#isH2c) this.#upstream?.endTunnel();
+  }
+
+  get taskId(): TaskId | undefined {
+    return this.#endpoint?.endpoint.taskId;
   }
 
   get isSent(): boolean {
@@ -315,7 +317,7 @@ export class HttpExchange implements Exchange, ClientExchange {
     const isTunnel = this.asksUpgrade && failure.hasResponded;
     if (this.#status === 0) this.#record(failure.status ?? 502);
     else if (!isTunnel && this.#status < 500) this.#backend.histogram.countAborted();
-    if (!isTunnel) failures.record(failure.message, nowMs(), this.#endpoint?.endpoint.taskId);
+    if (!isTunnel) failures.record(failure.message, nowMs(), this.taskId);
     this.#client.exchangeFailed({ ...failure, fields: this.#localFields?.() });
   }
 }

@@ -33,6 +33,7 @@ function classifyStream(headers: IncomingHttpHeaders): StreamKind {
 }
 
 export class ClientStream implements ExchangeClient {
+  readonly isHttp2 = true;
   readonly #stream: ServerHttp2Stream;
   readonly #downstream: Http2Downstream;
   readonly #floodDetector: Http2FloodDetector;
@@ -96,10 +97,10 @@ export class ClientStream implements ExchangeClient {
   }
 
   /** Aborts the exchange, as when the stream has closed. */
-  abort(): void {
+  abort(status?: number): void {
     const exchange = this.#exchange;
     this.#exchange = undefined;
-    exchange?.abort();
+    exchange?.abort(status);
   }
 
   checkDeadline(nowMs: number): void {
@@ -107,7 +108,7 @@ export class ClientStream implements ExchangeClient {
     const timeoutMs = this.#stallTimeoutMs();
     this.#stalledSinceMs = timeoutMs === undefined ? undefined : (this.#stalledSinceMs ?? nowMs);
     if (timeoutMs === undefined || nowMs - (this.#stalledSinceMs ?? nowMs) < timeoutMs) return;
-    this.abort();
+    this.abort(408);
     if (!this.hasResponded)
       this.#refuse(408, "Timed out waiting for the request body. Send the request again.");
     else if (stream.state.localClose) closeStream(stream);

@@ -1,6 +1,7 @@
 // Wraps an exchange for middleware that acts while it runs: authentication, body limits, timeouts
 // and compression.
 
+import type { TaskId } from "../../../lib/index.ts";
 import { longestTimerMs } from "../../../lib/io/system.ts";
 import { ChunkedScanner } from "../../http/chunked.ts";
 import { isCompressible, toCompressedHead, withVary } from "../../middleware/compression.ts";
@@ -43,6 +44,10 @@ export class MiddlewareExchange implements ClientExchange, ExchangeClient {
     this.#keepsAlive = options.request.keepsAlive && options.request.isComplete;
     const onResponse = (status: number, head: string) => this.#onResponse(status, head);
     this.#inner = options.createUpstream({ ...options.request, onResponse }, this);
+  }
+
+  get taskId(): TaskId | undefined {
+    return this.#inner.taskId;
   }
 
   get isSent(): boolean {

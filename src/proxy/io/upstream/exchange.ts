@@ -1,6 +1,11 @@
 // The interfaces between a client connection, an exchange (one request and response) and an
 // upstream.
 
+import type { TaskId } from "../../../lib/index.ts";
+
+/** nginx's status for a client that closed the connection before the response. */
+export const clientClosedStatus = 499;
+
 /** A request or relay that is using an endpoint. */
 export interface EndpointUse {
   /** Its index in the endpoint's slab. Only the endpoint accesses it. */
@@ -56,6 +61,8 @@ export interface ClientExchange {
    * Before `start`: whether the whole body was consumed with the head. Otherwise none of it was.
    */
   readonly isSent: boolean;
+  /** The task that the request was last sent to. */
+  readonly taskId?: TaskId | undefined;
   /** May call the client, and even complete the exchange, synchronously. */
   start(): void;
   /** Sends more of the body after `upstreamReady`. Returns false to wait for `upstreamDrained`. */
@@ -72,6 +79,7 @@ export interface ClientExchange {
 
 /** The client's side of an exchange. */
 export interface ExchangeClient {
+  readonly isHttp2?: boolean;
   /** Writes the response in HTTP/1.1 format. A head is never split across calls. */
   respond(data: string | Buffer): boolean;
   /** Avoids a copy. Implement it only if the bytes are not retained. */

@@ -20,7 +20,9 @@ export class LiveHosts {
       const key = formatRouteKey(route);
       const backend = retain({ key, route: hostRouteName(route) }, route.backend);
       const middleware = this.#retainMiddleware(key, route);
-      return { ...route, value: { backend, middleware, redirectsToHttps: route.redirectsToHttps } };
+      const { redirectsToHttps, options } = route;
+      const loggedAs = options?.logsAccess && hostRouteName(route);
+      return { ...route, value: { backend, middleware, redirectsToHttps, loggedAs } };
     });
     for (const key of new Set(before.map(formatRouteKey)).difference(
       new Set(after.map(formatRouteKey)),

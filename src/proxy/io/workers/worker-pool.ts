@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Logger, messageOf, type ServiceKey, type TaskId } from "../../../lib/index.ts";
+import type { AccessPage, AccessRange, AccessSelection } from "../../access-log-protocol.ts";
 import {
   type ControlRequest,
   type DemandMetrics,
@@ -177,6 +178,18 @@ export class WorkerPool implements WorkerRole, AsyncDisposable {
     const spanMs = this.#trafficTakenAtMs - sinceMs;
     const own = this.engine.takeTraffic();
     return { spanMs, routes: own.concat(...(await this.#broadcast("traffic"))) };
+  }
+
+  async selectAccessLogs(selection: AccessSelection): Promise<AccessRange[]> {
+    const own = this.engine.accessLog?.select(selection) ?? [];
+    return own.concat(...(await this.#broadcast("selectAccessLogs", selection)));
+  }
+
+  /** The entries of a buffer that no longer exists count as dropped. */
+  async readAccessLog(range: AccessRange): Promise<AccessPage> {
+    const page =
+      this.engine.accessLog?.read(range) ?? (await this.#broadcast("readAccessLog", range))[0];
+    return page ?? { dropped: Math.max(0, range.end - range.start), lines: [] };
   }
 
   /** Returns the first worker's result. The next poll ends the others' waits. */

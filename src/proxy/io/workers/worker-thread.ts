@@ -3,6 +3,7 @@
 import { type MessagePort, parentPort, Worker, workerData } from "node:worker_threads";
 import { type ServiceKey, silentLogger, type TaskId } from "../../../lib/index.ts";
 import { systemRandom } from "../../../lib/io/system.ts";
+import type { AccessRange, AccessSelection } from "../../access-log-protocol.ts";
 import type { ProxyConfiguration } from "../../control-protocol.ts";
 import type { ServingKeys } from "../../serving-keys.ts";
 import { formatPortKey } from "../../table/indexed-table.ts";
@@ -62,6 +63,8 @@ function createCommands({ connectionCounts, buckets }: WorkerData, mainThread: M
     stats: () => engine.stats(),
     demand: () => engine.demands.take(),
     traffic: () => engine.takeTraffic(),
+    selectAccessLogs: (selection: AccessSelection) => engine.accessLog?.select(selection),
+    readAccessLog: (range: AccessRange) => engine.accessLog?.read(range),
     pollHeldServices: (services: readonly ServiceKey[]) =>
       engine.demands.pollHeldServices(services),
     close: async (options: ProxyCloseOptions) => {

@@ -214,7 +214,7 @@ const namingFields: readonly (readonly [RegExp, (names: Names) => string])[] = [
   [/\.volume$|Backup body\.as$|(?:Owner|Storage) body\.name$/, (names) => names.volume],
   [/Value params\.name$/, ({ secret }) => secret],
   [/^renewCertificate body\.host$/, ({ host }) => host],
-  [/^logs query\.object$/, ({ service }) => service],
+  [/^(?:logs|accessLogs) query\.object$/, ({ service }) => service],
   [/^figureHistory query\.object$/, ({ service }) => `service/${service}`],
   [/^(?:offer|load)Image body\.image$/, ({ image }) => built(image)],
 ];

@@ -206,3 +206,20 @@ t.test("an object written as v1beta1 is read as v1, and the class skein exists",
   t.equal((await kube.get("GatewayClass", "skein")).status.conditions[0].status, "True");
   t.equal((await kube.list("IngressClass")).length, 1);
 });
+
+t.test("an annotation turns on the access log of every rule and backend", async (t) => {
+  const { kube, plan } = await startRoutes(t);
+  const annotated = (value: string) => ({
+    ...route([
+      { backendRefs: [to("a"), to("b")] },
+      { matches: at("/away"), filters: redirect({ hostname: "y.test" }) },
+    ]),
+    metadata: { ...route([]).metadata, annotations: { "skein.internal/access-log": value } },
+  });
+  const countLogged = () => plan().hostRoutes.filter(({ options }) => options?.logsAccess).length;
+  await kube.apply(annotated("true"));
+  t.equal(countLogged(), 3);
+  await t.rejects(kube.apply(annotated("yes")), /access-log.*Unsupported value/);
+  await kube.apply(annotated("false"));
+  t.equal(countLogged(), 0);
+});

@@ -114,6 +114,7 @@ t.test("annotations for limits, affinity and gRPC become route options", async (
   const { kube, plan } = await startRoutes(t);
   const settings = {
     "proxy-body-size": "8m",
+    "enable-access-log": "true",
     "limit-rps": "2",
     affinity: "cookie",
     "backend-protocol": "GRPC",
@@ -123,7 +124,7 @@ t.test("annotations for limits, affinity and gRPC become route options", async (
   );
   t.equal(warnings, "");
   t.hasStrict(plan().hostRoutes[0], {
-    options: { maxBodyBytes: 8 << 20, rateLimit: { requests: 2, perMs: 1_000 } },
+    options: { maxBodyBytes: 8 << 20, logsAccess: true, rateLimit: { requests: 2, perMs: 1_000 } },
     backend: { isH2c: true, balancing: { affinity: "cookie" } },
   });
 });
