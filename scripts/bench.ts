@@ -8,6 +8,7 @@ import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
 import { kubernetesBench } from "./bench/kubernetes.ts";
+import { neighborBench } from "./bench/neighbor.ts";
 import { orchestrateBench } from "./bench/orchestrate.ts";
 import { hostTicks } from "./bench/processes.ts";
 import { proxyBench } from "./bench/proxy.ts";
@@ -31,6 +32,7 @@ const benches: readonly Bench[] = [
   idleBench,
   imagesBench,
   kubernetesBench,
+  neighborBench,
   volumesBench,
   watchBench,
   discoveryBench,

@@ -18,6 +18,7 @@ export const requirementGroups: readonly (readonly [
       A7: "Acknowledged changes survive a simultaneous crash of all daemons",
       A8: "One documented API, which every tool uses",
       A9: "The same behaviour on one node and on a hundred",
+      A10: "A node that only dials out, as behind NAT, runs and serves workloads",
       A11: "Capacity, reservations and usage are shown for each node",
       A12: "From two bare hosts to a site over HTTPS in four commands",
     },
@@ -35,6 +36,7 @@ export const requirementGroups: readonly (readonly [
       B8: "An exported manifest creates an equivalent service",
       B9: "Removal by file, name or namespace affects nothing else",
       B10: "The same app several times under other names and values",
+      B11: "A deploy token deploys to its namespace, and is refused elsewhere",
     },
   ],
   [
@@ -59,6 +61,7 @@ export const requirementGroups: readonly (readonly [
       D6: "Jobs that run to completion, with retries",
       D7: "Schedules: exactly once at each due time",
       D8: "One-off runs, and commands in containers",
+      D9: "A virtual machine, with the same scheduling, health checks and logs",
       D10: "Databases, services and monitoring together from one file",
     },
   ],
@@ -112,6 +115,7 @@ export const requirementGroups: readonly (readonly [
       H2: "The kernel holds a container to its limits",
       H3: "A task over its CPU limit is throttled, and that is shown",
       H4: "An OOM kill is an event that names the limit",
+      H5: "A CPU hog is contained, and its neighbor keeps its share",
     },
   ],
   [
@@ -119,6 +123,7 @@ export const requirementGroups: readonly (readonly [
     {
       I1: "Replicas follow CPU usage within stated windows, without flapping",
       I2: "Replicas follow the requests that the proxies count, to zero and back",
+      I3: "A hook adds nodes when tasks wait for capacity, and removes idle ones",
     },
   ],
   [
@@ -152,7 +157,9 @@ export const requirementGroups: readonly (readonly [
       M10: "Image, manifest, one command, done",
       M11: "One daemon, one port, no add-on",
       M12: "Projects run as they were written for Compose or Swarm",
+      O1: "A namespace follows a Git repository; drift is reported and corrected",
       O2: "Who, when, from where and what, for each accepted change",
+      O3: "Admission policy checks settings, signatures and scan results of all that runs",
       O4: "Nodes and clients authenticate; tokens have roles and namespaces",
       O5: "Applications are isolated: safe by default, stricter or looser on request",
     },

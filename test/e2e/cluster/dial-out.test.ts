@@ -68,7 +68,7 @@ services:
     await watch.until("it votes", 60_000, async () => (await watch.voters(1)) === 3);
   });
 
-  await t.test("serves its tasks through every other node", async (t) => {
+  await t.test("[A10] serves its tasks through every other node", async (t) => {
     const up = await watch.skein(2, "up", "-f", file);
     t.equal(up.status, 0, up.stderr);
     const samples = await hosts.request(targets, 40);
