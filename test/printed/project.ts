@@ -91,6 +91,11 @@ const fixtures = {
   "production.yaml": "services: {web: {environment: {STAGE: production}}}\n",
   "site.conf": "name = shop\n",
   "stack.yml": "{name: stack, services: {web: {image: example/web:1}}}\n",
+  "cosign.pub": `-----BEGIN PUBLIC KEY-----
+MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEGFefq5JtTgQGHqN2/N46kJoKer7J
+c/wRt0MW5Ro+06sUpAv/9arzKZXo1a93J9SVhrvVXJss+gr6xi6pc2iY4A==
+-----END PUBLIC KEY-----
+`,
   "token.txt": "secret\n",
   "web/Dockerfile": "FROM example/web:1\nENV BUILT=1\n",
 };

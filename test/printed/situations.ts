@@ -211,6 +211,8 @@ const serviceSituations: readonly Situation[] = [
   { pattern: /^skein pull(?: |$)/, readsFile: true, status: 1, shows: /could be looked up/ },
   { pattern: /^skein (?:plan|up .*--dry-run)(?: |$)/, readsFile: true },
   { pattern: /^skein policy set baseline /, after: ["skein policy rm baseline"] },
+  { pattern: /^skein policy set signed /, after: ["skein policy rm signed"] },
+  { pattern: /^skein policy set scan /, after: ["skein policy rm scan"] },
   { pattern: /^skein policy set strict /, after: ["skein policy rm strict"] },
   { pattern: /^skein policy rm strict$/, before: ["skein policy set strict --deny-privileged"] },
   { pattern: /^skein policy (?:ls|check)\b/ },

@@ -1,5 +1,5 @@
-import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import t from "tap";
 import { skein } from "../../../scripts/demo/cluster.ts";
@@ -8,38 +8,14 @@ import { notLong } from "../../tier.ts";
 import { ClusterObserver } from "../cluster-observer.ts";
 import { shortDirectory } from "../directory.ts";
 import { TestHosts, testHostsUnavailable } from "../test-hosts.ts";
+import { host, password, registry, startRegistry } from "./private-registry.ts";
 
 /** A registry with TLS and a password on the first of four nodes, three of which are voters. */
 
 const skip = notLong ?? testHostsUnavailable() ?? whyNoRegistry();
 const numbers = [1, 2, 3, 4];
-const host = "10.98.0.1";
-const registry = `${host}:5000`;
-const password = "pull:me-7c41f0b2d9";
-const bcrypt = "$2b$04$BAbvjVlN.9hYW2tDCmj/g.TY0NL019iE7snyswVGqvvpKuAyVDFZS";
 /** The password in plain text, and in base64 at every alignment. */
 const needles = [password, ...[0, 1, 2].map((from) => btoa(password.slice(from, from + 15)))];
-
-function startRegistry(hosts: TestHosts, at: (name: string) => string): void {
-  const [key, certificate] = [at("key.pem"), at("ca.crt")];
-  const request = `req -x509 -newkey rsa:2048 -nodes -subj /CN=registry -addext subjectAltName=IP:${host}`;
-  execFileSync("openssl", [...request.split(" "), "-keyout", key, "-out", certificate], {
-    stdio: "pipe",
-  });
-  for (const number of numbers)
-    cpSync(certificate, join(dirname(hosts.dataPath(number)), "etc/certs.d", registry, "ca.crt"));
-  writeFileSync(at("users"), `ann:${bcrypt}\nbob:${bcrypt}\n`);
-  const settings = {
-    version: 0.1,
-    storage: { filesystem: { rootdirectory: at("blobs") } },
-    http: { addr: registry, tls: { certificate, key } },
-    auth: { htpasswd: { realm: "test", path: at("users") } },
-  };
-  writeFileSync(at("registry.yml"), JSON.stringify(settings));
-  hosts.spawn(1, ["docker-registry", "serve", at("registry.yml")], {
-    logFile: at("registry.log"),
-  });
-}
 
 t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, async (t) => {
   await using hosts = await TestHosts.start(numbers.length);
@@ -68,7 +44,7 @@ t.test("every node pulls from a private registry", { skip, timeout: 600_000 }, a
     return user(number, `skein up -f ${at("compose.yaml")} ${flags}`.trim());
   };
 
-  startRegistry(hosts, at);
+  startRegistry(hosts, numbers, at);
   for (const number of numbers) {
     const capture = `tcpdump --immediate-mode -i any -Z root -U -w ${at(`${number}.pcap`)}`;
     hosts.spawn(number, capture.split(" "), { logFile: at("capture.log") });
