@@ -3,6 +3,7 @@
 import type { PolicyViolation } from "../../api/contract/workloads/policies.ts";
 import { withTimeout } from "../../lib/async.ts";
 import { type Abortable, type Clock, messageOf } from "../../lib/index.ts";
+import { Semaphore } from "../../lib/semaphore.ts";
 import { isPinned, type ServiceSpec, withoutPin } from "../../model/spec/index.ts";
 import {
   findRuleViolations,
@@ -34,6 +35,7 @@ type Problem = Pick<PolicyViolation, "rule" | "cause" | "remedy"> & Partial<Poli
 const listingWaitMs = 30_000;
 /** Enough for a cached verdict. */
 const minWaitMs = 1_000;
+const maxConcurrentChecks = 16;
 
 /** Applies only the rules that need no image. */
 export function checkSettings(subject: Subject): PolicyViolation[] {
@@ -51,7 +53,7 @@ export async function checkService(
   const problems: Problem[] = [];
   // A dry run builds nothing, so it cannot tell whether the image will pass.
   const ifUnbuilt = (image: string) =>
-    options.isDryRun && mayBeUnbuilt(image) ? { mode: "warn" as const } : {};
+    options.isDryRun && mayBeUnbuilt(image, spec) ? { mode: "warn" as const } : {};
   for (const image of requiresNonRoot ? imagesDecidingUser(spec) : []) {
     try {
       imageUsers.set(image, await readUser(deps, image, spec, options));
@@ -90,15 +92,19 @@ export async function checkDeployed(
   { namespace, signal }: Abortable & { readonly namespace?: string | undefined },
 ): Promise<PolicyViolation[]> {
   const untilMs = deps.clock.monotonic() + listingWaitMs;
-  const violations: PolicyViolation[] = [];
-  for (const { spec } of state.services.values()) {
-    if (spec.namespace !== (namespace ?? spec.namespace)) continue;
-    for (const policy of policies.filter((each) => appliesTo(each.spec, spec.namespace))) {
-      const waitMs = Math.max(minWaitMs, Math.round(untilMs - deps.clock.monotonic()));
-      violations.push(...(await checkService(deps, { state, policy, spec }, { signal, waitMs })));
-    }
-  }
-  return violations;
+  const permits = new Semaphore(maxConcurrentChecks);
+  const checks = [...state.services.values()]
+    .filter(({ spec }) => spec.namespace === (namespace ?? spec.namespace))
+    .flatMap(({ spec }) =>
+      policies
+        .filter((each) => appliesTo(each.spec, spec.namespace))
+        .map(async (policy) => {
+          using _permit = await permits.acquire({ signal });
+          const waitMs = Math.max(minWaitMs, Math.round(untilMs - deps.clock.monotonic()));
+          return await checkService(deps, { state, policy, spec }, { signal, waitMs });
+        }),
+    );
+  return (await Promise.all(checks)).flat();
 }
 
 async function readUser(
@@ -114,8 +120,8 @@ async function readUser(
   );
 }
 
-function mayBeUnbuilt(image: string): boolean {
-  return !isPinned(image) && !image.startsWith("/");
+function mayBeUnbuilt(image: string, { owner }: ServiceSpec): boolean {
+  return owner === undefined && !isPinned(image) && !image.startsWith("/");
 }
 
 function toViolation(

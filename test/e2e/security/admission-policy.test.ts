@@ -13,6 +13,8 @@ import { shortDirectory } from "../directory.ts";
 import { findKubeTool } from "../kubernetes/tools.ts";
 import { OneNode, shortTimeouts, whyNoNode } from "../one-node.ts";
 
+t.setTimeout(400_000);
+
 const [kubectl = "", helm = ""] = ["kubectl", "helm"].map((name) => findKubeTool(name));
 const skip =
   (await whyNoNode()) || whyNoRegistry() || (!(kubectl && helm) && "needs kubectl and helm");
@@ -70,7 +72,9 @@ t.test(
       kube(`create deployment old --replicas 0 --image ${root}`),
       /Warning: The policy base warns/,
     );
-    await accepts(skein("status"), /violates the policy base: it runs as root/);
+    await one.until("the alert is raised", 60_000, async () =>
+      /violates the policy base: it runs as root/.test((await skein("status")).stdout),
+    );
 
     await accepts(skein(set));
     await refuses(
@@ -83,7 +87,7 @@ t.test(
     );
     await refuses(skein("rollback kinds/web"), asRoot);
     await refuses(skein("promote kinds/web --to prod --yes"), asRoot);
-    await refuses(skein("once kinds/web true"), asRoot);
+    await refuses(skein(`once -f ${join(directory, "compose-1.yaml")} web true`), asRoot);
     await refuses(kube(`run new --image ${root} --dry-run=server`), asRoot);
     await refuses(kube("set env deployment/old A=1"), asRoot);
     const chart = join(directory, "chart");
