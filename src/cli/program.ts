@@ -26,6 +26,7 @@ import { addManifestCommands } from "./groups/manifests.ts";
 import { addMetricsCommands } from "./groups/metrics.ts";
 import { addNamespaceCommands } from "./groups/namespaces.ts";
 import { addNodeCommands } from "./groups/nodes.ts";
+import { addNotifyCommands } from "./groups/notifications.ts";
 import { addObserveCommands } from "./groups/observe.ts";
 import { addPolicyCommands } from "./groups/policies.ts";
 import { addRegistryCommands } from "./groups/registries.ts";
@@ -80,6 +81,7 @@ export function makeProgram(version: string): Command {
   addManifestCommands(program);
   addImageCommands(program);
   addRegistryCommands(program);
+  addNotifyCommands(program);
   addExplainCommands(program);
   addRolloutCommands(program);
   addPromoteCommand(program);

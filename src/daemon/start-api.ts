@@ -12,6 +12,7 @@ import { startKubernetes } from "../features/kubernetes/io/start-kubernetes.ts";
 import { startLogs } from "../features/logs/start-logs.ts";
 import { startPrometheus } from "../features/metrics/io/start-prometheus.ts";
 import { startNodes } from "../features/nodes/io/start-nodes.ts";
+import { startNotifications } from "../features/notifications/io/start-notifications.ts";
 import { startOfflineQueue } from "../features/offline-queue/io/start-offline-queue.ts";
 import { startPodApi } from "../features/pod-api/io/start-pod-api.ts";
 import { startPolicies } from "../features/policy/io/start-policies.ts";
@@ -58,6 +59,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     audit,
     queue,
     live,
+    startNotifications(context, started.automationCredentials),
     metrics,
     startPolicies(context, started),
     startNodes(context, { facts, listAlerts: live.listAlerts }),

@@ -31,6 +31,8 @@ export type Paths = {
   readonly podApiSocket: string;
   /** The queued changes that wait for a quorum. */
   readonly queuedChanges: string;
+  /** A lost quorum whose end has yet to be notified. */
+  readonly quorumOutage: string;
   /** The completed `post_start` hooks and reported OOM kills of containers. */
   readonly hookCounters: string;
   readonly oomKillCounters: string;
@@ -93,6 +95,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     content: join(dataDirectory, "content"),
     fileSync: join(dataDirectory, "deliveries"),
     queuedChanges: join(dataDirectory, "intents"),
+    quorumOutage: join(dataDirectory, "quorum-outage.json"),
     hookCounters: join(dataDirectory, "hooks.json"),
     oomKillCounters: join(dataDirectory, "kills.json"),
     images: join(dataDirectory, "images.json"),

@@ -22,6 +22,7 @@ import type { routes as doctor } from "./observability/doctor.ts";
 import type { routes as events } from "./observability/events.ts";
 import type { routes as logs } from "./observability/logs.ts";
 import type { routes as metrics } from "./observability/metrics.ts";
+import type { routes as notifications } from "./observability/notifications.ts";
 import type { routes as prometheus } from "./observability/prometheus.ts";
 import type { routes as watch } from "./observability/watch.ts";
 import type { routes as blobs } from "./storage/blobs.ts";
@@ -70,6 +71,7 @@ type Resources = {
   metrics: typeof metrics;
   namespaces: typeof namespaces;
   nodes: typeof nodes;
+  notifications: typeof notifications;
   offlineQueue: typeof offlineQueue;
   openapi: typeof openapi;
   owners: typeof owners;

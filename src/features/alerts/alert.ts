@@ -32,6 +32,7 @@ export const alertReasons = {
   cluster_backup_failed: "The backup of the cluster's state is overdue, incomplete or failing.",
   cluster_backup_off: "Volumes are backed up off-site, but the cluster's state is not.",
   backups_paused: "A restored cluster takes no backups until they are resumed.",
+  notification_failed: "A receiver of notifications, or the heartbeat URL, has failed for 30 s.",
   no_place: "Tasks are pending because they fit on no node.",
   dependency: "A service waits for a dependency that is missing, stopped or failing.",
   image_unavailable: "An image cannot be fetched.",

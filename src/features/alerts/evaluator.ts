@@ -15,6 +15,7 @@ import {
 } from "./context.ts";
 import { detectImageAlerts } from "./image-alerts.ts";
 import { detectNodeAlerts } from "./node-alerts.ts";
+import { detectNotificationAlerts } from "./notification-alerts.ts";
 import {
   detectDependencyAlerts,
   detectPendingAlerts,
@@ -113,6 +114,7 @@ export class AlertEvaluator {
       ...detectQuorumAlerts(context),
       ...state.nodes.values().flatMap((node) => detectNodeAlerts(context, node)),
       ...services.flatMap((each) => detectServiceAlerts(context, each, alertedVacancies(each))),
+      ...detectNotificationAlerts(context),
       ...losses,
       ...detectPolicyAlerts(context),
       ...detectReplicationAlerts(context),

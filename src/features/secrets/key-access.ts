@@ -1,6 +1,8 @@
 // Decides which secrets a node may decrypt: those that its tasks, backups and proxy need.
 
 import type { NodeId } from "../../lib/index.ts";
+import { fallbackReporters } from "../../model/state/automation/quorum-reporters.ts";
+import { automationsOf } from "../../model/state/automation/records.ts";
 import { backupSecretsOn } from "../../model/state/backups/volume-backups.ts";
 import {
   type ClusterState,
@@ -43,12 +45,18 @@ export function keysNeededOn(state: ClusterState, node: NodeId): ReadonlySet<str
     const body = findValueVersion(state, { kind: "secret", name })?.body;
     if (body?.kind === "sealed") keys.add(body.key);
   }
+  for (const key of listReceiverKeys(state, node)) keys.add(key);
   // Every node serves every host name.
   for (const { record } of state.https?.hosts.values() ?? []) {
     if (record.certificate) keys.add(record.certificate.key.key);
   }
   if (state.https?.tickets) keys.add(state.https.tickets.key.key);
   return keys;
+}
+
+function listReceiverKeys(state: ClusterState, node: NodeId): readonly string[] {
+  const keys = automationsOf(state, "receiver").flatMap((each) => each.credentials?.key ?? []);
+  return keys.length > 0 && fallbackReporters(state).includes(node) ? keys : [];
 }
 
 function listNeededSets(state: ClusterState, node: NodeId) {

@@ -2,6 +2,7 @@
 
 import { storedValueKinds } from "../../model/spec/storage/stored-value-spec.ts";
 import type { AutomationName } from "../../model/state/automation/automation.ts";
+import { automationsOf } from "../../model/state/automation/records.ts";
 import { type ClusterState, type Envelope, findStoredValue } from "../../model/state/index.ts";
 import type { ObjectName } from "../../model/state/objects/stored-object.ts";
 import { findValueSet, type ValueSet } from "../../model/state/secrets/value-sets.ts";
@@ -44,13 +45,17 @@ export function findSecretObject(state: ClusterState, sealed: SealedName): Value
 
 /**
  * Returns the envelopes that another node may request from a voter. Excludes the CA and ACME
- * account keys, and the credentials of automation records.
+ * account keys, and the credentials of automation records other than receivers.
  */
 export function findShareableEnvelopes(
   state: ClusterState,
   { kind, name }: SealedName,
 ): readonly Envelope[] {
-  if (kind === "automation") return [];
+  if (kind === "automation") {
+    return automationsOf(state, "receiver")
+      .filter((receiver) => automationKey(receiver).name === name)
+      .flatMap(({ credentials }) => credentials ?? []);
+  }
   if (kind === "Secret") {
     // Only its key can be requested. The box may be in a blob.
     const key = findSecretObject(state, { kind, name })?.record.sealedKey;

@@ -266,6 +266,12 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   // The secret is in use, so it is not removed.
   removeValue: { role: "deploy", scoped: (fixture) => ({ params: secret(fixture) }) },
   checkLogin: { role: "deploy", unscoped: { body: {} } },
+  getNotifications: "admin",
+  putReceiver: "admin",
+  removeReceiver: "admin",
+  testReceiver: "admin",
+  putHeartbeat: "admin",
+  removeHeartbeat: "admin",
   backupValue: "admin",
   listCertificates: list,
   renewCertificate: { role: "deploy", scoped: ({ host }) => ({ body: { host } }) },

@@ -1,7 +1,7 @@
 // Seals and opens the passwords, keys and secret URLs of automation records.
 
 import { z } from "zod";
-import { CodedError } from "../../../lib/index.ts";
+import { type Abortable, CodedError } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import type { Automation, AutomationName } from "../../../model/state/automation/automation.ts";
 import { describeAutomation } from "../../../model/state/automation/records.ts";
@@ -16,7 +16,9 @@ const credentialsSchema = z.record(z.string(), z.string());
 
 export type AutomationCredentials = ReturnType<typeof createAutomationCredentials>;
 
-export function createAutomationCredentials(keys: Pick<KeyService, "seal" | "openAsVoter">) {
+export function createAutomationCredentials(
+  keys: Pick<KeyService, "seal" | "open" | "openAsVoter">,
+) {
   return {
     /** Works on any node. */
     seal(record: AutomationName, credentials: Credentials): Envelope {
@@ -32,6 +34,12 @@ export function createAutomationCredentials(keys: Pick<KeyService, "seal" | "ope
       if (record.credentials === undefined) return {};
       const plain = keys.openAsVoter(automationKey(record), record.credentials);
       return credentialsSchema.parse(JSON.parse(plain.toString()));
+    },
+    /** Works on the `fallbackReporters`. After the first call it needs no voter. */
+    async openShared(record: Automation<"receiver">, options: Abortable): Promise<Credentials> {
+      if (record.credentials === undefined) return {};
+      const plain = await keys.open(automationKey(record), record.credentials, options);
+      return credentialsSchema.parse(JSON.parse(Buffer.from(plain).toString()));
     },
   };
 }

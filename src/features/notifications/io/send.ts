@@ -1,0 +1,43 @@
+// Makes one attempt to reach a receiver or the heartbeat URL. No error quotes a URL or a response.
+
+import { type Abortable, type Clock, deadline } from "../../../lib/index.ts";
+import { sendHttpRequest } from "../../../lib/io/http-request.ts";
+import { formatSeconds } from "../../../lib/units.ts";
+import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
+import { formatWebhook, type Notification } from "../format.ts";
+
+type Options = Abortable & { readonly clock: Clock };
+type Credentials = Readonly<Record<string, string | undefined>>;
+
+const timeoutMs = 15_000;
+
+export async function sendNotification(
+  spec: ReceiverSpec,
+  { url = "", token }: Credentials,
+  notification: Notification,
+  options: Options,
+): Promise<void> {
+  using limit = startDeadline(options);
+  const { signal } = limit;
+  if (spec.format === "mail") {
+    const { sendMail } = await import("./send-mail.ts");
+    return await sendMail(spec, new URL(url), notification, { signal });
+  }
+  const request = formatWebhook(spec.format, notification);
+  const headers = { ...request.headers, ...(token && { authorization: `Bearer ${token}` }) };
+  checkStatus(await sendHttpRequest(url, { ...request, headers, ca: spec.caCertificate, signal }));
+}
+
+export async function sendHeartbeat({ url = "" }: Credentials, options: Options): Promise<void> {
+  using limit = startDeadline(options);
+  checkStatus(await sendHttpRequest(url, { signal: limit.signal }));
+}
+
+function startDeadline({ clock, signal }: Options) {
+  const reason = new Error(`it did not respond within ${formatSeconds(timeoutMs)}`);
+  return deadline(clock, { timeoutMs, signal, reason });
+}
+
+function checkStatus({ status }: { readonly status: number }): void {
+  if (status < 200 || status > 299) throw new Error(`it responded with status ${status}`);
+}

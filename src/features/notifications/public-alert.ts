@@ -1,0 +1,71 @@
+// Decides what part of an alert leaves the cluster, and which alerts count as one.
+
+import { escapeControls } from "../../lib/escape-controls.ts";
+import { hashText } from "../../lib/text-hash.ts";
+import type { PublicAlert } from "../../model/state/automation/receiver.ts";
+import { type ActiveAlert, type AlertReason, alertReasons } from "../alerts/index.ts";
+
+/** A failing service moves between these, as when its crash loop pauses its rollout. */
+export const taskFailureReasons: ReadonlySet<string> = new Set<AlertReason>([
+  "crash_loop",
+  "out_of_memory",
+  "unhealthy",
+  "not_listening",
+  "start_failed",
+  "start_slow",
+  "image_unavailable",
+  "task_failed",
+  "update_failed",
+]);
+
+/**
+ * The other reasons whose cause, for the external audience, has only names and numbers. Every reason
+ * that is not listed, including a new one, is sent with its fixed description instead.
+ */
+const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
+  "node_lost",
+  "engine_silent",
+  "disk_full",
+  "pool_full",
+  "backup_failed",
+  "backup_overdue",
+  "update_waits",
+  "update_rolled_back",
+  "notification_failed",
+]);
+
+/** The leader reports these about itself, but they outlast its term. */
+const leaderReasons: ReadonlySet<AlertReason> = new Set([
+  "cluster_backup_failed",
+  "backups_paused",
+]);
+
+const maxSummaryLength = 300;
+
+/** @param alert evaluated for the external audience */
+export function toPublicAlert(alert: ActiveAlert): PublicAlert {
+  const { severity, reason, namespace, sinceMs } = alert;
+  const isTaskFailure = taskFailureReasons.has(reason);
+  const isLeaders = leaderReasons.has(reason);
+  const key = isTaskFailure ? alert.object : isLeaders ? reason : alert.id;
+  const text =
+    isTaskFailure || reasonsWithPublicCause.has(reason) ? alert.cause : alertReasons[reason];
+  return {
+    // Some ids contain words of a message.
+    id: hashText(key, 16),
+    severity,
+    reason,
+    object: isLeaders ? "cluster" : alert.object,
+    namespace,
+    sinceMs,
+    summary: escapeControls(text.replaceAll(/\s+/g, " ")).slice(0, maxSummaryLength).toWellFormed(),
+  };
+}
+
+/** An alert about the cluster that does not come from the evaluator. */
+export function createClusterAlert(
+  reason: "no_quorum" | "too_many_alerts" | "test",
+  fields: Pick<PublicAlert, "severity" | "sinceMs" | "summary">,
+): PublicAlert {
+  return { id: hashText(reason, 16), reason, object: "cluster", namespace: null, ...fields };
+}
