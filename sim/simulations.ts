@@ -1,7 +1,9 @@
 // The registry of simulations, with their planted bugs and statistics.
 
+import { runNotificationSimulation } from "./cluster/notifications.ts";
 import { runObjectSimulation } from "./cluster/objects.ts";
 import { plantedClusterBugs } from "./cluster/planted-bugs.ts";
+import { plantedNotificationBugs } from "./cluster/planted-notification-bugs.ts";
 import { plantedObjectBugs } from "./cluster/planted-object-bugs.ts";
 import { runClusterSimulation } from "./cluster/world.ts";
 import { plantedGossipBugs } from "./gossip/planted-bugs.ts";
@@ -145,6 +147,24 @@ const objects: Simulation = {
   },
 };
 
+const notificationWorlds = new MutatedWorlds<typeof import("./cluster/notifications.ts")>({
+  url: new URL("./cluster/notifications.ts", import.meta.url),
+  bugs: plantedNotificationBugs,
+  reloaded: /\/(src|sim)\/.*\.ts$/,
+});
+
+const notifications: Simulation = {
+  name: "notifications",
+  summary: "whole nodes that send alerts to failing receivers",
+  bugs: plantedNotificationBugs,
+  prepare: (bug) => notificationWorlds.load(bug),
+  run: async ({ bug, ...options }) => {
+    const world =
+      bug === undefined ? { runNotificationSimulation } : await notificationWorlds.load(bug);
+    return await world.runNotificationSimulation(options);
+  },
+};
+
 type RunnerWorldModule = typeof import("./runner/world.ts");
 const runnerWorlds = new MutatedWorlds<RunnerWorldModule>({
   url: new URL("./runner/world.ts", import.meta.url),
@@ -213,6 +233,7 @@ export const simulations: readonly Simulation[] = [
   gossip,
   cluster,
   objects,
+  notifications,
   runner,
   storage,
   replication,

@@ -74,6 +74,12 @@ export class SpecGenerator {
     return { ...spec, template: { ...spec.template, image, environment } };
   }
 
+  /** A service whose only task always crashes. */
+  crashLoop(name: string): ServiceSpec {
+    const template = this.#template({ warmMs: 0, endsAfterMs: 700, failRate: 1, stopMs: 0 }, name);
+    return { ...this.#base(name), mode: { kind: "replicated", replicas: 1 }, template };
+  }
+
   replicas(): number {
     return randomBelow(this.#random, 7);
   }

@@ -1,0 +1,92 @@
+import t from "tap";
+import { AlertTracker } from "../../../src/features/notifications/alert-tracker.ts";
+import {
+  acknowledge,
+  dueNotices,
+  recordChanges,
+} from "../../../src/features/notifications/outbox.ts";
+import { toPublicAlert } from "../../../src/features/notifications/public-alert.ts";
+import type { OutboxEntry } from "../../../src/model/state/automation/receiver.ts";
+import type { TaskStatus } from "../../../src/model/state/index.ts";
+import { FakeCluster } from "../../scheduler/fake-cluster.ts";
+import { AlertHarness } from "../alerts/alert-harness.ts";
+
+class Scenario {
+  readonly world = new FakeCluster(["n1", "n2", "n3"]);
+  readonly harness = new AlertHarness(this.world);
+  tracker = new AlertTracker();
+  outbox: readonly OutboxEntry[] = [];
+
+  constructor() {
+    this.world.put();
+    this.harness.run(10_000);
+  }
+
+  setTasks(status: Partial<TaskStatus>): void {
+    for (const { id } of this.world.running())
+      this.world.setStatus(id, { sinceMs: this.world.now, ...status });
+  }
+
+  /** Returns what is sent in that time. The scheduler does not run. */
+  run(seconds: number): readonly string[] {
+    return Array.from({ length: seconds / 5 }).flatMap(() => {
+      this.world.now += 5_000;
+      const changes = this.tracker.update(this.harness.inputs, this.outbox, this.world.now);
+      const recorded = recordChanges(this.outbox, changes);
+      const notices = dueNotices(recorded);
+      this.outbox = acknowledge(recorded, notices);
+      return notices.map(({ reason, endedMs }) => (endedMs ? `end of ${reason}` : reason));
+    });
+  }
+}
+
+const healthy = { phase: "running", health: "healthy", message: "" } as const;
+const unhealthy = { ...healthy, health: "unhealthy", message: "hunter2 is wrong" } as const;
+const crashing = {
+  ...healthy,
+  phase: "starting",
+  restarts: 5,
+  message: 'The container exited (exit code 3). It printed last: "hunter2".',
+} as const;
+
+t.test("a short problem is not sent, and a flapping one is sent once", async (t) => {
+  const scenario = new Scenario();
+  const run = (status: Partial<TaskStatus>, seconds: number) => {
+    scenario.setTasks(status);
+    return scenario.run(seconds);
+  };
+  t.strictSame([...run(unhealthy, 5), ...run(healthy, 60)], []);
+  t.strictSame(run(crashing, 15), ["crash_loop"]);
+  t.strictSame([...run(healthy, 25), ...run(unhealthy, 60), ...run(healthy, 25)], []);
+  t.strictSame(scenario.run(15), ["end of crash_loop"]);
+  t.ok(scenario.tracker.isIdle);
+});
+
+t.test("a new leader resolves nothing while it lacks the reports", async (t) => {
+  const scenario = new Scenario();
+  const { world, harness } = scenario;
+  scenario.setTasks(crashing);
+  world.setMember("n3", "failed");
+  t.strictSame(scenario.run(15), ["node_lost", "crash_loop"]);
+  scenario.tracker = new AlertTracker();
+  scenario.setTasks(healthy);
+  world.setMember("n3", "alive");
+  harness.inputOverrides = { observations: { ...world.observations, reports: new Map() } };
+  t.strictSame(scenario.run(120), []);
+  harness.inputOverrides = {};
+  t.strictSame(scenario.run(40), ["end of node_lost", "end of crash_loop"]);
+});
+
+t.test("neither a task's output nor the cause of an unlisted reason is sent", async (t) => {
+  for (const status of [crashing, unhealthy]) {
+    const scenario = new Scenario();
+    scenario.setTasks(status);
+    t.equal(scenario.run(15).length, 1);
+    const alerts = scenario.harness.alerts();
+    t.match(alerts[0]?.cause, "hunter2");
+    const unlisted = alerts.map((each) =>
+      toPublicAlert({ ...each, id: each.cause, reason: "job_failed" }),
+    );
+    t.notMatch(JSON.stringify([scenario.outbox, unlisted]), "hunter2");
+  }
+});

@@ -1,0 +1,73 @@
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import t from "tap";
+import { sendNotification } from "../../../src/features/notifications/io/send.ts";
+import { systemClock as clock } from "../../../src/lib/io/system.ts";
+import { publicAlert } from "./alerts.ts";
+import { mailPassword, startMailServer, startWebhook } from "./servers.ts";
+
+const options = { clock, signal: new AbortController().signal };
+const notification = { cluster: "prød\r\nBcc: x@example.test", notices: [publicAlert("web")] };
+const title = "[pr_d__Bcc: x@example.test] BROKEN: service/shop/web (crash_loop)";
+
+function sendMail(
+  server: string,
+  settings = {},
+  { password = mailPassword, signal = options.signal } = {},
+) {
+  const url = server.replace("//", `//ops:${encodeURIComponent(password)}@`);
+  const addresses = { from: "skein@example.test", to: ["ops@example.test"] };
+  const spec = { format: "mail", severity: "warning", ...addresses, ...settings } as const;
+  return sendNotification(spec, { url }, notification, { clock, signal });
+}
+
+for (const tls of ["starttls", "implicit"] as const) {
+  t.test(`mail with ${tls} TLS needs a trusted certificate and the password`, async (t) => {
+    const { url, mails, caCertificate } = await startMailServer(t, t.testdir(), tls);
+    await t.rejects(sendMail(url), /--ca-file/);
+    await t.rejects(
+      sendMail(url, { caCertificate }, { password: "guess" }),
+      /^the mail server refused the user name or password \(SMTP status 535\)$/,
+    );
+    await sendMail(url, { caCertificate });
+    t.equal(mails.length, 1);
+    t.match(mails[0], { isEncrypted: true, text: `Subject: ${title}\r\n` });
+  });
+}
+
+t.test("mail is sent unencrypted only on request", async (t) => {
+  const { url, mails } = await startMailServer(t, t.testdir(), "none");
+  await t.rejects(sendMail(url), /--no-tls/);
+  await sendMail(url, { isPlaintext: true });
+  t.equal(mails.length, 1);
+});
+
+t.test("a cancelled attempt closes its connection to a silent mail server", async (t) => {
+  await using server = createServer();
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const cancel = new AbortController();
+  const sending = sendMail(
+    `smtp://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    {},
+    cancel,
+  );
+  const [socket] = await once(server, "connection");
+  socket.write("220 ready\r\n");
+  await once(socket, "data");
+  cancel.abort(new Error("cancelled"));
+  await Promise.all([t.rejects(sending, /cancelled/), once(socket, "close")]);
+});
+
+t.test("a webhook gets its token, and its response is not quoted", async (t) => {
+  const { url, requests, failingPaths } = await startWebhook(t);
+  const spec = { format: "ntfy", severity: "warning" } as const;
+  const send = () =>
+    sendNotification(spec, { url: `${url}/topic`, token: "tk" }, notification, options);
+  await send();
+  t.match(requests[0], {
+    headers: { title, priority: "high", authorization: "Bearer tk" },
+    body: "code 1",
+  });
+  failingPaths.add("/topic");
+  await t.rejects(send(), /^it responded with status 503$/);
+});
