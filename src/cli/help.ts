@@ -3,7 +3,7 @@ import { type Command, Help, type HelpConfiguration } from "commander";
 /** The sections of `skein --help`: each heading with its commands, in display order. */
 const groups: Readonly<Record<string, string>> = {
   "Common commands:": "up down ls ps top logs exec run once inspect status ui",
-  "Manage services:": "restart stop start scale rm rollback rollout promote job cron",
+  "Manage services:": "restart stop start scale rm rollback rollout promote job cron source",
   "Troubleshooting:": "why events audit history plan doctor debug notify",
   "Compose files and images:": "config lint convert export build pull image registry policy",
   "Data and traffic:": "cp port-forward volume secret config-file ns owner route certificate ca",

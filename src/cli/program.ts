@@ -32,6 +32,7 @@ import { addPolicyCommands } from "./groups/policies.ts";
 import { addRegistryCommands } from "./groups/registries.ts";
 import { addPromoteCommand, addRolloutCommands } from "./groups/rollouts.ts";
 import { addSecretCommands } from "./groups/secrets.ts";
+import { addSourceCommands } from "./groups/sources.ts";
 import { addTokenCommands } from "./groups/tokens.ts";
 import { addUiCommand } from "./groups/ui.ts";
 import { addUpgradeCommand } from "./groups/upgrade.ts";
@@ -79,6 +80,7 @@ export function makeProgram(version: string): Command {
   addTokenCommands(program);
   addContextCommands(program);
   addManifestCommands(program);
+  addSourceCommands(program);
   addImageCommands(program);
   addRegistryCommands(program);
   addNotifyCommands(program);

@@ -8,6 +8,7 @@ import { startDiagnostics } from "../features/diagnostics/io/start-diagnostics.t
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
 import { startEventQueries } from "../features/events/io/start-event-queries.ts";
 import { startExec } from "../features/exec/io/start-exec.ts";
+import { startGitops } from "../features/gitops/io/start-gitops.ts";
 import { startKubernetes } from "../features/kubernetes/io/start-kubernetes.ts";
 import { startLogs } from "../features/logs/start-logs.ts";
 import { startPrometheus } from "../features/metrics/io/start-prometheus.ts";
@@ -31,9 +32,17 @@ type Started = Features & { readonly events: EventRecorder; readonly audit: Audi
 /** Starts the features that serve requests, then the API servers. */
 export async function startApi(context: NodeContext, started: Started): Promise<void> {
   const authMode = { takes: "token", nodeId: context.self } as const;
-  const api = startApiFeatures(context, started);
+  const { gitops, ...api } = startApiFeatures(context, started);
+  gitops.attach({ ...context, ...api });
   await startPodApi(context, api.kubernetes, started.forKubernetes.apiCertificate);
-  await serveApi(context, api, (validate) => new BrowserAuth({ authMethod: authMode, validate }));
+  await serveApi(context, api, (validate) => {
+    const browsers = new BrowserAuth({ authMethod: authMode, validate });
+    return {
+      addAuthorization: (request) => browsers.addAuthorization(request),
+      handle: async (...exchange) =>
+        (await gitops.handleWebhook(...exchange)) || (await browsers.handle(...exchange)),
+    };
+  });
 }
 
 /** Starts the features that serve requests, and collects the handlers of all features. */
@@ -53,8 +62,10 @@ function startApiFeatures(context: NodeContext, started: Started) {
   const metrics = startPrometheus(context, { facts, sampling: collectors });
   const logs = startLogs(context);
   const openExec = startExec(context, audit.note);
+  const gitops = startGitops(context, { facts, credentials: started.automationCredentials });
   const { handlers } = combineFeatures([
     started,
+    gitops,
     eventQueries,
     audit,
     queue,
@@ -98,6 +109,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     metrics,
     kubernetes: startKubernetes(context, forKubernetes),
     forKubernetes,
+    gitops,
     exec: { open: openExec, clock: context.clock },
   };
 }

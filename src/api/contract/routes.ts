@@ -44,6 +44,7 @@ import type { routes as plan } from "./workloads/plan.ts";
 import type { routes as policies } from "./workloads/policies.ts";
 import type { routes as rollouts } from "./workloads/rollouts.ts";
 import type { routes as services } from "./workloads/services.ts";
+import type { routes as sources } from "./workloads/sources.ts";
 import type { routes as tasks } from "./workloads/tasks.ts";
 
 /** The resources of the API. Types only: `io/route-index.ts` loads their schemas on demand. */
@@ -86,6 +87,7 @@ type Resources = {
   secrets: typeof secrets;
   services: typeof services;
   snapshotCopy: typeof snapshotCopy;
+  sources: typeof sources;
   takeover: typeof takeover;
   tasks: typeof tasks;
   tokens: typeof tokens;

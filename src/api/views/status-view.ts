@@ -79,6 +79,7 @@ export function statusView(facts: ClusterFacts, audience?: Audience): StatusView
     services: state.services.size,
     ...(asleep > 0 && { asleep }),
     ...(state.volumeGroups && { hasPools: true }),
+    ...(state.automations?.source && { hasSources: true }),
     tasks: {
       desired: desired.length,
       running: desired.filter((task) => isServingNow(facts, task)).length,

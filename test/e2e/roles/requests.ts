@@ -33,6 +33,7 @@ export type RouteCase<Name extends RouteName> =
 const service = ({ namespace, name }: NamespaceFixture) => ({ params: { namespace, name } });
 const missing = ({ namespace }: NamespaceFixture) => ({ params: { namespace, name: "nothing" } });
 const selected = ({ namespace }: NamespaceFixture) => ({ query: { namespace } });
+const source = ({ namespace }: NamespaceFixture) => ({ params: { namespace } });
 const noVolume = ({ namespace }: NamespaceFixture) => ({
   params: { volume: `${namespace}_nothing` },
 });
@@ -257,6 +258,17 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   },
   missingContent: { role: "deploy", unscoped: { body: { digests: [digest] } } },
   spreadContent: { role: "deploy", unscoped: { body: { pieces: [] } } },
+  listSources: list,
+  getSource: { role: "viewer", scoped: source },
+  putSource: "admin",
+  removeSource: "admin",
+  syncSource: { role: "deploy", scoped: source },
+  suspendSource: {
+    role: "deploy",
+    scoped: (fixture) => ({ ...source(fixture), body: { isSuspended: true } }),
+  },
+  diffSource: { role: "deploy", scoped: source },
+  getAgeRecipient: { role: "deploy", unscoped: {}, scoped: selected },
   listValues: list,
   getValue: { role: "viewer", scoped: (fixture) => ({ params: secret(fixture) }) },
   putValue: {

@@ -81,6 +81,8 @@ export const statusViewSchema = z.object({
   asleep: z.number().optional(),
   /** Set if a volume has snapshots or standbys. See `listProtectedVolumes`. */
   hasPools: z.literal(true).optional(),
+  /** Set if a namespace follows a Git repository. See `listSources`. */
+  hasSources: z.literal(true).optional(),
   tasks: z.object({ desired: z.number(), running: z.number() }),
 });
 

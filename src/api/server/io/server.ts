@@ -53,7 +53,7 @@ declare module "fastify" {
 /** Time allowed for clients to read why the server is shutting down. */
 const shutdownGraceMs = 1_000;
 
-/** Runs before token authentication. It serves the dashboard and authenticates browsers. */
+/** Runs before token authentication. It serves the dashboard and webhooks, and signs browsers in. */
 export interface RequestInterceptor {
   /** Adds the `Authorization` header that a browser signed in with to its request. */
   addAuthorization(request: IncomingMessage): void;

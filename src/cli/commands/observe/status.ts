@@ -16,14 +16,17 @@ export async function status(session: Session): Promise<void> {
   const view = await session.client.call("status", { signal: session.signal });
   const mayWait = view.unsettled.length > 0 || view.tasks.running < view.tasks.desired;
   const isText = session.output === "table";
-  const [transfers, failing, volumes] = await Promise.all([
+  const [transfers, failing, volumes, sources] = await Promise.all([
     isText && mayWait ? fetchTransfers(session) : [],
     isText && view.services > 0 ? fetchFailingServices(session) : [],
     isText && view.hasPools ? fetchVolumeRows(session) : [],
+    isText && view.hasSources
+      ? import("../sources/inspect.ts").then((each) => each.fetchStatusRows(session))
+      : [],
   ]);
   const fetching = transfers.map((transfer) => ["fetching", formatTransfer(transfer)] as const);
   show(session, view, (shown) =>
-    formatStatus(shown, { fetching, failing, volumes }, session.now()),
+    formatStatus(shown, { fetching, failing, features: [...volumes, ...sources] }, session.now()),
   );
 }
 
@@ -50,8 +53,8 @@ function formatStatus(
   {
     fetching,
     failing,
-    volumes,
-  }: { readonly fetching: DetailRows; readonly volumes: DetailRows; readonly failing: Failing },
+    features,
+  }: { readonly fetching: DetailRows; readonly features: DetailRows; readonly failing: Failing },
   nowMs: number,
 ): string {
   const { attention: alerts } = view;
@@ -77,7 +80,7 @@ function formatStatus(
     ...fetching,
     ...failing.map((each) => ["failing", each.join(": ")] as const),
     ["tasks", `${view.tasks.running} of ${desired} running${staleNote}`],
-    ...volumes,
+    ...features,
     ...certificateRows(view, nowMs),
     ...warnings.map((warning) => ["warning", warning] as const),
     ["log", `term ${view.term}, committed ${view.commitIndex}, applied ${view.appliedIndex}`],

@@ -1,0 +1,39 @@
+import { formatIsoTime } from "../../lib/format-time.ts";
+import { findLive } from "../../model/state/automation/source-fingerprints.ts";
+import { driftOf, phaseOf, type Source } from "../../model/state/automation/source-phase.ts";
+import type { SourceView } from "../contract/workloads/sources.ts";
+import type { ClusterFacts } from "./service-views.ts";
+import { sourceRolloutView } from "./source-rollout.ts";
+
+/** Has no credentials, and no values of variables or charts. */
+export function sourceView(facts: ClusterFacts, source: Source): SourceView {
+  const { state } = facts;
+  const { name: namespace, spec, status = {} } = source;
+  const { synced, attempt, inventory, history = [] } = status;
+  const failure = status.pollFailure ?? status.failure;
+  return {
+    namespace,
+    url: spec.url,
+    ref: spec.ref,
+    path: spec.path,
+    files: spec.files ?? [],
+    profiles: spec.profiles ?? [],
+    variables: Object.keys(spec.variables ?? {}),
+    intervalMs: spec.intervalMs,
+    prunes: spec.prunes,
+    selfHeals: spec.selfHeals,
+    phase: phaseOf(state, source),
+    synced: synced
+      ? { commit: synced.commit, subject: synced.subject, at: formatIsoTime(synced.atMs) }
+      : null,
+    attemptedCommit: attempt?.commit ?? null,
+    error: failure ? { message: failure.message, since: formatIsoTime(failure.sinceMs) } : null,
+    warnings: (synced?.warnings ?? []).map((message) => ({ message })),
+    services: (inventory?.resources ?? [])
+      .filter(({ isRemoved, applied }) => !isRemoved && !applied?.isTransient)
+      .flatMap((entry) => findLive(state, namespace, entry)?.service?.spec.name ?? []),
+    rollout: sourceRolloutView(facts, namespace, inventory),
+    drift: driftOf(state, source),
+    history: history.map(({ atMs, ...entry }) => ({ ...entry, at: formatIsoTime(atMs) })),
+  };
+}

@@ -1,0 +1,92 @@
+// Implements `skein source add` and `skein source set`.
+
+import { readSecretFile } from "../../../features/secrets/io/deploy/read-secret-file.ts";
+import { describeRef } from "../../../lib/git-names.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
+import { parseEnvFlags } from "../../session/env-flags.ts";
+import type { Session } from "../../session/session.ts";
+import { followSync, type WaitFlags } from "./follow-sync.ts";
+
+type Flags = WaitFlags & {
+  readonly branch?: string;
+  readonly tag?: string;
+  readonly path?: string;
+  readonly manifest?: string[];
+  readonly profile?: string[];
+  readonly env?: readonly string[];
+  readonly values?: string;
+  readonly username?: string;
+  readonly passwordFile?: string;
+  readonly caFile?: string;
+  readonly sshKey?: string;
+  readonly knownHosts?: string;
+  readonly webhookSecretFile?: string;
+  readonly interval?: string;
+  readonly prune?: boolean;
+  readonly selfHeal?: boolean;
+};
+
+export async function addSource(
+  session: Session,
+  namespace: string,
+  url: string,
+  flags: Flags & { readonly replace?: boolean },
+): Promise<void> {
+  const sources = await session.client.call("listSources", { signal: session.signal });
+  const old = sources.find((each) => each.namespace === namespace);
+  if (old?.synced && !flags.replace && (old.url !== url || old.path !== (flags.path ?? ".")))
+    throw new CliError(
+      "conflict",
+      `Namespace ${namespace} already follows ${old.url}, path ${old.path}. Choose another namespace, or add --replace, which also prunes what only the old source declares.`,
+    );
+  await setSource(session, namespace, { ...flags, url });
+}
+
+export async function setSource(
+  session: Session,
+  namespace: string,
+  flags: Flags & { readonly url?: string },
+): Promise<void> {
+  const { client, signal } = session;
+  const read = async (file: string | undefined, what: string) =>
+    file && (await readSecretFile(session, file, { what, maxBytes: 64 * 1024 })).toString();
+  const settings = {
+    url: flags.url,
+    ref: flags.tag ? `refs/tags/${flags.tag}` : flags.branch && `refs/heads/${flags.branch}`,
+    path: flags.path,
+    files: flags.manifest,
+    profiles: flags.profile,
+    variables: flags.env && parseEnvFlags(flags.env, session),
+    helmValues: await read(flags.values, "the Helm values"),
+    knownHosts: await read(flags.knownHosts, "the host key"),
+    caCertificate: await read(flags.caFile, "the certificate authority"),
+    intervalMs: flags.interval === undefined ? undefined : parseInterval(flags.interval),
+    prunes: flags.prune,
+    selfHeals: flags.selfHeal,
+  };
+  const credentials = {
+    username: flags.username,
+    password: (await read(flags.passwordFile, "the password"))?.replace(/\r?\n$/, ""),
+    sshKey: await read(flags.sshKey, "the SSH key"),
+    webhookSecret: (await read(flags.webhookSecretFile, "the webhook secret"))?.trim(),
+  };
+  await followSync(session, flags, async () => {
+    const body = { settings, credentials };
+    const source = await client.call("putSource", { params: { namespace }, body, signal });
+    session.note(`${namespace} follows ${describeRef(source.ref)} of ${source.url}\n`);
+    if (credentials.webhookSecret) await noteWebhookUrl(session, namespace);
+    return source;
+  });
+}
+
+function parseInterval(text: string): number {
+  const ms = Math.round(parseDurationFlag("--interval", text));
+  if (ms >= 1_000 && ms <= 86_400_000) return ms;
+  throw new CliError("usage", `--interval ${text} is out of range. Use 1s to 24h.`);
+}
+
+async function noteWebhookUrl({ client, signal, note }: Session, namespace: string): Promise<void> {
+  const self = (await client.call("listNodes", { signal })).find(({ isSelf }) => isSelf);
+  note(`webhook URL, on any node: https://${self?.address}/v1/sources/${namespace}/webhook\n`);
+}

@@ -1,0 +1,65 @@
+// Waits for the sync of a source, and then for the rollouts of its services.
+
+import { setTimeout as sleep } from "node:timers/promises";
+import type { SourceView } from "../../../api/contract/workloads/sources.ts";
+import { followRollout } from "../../rollout/follow.ts";
+import { awaitAccepted } from "../../session/await-accepted.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
+import { type Session, show } from "../../session/session.ts";
+import { withWaitTimeout } from "../../session/wait-timeout.ts";
+import { formatCommit } from "./inspect.ts";
+
+export type WaitFlags = { readonly detach?: boolean; readonly waitTimeout?: string };
+
+const pollMs = 250;
+
+export async function followSync(
+  session: Session,
+  { detach, waitTimeout = "0s" }: WaitFlags,
+  request: () => Promise<SourceView>,
+): Promise<void> {
+  const timeoutMs = parseDurationFlag("--wait-timeout", waitTimeout);
+  const before = await request();
+  const { namespace, phase } = before;
+  if (detach || phase === "suspended")
+    return show(session, before, () => `The source of ${namespace} is ${phase}.\n`);
+  await withWaitTimeout(session, timeoutMs, async (limited) => {
+    const after = await awaitAccepted(limited.signal, () => waitForSync(limited, before));
+    const seen = new Set(before.history.map(({ at }) => at));
+    const changes = after.history
+      .toReversed()
+      .flatMap((each) => (seen.has(each.at) ? [] : each.changes));
+    for (const { message } of after.warnings) session.note(`warning: ${message}\n`);
+    const lines = [
+      `synced ${formatCommit(after.synced)}`,
+      ...(changes.length > 0 ? changes : ["no changes"]),
+    ];
+    show(session, after, () => `${lines.join("\n")}\n`);
+    if (after.services.length > 0)
+      await followRollout(limited, new Set(after.services), {
+        namespace,
+        isUpdate: changes.length > 0,
+      });
+  });
+}
+
+async function waitForSync({ client, signal }: Session, initial: SourceView): Promise<SourceView> {
+  const { namespace } = initial;
+  let source = initial;
+  while (source.phase === "syncing") {
+    await sleep(pollMs, undefined, { signal });
+    source = await client.call("getSource", { params: { namespace }, signal });
+  }
+  if (source.phase === "suspended")
+    throw new CliError(
+      "conflict",
+      `The source of ${namespace} was suspended during the sync. To continue: skein source resume ${namespace}`,
+    );
+  if (source.error)
+    throw new CliError(
+      "failed",
+      `The sync of ${namespace} failed. ${source.error.message}\nThe namespace still follows the repository. See: skein source status ${namespace}`,
+    );
+  return source;
+}

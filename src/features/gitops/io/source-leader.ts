@@ -1,0 +1,130 @@
+// Connects the source controller and the leader's operations to Git, the renderer and the API.
+
+import { hash } from "node:crypto";
+import { rm } from "node:fs/promises";
+import { ApiError } from "../../../api/contract/problem.ts";
+import { type Abortable, assert } from "../../../lib/index.ts";
+import { findAutomation } from "../../../model/state/automation/records.ts";
+import type { Source } from "../../../model/state/automation/source-phase.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { AutomationCredentials } from "../../secrets/io/automation-credentials.ts";
+import { type SourceController, startSourceController } from "../controller/source-controller.ts";
+import type { SyncStep } from "../controller/source-reconciler.ts";
+import type { LeaderOperations, RequestOf } from "../leader-calls.ts";
+import { ageRecipients, loadAgeKey } from "../render/io/age-key.ts";
+import { listRefs } from "../render/io/git.ts";
+import { renderCommit } from "../render/io/render-commit.ts";
+import { completeSettings, resolveRef, toRemote } from "../source-settings.ts";
+import { type SyncDeps, syncCommit } from "../sync/io/sync-commit.ts";
+import { requireSource } from "../update-source.ts";
+
+type Deps = Omit<NodeContext, "credentials"> & {
+  readonly credentials: AutomationCredentials;
+  readonly api: SyncDeps;
+};
+
+const maxConcurrentDiffs = 2;
+
+export async function createSourceLeader(deps: Deps) {
+  const { state, credentials, paths } = deps;
+  // A crash leaves its checkouts behind.
+  await rm(paths.checkouts, { recursive: true, force: true });
+  let controller: SourceController | undefined;
+  let diffs = 0;
+
+  const operations: LeaderOperations = {
+    checkAccess: (request, options) => checkAccess(deps, request, options),
+    async diff({ namespace }, options) {
+      if (diffs >= maxConcurrentDiffs)
+        throw new ApiError("busy", `${diffs} other diffs are running. Try again shortly.`);
+      const source = requireSource(state.get(), namespace);
+      diffs += 1;
+      try {
+        return await diff(deps, source, options);
+      } finally {
+        diffs -= 1;
+      }
+    },
+    async poll({ namespace }) {
+      controller?.poll(namespace);
+      return null;
+    },
+    readWebhookSecret: async ({ namespace }) =>
+      credentials.open(requireSource(state.get(), namespace))["webhookSecret"] ?? null,
+    async readAgeRecipient({ namespace }, options) {
+      const recipients = ageRecipients(await loadAgeKey(deps, credentials, options), namespace);
+      return recipients.namespace ?? recipients.cluster;
+    },
+  };
+
+  function startController(): SourceController {
+    controller = startSourceController({
+      ...deps,
+      remoteKeyOf: (source) => hash("sha256", JSON.stringify(openRemote(deps, source))),
+      listRefs: (source, options) => listRefs(openRemote(deps, source), options),
+      sync: (source, step, options) => sync(deps, source, { ...step, isDryRun: false }, options),
+    });
+    return controller;
+  }
+
+  return { operations, startController };
+}
+
+async function checkAccess(
+  { state, credentials }: Deps,
+  { namespace, settings, credentials: given }: RequestOf<"checkAccess">,
+  options: Abortable,
+) {
+  // Credentials are never carried over to another URL.
+  const kept = settings.url === undefined ? requireSource(state.get(), namespace) : undefined;
+  const secrets = { ...(kept && credentials.open(kept)), ...given };
+  const isSuspended = findAutomation(state.get(), "source", namespace)?.spec.isSuspended ?? false;
+  const spec = completeSettings({ ...kept?.spec, ...settings, isSuspended }, secrets);
+  const { ref } = resolveRef(spec, await listRefs(toRemote(spec, secrets), options));
+  return {
+    spec: { ...spec, ref },
+    credentials: credentials.seal({ kind: "source", name: namespace }, secrets),
+  };
+}
+
+async function diff(deps: Deps, source: Source, options: Abortable) {
+  const { commit } = resolveRef(source.spec, await listRefs(openRemote(deps, source), options));
+  const saveInventory = async () => assert(false, "a dry run saves no inventory");
+  const step = { commit, corrects: "all", isDryRun: true, saveInventory } as const;
+  const { changes, warnings } = await sync(deps, source, step, options);
+  return { commit, changes, warnings };
+}
+
+async function sync(
+  deps: Deps,
+  source: Source,
+  { commit, ...step }: SyncStep & { readonly isDryRun: boolean },
+  options: Abortable,
+) {
+  const { name, generation, spec, status } = source;
+  const { path, files, profiles, variables, helmValues, prunes } = spec;
+  // Read before any wait: it fences the writes of a leader that is deposed meanwhile.
+  const { term } = deps.raft.status.get();
+  await using rendered = await renderCommit(
+    {
+      remote: openRemote(deps, source),
+      commit,
+      settings: { namespace: name, path, files, profiles, variables, helmValues },
+      ageKey: await loadAgeKey(deps, deps.credentials, options),
+      directory: deps.paths.checkouts,
+    },
+    options,
+  );
+  const request = {
+    ...step,
+    source: { name, generation, term },
+    rendered,
+    inventory: status?.inventory,
+    prunes,
+  };
+  return { ...(await syncCommit(deps.api, request, options)), subject: rendered.subject };
+}
+
+function openRemote({ credentials }: Deps, source: Source) {
+  return toRemote(source.spec, credentials.open(source));
+}

@@ -1,0 +1,61 @@
+// Starts GitOps. Git, rendering and the controller are loaded only by a leader that needs them.
+
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { bindHandlers } from "../../../api/server/handler.ts";
+import { lazy } from "../../../lib/lazy.ts";
+import { runWhile } from "../../../lib/run-while.ts";
+import { automationsOf } from "../../../model/state/automation/records.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { FactsSource } from "../../../node/facts.ts";
+import type { AutomationCredentials } from "../../secrets/io/automation-credentials.ts";
+import { sourceHandlers } from "../source-handlers.ts";
+import type { SyncDeps } from "../sync/io/sync-commit.ts";
+import { serveLeaderCalls } from "./leader-rpc.ts";
+
+type Options = FactsSource & { readonly credentials: AutomationCredentials };
+
+const webhookPath = /^\/v1\/sources\/([\w-]+)\/webhook\/?(?:\?|$)/;
+
+export function startGitops(context: NodeContext, { facts, credentials }: Options) {
+  const { state, isLeader, clock, resources } = context;
+  const logger = context.logger.child({ part: "gitops" });
+  const api = Promise.withResolvers<SyncDeps>();
+  const loadLeader = lazy(async () => {
+    const { createSourceLeader } = await import("./source-leader.ts");
+    return await createSourceLeader({ ...context, logger, credentials, api: await api.promise });
+  });
+  const callLeader = serveLeaderCalls(context, async () => (await loadLeader()).operations);
+  const loadReceiver = lazy(async () => {
+    const { WebhookReceiver } = await import("./webhook.ts");
+    return new WebhookReceiver({
+      ...context,
+      readSecret: (namespace, options) => callLeader("readWebhookSecret", { namespace }, options),
+      poll: (namespace, options) => callLeader("poll", { namespace }, options),
+    });
+  });
+
+  return {
+    handlers: bindHandlers(sourceHandlers, { ...context, facts, callLeader }),
+    /** A sync goes through the API of the other features, so the controller starts after them. */
+    attach(deps: SyncDeps): void {
+      api.resolve(deps);
+      resources.use(
+        runWhile({
+          name: "the source controller",
+          watch: [state, isLeader],
+          isNeeded: () => isLeader.get() && automationsOf(state.get(), "source").length > 0,
+          start: async () => (await loadLeader()).startController(),
+          clock,
+          logger,
+        }),
+      );
+    },
+    /** Returns false if the request is no webhook. */
+    async handleWebhook(request: IncomingMessage, response: ServerResponse): Promise<boolean> {
+      const namespace = request.method === "POST" && webhookPath.exec(request.url ?? "")?.[1];
+      if (!namespace) return false;
+      await (await loadReceiver()).handle(namespace, request, response);
+      return true;
+    },
+  };
+}

@@ -1,0 +1,63 @@
+// The defaults and checks of a source's settings.
+
+import { ApiError } from "../../api/contract/problem.ts";
+import { describeRef } from "../../lib/git-names.ts";
+import { formatBytes } from "../../lib/units.ts";
+import { type SourceSpec, sourceSchemas } from "../../model/state/automation/source.ts";
+import { parseRemoteUrl } from "./render/remote-url.ts";
+import type { Remote, RemoteRefs } from "./render/rendered.ts";
+
+/** Without `ref`, they mean the default branch. */
+type Settings = Omit<SourceSpec, "ref"> & { readonly ref?: string | undefined };
+type Credentials = Readonly<Record<string, string | undefined>>;
+
+/** The interval leaves 15 s of a minute for the sync. */
+const defaults = { path: ".", intervalMs: 45_000, prunes: true, selfHeals: false };
+/** Every status update repeats the spec. */
+const maxSettingsBytes = 128 * 1024;
+const minSecretLength = 16;
+
+export function completeSettings(given: object, credentials: Credentials): Settings {
+  const settings = sourceSchemas.spec.partial({ ref: true }).parse({ ...defaults, ...given });
+  const [problem] = findProblems(settings, credentials);
+  if (problem !== undefined) throw new ApiError("invalid", problem);
+  return settings;
+}
+
+function* findProblems(settings: Settings, credentials: Credentials): Iterable<string> {
+  const { url, path, knownHosts, caCertificate } = settings;
+  const { username, password, sshKey, webhookSecret } = credentials;
+  if (parseRemoteUrl(url).protocol === "ssh") {
+    if (!sshKey) yield `${url} needs a private key. Give it with --ssh-key.`;
+    if (!knownHosts)
+      yield `${url} needs a pinned host key. Fetch it with ssh-keyscan, verify it, and give it with --known-hosts.`;
+    if (username || password || caCertificate)
+      yield `${url} uses SSH. Leave out --username, --password-file and --ca-file.`;
+  } else if (sshKey || knownHosts) {
+    yield `${url} uses HTTPS. Leave out --ssh-key and --known-hosts, or use the SSH URL.`;
+  }
+  if (path.startsWith("/") || path.split("/").includes(".."))
+    yield `The path ${path} is not inside the repository. Write it relative to the repository's root.`;
+  if (webhookSecret && webhookSecret.length < minSecretLength)
+    yield `The webhook secret has fewer than ${minSecretLength} characters. Create one with: openssl rand -hex 32`;
+  if (JSON.stringify(settings).length > maxSettingsBytes)
+    yield `The settings exceed ${formatBytes(maxSettingsBytes)}. Move variables and values into the repository.`;
+}
+
+export function toRemote(
+  { url, knownHosts, caCertificate }: Settings,
+  { username, password, sshKey }: Credentials,
+): Remote {
+  return { url, knownHosts, caCertificate, username, password, sshKey };
+}
+
+export function resolveRef(settings: Settings, { commits, defaultBranch }: RemoteRefs) {
+  const { ref = defaultBranch } = settings;
+  const commit = ref && commits.get(ref);
+  if (ref && commit) return { ref, commit };
+  throw new ApiError("invalid", describeMissingRef(settings));
+}
+
+export function describeMissingRef({ url, ref }: Settings): string {
+  return `The repository ${url} has no ${ref ? describeRef(ref) : "default branch"}. Push it, or choose another with --branch or --tag.`;
+}
