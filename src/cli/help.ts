@@ -7,7 +7,7 @@ const groups: Readonly<Record<string, string>> = {
   "Troubleshooting:": "why events audit history plan doctor debug notify",
   "Compose files and images:": "config lint convert export build pull image registry policy",
   "Data and traffic:": "cp port-forward volume secret config-file ns owner route certificate ca",
-  "Nodes:": "install upgrade uninstall daemon node token firewall prometheus",
+  "Nodes:": "install upgrade uninstall daemon node rebalance token firewall prometheus",
   "Cluster state:": "backup restore cluster-name voters queue recover",
   "CLI:": "ctx whoami kubeconfig completion version help",
 };

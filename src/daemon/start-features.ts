@@ -3,6 +3,7 @@ import { startScaling } from "../features/autoscale/io/start-scaling.ts";
 import type { BackupDeps } from "../features/backups/io/backup-deps.ts";
 import { startBackups } from "../features/backups/io/start-backups.ts";
 import { serveStorageSupport } from "../features/backups/io/storage-support.ts";
+import { startCapacity } from "../features/capacity/io/start-capacity.ts";
 import { startCertificates } from "../features/certificates/io/start-certificates.ts";
 import { startClusterBackup } from "../features/cluster-backup/io/start-cluster-backup.ts";
 import { discoveryWarnings } from "../features/diagnostics/network/io/start-network-diagnostics.ts";
@@ -68,7 +69,20 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     hasListed,
     routesIndex: routes.routesIndex,
   });
-  const all = combineFeatures([firewall, workload, metrics, upgrades, watchDataDirectory(context)]);
+  const capacity = startCapacity(context, {
+    explanations,
+    recordEvent: (event) => events.note(event),
+    automationCredentials: secrets.automationCredentials,
+    evacuateImages: images.evacuate,
+  });
+  const all = combineFeatures([
+    capacity,
+    firewall,
+    workload,
+    metrics,
+    upgrades,
+    watchDataDirectory(context),
+  ]);
   const report = await startReporting(context, {
     agent,
     routes,

@@ -2,6 +2,7 @@
  * The scheduler turns desired and observed state into one `update_tasks` command, and explains why
  * replicas are pending. Planning is pure and stateless; only the leader acts on it.
  */
+export { createDryRunView, findBetterNode, simulateNewNode } from "./explain/alternatives.ts";
 export {
   type Explanations,
   findSmallestShortfall,
@@ -33,8 +34,9 @@ export {
 } from "./placement/standby-feasibility.ts";
 export type { Plan, PlanInput } from "./plan.ts";
 export {
+  randomTaskId,
   type SchedulerLoop,
   type SchedulerLoopOptions,
   startSchedulerLoop,
 } from "./scheduler-loop.ts";
-export type { SchedulerSettings } from "./scheduler-view.ts";
+export { isUpToDate, type SchedulerSettings, type SchedulerView } from "./scheduler-view.ts";

@@ -10,6 +10,7 @@ import {
   type ReadableCell,
   randomName,
   startController,
+  type TaskId,
   taskId,
 } from "../lib/index.ts";
 import type { ClusterState, Command, Observations, Outcome } from "../model/state/index.ts";
@@ -156,7 +157,7 @@ class RunningSchedulerLoop implements SchedulerLoop {
       { state: state.get(), observations: observations.get() },
       now,
     );
-    return yield* term.plan(input, () => taskId(randomName(random, taskIdLength)));
+    return yield* term.plan(input, () => randomTaskId(random));
   }
 
   #onLeadershipChange(): void {
@@ -251,4 +252,8 @@ class PassThrottle {
   get nextPassAtMs(): number {
     return this.#endedAtMs + Math.min(waitFactor * Math.min(...this.#costsMs), maxWaitMs);
   }
+}
+
+export function randomTaskId(random: Random): TaskId {
+  return taskId(randomName(random, taskIdLength));
 }

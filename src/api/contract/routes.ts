@@ -1,5 +1,6 @@
 import type { z } from "zod";
 import type { routes as backup } from "./cluster/backup.ts";
+import type { routes as capacity } from "./cluster/capacity.ts";
 import type { routes as cluster } from "./cluster/cluster.ts";
 import type { routes as clusterBackup } from "./cluster/cluster-backup.ts";
 import type { routes as nodes } from "./cluster/nodes.ts";
@@ -73,6 +74,7 @@ type Resources = {
   namespaces: typeof namespaces;
   nodes: typeof nodes;
   notifications: typeof notifications;
+  capacity: typeof capacity;
   offlineQueue: typeof offlineQueue;
   openapi: typeof openapi;
   owners: typeof owners;

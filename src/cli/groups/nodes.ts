@@ -1,14 +1,16 @@
 import type { Command } from "commander";
-import { clientAction } from "../command-action.ts";
+import { clientAction, clusterWideAction } from "../command-action.ts";
 import { stringList, yesFlag } from "./arguments.ts";
 
 const load = {
   lifecycle: () => import("../commands/deploy/lifecycle.ts"),
   node: () => import("../commands/cluster/node.ts"),
+  hook: () => import("../commands/cluster/node-hook.ts"),
+  rebalance: () => import("../commands/cluster/rebalance.ts"),
   list: () => import("../commands/observe/list.ts"),
 };
 
-/** Declares `skein node` and its subcommands. */
+/** Declares `skein node` with its subcommands, and `skein rebalance`. */
 export function addNodeCommands(program: Command): void {
   const node = program
     .command("node")
@@ -67,5 +69,44 @@ export function addNodeCommands(program: Command): void {
       .description("schedule tasks on a cordoned or drained node again")
       .argument("<NODE>"),
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
+  );
+  addHookCommands(node);
+  clusterWideAction(
+    program
+      .command("rebalance")
+      .description("spread stateless tasks onto emptier nodes, one at a time")
+      .option("--dry-run", "list the moves without making them"),
+    async (session, _, options) => (await load.rebalance()).rebalance(session, options),
+  );
+}
+
+function addHookCommands(node: Command): void {
+  const hook = node
+    .command("hook")
+    .description("add and remove nodes automatically")
+    .exitOverride();
+  clientAction(
+    hook
+      .command("set")
+      .description("set the command or URL that boots and deletes hosts")
+      .argument("<URL|COMMAND...>")
+      .option("--max-nodes <N>", "add at most this many nodes", "3")
+      .option("--add-after <DURATION>", "how long tasks wait before a node is requested", "30s")
+      .option(
+        "--remove-after <DURATION>",
+        "how long an added node is idle before it is removed",
+        "10m",
+      )
+      .option("--join-timeout <DURATION>", "how long a requested host may take to join", "15m")
+      .option("--hook-token-file <FILE>", "a file with the bearer token for the URL"),
+    async (session, [words], options) =>
+      (await load.hook()).setNodeHook(session, stringList(words), options),
+  );
+  clientAction(
+    hook.command("show").description("show the hook, its open request and why its nodes stay"),
+    async (session) => (await load.hook()).showNodeHook(session),
+  );
+  clientAction(hook.command("rm").description("remove the hook; its nodes stay"), async (session) =>
+    (await load.hook()).removeNodeHook(session),
   );
 }

@@ -16,6 +16,7 @@ export const alertReasons = {
   node_copied: "A copy of a node's data directory is running, or ran in the last ten minutes.",
   node_warning: "A node reports another warning about itself.",
   drain_blocked: "Tasks cannot leave a draining node.",
+  node_hook_failed: "The node hook fails, or its last host did not join or took no waiting task.",
   data_lost: "A service's data has disappeared, or its node was removed.",
   primary_down: "A volume's primary has failed, and no standby has taken over yet.",
   volume_degraded: "A volume has too few copies in sync. A first copy in progress does not count.",

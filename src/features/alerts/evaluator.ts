@@ -15,6 +15,7 @@ import {
 } from "./context.ts";
 import { detectImageAlerts } from "./image-alerts.ts";
 import { detectNodeAlerts } from "./node-alerts.ts";
+import { detectNodeHookAlerts } from "./node-hook-alerts.ts";
 import { detectNotificationAlerts } from "./notification-alerts.ts";
 import {
   detectDependencyAlerts,
@@ -119,6 +120,7 @@ export class AlertEvaluator {
       ...detectPolicyAlerts(context),
       ...detectReplicationAlerts(context),
       ...detectImageAlerts(context),
+      ...detectNodeHookAlerts(context),
       ...detectBackupAlerts(context),
       ...detectSourceAlerts(context),
       ...unschedulable,

@@ -170,6 +170,11 @@ export const eventReasons = {
   NodeUncordoned: normal("A node's cordon was lifted."),
   NodeResumed: normal("A drained node accepts tasks again."),
   NodeRemoved: normal("A node was removed from the cluster."),
+  NodeRequested: normal("Tasks wait for capacity, and the node hook is asked for a node."),
+  NodeRequestFailed: warning("A requested host did not join in time, or took no waiting task."),
+  NodeHookFailed: warning("A call of the node hook failed."),
+  NodeIdle: normal("A node that the hook added is not needed, and is about to be drained."),
+  NodeKept: normal("The removal of an idle node was cancelled."),
   NodeSuspect: warning(
     "A node is not responding. Requests go to other replicas, if there are any.",
   ),

@@ -15,8 +15,9 @@ import { NodeUsages } from "../placement/node-usage.ts";
 import { describeLoad } from "../placement/placement.ts";
 import type { PlacementRequest } from "../placement/placement-request.ts";
 import { type Plan, type PlanInput, plan } from "../plan.ts";
-import { countByNode, PlanDraft } from "../plan-draft.ts";
-import { defaultSchedulerSettings, priorityOf, SchedulerView } from "../scheduler-view.ts";
+import { PlanDraft } from "../plan-draft.ts";
+import { priorityOf, type SchedulerView } from "../scheduler-view.ts";
+import { createDryRunView, createPlainRequest } from "./alternatives.ts";
 import type { PendingReplica } from "./pending.ts";
 
 /** Whether one node could take another task of a service, and why. */
@@ -51,30 +52,15 @@ export function explainService(
     alone.command !== undefined ||
     alone.explanations.get(key)?.some(({ reason }) => reason === "preempting");
   const { explanations, delayedUntilMs } = competes ? explainPending(input) : alone;
-  const leaderSinceMs = Number.NEGATIVE_INFINITY;
-  const view = new SchedulerView({
-    assumesAcks: true,
-    ...input,
-    settings: defaultSchedulerSettings,
-    leaderSinceMs,
-  });
+  const view = createDryRunView(input);
   const draft = new PlanDraft(view, newTaskId);
-  const siblings = countByNode(draft.activeTasks(key));
   const slots = draft.runningTasks(key).map(({ slot }) => slot);
-  const request = {
-    service,
-    template: service.spec.template,
-    slot: Math.max(0, ...slots) + 1,
-    siblings,
-    failures: new Map<NodeId, number>(),
-    only: undefined,
-    leaving: new Set<never>(),
-  };
+  const request = createPlainRequest(view, service, Math.max(0, ...slots) + 1);
   const isPerNode = runsPerNode(service.spec.mode);
   const needs = permanentRequirements(view, draft.usages, request);
   const nodes = view.nodesInOrder.map((node): NodeVerdict => {
     const { id, name } = node.node;
-    if (isPerNode && siblings.has(id) && view.isAlive(id)) {
+    if (isPerNode && request.siblings.has(id) && view.isAlive(id)) {
       return { nodeId: id, nodeName: name, fits: false, message: "it already runs its one task" };
     }
     const refusal = checkFeasibility(view, draft.usages, request, node, needs);
@@ -93,22 +79,8 @@ export function isSchedulable(
   if (service === undefined) return false;
   const tasks = editMap(input.state.tasks);
   for (const { id } of tasksOf(input.state, key)) tasks.delete(id);
-  const view = new SchedulerView({
-    ...input,
-    assumesAcks: true,
-    state: { ...input.state, tasks: tasks.finish() },
-    settings: defaultSchedulerSettings,
-    leaderSinceMs: Number.NEGATIVE_INFINITY,
-  });
-  const request = {
-    service,
-    template: service.spec.template,
-    slot: 1,
-    siblings: new Map<NodeId, number>(),
-    failures: new Map<NodeId, number>(),
-    only: undefined,
-    leaving: new Set<never>(),
-  };
+  const view = createDryRunView({ ...input, state: { ...input.state, tasks: tasks.finish() } });
+  const request = createPlainRequest(view, service, 1);
   // It could preempt other services.
   if (priorityOf(service, input.state) > view.lowestPriority) return fitsWhenEmpty(view, request);
   const usages = new NodeUsages(view);

@@ -1,5 +1,10 @@
 import { bindHandlers } from "../../../api/server/handler.ts";
-import { type Abortable, abortOnDispose, startController } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  abortOnDispose,
+  type NodeId,
+  startController,
+} from "../../../lib/index.ts";
 import { isPinned } from "../../../model/spec/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import type { PrestartHook } from "../../../node/feature.ts";
@@ -49,6 +54,8 @@ export function startImages(context: NodeContext, registries: Registries) {
     await (await import("./export-image.ts")).exportImage(deps, image, options);
   return {
     exportImage,
+    evacuate: async (node: NodeId, options: Abortable) =>
+      await (await import("./evacuate-images.ts")).evacuateImages(deps, node, options),
     pin,
     readUser: createImageUserReader(deps),
     prestart,

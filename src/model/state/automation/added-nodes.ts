@@ -11,6 +11,11 @@ export type NodeHook = Automation<"nodeHook">;
 
 export const nodeHookName = { kind: "nodeHook", name: "cluster" } as const;
 
+export const requestFailures = {
+  not_joined: "no host joined in time",
+  not_used: "the new node took none of the waiting tasks",
+} as const;
+
 export function findNodeHook(state: ClusterState): NodeHook | undefined {
   return findAutomation(state, nodeHookName.kind, nodeHookName.name);
 }

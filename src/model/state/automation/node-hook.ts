@@ -26,9 +26,11 @@ const requestSchema = z.object({
   expiresAtMs: z.number(),
   /** The hook has succeeded, and is not called again. */
   isDelivered: z.boolean(),
+  /** Its token was used, so the host may hold data even if it is no longer a member. */
+  hasJoined: z.boolean().optional(),
 });
 
-export const releasedNodeSchema = z.object({
+const releasedNodeSchema = z.object({
   requestId: z.string(),
   node: z.object({ id: z.string(), name: z.string(), address: z.string() }),
 });

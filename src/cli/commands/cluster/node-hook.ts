@@ -1,0 +1,119 @@
+// Implements `skein node hook set`, `show` and `rm`.
+
+import type { NodeHookView } from "../../../api/contract/cluster/capacity.ts";
+import { pluralize, shellQuoteIfNeeded } from "../../../lib/index.ts";
+import { durationLiteral, formatBytes, formatCpus } from "../../../lib/units.ts";
+import { hookSchema } from "../../../model/state/automation/hook.ts";
+import { nodeHookSchemas } from "../../../model/state/automation/node-hook.ts";
+import { type DetailRows, formatDetails, formatTable } from "../../output/table.ts";
+import { CliError } from "../../session/cli-error.ts";
+import { parseDurationFlag } from "../../session/duration.ts";
+import { type Session, show } from "../../session/session.ts";
+import { readGivenFiles } from "../../session/text-file.ts";
+
+type SetFlags = Readonly<
+  Record<"maxNodes" | "addAfter" | "removeAfter" | "joinTimeout", string>
+> & {
+  readonly hookTokenFile?: string;
+};
+
+const { shape } = nodeHookSchemas.spec;
+
+export async function setNodeHook(
+  session: Session,
+  words: readonly string[],
+  flags: SetFlags,
+): Promise<void> {
+  const spec = {
+    hook: parseHook(words),
+    maxNodes: Number(flags.maxNodes),
+    addAfterMs: parseDelay("--add-after", flags.addAfter),
+    removeAfterMs: parseDelay("--remove-after", flags.removeAfter),
+    joinTimeoutMs: parseDelay("--join-timeout", flags.joinTimeout),
+  };
+  if (!/^\d+$/.test(flags.maxNodes) || !shape.maxNodes.safeParse(spec.maxNodes).success)
+    throw new CliError("usage", `--max-nodes is "${flags.maxNodes}". Give a number from 0 to 100.`);
+  if (flags.hookTokenFile && "command" in spec.hook)
+    throw new CliError(
+      "usage",
+      "--hook-token-file needs a URL. Let the command read the file itself.",
+    );
+  const [file] = await readGivenFiles(session, flags.hookTokenFile ? [flags.hookTokenFile] : []);
+  const body = { spec, token: file?.text.trim() };
+  const result = await session.client.call("setNodeHook", { body, signal: session.signal });
+  show(
+    session,
+    result,
+    () => `The hook may add ${pluralize(spec.maxNodes, "node")}. See: skein node hook show\n`,
+  );
+  if ("command" in spec.hook)
+    session.note(
+      `notice: any node may become the leader, so install ${words[0]} on all, including added ones\n`,
+    );
+  else if (spec.hook.url.startsWith("http:"))
+    session.note(
+      "warning: join tokens are sent unencrypted; use https outside a private network\n",
+    );
+}
+
+function parseHook(words: readonly string[]): NodeHookView["spec"]["hook"] {
+  const [first = ""] = words;
+  if (first.includes("://")) {
+    if (words.length === 1 && URL.canParse(first) && hookSchema.safeParse({ url: first }).success)
+      return { url: first };
+    throw new CliError(
+      "usage",
+      "The hook's URL is invalid. Write http(s)://HOST/PATH, without arguments or a password.",
+    );
+  }
+  if (/^(?:\/\S+|[^\s/]+)$/.test(first)) return { command: [...words] };
+  throw new CliError(
+    "usage",
+    `The leader cannot run "${first}". Give an absolute path, and each argument as a separate word.`,
+  );
+}
+
+function parseDelay(flag: string, text: string): number {
+  const ms = parseDurationFlag(flag, text);
+  if (shape.addAfterMs.safeParse(ms).success) return ms;
+  throw new CliError("usage", `${flag} is ${text}. Give a duration from one second to seven days.`);
+}
+
+export async function showNodeHook(session: Session): Promise<void> {
+  show(session, await session.client.call("getNodeHook", { signal: session.signal }), formatHook);
+}
+
+function formatHook({ spec, request, backoff, error, nodes }: NodeHookView): string {
+  const { hook } = spec;
+  const rows: DetailRows = [
+    [
+      "hook",
+      "url" in hook ? hook.url : hook.command.map((word) => shellQuoteIfNeeded(word)).join(" "),
+    ],
+    ["added nodes", `${nodes.length} of at most ${spec.maxNodes}`],
+    ["add after", durationLiteral(spec.addAfterMs)],
+    ["remove after", durationLiteral(spec.removeAfterMs)],
+    ["join timeout", durationLiteral(spec.joinTimeoutMs)],
+    ["request", request ? formatRequest(request) : "none"],
+    ...(backoff ? [["backoff", `until ${backoff.until}: ${backoff.reason}`] as const] : []),
+    ...(error ? [["error", error] as const] : []),
+  ];
+  const table = formatTable(
+    ["NODE", "REQUEST", "STATE", "REASON"],
+    nodes.map(({ name, requestId, state, reason }) => [name, requestId, state, reason]),
+  );
+  return formatDetails(rows, 14) + (nodes.length === 0 ? "" : `\n${table}`);
+}
+
+function formatRequest({ id, shortage, expiresAt }: NonNullable<NodeHookView["request"]>): string {
+  const { tasks, cpuMillis, memoryBytes } = shortage;
+  return `${id} for ${pluralize(tasks, "task")} (${formatCpus(cpuMillis)}, ${formatBytes(memoryBytes)}), expires ${expiresAt}`;
+}
+
+export async function removeNodeHook(session: Session): Promise<void> {
+  const result = await session.client.call("removeNodeHook", { signal: session.signal });
+  const kept = result.nodes.length === 0 ? "" : ` Its nodes stay: ${result.nodes.join(", ")}`;
+  show(session, result, () => `Removed the node hook.${kept}\n`);
+  for (const id of result.abandoned)
+    session.note(`warning: the host of request ${id} may still exist; delete it yourself\n`);
+}

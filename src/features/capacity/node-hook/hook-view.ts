@@ -1,0 +1,52 @@
+import type { NodeHookView } from "../../../api/contract/cluster/capacity.ts";
+import type { Abortable } from "../../../lib/index.ts";
+import {
+  listAddedNodes,
+  type NodeHook,
+  requestFailures,
+} from "../../../model/state/automation/added-nodes.ts";
+import type { ClusterNode } from "../../../model/state/index.ts";
+import { type HookContext, readIdleInput } from "./context.ts";
+import { findKeepReason } from "./idle.ts";
+import { pauseMs } from "./scale-out.ts";
+
+export type HookViewDeps = Pick<
+  HookContext,
+  "state" | "observations" | "clock" | "voters" | "inspectDisk"
+>;
+
+/** The reasons to keep each node are computed on request, since they change too often to store. */
+export async function describeHook(
+  deps: HookViewDeps,
+  { spec, status }: NodeHook,
+  options: Abortable,
+): Promise<NodeHookView> {
+  const input = readIdleInput(deps);
+  const { request, draining, released = [], backoff, requestError, releaseError } = status ?? {};
+  const describeNode = async (node: ClusterNode) => {
+    const { id, name, requestId = "" } = node;
+    if (id === draining?.nodeId) return { name, requestId, state: "draining", reason: "" };
+    const reason = findKeepReason(input, node) ?? (await deps.inspectDisk(id, options)) ?? "";
+    return { name, requestId, state: reason ? "kept" : "idle", reason };
+  };
+  const toTime = (ms: number) => new Date(ms).toISOString();
+  return {
+    spec,
+    request: request
+      ? { id: request.id, shortage: request.shortage, expiresAt: toTime(request.expiresAtMs) }
+      : null,
+    backoff: backoff
+      ? { reason: requestFailures[backoff.cause], until: toTime(backoff.atMs + pauseMs(backoff)) }
+      : null,
+    error: requestError ?? releaseError ?? null,
+    nodes: [
+      ...(await Promise.all(listAddedNodes(input.state).map(describeNode))),
+      ...released.map(({ node: { name }, requestId }) => ({
+        name,
+        requestId,
+        state: "removed",
+        reason: "the hook has not accepted node-idle yet",
+      })),
+    ],
+  };
+}
