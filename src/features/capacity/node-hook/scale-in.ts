@@ -1,13 +1,6 @@
 // Drains and removes the nodes that the hook has added, one at a time, once they are idle.
 
-import {
-  type Abortable,
-  deadline,
-  elapsedMs,
-  messageOf,
-  type NodeId,
-  nodeId,
-} from "../../../lib/index.ts";
+import { type Abortable, deadline, elapsedMs, type NodeId, nodeId } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { listAddedNodes, type NodeHook } from "../../../model/state/automation/added-nodes.ts";
 import type { ClusterNode } from "../../../model/state/index.ts";
@@ -23,6 +16,8 @@ import { findKeepReason, findResumeReason, isEmpty } from "./idle.ts";
 
 const maxSurveyIntervalMs = 30_000;
 const drainTimeoutMs = 15 * 60_000;
+/** The next attempt resumes the transfers, unless the node is needed again by then. */
+const evacuationAttemptMs = 60_000;
 /** A drain restarts tasks, so one that has failed is not repeated soon. */
 const failedDrainPauseMs = 3_600_000;
 
@@ -117,8 +112,10 @@ class IdleNodeRemover {
     const check = () => findResumeReason(readIdleInput(context), node, context.explanations.get());
     const reason = check();
     if (reason !== undefined) return reason;
-    if (elapsedMs(sinceMs, context.clock.now()) > drainTimeoutMs)
-      return this.#pause(node, `it could not be drained in ${formatDuration(drainTimeoutMs)}`);
+    if (elapsedMs(sinceMs, context.clock.now()) > drainTimeoutMs) {
+      this.#pausedUntilMs.set(node.id, context.clock.monotonic() + failedDrainPauseMs);
+      return `its tasks, images and files could not be moved in ${formatDuration(drainTimeoutMs)}`;
+    }
     // The other voters must be a quorum without it. A sole voter is replaced once it drains.
     const voters = context.voters();
     if (!isEmpty(readIdleInput(context), node) || (voters.includes(node.id) && voters.length < 3))
@@ -127,17 +124,8 @@ class IdleNodeRemover {
       await context.transferLeadership(options);
       return undefined;
     }
-    try {
-      using limit = deadline(context.clock, { ...options, timeoutMs: drainTimeoutMs });
-      await context.evacuate(node.id, { signal: limit.signal });
-    } catch (error) {
-      options.signal.throwIfAborted();
-      context.logger.warn(
-        { node: node.name, error: messageOf(error) },
-        "cannot copy the images and files of an idle node",
-      );
-      return this.#pause(node, "its images and files could not be copied to other nodes");
-    }
+    using limit = deadline(context.clock, { ...options, timeoutMs: evacuationAttemptMs });
+    await context.evacuate(node.id, { signal: limit.signal });
     const lastReason = (await context.inspectDisk(node.id, options)) ?? check();
     if (lastReason === undefined)
       await submitOrThrow(
@@ -146,11 +134,6 @@ class IdleNodeRemover {
         options,
       );
     return lastReason;
-  }
-
-  #pause({ id }: ClusterNode, reason: string): string {
-    this.#pausedUntilMs.set(id, this.#context.clock.monotonic() + failedDrainPauseMs);
-    return reason;
   }
 
   #record(reason: EventDraft["reason"], { id, name }: ClusterNode, message: string): void {
