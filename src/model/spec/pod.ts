@@ -148,3 +148,16 @@ export function mapMounts(
   const others = pod.others.map((each) => ({ ...each, mounts: change(each.mounts, each.name) }));
   return { ...spec, template: { ...template, pod: { ...pod, others } } };
 }
+
+type ImageSettings = Pick<TaskTemplate, "image" | "pullPolicy">;
+
+export function mapImages(
+  spec: ServiceSpec,
+  change: (image: string) => ImageSettings,
+): ServiceSpec {
+  const { pod, image } = spec.template;
+  const template = { ...spec.template, ...change(image) };
+  if (pod === undefined) return { ...spec, template };
+  const others = pod.others.map((each) => ({ ...each, ...change(each.image) }));
+  return { ...spec, template: { ...template, pod: { ...pod, others } } };
+}

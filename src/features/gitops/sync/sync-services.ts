@@ -9,6 +9,7 @@ import {
   valueMountsOf,
   withoutPin,
 } from "../../../model/spec/index.ts";
+import { mapImages } from "../../../model/spec/pod.ts";
 import { fingerprint } from "../../../model/state/automation/source-fingerprints.ts";
 import {
   composeKind,
@@ -148,18 +149,10 @@ function adaptToLive(desired: DesiredService, progress: SyncProgress): ServiceSp
   const isCorrection =
     !progress.isChanged(desired) && progress.findDrift(desired) !== "rolled_back";
   const pins = (isCorrection && applied?.pins) || [];
-  const pin = <Container extends { readonly image: string }>(container: Container) => ({
-    ...container,
-    image: pins.find((each) => withoutPin(each) === container.image) ?? container.image,
-  });
-  const { pod } = spec.template;
+  const pin = (image: string) => pins.find((each) => withoutPin(each) === image) ?? image;
   const staysSuspended = live?.schedule?.isSuspended && !applied?.isSuspended;
   return {
-    ...spec,
-    template: {
-      ...pin(spec.template),
-      ...(pod && { pod: { ...pod, others: pod.others.map(pin) } }),
-    },
+    ...mapImages(spec, (image) => ({ image: pin(image) })),
     ...(live?.isStopped && !isJobMode(spec.mode) && { isStopped: true }),
     ...(staysSuspended && spec.schedule && { schedule: { ...spec.schedule, isSuspended: true } }),
   };

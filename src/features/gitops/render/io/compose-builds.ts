@@ -13,6 +13,7 @@ import {
   pinByContent,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
+import { mapImages } from "../../../../model/spec/pod.ts";
 import { ImageBuilder } from "../../../images/io/deploy/builder.ts";
 import { listImages, selectBuilds, withPins } from "../../../images/io/deploy/built-images.ts";
 import { uploadImage } from "../../../images/io/deploy/upload-image.ts";
@@ -54,7 +55,16 @@ export function confineBuilds(manifest: Manifest): Manifest {
       },
     };
   });
-  return { ...manifest, builds, services: manifest.services.map((spec) => withPins(spec, names)) };
+  const rename = (image: string) => {
+    const built = names.get(image);
+    // No registry has this name, so it is never looked up.
+    return built === undefined ? { image } : { image: built, pullPolicy: "build" };
+  };
+  return {
+    ...manifest,
+    builds,
+    services: manifest.services.map((spec) => mapImages(spec, rename)),
+  };
 }
 
 function findRefusedKey(keys: Keys): keyof Keys | undefined {
@@ -146,6 +156,8 @@ export async function buildChangedImages(
   const images: Record<string, string> = Object.fromEntries(
     [...pins].map(([image, pin]) => [digests.get(image), pin]),
   );
+  // The tag still names the previous build, which a dry run must neither compare nor scan.
+  if (isDryRun) for (const image of digests.keys()) pins.getOrInsert(image, `${image}-unbuilt`);
   return { services: manifest.services.map((spec) => withPins(spec, pins)), images };
 }
 

@@ -14,6 +14,7 @@ import {
   refreshAfterMs,
   type ServiceSpec,
 } from "../../../../model/spec/index.ts";
+import { mapImages } from "../../../../model/spec/pod.ts";
 import { ImageBuilder } from "./builder.ts";
 import { findLocalImage } from "./docker-command.ts";
 import { uploadImage } from "./upload-image.ts";
@@ -108,18 +109,7 @@ function hasGeneratedName({ namespace }: Manifest, { service, image }: BuildSpec
 }
 
 export function withPins(spec: ServiceSpec, pins: ReadonlyMap<string, string>): ServiceSpec {
-  const pin = <Container extends { readonly image: string }>(container: Container) => ({
-    ...container,
-    image: pins.get(container.image) ?? container.image,
-  });
-  const { pod } = spec.template;
-  return {
-    ...spec,
-    template: {
-      ...pin(spec.template),
-      ...(pod && { pod: { ...pod, others: pod.others.map(pin) } }),
-    },
-  };
+  return mapImages(spec, (image) => ({ image: pins.get(image) ?? image }));
 }
 
 export function listImages(services: readonly ServiceSpec[]): readonly string[] {
