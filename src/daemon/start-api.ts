@@ -3,6 +3,7 @@ import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
 import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
 import { clusterBackupHandlers } from "../features/cluster-backup/cluster-backup-handlers.ts";
+import { automationBackupHandlers } from "../features/cluster-backup/io/automation-backup-handlers.ts";
 import { startDebugging } from "../features/diagnostics/debug/io/start-debugging.ts";
 import { startDiagnostics } from "../features/diagnostics/io/start-diagnostics.ts";
 import type { EventRecorder } from "../features/events/io/event-recorder.ts";
@@ -86,6 +87,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     }),
     startReplicationApi(context, { facts, pools: started.pools }),
     logs,
+    { handlers: bindHandlers(automationBackupHandlers, { ...context, ...started }) },
     { handlers: bindHandlers(clusterBackupHandlers, { ...context, ...started }) },
   ]);
   started.attachBackup(handlers);

@@ -1,4 +1,5 @@
 import type { z } from "zod";
+import type { routes as automationBackup } from "./cluster/automation-backup.ts";
 import type { routes as backup } from "./cluster/backup.ts";
 import type { routes as capacity } from "./cluster/capacity.ts";
 import type { routes as cluster } from "./cluster/cluster.ts";
@@ -53,6 +54,7 @@ type Resources = {
   accessLogs: typeof accessLogs;
   alerts: typeof alerts;
   audit: typeof audit;
+  automationBackup: typeof automationBackup;
   backup: typeof backup;
   objectBackup: typeof objectBackup;
   blobs: typeof blobs;

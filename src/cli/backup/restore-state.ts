@@ -1,6 +1,7 @@
 // Recreates the desired state of a backup in a cluster.
 
 import type { Change, NamespaceView } from "../../api/contract/index.ts";
+import { restoreAutomations } from "../../features/cluster-backup/io/state/backup-automations.ts";
 import type { BackupContent } from "../../features/cluster-backup/io/state/backup-format.ts";
 import { prepareObjectRestore } from "../../features/cluster-backup/io/state/backup-objects.ts";
 import { prepareBlobRestore } from "../../features/cluster-backup/io/state/backup-synced-files.ts";
@@ -57,6 +58,7 @@ export async function prepareRestore(
     await objects.store();
     await owners.store();
     await restoreSettings(session, { quotas, maxVoters: content.maxVoters });
+    await restoreAutomations(session, content.automations ?? [], seed);
     // The outcome of a job that already existed does not belong to this restore.
     const isOldJob = ({ action, namespace, name }: Change) =>
       action === "none" &&

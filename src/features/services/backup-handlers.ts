@@ -38,9 +38,16 @@ export const backupHandlers: Handlers<"backup", Deps> = {
       const { clusterId, index, services, maxVoters = null, quotas } = facts().state;
       const specs = [...services.values()].flatMap(({ spec }) => (spec.owner ? [] : spec));
       const objects = facts().state.objects?.size && { hasObjects: true };
+      const automations = facts().state.automations && { hasAutomations: true };
       const takenAt = formatIsoTime(clock.now());
       const owners = facts().state.owners && { owners: [...ownersOf(facts().state).values()] };
-      const settings = { ...owners, ...objects, maxVoters, quotas: Object.fromEntries(quotas) };
+      const settings = {
+        ...owners,
+        ...objects,
+        ...automations,
+        maxVoters,
+        quotas: Object.fromEntries(quotas),
+      };
       const storage = exportStorage(facts().state);
       return { clusterId, index, takenAt, isConfirmed, services: specs, ...storage, ...settings };
     },

@@ -301,6 +301,8 @@ export const routeCases: { readonly [Name in RouteName]: RouteCase<Name> } = {
   updateClusterBackup: "admin",
   checkBackupSupport: "admin",
   restoreStorage: "admin",
+  backupAutomations: "admin",
+  restoreAutomation: "admin",
   backupObjects: "admin",
   restoreObjects: "admin",
   storageWarnings: { role: "deploy", scoped: ({ namespace }) => ({ params: { namespace } }) },

@@ -18,6 +18,8 @@ export const backupSchema = z.object({
   services: z.array(serviceSpecSchema),
   /** There are Kubernetes objects. They and their services are exported separately. */
   hasObjects: z.boolean().optional(),
+  /** There are sources, policies, receivers or hooks, which are exported separately. */
+  hasAutomations: z.boolean().optional(),
   /** Maximum number of voters. Null if it was never set. */
   maxVoters: z.number().nullable().default(null),
   /** By namespace. */

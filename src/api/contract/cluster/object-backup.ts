@@ -4,10 +4,8 @@ import { z } from "zod";
 import { savedObjectSchema } from "../../../model/state/objects/object-commands.ts";
 import { volumeGroupSchema } from "../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../model/state/volumes/storage-codec.ts";
+import { publicKey } from "../common/public-key.ts";
 import type { RouteContracts } from "../route-contract.ts";
-
-/** An Ed25519 key, in base64url. */
-const publicKey = z.base64url().length(43);
 
 export const routes = {
   backupObjects: {

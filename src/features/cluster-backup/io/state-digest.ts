@@ -1,11 +1,12 @@
 import { createHash } from "node:crypto";
+import { allAutomations } from "../../../model/state/automation/records.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
 import { groupsOf } from "../../../model/state/replication/groups.ts";
 
 /** The parts of the state that {@link digestState} reads. */
 export function backedUpParts(state: ClusterState): readonly unknown[] {
-  const { services, objects, values, https, storage, volumeGroups, quotas } = state;
-  return [services, objects, values, https, storage, volumeGroups, quotas];
+  const { services, objects, values, https, storage, volumeGroups, quotas, automations } = state;
+  return [services, objects, values, https, storage, volumeGroups, quotas, automations];
 }
 
 /** Changes with whatever deserves a backup before the next scheduled one, such as a deploy. */
@@ -31,5 +32,6 @@ export function digestState(state: ClusterState): string {
         backup?.success !== undefined,
       );
   for (const { id, epoch } of groupsOf(state).values()) add(id, epoch);
+  for (const { generation } of allAutomations(state)) add(generation);
   return add(...state.quotas).digest("base64url");
 }

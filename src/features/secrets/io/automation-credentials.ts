@@ -17,7 +17,7 @@ const credentialsSchema = z.record(z.string(), z.string());
 export type AutomationCredentials = ReturnType<typeof createAutomationCredentials>;
 
 export function createAutomationCredentials(
-  keys: Pick<KeyService, "seal" | "open" | "openAsVoter">,
+  keys: Pick<KeyService, "seal" | "sealFor" | "open" | "openAsVoter">,
 ) {
   return {
     /** Works on any node. */
@@ -33,13 +33,21 @@ export function createAutomationCredentials(
     open(record: Pick<Automation, "kind" | "name" | "credentials">): Credentials {
       if (record.credentials === undefined) return {};
       const plain = keys.openAsVoter(automationKey(record), record.credentials);
-      return credentialsSchema.parse(JSON.parse(plain.toString()));
+      return decodeCredentials(plain);
     },
     /** Works on the `fallbackReporters`. After the first call it needs no voter. */
     async openShared(record: Automation<"receiver">, options: Abortable): Promise<Credentials> {
       if (record.credentials === undefined) return {};
       const plain = await keys.open(automationKey(record), record.credentials, options);
-      return credentialsSchema.parse(JSON.parse(Buffer.from(plain).toString()));
+      return decodeCredentials(Buffer.from(plain));
     },
+    /** Reseals them for the key of a backup, on a voter. */
+    sealFor: (publicKey: string, record: Automation) =>
+      record.credentials &&
+      keys.sealFor(Buffer.from(publicKey, "base64url"), automationKey(record), record.credentials),
   };
+}
+
+export function decodeCredentials(plain: Buffer): Record<string, string> {
+  return credentialsSchema.parse(JSON.parse(plain.toString()));
 }

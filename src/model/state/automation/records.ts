@@ -34,6 +34,10 @@ export function automationsOf<Kind extends AutomationKind>(
   return automations?.[kind] ?? none;
 }
 
+export function allAutomations({ automations = {} }: WithAutomations): readonly Automation[] {
+  return Object.values(automations).flat();
+}
+
 export function findAutomation<Kind extends AutomationKind>(
   state: WithAutomations,
   kind: Kind,

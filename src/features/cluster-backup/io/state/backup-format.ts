@@ -11,6 +11,7 @@ import { type ServiceSpec, serviceSpecSchema } from "../../../../model/spec/serv
 import { hasProtectedVolume } from "../../../../model/spec/storage/protection.ts";
 import { backupSpec } from "../../../../model/spec/storage/protection-spec.ts";
 import { ownershipSchema } from "../../../../model/state/admission/owner-commands.ts";
+import { automationSchema } from "../../../../model/state/automation/automation.ts";
 import { volumeGroupSchema } from "../../../../model/state/replication/volume-group.ts";
 import { storageRecordSchema } from "../../../../model/state/volumes/storage-codec.ts";
 import { voterCounts } from "../../../../model/state/voter-counts.ts";
@@ -19,8 +20,8 @@ import { type SavedValues, savedValuesSchema } from "./backup-secrets.ts";
 import { type SavedBlobs, savedBlobsSchema } from "./backup-synced-files.ts";
 
 /**
- * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects and
- * protected volumes.
+ * Format 2 added cluster settings; 3 configs, secrets and synced files; 4 Kubernetes objects,
+ * protected volumes and automation records.
  */
 const newestFormat = 4;
 /** Far larger than the backup of any real cluster. */
@@ -46,6 +47,7 @@ const contentSchema = savedValuesSchema.extend({
   quotas: z.record(z.string(), quotaSchema).default({}),
   storage: z.array(storageRecordSchema).optional(),
   groups: z.array(volumeGroupSchema).optional(),
+  automations: z.array(automationSchema).optional(),
   offSite: offSiteSchema.optional(),
   owners: z.array(ownershipSchema).optional(),
 });
@@ -65,14 +67,19 @@ export function isRestorable({ removedAtEnd, template }: ServiceSpec): boolean {
 
 /** Serializes a backup and appends its checksum. */
 export function serializeBackup(
-  backup: Backup & SavedValues & SavedBlobs & SavedObjects & Pick<BackupContent, "offSite">,
+  backup: Backup &
+    SavedValues &
+    SavedBlobs &
+    SavedObjects &
+    Pick<BackupContent, "offSite" | "automations">,
 ): string {
-  const { clusterId, index, takenAt, services, maxVoters, quotas, offSite } = backup;
+  const { clusterId, index, takenAt, services, maxVoters, quotas, offSite, automations } = backup;
   const { values, lock, pieces, https, owners, storage, groups, objects, objectBlobs } = backup;
   // Use the oldest format that fits, so that older versions can restore the file.
   const fitsFormat2 = values === undefined && findNewerSetting(services) === undefined;
   const needsFormat4 =
-    (objects ?? groups ?? offSite) !== undefined || services.some(hasProtectedVolume);
+    (objects ?? groups ?? offSite ?? automations) !== undefined ||
+    services.some(hasProtectedVolume);
   const header = {
     skeinBackup: needsFormat4 ? newestFormat : fitsFormat2 ? 2 : 3,
     clusterId,
@@ -94,6 +101,7 @@ export function serializeBackup(
     objects,
     objectBlobs,
     offSite,
+    automations,
   };
   const text = `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
   if (Buffer.byteLength(text) <= maxFileBytes) return text;

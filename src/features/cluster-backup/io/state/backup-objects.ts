@@ -12,7 +12,7 @@ import { describeObject } from "../../../../model/state/objects/stored-object.ts
 import { resealKey } from "../../../secrets/io/envelope.ts";
 import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
 import { secretObjectKey } from "../../../secrets/sealed-name.ts";
-import { passphraseRemedy } from "./backup-secrets.ts";
+import { warnNotRestored, warnNotSaved } from "./backup-secrets.ts";
 import { restoreBlobs } from "./backup-synced-files.ts";
 import { splitIntoBatches } from "./batches.ts";
 import type { BackupContext, RestoreContext } from "./context.ts";
@@ -44,10 +44,7 @@ export async function saveObjects(
     });
   if (exported === undefined) return {};
   const { omitted, storage, groups } = exported;
-  if (omitted.length > 0)
-    note(
-      `warning: not backed up without a passphrase (${passphraseRemedy}): ${omitted.join(", ")}\nTo include them, back up again with one.\n`,
-    );
+  warnNotSaved({ client, signal, note }, omitted);
   const objectBlobs: Record<string, string> = {};
   for (const saved of exported.objects) {
     for (const blob of blobsOf(saved)) {
@@ -69,14 +66,11 @@ export async function prepareObjectRestore(
   { objects = [], objectBlobs = {} }: SavedObjects,
   seed: Uint8Array | undefined,
 ) {
-  const { client, signal, note, print, output } = context;
+  const { client, signal, print, output } = context;
   const isLocked = ({ record }: SavedObject) =>
     !seed && record?.type === "values" && record.sealedKey;
   const locked = objects.filter(isLocked).map(({ object }) => describeObject(object));
-  if (locked.length > 0)
-    note(
-      `warning: not restored without the passphrase (${passphraseRemedy}): ${locked.join(", ")}\nRestore with the passphrase, or create them again.\n`,
-    );
+  warnNotRestored(context, locked);
   const send = (batch: SavedObject[], dryRun: boolean) =>
     client.call("restoreObjects", { body: { objects: batch, dryRun }, signal });
   const batches = await Array.fromAsync(

@@ -37,6 +37,20 @@ export type SavedValues = z.infer<typeof savedValuesSchema>;
 
 export const passphraseRemedy = "--passphrase-file FILE or SKEIN_BACKUP_PASSPHRASE";
 
+export function warnNotSaved({ note }: BackupContext, names: readonly string[]): void {
+  if (names.length > 0)
+    note(
+      `warning: not backed up without a passphrase (${passphraseRemedy}): ${names.join(", ")}\nTo include them, back up again with one.\n`,
+    );
+}
+
+export function warnNotRestored({ note }: BackupContext, names: readonly string[]): void {
+  if (names.length > 0)
+    note(
+      `warning: not restored without the passphrase (${passphraseRemedy}): ${names.join(", ")}\nRestore with the passphrase, or create them again.\n`,
+    );
+}
+
 /**
  * Saves the current versions and those that `services` reference. Sealed ones need a passphrase.
  */
@@ -62,12 +76,7 @@ export async function saveStoredValues(
   }
   const { isLeftOut, ...https } = await saveHttps(context, lock);
   if (isLeftOut) omitted.add(httpsKeysLabel);
-  if (omitted.size > 0) {
-    const names = [...omitted].join(", ");
-    context.note(
-      `warning: not backed up without a passphrase (${passphraseRemedy}): ${names}\nTo include them, back up again with one.\n`,
-    );
-  }
+  warnNotSaved(context, [...omitted]);
   return values.length === 0 && !hasHttpsKeys(https)
     ? https
     : { ...https, values, ...(lock && { lock }) };

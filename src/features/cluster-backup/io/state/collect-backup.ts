@@ -1,4 +1,5 @@
 import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
+import { saveAutomations } from "./backup-automations.ts";
 import { isRestorable } from "./backup-format.ts";
 import { saveObjects } from "./backup-objects.ts";
 import { saveStoredValues } from "./backup-secrets.ts";
@@ -15,6 +16,7 @@ export async function collectBackup(context: BackupContext, lock: PassphraseLock
     ...committed,
     services,
     ...(committed.hasObjects && (await saveObjects(context, lock))),
+    ...(committed.hasAutomations && (await saveAutomations(context, lock))),
     ...(await saveStoredValues(context, services, lock)),
   };
 }

@@ -17,6 +17,7 @@ import {
   passphraseRemedy,
   type SavedValue,
   type SavedValues,
+  warnNotRestored,
 } from "./backup-secrets.ts";
 import type { RestoreContext } from "./context.ts";
 
@@ -40,12 +41,7 @@ export async function prepareStoredValueRestore(
   const locked = new Set(backup.values?.map(storedValueKey)).difference(available);
   await requireInCluster(context, new Set(uses.map(storedValueKey)).difference(available), locked);
   if (seed === undefined && hasHttpsKeys(backup)) locked.add(httpsKeysLabel);
-  if (locked.size > 0) {
-    const names = [...locked].join(", ");
-    context.note(
-      `warning: not restored without the passphrase (${passphraseRemedy}): ${names}\nRestore with the passphrase, or create them again.\n`,
-    );
-  }
+  warnNotRestored(context, [...locked]);
   await putValues(context, decrypted, { dryRun: true });
   const resolveVersion = (use: ValueMount) => {
     const { version: _version, ...current } = use;

@@ -1,0 +1,71 @@
+// API handlers that back up and restore automation records.
+
+import { auditEntry, auditedCluster } from "../../../api/server/audit.ts";
+import { commit } from "../../../api/server/commit.ts";
+import type { Handlers } from "../../../api/server/handler.ts";
+import type { AutomationContent } from "../../../model/state/automation/automation.ts";
+import {
+  allAutomations,
+  describeAutomation,
+  findAutomation,
+} from "../../../model/state/automation/records.ts";
+import { settleInventory } from "../../../model/state/automation/source-drift.ts";
+import type { ClusterState } from "../../../model/state/index.ts";
+import type { NodeContext } from "../../../node/context.ts";
+import type { AutomationCredentials } from "../../secrets/io/automation-credentials.ts";
+
+type Deps = Pick<NodeContext, "state" | "submit"> & {
+  readonly automationCredentials: AutomationCredentials;
+};
+
+export const automationBackupHandlers: Handlers<"automationBackup", Deps> = {
+  backupAutomations: {
+    permission: { role: "admin" },
+    audit: ({ body }) =>
+      auditEntry(
+        "export",
+        auditedCluster,
+        "automation records",
+        !!body.publicKey && "with credentials",
+      ),
+    handle: async ({ body: { publicKey } }, { state, automationCredentials }) => {
+      const { saved = [], omitted = [] } = Object.groupBy(allAutomations(state.get()), (each) =>
+        each.credentials && !publicKey ? "omitted" : "saved",
+      );
+      const records = saved.map((record) => {
+        const { kind, name, spec } = record;
+        const credentials = publicKey && automationCredentials.sealFor(publicKey, record);
+        const status = kind === "source" ? exportSourceStatus(state.get(), name) : undefined;
+        return { kind, name, spec, status, credentials } as AutomationContent;
+      });
+      return { records, omitted: omitted.map(describeAutomation) };
+    },
+  },
+  restoreAutomation: {
+    permission: { role: "admin" },
+    audit: "raft-log",
+    handle: async (request, { state, submit, automationCredentials }) => {
+      const { record: saved, credentials } = request.body;
+      if (findAutomation(state.get(), saved.kind, saved.name)) return { isNew: false };
+      const record = {
+        ...suspendSource(saved),
+        credentials: credentials && automationCredentials.seal(saved, credentials),
+      };
+      await commit(submit, { kind: "put_automation", record, expectedVersion: 0 }, request);
+      return { isNew: true };
+    },
+  },
+};
+
+/** A source must know what it has deployed. All other status refers to this cluster's log and nodes. */
+function exportSourceStatus(state: ClusterState, name: string) {
+  const { inventory, history } = findAutomation(state, "source", name)?.status ?? {};
+  return { inventory: inventory && settleInventory(state, name, inventory), history };
+}
+
+/** The newest commit may be the reason for the restore, or run a migration before the data is back. */
+function suspendSource(record: AutomationContent): AutomationContent {
+  return record.kind === "source"
+    ? { ...record, spec: { ...record.spec, isSuspended: true } }
+    : record;
+}

@@ -1,0 +1,57 @@
+// Saves Git sources, policies, receivers and hooks into a backup, and restores them.
+
+import { codeOf, messageOf } from "../../../../lib/index.ts";
+import type { AutomationContent } from "../../../../model/state/automation/automation.ts";
+import { describeAutomation } from "../../../../model/state/automation/records.ts";
+import { decodeCredentials } from "../../../secrets/io/automation-credentials.ts";
+import { openEnvelope } from "../../../secrets/io/envelope.ts";
+import type { PassphraseLock } from "../../../secrets/io/passphrase.ts";
+import { automationKey } from "../../../secrets/sealed-name.ts";
+import { warnNotRestored, warnNotSaved } from "./backup-secrets.ts";
+import type { BackupContext, RestoreContext } from "./context.ts";
+
+export async function saveAutomations(context: BackupContext, lock: PassphraseLock | undefined) {
+  const { client, signal, note } = context;
+  try {
+    const body = { publicKey: lock?.publicKey };
+    const { records, omitted } = await client.call("backupAutomations", { body, signal });
+    warnNotSaved(context, omitted);
+    return { automations: records, ...(lock && { lock }) };
+  } catch (error) {
+    if (lock || codeOf(error) !== "forbidden") throw error;
+    note(
+      `warning: the backup lacks all sources, policies, receivers and hooks. ${messageOf(error)}\n`,
+    );
+    return {};
+  }
+}
+
+/** Call it after the workloads are restored, so that no policy refuses what ran before. */
+export async function restoreAutomations(
+  context: RestoreContext,
+  records: readonly AutomationContent[],
+  seed: Uint8Array | undefined,
+): Promise<void> {
+  const { client, signal, note, print, output } = context;
+  const { locked = [], open = [] } = Object.groupBy(records, (each) =>
+    each.credentials && !seed ? "locked" : "open",
+  );
+  warnNotRestored(context, locked.map(describeAutomation));
+  for (const record of open) {
+    const credentials =
+      seed &&
+      record.credentials &&
+      decodeCredentials(openEnvelope(automationKey(record), record.credentials, seed));
+    const { isNew } = await client.call("restoreAutomation", {
+      body: { record, credentials },
+      signal,
+    });
+    const name = describeAutomation(record);
+    if (!isNew) note(`notice: the ${name} already exists, and is left as it is.\n`);
+    if (isNew && output !== "json") print(`+ ${name}\n`);
+    if (isNew && record.kind === "source")
+      note(
+        `notice: the ${name} is suspended. When its data is back: skein source resume ${record.name}\n`,
+      );
+  }
+}
