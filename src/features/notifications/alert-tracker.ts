@@ -19,6 +19,9 @@ const warmUpMs = 40_000;
 /** A working leader proves that there is a quorum. This is for other survivors to hand over. */
 const quorumStableMs = 10_000;
 
+/** These may come from the report of a standby. */
+const standbyReasons = new Set(["pool_full", "pool_error", "data_diverged"]);
+
 type Cluster = Pick<AlertInputs, "self" | "state" | "observations" | "log" | "nowMs">;
 
 /** Times are monotonic. */
@@ -97,7 +100,10 @@ function isObserved(
     return state.nodes.values().every((node) => node.name !== name || isReporting(node.id));
   if (object.startsWith("volume/")) {
     const group = groupOfVolume(state, name);
-    return group === undefined || [group.primary, ...group.standbys].every(isReporting);
+    if (group === undefined) return true;
+    return [group.primary, ...(standbyReasons.has(reason) ? group.standbys : [])].every(
+      isReporting,
+    );
   }
   if (!taskFailureReasons.has(reason) && reason !== "task_paused") return true;
   const key = name as ServiceKey;
