@@ -25,7 +25,7 @@ const maxTitleLength = 200;
 
 export function toNotification(state: ClusterState, notices: readonly Notice[]): Notification {
   return {
-    cluster: state.name ?? `skein ${state.clusterId.slice(0, 8)}`,
+    cluster: state.name ?? `skein-${state.clusterId.slice(0, 8)}`,
     notices: levels.flatMap((level) => notices.filter((each) => levelOf(each) === level)),
   };
 }

@@ -11,7 +11,9 @@ export function startHeartbeatLoop(
   { state, submit, clock, logger }: Pick<NotifierDeps, "state" | "submit" | "clock" | "logger">,
   ping: (heartbeat: Automation<"heartbeat">, options: Abortable) => Promise<void>,
 ): AsyncDisposable {
-  const find = () => automationsOf(state.get(), "heartbeat")[0];
+  // The rehearsal of a restore must not hide an outage of the original cluster.
+  const find = () =>
+    state.get().clusterBackup?.isPaused ? undefined : automationsOf(state.get(), "heartbeat")[0];
   const changes = selectChanges(state, () => [find()?.generation]);
   const controller = startController({
     watch: [changes],

@@ -30,7 +30,11 @@ export const notificationHandlers: Handlers<"notifications", Deps> = {
       return {
         receivers: automationsOf(state.get(), "receiver").map(toReceiverView),
         heartbeat: heartbeat
-          ? { ...heartbeat.spec, failure: toFailureView(heartbeat.status?.failure) }
+          ? {
+              ...heartbeat.spec,
+              isPaused: state.get().clusterBackup?.isPaused === true,
+              failure: toFailureView(heartbeat.status?.failure),
+            }
           : null,
       };
     },

@@ -43,12 +43,14 @@ t.test(
     const { cluster, webhook, statusesOf, directory } = await startCluster(t, "127.0.177", 3);
     const mail = await startMailServer(t, directory, "starttls");
     const path = `/${secret}`;
+    const urlFile = join(directory, "url");
+    writeFileSync(urlFile, `${webhook.url}/blog\n`);
     const passwordFile = join(directory, "password");
     writeFileSync(passwordFile, `${mailPassword}\n`);
     await cluster.run(`echo ${webhook.url}${path} | skein notify add ops --url-file -`);
     await cluster.run(`skein notify add late ${webhook.url}/late`);
     await cluster.run(
-      `skein notify add blog ${webhook.url}/blog --format slack --only blog --severity broken`,
+      `skein notify add blog --url-file ${urlFile} --format slack --only blog --severity broken`,
     );
     await cluster.run(
       `skein notify add mail ${mail.url} --to ops@example.test --from skein@example.test --username ops --password-file ${passwordFile} --ca-file ${mail.caFile}`,
@@ -110,7 +112,6 @@ t.test(
     const shown = await cluster.run("skein notify ls --json && skein audit --json");
     const sent = JSON.stringify([webhook.requests.map(({ body }) => body), mail.mails]);
     for (const credential of [secret, mailPassword]) t.notMatch(shown + sent, credential);
-    t.comment(mail.mails.map(({ text }) => text).join("\n"));
   },
 );
 
@@ -119,7 +120,9 @@ t.test("the restarted non-voter of two nodes notifies the lost quorum", { timeou
   const statuses = () => statusesOf("/ops", "cluster", "no_quorum");
   const pings = () => webhook.requests.filter(({ path }) => path === "/ping").length;
   await cluster.run(`skein notify add ops ${webhook.url}/ops`, { on: cluster.node(2) });
-  await cluster.run(`echo ${webhook.url}/ping | skein notify heartbeat --url-file - --interval 1s`);
+  const urlFile = join(cluster.directory, "url");
+  writeFileSync(urlFile, `${webhook.url}/ping`);
+  await cluster.run(`skein notify heartbeat --url-file ${urlFile} --interval 1s`);
   await cluster.until("the heartbeat repeats", () => pings() > 3);
   await cluster.node(1).stop("SIGKILL");
   await cluster.restart(2, {});

@@ -35,7 +35,7 @@ export const routes = {
     summary: "List the receivers of alerts and the heartbeat, without their URLs",
     response: z.object({
       receivers: z.array(receiverView),
-      heartbeat: z.object({ intervalMs: z.number(), failure }).nullable(),
+      heartbeat: z.object({ intervalMs: z.number(), isPaused: z.boolean(), failure }).nullable(),
     }),
   },
   putReceiver: {

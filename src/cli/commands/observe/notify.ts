@@ -137,7 +137,7 @@ export async function listReceivers(session: Session): Promise<void> {
           : "",
     );
     const list = receivers.length > 0 ? table : `${noReceivers}\n`;
-    return `${list}\n${describeHeartbeat(heartbeat?.intervalMs)}${failures.join("")}`;
+    return `${list}\n${describeHeartbeat(heartbeat)}${failures.join("")}`;
   });
 }
 
@@ -181,16 +181,20 @@ export async function setHeartbeat(
     if (options.url ?? options.urlFile)
       throw new CliError("usage", "--off takes no URL. Leave out one of them.");
     await client.call("removeHeartbeat", { signal });
-    return show(session, { intervalMs: null }, () => describeHeartbeat(undefined));
+    return show(session, { heartbeat: null }, () => describeHeartbeat(null));
   }
   const intervalMs = parseDuration(options.interval);
   if (intervalMs === undefined)
     throw new CliError("usage", invalidDuration("--interval", options.interval));
   const { href: url } = await readUrl(session, options);
   await client.call("putHeartbeat", { body: { url, intervalMs }, signal });
-  show(session, { intervalMs }, () => describeHeartbeat(intervalMs));
+  const { heartbeat } = await client.call("getNotifications", { signal });
+  show(session, { heartbeat }, () => describeHeartbeat(heartbeat));
 }
 
-function describeHeartbeat(intervalMs: number | undefined): string {
-  return `The heartbeat is ${intervalMs ? `sent every ${durationLiteral(intervalMs)}` : "off"}.\n`;
+function describeHeartbeat(heartbeat: { intervalMs: number; isPaused: boolean } | null): string {
+  if (heartbeat === null) return "The heartbeat is off.\n";
+  if (heartbeat.isPaused)
+    return "The heartbeat is paused since this cluster was restored. Resume it with the backups: skein backup --resume\n";
+  return `The heartbeat is sent every ${durationLiteral(heartbeat.intervalMs)}.\n`;
 }
