@@ -243,7 +243,10 @@ function backUp(scenario: Scenario): () => void {
 }
 
 /** Puts data on a host before the cluster exists, as Compose would have left it. */
-export function seedExistingData({ context, cluster, oracle }: Scenario, project: Project): void {
+export function seedExistingData(
+  { context, cluster, oracle, damaged }: Scenario,
+  project: Project,
+): void {
   const { disk } = context.pickOne(cluster.hosts).engine;
   for (const mount of project.mounts) {
     const form = formOf(mount);
@@ -252,8 +255,14 @@ export function seedExistingData({ context, cluster, oracle }: Scenario, project
     directory.writes.add(context.serial());
     if (form === "required") continue;
     oracle.datasets.all.set(`${mount.source}#1`, { form, directory, adopted: [] });
-    // An empty volume with the same name must not attract the task.
-    if (context.chance(0.3)) context.pickOne(cluster.hosts).engine.disk.ensure(mount.source);
+    if (context.chance(0.3)) {
+      // An empty volume with the same name must not attract the task. A copy needs a decision.
+      const namesake = context.pickOne(cluster.hosts).engine.disk.ensure(mount.source);
+      if (form === "volume" && namesake !== directory && context.chance(0.5)) {
+        for (const write of directory.writes) namesake.writes.add(write);
+        damaged.add(project);
+      }
+    }
     context.count("data from before the cluster");
   }
 }

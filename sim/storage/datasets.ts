@@ -94,6 +94,12 @@ export class Datasets {
     for (const dataset of this.#findOnDisk(name, disk)) dataset.isStranded = true;
   }
 
+  /** Marks the data as unreachable if this deleted directory had all of it. */
+  strandIfLost(deleted: Directory): void {
+    for (const dataset of this.findByName(deleted.name))
+      if (this.isHeldBy(dataset, deleted)) dataset.isStranded = true;
+  }
+
   /** A restored cluster knows the data of its backup, and can find a volume that has moved since. */
   restore(backup: ReadonlyMap<string, Dataset>): void {
     this.abandoned.clear();

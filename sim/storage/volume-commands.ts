@@ -54,6 +54,10 @@ export class VolumeCommands {
     const writes = [this.#context.serial(), this.#context.serial()];
     const operation: VolumeOperation = { name: volume, host, kind: replace ? "replace" : "fill" };
     this.#oracle.datasets.imports.push({ name: volume, writes: new Set(writes) });
+    // The data may have been copied here, and then deleted before any task mounted it.
+    const { disk } = host.engine;
+    const last = disk.history.findLast(({ name }) => name === volume);
+    if (last?.isDeleted) this.#oracle.datasets.strandIfLost(last);
     this.#call(
       "import",
       { volume, node: host.name, replace, writes },
