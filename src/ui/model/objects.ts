@@ -41,5 +41,7 @@ export function formatLogObject(task: Pick<LiveTask, "namespace" | "service" | "
 
 /** `shop/web` for `service/shop/web`, `n1` for `node/n1`. */
 export function objectName(object: string): string {
+  // A source has the name of its namespace, which its events repeat.
+  if (object.startsWith("source/")) return object.slice(object.lastIndexOf("/") + 1);
   return object.slice(object.indexOf("/") + 1);
 }

@@ -54,13 +54,14 @@ export function resolveTaskRoute(
 }
 
 /**
- * Takes `service/shop/web`, `task/shop/web.2`, `node/n1` or `volume/shop_data`. Anything else
- * leads to the node list.
+ * Takes `service/shop/web`, `task/shop/web.2`, `node/n1`, `source/shop` or `volume/shop_data`.
+ * Anything else leads to the node list.
  */
 export function routeToObject(object: string): UiRoute {
   const rest = objectName(object);
   if (object.startsWith("service/")) return { kind: "service", service: rest };
   if (object.startsWith("node/")) return { kind: "node", name: rest };
+  if (object.startsWith("source/")) return { kind: "services", namespace: rest };
   if (object.startsWith("volume/")) return { kind: "volumes" };
   if (!object.startsWith("task/")) return { kind: "nodes" };
   return { kind: "task", service: rest.replace(/\.[^.]*$/, ""), name: objectName(rest) };

@@ -6,6 +6,7 @@ import { listAllowedChanges } from "../actions.ts";
 import { ChangeButton, Heading } from "../components/heading.tsx";
 import { Age, Icon, Placeholder } from "../components/primitives.tsx";
 import { ServiceTable } from "../components/service-table.tsx";
+import { SourceDetails, SourceList } from "../components/source-list.tsx";
 import { ListTools } from "../components/table.tsx";
 import { PendingTasks, SelectedLogsLink, TaskTable } from "../components/task-table.tsx";
 import { useDashboard } from "../context.ts";
@@ -31,6 +32,9 @@ export function ServicesScreen({ namespace }: NamespaceProps) {
         </ListTools>
       </Heading>
       <ServiceTable services={services} />
+      <div class="sources">
+        {namespace === undefined ? <SourceList /> : <SourceDetails namespace={namespace} />}
+      </div>
     </>
   );
 }

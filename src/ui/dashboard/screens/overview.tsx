@@ -12,6 +12,7 @@ import { MetricCharts, requestChart } from "../components/metric-charts.tsx";
 import { NodeTable } from "../components/node-table.tsx";
 import { CopyableCommand, Icon, Link, Section } from "../components/primitives.tsx";
 import { ServiceTable } from "../components/service-table.tsx";
+import { SourceList } from "../components/source-list.tsx";
 import { StableHeight } from "../components/stable-height.tsx";
 import { ListTools } from "../components/table.tsx";
 import { useDashboard } from "../context.ts";
@@ -32,6 +33,7 @@ export function OverviewScreen() {
         <Services />
         <div class="column">
           <Nodes />
+          <SourceList />
           <Section title="Recent events" beside={<Link to={{ kind: "events" }}>All events</Link>}>
             <StableHeight>
               <LatestEvents />
