@@ -4,6 +4,7 @@ import { discoveryBench } from "./bench/discovery.ts";
 import { edgeBench } from "./bench/edge.ts";
 import { UnableToRun } from "./bench/errors.ts";
 import { floodsBench } from "./bench/floods.ts";
+import { gitopsBench } from "./bench/gitops.ts";
 import { gossipBench } from "./bench/gossip.ts";
 import { idleBench } from "./bench/idle.ts";
 import { imagesBench } from "./bench/images.ts";
@@ -28,6 +29,7 @@ import { watchBench } from "./bench/watch.ts";
 const benches: readonly Bench[] = [
   edgeBench,
   floodsBench,
+  gitopsBench,
   gossipBench,
   idleBench,
   imagesBench,

@@ -157,12 +157,13 @@ export async function freePorts(count: number): Promise<readonly number[]> {
 /** Linux reports CPU time in these ticks (`USER_HZ`). */
 const ticksPerSecond = 100;
 
-/** Returns the CPU time that all threads of a process have used. */
-export function cpuSeconds(pid: number): number {
+/** Returns the CPU time that all threads of a process, and optionally its exited children, have used. */
+export function cpuSeconds(pid: number, { withChildren = false } = {}): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   // The process name may contain spaces and parentheses.
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
+  const ticks = fields.slice(11, withChildren ? 15 : 13);
+  return ticks.reduce((sum, each) => sum + Number(each), 0) / ticksPerSecond;
 }
 
 /** Returns the resident set size, including shared pages. */
