@@ -483,6 +483,7 @@ const mayImport = {
     "model/state",
     "compose/load",
     "compose",
+    "agent/runtime",
     "api/contract",
     "api/client",
     "api/views",

@@ -11,7 +11,6 @@ import { parseRemoteUrl } from "../../../src/features/gitops/render/remote-url.t
 import type { Remote } from "../../../src/features/gitops/render/rendered.ts";
 import { failureOf, needs, signal, startRendering } from "./render-harness.ts";
 
-t.setTimeout(300_000);
 const { server, repository, writeOutside } = await startRendering(t);
 const { https, ssh } = repository;
 const options = needs("/usr/sbin/sshd");

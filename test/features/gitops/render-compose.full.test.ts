@@ -3,7 +3,6 @@ import t from "tap";
 import type { Files } from "./git-server.ts";
 import { failureOf, needs, startRendering } from "./render-harness.ts";
 
-t.setTimeout(400_000);
 const options = needs("git");
 const project = (web: object, top: object = {}): Files => ({
   "app/compose.yaml": JSON.stringify({ services: { web: { image: "web", ...web } }, ...top }),

@@ -1,7 +1,6 @@
 import t from "tap";
 import { failureOf, needs, startRendering } from "./render-harness.ts";
 
-t.setTimeout(400_000);
 const configMap = (name: string, value = "a") =>
   `apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: ${name}\ndata:\n  key: ${value}\n`;
 const chart = (name: string, rest = "") => `apiVersion: v2\nname: ${name}\nversion: 1.0.0\n${rest}`;

@@ -3,7 +3,6 @@ import t from "tap";
 import { ageRecipients } from "../../../src/features/gitops/render/io/age-key.ts";
 import { failureOf, needs, startRendering } from "./render-harness.ts";
 
-t.setTimeout(400_000);
 const options = needs("bwrap", "sops", "kustomize", "helm");
 const { open, render, encrypt, ageKey, directory } = await startRendering(t);
 const { cluster, namespace } = ageRecipients(ageKey, "shop");

@@ -188,9 +188,10 @@ async function buildQuietly(
     });
   } catch (error) {
     if (output === "") throw error;
+    const [last, ...before] = output.slice(-1_000).trim().split("\n").slice(-8).reverse();
     throw new DeployError(
       "failed",
-      `The build of ${build.service} failed:\n${output.trimEnd().split("\n").slice(-10).join("\n").slice(-1_000)}`,
+      [`The build of ${build.service} failed: ${last}`, ...before.reverse()].join("\n"),
     );
   }
 }

@@ -84,6 +84,8 @@ async function createSshCommand(
     CheckHostIP: "no",
     GlobalKnownHostsFile: "/dev/null",
     UserKnownHostsFile: createMemoryFile(knownHosts, resources),
+    // It would take most of the CPU time of a poll. ML-KEM stays, where `ssh` has it.
+    KexAlgorithms: "'-sntrup*'",
     ConnectTimeout: "15",
     ServerAliveInterval: "15",
   });
