@@ -16,6 +16,7 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { mountsOf } from "../../model/spec/index.ts";
+import { findAutomation } from "../../model/state/automation/records.ts";
 import { isNamespaceUnused } from "../../model/state/fsm/apply-namespaces.ts";
 import {
   type ClusterState,
@@ -72,7 +73,11 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
           `Namespace "${namespace}" has no services and no quota. See: skein ns ls`,
         );
       }
-      return await remove(deps, { kind: "remove_namespace", namespace }, keys, request);
+      const result = await remove(deps, { kind: "remove_namespace", namespace }, keys, request);
+      return {
+        ...result,
+        ...(findAutomation(state, "source", namespace) && { isSourceRemoved: true }),
+      };
     },
   },
   removeService: {

@@ -250,6 +250,18 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
     },
   );
 
+  await t.test("a deploy token may sync its own source, but not change it", async (t) => {
+    writeFileSync(
+      file("token"),
+      await skein("token", "create", "--role", "deploy", "--namespace", namespace),
+    );
+    const remote = ["--host", node.address, "--token-file", file("token")];
+    await skein("source", "sync", namespace, ...remote);
+    t.ok(await service("extra"), "a request restores what was deleted");
+    t.equal((await node.skein("source", "set", namespace, "--branch", "x", ...remote)).status, 8);
+    t.equal((await node.skein("source", "suspend", "other", ...remote)).status, 8);
+  });
+
   await t.test("a suspended source applies nothing until it is resumed", async (t) => {
     await skein("source", "suspend", namespace);
     await repository.commit({ ...compose(), ...page("four") });
@@ -295,7 +307,7 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
       ...keys,
     );
     t.match(result, { status: 1, stderr: /exceeds the limit of 100 MiB/ });
-    await skein("ns", "rm", "large");
+    t.match(await node.skein("ns", "rm", "large"), { status: 0, stderr: /no longer follows/ });
     t.notMatch(await skein("source", "ls"), "large", "a source goes with its namespace");
   });
 

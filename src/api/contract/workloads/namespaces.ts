@@ -26,6 +26,8 @@ export const removalResultSchema = z.object({
   volumes: z.array(keptVolumeSchema).default([]),
   /** Nodes on which anonymous volumes remain. */
   unnamedVolumesOn: z.array(z.string()).default([]),
+  /** Set if the Git source of the namespace was removed with it. */
+  isSourceRemoved: z.literal(true).optional(),
   /** The host paths, synced folders and anonymous volumes that stay. */
   storage: z
     .array(

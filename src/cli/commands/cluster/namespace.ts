@@ -142,6 +142,7 @@ export async function emptyNamespace(
     query: toQueueQuery(flags),
     signal: session.signal,
   });
+  if (done.isSourceRemoved) session.note(`${namespace} no longer follows its Git repository.\n`);
   await waitUntilGone(session, { namespace });
   return done;
 }

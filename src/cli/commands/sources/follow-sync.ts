@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SourceView } from "../../../api/contract/workloads/sources.ts";
+import { QuorumWatch } from "../../../features/services/io/rollout/quorum-watch.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { awaitAccepted } from "../../session/await-accepted.ts";
 import { CliError } from "../../session/cli-error.ts";
@@ -44,10 +45,13 @@ export async function followSync(
   });
 }
 
-async function waitForSync({ client, signal }: Session, initial: SourceView): Promise<SourceView> {
+async function waitForSync(session: Session, initial: SourceView): Promise<SourceView> {
+  const { client, signal } = session;
+  const quorum = new QuorumWatch(session);
   const { namespace } = initial;
   let source = initial;
   while (source.phase === "syncing") {
+    await quorum.check();
     await sleep(pollMs, undefined, { signal });
     source = await client.call("getSource", { params: { namespace }, signal });
   }

@@ -12,6 +12,8 @@ import {
   withTimeout,
 } from "../../../lib/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
+import { NetworkError } from "../../../transport/errors.ts";
+import { describeRpcFailure } from "../../../transport/rpc.ts";
 import { servePullStream } from "../../../transport/rpc-stream.ts";
 import type { CallLeader, LeaderOperations } from "../leader-calls.ts";
 
@@ -57,6 +59,8 @@ export function serveLeaderCalls(
       return parseResponse(name, response);
     } catch (cause) {
       if (raft.status.get().leader !== leader) throw reason;
+      if (cause instanceof NetworkError)
+        throw new ApiError("unreachable", describeRpcFailure(cause, "The leader"), { cause });
       const code = codeOf(cause);
       throw new ApiError(isProblemCode(code) ? code : "invalid", messageOf(cause), { cause });
     }

@@ -79,7 +79,8 @@ async function checkAccess(
   const kept = settings.url === undefined ? requireSource(state.get(), namespace) : undefined;
   const secrets = { ...(kept && credentials.open(kept)), ...given };
   const isSuspended = findAutomation(state.get(), "source", namespace)?.spec.isSuspended ?? false;
-  const spec = completeSettings({ ...kept?.spec, ...settings, isSuspended }, secrets);
+  const variables = { ...kept?.spec.variables, ...settings.variables };
+  const spec = completeSettings({ ...kept?.spec, ...settings, variables, isSuspended }, secrets);
   const { ref } = resolveRef(spec, await listRefs(toRemote(spec, secrets), options));
   return {
     spec: { ...spec, ref },
