@@ -71,6 +71,10 @@ export function addNodeCommands(program: Command): void {
     async (session, [name]) => (await load.node()).resumeNode(session, String(name)),
   );
   addHookCommands(node);
+  addRebalanceCommand(program);
+}
+
+function addRebalanceCommand(program: Command): void {
   clusterWideAction(
     program
       .command("rebalance")

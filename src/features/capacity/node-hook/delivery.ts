@@ -1,5 +1,6 @@
 // Calls the hook for the open request and for released nodes, at least once each.
 
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import { type Abortable, backoffMs, messageOf } from "../../../lib/index.ts";
 import { findNodeHook, type NodeHook } from "../../../model/state/automation/added-nodes.ts";
 import type { NodeHookStatus, NodeRequest } from "../../../model/state/automation/node-hook.ts";
@@ -114,7 +115,7 @@ function toNeededMessage(context: HookContext, request: NodeRequest): HookMessag
     shortage: request.shortage,
     addresses,
     token: context.openToken(request.sealedToken),
-    expiresAt: new Date(request.expiresAtMs).toISOString(),
+    expiresAt: formatIsoTime(request.expiresAtMs),
   };
 }
 

@@ -1,4 +1,5 @@
 import type { NodeHookView } from "../../../api/contract/cluster/capacity.ts";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import type { Abortable } from "../../../lib/index.ts";
 import {
   listAddedNodes,
@@ -29,14 +30,20 @@ export async function describeHook(
     const reason = findKeepReason(input, node) ?? (await deps.inspectDisk(id, options)) ?? "";
     return { name, requestId, state: reason ? "kept" : "idle", reason };
   };
-  const toTime = (ms: number) => new Date(ms).toISOString();
   return {
     spec,
     request: request
-      ? { id: request.id, shortage: request.shortage, expiresAt: toTime(request.expiresAtMs) }
+      ? {
+          id: request.id,
+          shortage: request.shortage,
+          expiresAt: formatIsoTime(request.expiresAtMs),
+        }
       : null,
     backoff: backoff
-      ? { reason: requestFailures[backoff.cause], until: toTime(backoff.atMs + pauseMs(backoff)) }
+      ? {
+          reason: requestFailures[backoff.cause],
+          until: formatIsoTime(backoff.atMs + pauseMs(backoff)),
+        }
       : null,
     error: requestError ?? releaseError ?? null,
     nodes: [
