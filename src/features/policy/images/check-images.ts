@@ -10,7 +10,7 @@ import {
   type ReadableCell,
 } from "../../../lib/index.ts";
 import { formatSeconds } from "../../../lib/units.ts";
-import type { ServiceSpec } from "../../../model/spec/index.ts";
+import { isPinned, type ServiceSpec } from "../../../model/spec/index.ts";
 import type { ImageFinding } from "../../../model/state/automation/image-checks.ts";
 import { findAutomation } from "../../../model/state/automation/records.ts";
 import type { ClusterState } from "../../../model/state/index.ts";
@@ -87,6 +87,7 @@ function runsUndenied(
     (each) => each.outcome === "denied" && (each.id === id || each.image === image),
   );
   return (
+    isPinned(image) &&
     !isDenied &&
     services
       .values()

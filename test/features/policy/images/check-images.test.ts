@@ -78,6 +78,14 @@ t.test(
   },
 );
 
+t.test("a running image needs no verdict, unless it is a tag that can move", async (t) => {
+  const cluster = new CheckedCluster();
+  cluster.outcomeOf = () => "unavailable";
+  const specs = [service(1), service(2, { name: "api", template: template({ image: "api:1" }) })];
+  await cluster.deploy(...specs);
+  t.equal(await cluster.admit(...specs), "allowed unavailable");
+});
+
 t.test("a burst of images runs four scans at a time, and the excess is refused", async (t) => {
   const cluster = new CheckedCluster();
   cluster.scanMs = 61_000;
