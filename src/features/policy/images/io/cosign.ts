@@ -71,10 +71,10 @@ async function runCosign(
       : "other_bundles";
   } catch (error) {
     // The exit status does not tell a bundle of another signer from an outage.
-    const fromCosign = messageOf(error);
-    if (fromCosign.startsWith("no signatures found")) return "unsigned";
-    if (fromCosign.startsWith("no matching signatures")) return "untrusted";
-    if (fromCosign.startsWith("no matching attestations")) return "other_bundles";
+    const message = messageOf(error);
+    if (message.startsWith("no signatures found")) return "unsigned";
+    if (message.startsWith("no matching signatures")) return "untrusted";
+    if (message.startsWith("no matching attestations")) return "other_bundles";
     throw error;
   }
 }
