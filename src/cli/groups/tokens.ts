@@ -86,7 +86,7 @@ export function addTokenCommands(program: Command): void {
       .argument("[OBJECT...]", "web, shop/web, node/n1, secret/shop_db")
       .option("--since <TIME>", "not older than this: 30d, 14:05, or RFC 3339")
       .option("--until <TIME>", "not newer than this")
-      .option("--by <WHO>", "a token's name or id, a client's address, or local", collect)
+      .option("--by <WHO>", "a token's name or id, a client's address, source or local", collect)
       .option("--action <ACTION>", "only this action, such as up, scale or exec", collect)
       .option("--tail <N>", "only the newest N; default: 1000")
       .option("-A, --all-namespaces", "include all namespaces, ignoring SKEIN_NAMESPACE"),
