@@ -52,6 +52,7 @@ export async function followRepository(
     repository,
     firstCommit,
     skein,
+    services,
     service: (name: string) => get<ServiceView>(`/v1/services/${namespace}/${name}`),
     versions: async () => (await services()).map(({ name, version }) => `${name} ${version}`),
     drift: async () => (await source()).drift.map(({ kind, resource }) => `${kind} ${resource}`),

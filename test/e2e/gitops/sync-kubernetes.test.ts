@@ -73,7 +73,7 @@ t.test("a source syncs Kubernetes objects", { skip, timeout: 600_000 }, async (t
 
   await t.test("a kustomization is updated and healed, and runs each Job once", async (t) => {
     t.teardown(() => node.skein("down", "-n", "overlay"));
-    const { push, skein, service, versions, drift, untilRolledOut } = await followRepository(
+    const { push, skein, services, versions, drift, untilRolledOut } = await followRepository(
       node,
       server,
       "overlay",
@@ -98,7 +98,7 @@ t.test("a source syncs Kubernetes objects", { skip, timeout: 600_000 }, async (t
     t.equal(await skein("exec", "overlay/web", "sh", "-c", "echo $WORD"), "two\n");
     t.match(await skein("history", "overlay/web"), /^2 .*source@/m);
     await skein("scale", "overlay/web=2", "--detach");
-    await until("self-healing", async () => (await service("web")).desired === 1);
+    await until("self-healing", async () => (await services())[0]?.desired === 1);
     t.strictSame(await drift(), []);
   });
 });
