@@ -24,6 +24,7 @@ export const workloadKinds = [
   "DaemonSet",
   "Deployment",
   "ReplicaSet",
+  "ReplicationController",
   "StatefulSet",
 ];
 

@@ -33,7 +33,7 @@ export type WriteScope = {
   readonly signal: AbortSignal;
 };
 
-export type Written = {
+type Written = {
   readonly action: SyncChange["action"] | "none";
   readonly details: string[];
   readonly warnings: readonly string[];
