@@ -4,12 +4,12 @@ import { writeFileSync } from "node:fs";
 import https from "node:https";
 import { join } from "node:path";
 import t from "tap";
-import { DemoNode, request } from "../../../scripts/demo/cluster.ts";
+import { capture, DemoNode, request } from "../../../scripts/demo/cluster.ts";
 import type { ServiceView, StatusView, TaskView } from "../../../src/api/contract/index.ts";
 import type { SourceView } from "../../../src/api/contract/workloads/sources.ts";
 import { maxRepositoryBytes } from "../../../src/features/gitops/render/limits.ts";
 import { assert } from "../../../src/lib/index.ts";
-import { testImage as image } from "../../agent/runtime/docker-fixture.ts";
+import { docker, testImage as image } from "../../agent/runtime/docker-fixture.ts";
 import { type Files, startGitServer } from "../../features/gitops/git-server.ts";
 import { whyNoNode } from "../one-node.ts";
 import { clusterDirectory, formCluster, until } from "../process-cluster.ts";
@@ -69,6 +69,8 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
     await node.skein("down", "-n", namespace);
     await node.skein("volume", "prune", "-n", namespace, "--yes");
     await Promise.all(nodes.map((each) => each.remove()));
+    const built = await docker("images", "-q", `${namespace}-built`);
+    if (built !== "") await docker("rmi", "--force", ...new Set(built.split("\n")));
   });
   await formCluster(nodes[0], nodes.slice(1));
 
@@ -154,6 +156,13 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
       await skein("events", "--reason", "Synced"),
       await skein("audit"),
     ];
+    const scrapes = nodes.map(({ socketPath }) =>
+      capture("curl", ["-s", "--unix-socket", socketPath, "http://localhost/metrics"]),
+    );
+    t.match(
+      (await Promise.all(scrapes)).map(({ stdout }) => stdout).join(),
+      `skein_source_phase{namespace="${namespace}",phase="synced"} 1`,
+    );
     for (const output of outputs) t.match(output, first.slice(0, 7));
     t.notMatch(outputs.join(), repository.https.password);
     t.match(await skein("source", "key", namespace), /^age1\w+\n$/);

@@ -10,8 +10,7 @@ async function simulate(seed: number): Promise<void> {
   await using world = new SourceWorld(seed);
   const pick = <Item>(items: readonly Item[]) => items[randomBelow(world.random, items.length)];
   const actions = [
-    () => world.push(pick(commits)),
-    () => world.push(pick(commits)),
+    ...commits.map((commit) => () => world.push(commit)),
     () => world.changeLeader(),
     () => world.request(),
     () => world.put(),
@@ -39,10 +38,12 @@ async function simulate(seed: number): Promise<void> {
     if (world.phase === "synced")
       assert.equal(world.deployed, `${commit} ${commit}`, "the status is wrong");
   }
-  Object.assign(world, { lossRate: 0, isServerDown: false, head: "a" });
+  // The hardest case is a branch that returns to the commit which the status calls synced.
+  const head = world.source?.status?.synced?.commit ?? "a";
+  Object.assign(world, { lossRate: 0, isServerDown: false, head });
   if (world.source?.spec.isSuspended !== false) world.put();
   await world.run(90);
-  assert.deepEqual([world.phase, world.deployed], ["synced", "a a"]);
+  assert.deepEqual([world.phase, world.deployed], ["synced", `${head} ${head}`]);
   const { index } = world.state.get();
   await world.run(700);
   assert.equal(world.state.get().index, index, "an idle source wrote to the log");
