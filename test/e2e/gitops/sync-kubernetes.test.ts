@@ -39,9 +39,13 @@ t.test("a source syncs Kubernetes objects", { skip, timeout: 600_000 }, async (t
   await using server = await startGitServer();
   await using one = await OneNode.start(clusterDirectory(t), "127.0.213.11");
   const { node } = one;
+  const removeAll = async (namespace: string) => {
+    for (const { name } of await node.json<{ name: string }[]>("ls", "-n", namespace))
+      await node.skein("rm", `${namespace}/${name}`);
+  };
 
   await t.test("a chart's hook and random password outlast other commits", async (t) => {
-    t.teardown(() => node.skein("down", "-n", "chart"));
+    t.teardown(() => removeAll("chart"));
     const hook = (name: string, on: string) =>
       job(`name: "${name}", annotations: {helm.sh/hook: "${on}"}`, "{{ .Values.word }}");
     const { push, versions, drift } = await followRepository(
@@ -72,7 +76,7 @@ t.test("a source syncs Kubernetes objects", { skip, timeout: 600_000 }, async (t
   });
 
   await t.test("a kustomization is updated and healed, and runs each Job once", async (t) => {
-    t.teardown(() => node.skein("down", "-n", "overlay"));
+    t.teardown(() => removeAll("overlay"));
     const { push, skein, services, versions, drift, untilRolledOut } = await followRepository(
       node,
       server,
