@@ -179,6 +179,12 @@ const serviceSituations: readonly Situation[] = [
   },
   { pattern: /^skein (?:secret|config-file) create /, after: [steps.dropFresh] },
   { pattern: /^skein registry logout$/, before: [login.replace(" registry.example.com", "")] },
+  {
+    pattern: /^skein logs --access -f /,
+    before: ["curl -H Host:shop.localhost 10.0.0.1"],
+    isEndless: true,
+    shows: /"route"/,
+  },
   { pattern: /^skein (?:logs|events) (?:.* )?(?:-f|--follow)\b/, isEndless: true },
   { pattern: /^skein (?:--here )?top\b/, shows: /CPU|REQ|cpuMillis/ },
   { pattern: /^skein prometheus /, shows: /skein-token/ },

@@ -34,6 +34,10 @@ export function specForRelease(spec: ServiceSpec, release: LegacyRelease): Servi
   return {
     ...spec,
     ...(spec.volumes && { volumes: Object.fromEntries(volumes) }),
+    ingress: spec.ingress.map((rule) => {
+      const { logsAccess, ...options } = rule.options ?? {};
+      return logsAccess ? { ...rule, options } : rule;
+    }),
     balance: balance && { ...balance, locality: undefined },
     template: { ...template, pod, volumeSources: undefined },
   };

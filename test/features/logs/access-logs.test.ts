@@ -5,6 +5,7 @@ import {
   type AccessLogOptions,
   readAccessLogs,
 } from "../../../src/features/logs/access-log-reader.ts";
+import { specForRelease } from "../../../src/features/services/legacy-views.ts";
 import { Cell, nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
@@ -130,4 +131,9 @@ t.test("access_log is refused while a node runs release 0.2", async (t) => {
   };
   t.match(check(true), /^`access_log` requires a newer version/);
   t.equal(check(false), undefined);
+});
+
+t.test("a client of release 0.2 gets the service without access_log", async (t) => {
+  const spec = web("x-ingress: [{host: a.test, port: 80, access_log: true, compress: true}]");
+  t.strictSame(specForRelease(spec, "0.2").ingress[0]?.options, { compresses: true });
 });

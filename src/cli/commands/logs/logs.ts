@@ -6,6 +6,7 @@ import { parseSinceFlag } from "../../output/parse-time.ts";
 import { findInteractiveProject } from "../../project/project-services.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { exitCode } from "../../session/exit-code.ts";
+import { rethrowAsOldDaemon } from "../../session/old-daemon.ts";
 import type { Session } from "../../session/session.ts";
 import { readAccessLogs } from "./access-logs.ts";
 import {
@@ -70,7 +71,10 @@ export async function logs(
   } as const;
   const reading = { ...session, signal: AbortSignal.any([signal, finished.signal]) };
   try {
-    if (options.access) await printJson(session, readAccessLogs(reading, texts, query), follow);
+    if (options.access)
+      await printJson(session, readAccessLogs(reading, texts, query), follow).catch(
+        rethrowAsOldDaemon,
+      );
     else await printTaskLogs(reading, texts, query, options);
   } catch (error) {
     if (!signal.aborted) throw error;
