@@ -27,8 +27,9 @@ type Subject = {
   readonly state: ClusterState;
   readonly policy: Policy;
   readonly spec: ServiceSpec;
+  readonly isDryRun?: boolean;
 };
-type Options = Abortable & { readonly waitMs: number; readonly isDryRun?: boolean };
+type Options = Abortable & { readonly waitMs: number };
 type Problem = Pick<PolicyViolation, "rule" | "cause" | "remedy"> & Partial<PolicyViolation>;
 
 /** How long a listing of all violations waits for pulls and scans. */
@@ -53,7 +54,7 @@ export async function checkService(
   const problems: Problem[] = [];
   // A dry run builds nothing, so it cannot tell whether the image will pass.
   const ifUnbuilt = (image: string) =>
-    options.isDryRun && mayBeUnbuilt(image, spec) ? { mode: "warn" as const } : {};
+    subject.isDryRun && mayBeUnbuilt(image, spec) ? { mode: "warn" as const } : {};
   for (const image of requiresNonRoot ? imagesDecidingUser(spec) : []) {
     try {
       imageUsers.set(image, await readUser(deps, image, spec, options));

@@ -21,14 +21,14 @@ const maxListed = 20;
 const isEnforced = ({ mode }: PolicyViolation) => mode === "enforce";
 
 export function createReviewer(deps: ReviewDeps): PolicyReviewer {
-  return async (before, command, options) => {
+  return async (before, command, { isDryRun, isPublic, signal }) => {
     const { state } = apply(before, before.index + 1, command);
     const changed = new Set(findChangedSpecs(before, command, state));
     const subjects = [...new Set([...changed, ...findReconfiguredSpecs(before, command)])].flatMap(
       (spec) =>
         policiesFor(state, spec.namespace)
           .filter((policy) => changed.has(spec) || policy.spec.scanner?.readsSpec)
-          .map((policy) => ({ state, policy, spec })),
+          .map((policy) => ({ state, policy, spec, isDryRun })),
     );
     const bindings =
       command.kind === "put_object" && !command.spec ? checkBindings(before, state) : [];
@@ -36,9 +36,10 @@ export function createReviewer(deps: ReviewDeps): PolicyReviewer {
     // Nothing is pulled or scanned for a change that is refused anyway.
     if (known.some(isEnforced)) return toVerdict(deps, known);
     const checks = subjects.map((each) =>
-      checkService(deps, each, { ...options, waitMs: waitMsByMode[each.policy.spec.mode] }),
+      checkService(deps, each, { signal, waitMs: waitMsByMode[each.policy.spec.mode] }),
     );
-    return toVerdict(deps, [...bindings, ...(await Promise.all(checks)).flat()]);
+    const violations = [...bindings, ...(await Promise.all(checks)).flat()];
+    return toVerdict(deps, isPublic ? violations.map(redact) : violations);
   };
 }
 
@@ -93,14 +94,18 @@ function formatViolation({ policy, mode, object, cause, remedy }: PolicyViolatio
   return `The policy ${policy} ${verb} ${object.kind} ${object.namespace}/${object.name}: ${cause}. ${remedy}`;
 }
 
-/** Viewers read events, so these quote neither a scanner nor a registry. */
-function toEvent(violation: PolicyViolation): EventDraft {
-  const { rule, isUndecided, object } = violation;
+/** What viewers read quotes neither a scanner nor a registry. */
+function redact(violation: PolicyViolation): PolicyViolation {
+  const { rule, isUndecided } = violation;
   const mayQuote = isUndecided || rule === "scanner" || rule === "signature";
   const cause = mayQuote ? `an image has not passed the ${rule} check` : violation.cause;
+  return { ...violation, cause };
+}
+
+function toEvent(violation: PolicyViolation): EventDraft {
   return {
     reason: isEnforced(violation) ? "PolicyRefused" : "PolicyWarned",
-    object,
-    message: formatViolation({ ...violation, cause }),
+    object: violation.object,
+    message: formatViolation(redact(violation)),
   };
 }

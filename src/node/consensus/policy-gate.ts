@@ -2,11 +2,13 @@
 
 import { type Abortable, Cell, whenCell } from "../../lib/index.ts";
 import { automationsOf } from "../../model/state/automation/records.ts";
+import { toServiceCommand } from "../../model/state/fsm/apply-objects.ts";
 import {
   type ClusterState,
   type Command,
   clusterVersionOf,
   type Outcome,
+  serviceKeyOf,
   storageMinVersion,
 } from "../../model/state/index.ts";
 
@@ -17,10 +19,15 @@ export type PolicyVerdict = {
   readonly record?: () => void;
 };
 
+type ReviewOptions = Abortable & {
+  /** Viewers will read the refusal, as that of a queued change. */
+  readonly isPublic?: boolean;
+};
+
 export type PolicyReviewer = (
   state: ClusterState,
   command: Command,
-  options: Abortable & { readonly isDryRun: boolean },
+  options: ReviewOptions & { readonly isDryRun: boolean },
 ) => Promise<PolicyVerdict>;
 
 type Options = {
@@ -47,7 +54,7 @@ export class PolicyGate {
   async admit(
     command: Command,
     propose: () => Promise<Outcome>,
-    { signal }: Abortable,
+    { signal, isPublic = false }: ReviewOptions,
   ): Promise<Outcome> {
     const { state, barrier } = this.#options;
     if (!isReviewed(command) || clusterVersionOf(state.get()) < storageMinVersion)
@@ -59,18 +66,20 @@ export class PolicyGate {
       if (automationsOf(reviewed, "policy").length === 0) return await propose();
       const { refusal, warnings, record } = await this.#review(reviewed, command, {
         signal,
+        isPublic,
         isDryRun: false,
       });
       // A scan can take minutes.
       await barrier({ signal });
-      if (policyGenerations(reviewed) !== policyGenerations(state.get())) continue;
+      if (reviewedVersions(reviewed, command) !== reviewedVersions(state.get(), command)) continue;
       const outcome = refusal ?? (await propose());
       if (refusal || outcome.kind === "accepted") record?.();
       return outcome.kind === "accepted" && warnings.length > 0
         ? { ...outcome, warnings }
         : outcome;
     }
-    const message = "The admission policies kept changing during the review. Try again.";
+    const message =
+      "The services or their admission policies kept changing during the review. Try again.";
     return { kind: "rejected", code: "conflict", message };
   }
 
@@ -102,8 +111,13 @@ function isReviewed(command: Command): boolean {
   );
 }
 
-function policyGenerations(state: ClusterState): string {
-  return automationsOf(state, "policy")
-    .map(({ generation }) => generation)
-    .join();
+/** A service's revision decides what counts as unchanged, and what a rollback returns to. */
+function reviewedVersions(state: ClusterState, command: Command): string {
+  const put = toServiceCommand(command);
+  const keys = put.kind === "put_services" ? put.specs.map(serviceKeyOf) : [];
+  if (command.kind === "roll_back_service") keys.push(command.service);
+  return [
+    ...automationsOf(state, "policy").map(({ generation }) => generation),
+    ...keys.map((key) => state.services.get(key)?.revision),
+  ].join();
 }

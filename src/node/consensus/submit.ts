@@ -45,6 +45,7 @@ export function createSubmit(
         authority,
         asker: actor,
       });
-    return await (policyGate?.admit(command, propose, submitOptions) ?? propose());
+    const review = { ...submitOptions, isPublic: isReplay };
+    return await (policyGate?.admit(command, propose, review) ?? propose());
   };
 }

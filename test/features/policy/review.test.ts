@@ -166,3 +166,46 @@ t.test(
       t.match(await node.verdict(put({ ...spec, labels: { v: "/etc" } })), /^policy_denied/);
   },
 );
+
+t.test("allowing local images allows the dry run of a build", async (t) => {
+  const node = createNode();
+  node.commit(setPolicy({ registries: ["local"] }));
+  // As a Git source and `up --dry-run` submit it.
+  for (const unbuilt of [{ image: "web:1-unbuilt", pullPolicy: "build" }, { image: "shop-web" }])
+    t.equal((await node.policyGate.preview(put(web(unbuilt)), { signal })).refusal, undefined);
+  t.match(await node.verdict(put(web({ image: "shop-web" }))), /^policy_denied/, "would be pulled");
+});
+
+t.test("a tag that is never pulled does not come from the registry in its name", async (t) => {
+  const node = createNode();
+  node.commit(setPolicy({ registries: ["ghcr.io/acme"] }));
+  const deploy = (image: string) => node.verdict(put(web({ image, pullPolicy: "never" })));
+  t.match(await deploy("ghcr.io/acme/web:1"), /^policy_denied/);
+  t.equal(await deploy(`ghcr.io/acme/web:1${digest}`), "");
+});
+
+t.test("a service that changes during a scan is reviewed again", async (t) => {
+  const rollback = { kind: "roll_back_service", service, nowMs: 1 } as const;
+  for (const command of [rollback, put(privileged, { ...web(), name: "api" })]) {
+    const repairs = [put(web({ command: ["repaired"] }))];
+    const node = createNode({
+      checkImages: async () => {
+        node.unapplied.push(...repairs.splice(0));
+        return [];
+      },
+    });
+    node.commit(put(web()), put(privileged), setPolicy({ deniesPrivileged: true, scanner }));
+    t.match(await node.verdict(command), /^policy_denied/, command.kind);
+  }
+});
+
+t.test(
+  "the refusal of a queued change, which viewers read, omits a scanner's output",
+  async (t) => {
+    const node = createNode({ checkImages: scannerDown });
+    node.commit(setPolicy({ scanner }));
+    const refusal = await node.verdict(put(web()), { queuedAtMs: 0 });
+    t.match(refusal, /^policy_unavailable: .*scanner check/);
+    t.notMatch(refusal, /its output/);
+  },
+);

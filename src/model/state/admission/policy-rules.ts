@@ -9,8 +9,11 @@ import {
 } from "../../spec/images/image-pattern.ts";
 import { isPinTag } from "../../spec/images/image-reference.ts";
 import {
+  builtImageName,
   containerImages,
   containersOf,
+  isPinned,
+  neverPulls,
   parseImageFingerprint,
   type ServiceSpec,
   type TaskTemplate,
@@ -34,6 +37,7 @@ type Subject = {
   readonly spec: ServiceSpec;
   /** The `USER` of images. One that is missing here is not judged. */
   readonly imageUsers?: ReadonlyMap<string, string>;
+  readonly isDryRun?: boolean;
 };
 
 /** `problem` continues a sentence that begins with the container. */
@@ -44,10 +48,11 @@ type Rule = (
 ) => Iterable<{ readonly problem: string; readonly remedy: string }>;
 
 const rules = {
-  *registries({ registries }, container) {
+  *registries({ registries }, container, subject) {
     if (registries === undefined) return;
     for (const image of containerImages(container)) {
-      const isLocal = isLocalImage(image);
+      const isLocal =
+        isLocalImage(image) || (image === container.image && usesLocalTag(container, subject));
       const allows = (pattern: string) =>
         isLocal ? pattern === localImagesPattern : matchesImagePattern(image, pattern);
       if (registries.some(allows)) continue;
@@ -128,6 +133,17 @@ function describeUser(user: string): string {
   return /^(?:0*|root)(?::|$)/.test(user)
     ? "root"
     : `the user ${JSON.stringify(user.slice(0, 64))}, which may be root`;
+}
+
+/** A tag that is never pulled names whatever a node has. A dry run has yet to pin its builds. */
+function usesLocalTag({ image, pullPolicy }: TaskTemplate, { spec, isDryRun }: Subject): boolean {
+  if (neverPulls(pullPolicy)) return !isPinned(image);
+  return (
+    isDryRun === true &&
+    containersOf(spec.template).some(
+      ({ name }) => image === builtImageName(spec.namespace, name || spec.name),
+    )
+  );
 }
 
 /** A build can have any name. Image ids, templates and host programs name no registry either. */
