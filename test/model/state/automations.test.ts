@@ -1,0 +1,89 @@
+import t from "tap";
+import type { AutomationContent } from "../../../src/model/state/automation/automation.ts";
+import { findAutomation } from "../../../src/model/state/automation/records.ts";
+import { applyAuthorized } from "../../../src/model/state/fsm/apply.ts";
+import { checkVersionGates } from "../../../src/model/state/fsm/cluster-version.ts";
+import { type Command, noObservations } from "../../../src/model/state/index.ts";
+import { describeOutcome, stateAfter } from "./states.ts";
+
+const policy = { kind: "policy", name: "base", spec: { mode: "warn", namespace: "shop" } } as const;
+const status = { scannedAtMs: 1, passed: [], findings: [] };
+const credentials = { key: "key", box: "box" };
+const raise = { kind: "raise_rules", rules: 7 } as const;
+const remove = { kind: "remove_automation", record: policy } as const;
+
+function put(record: AutomationContent = policy, expectedVersion?: number): Command {
+  return { kind: "put_automation", record, expectedVersion };
+}
+
+/** The first command is at index 3. */
+const after = (...commands: Command[]) => stateAfter(raise, ...commands);
+
+t.test("a record is written only if it has the expected version", async (t) => {
+  t.equal(describeOutcome(after(), put(policy, 0)), "accepted");
+  t.equal(describeOutcome(after(put()), put(policy, 3)), "accepted");
+  t.match(describeOutcome(after(put()), put(policy, 0)), /^stale/, "it exists");
+  for (const since of [[put({ ...policy, status })], [remove], [remove, put()]])
+    t.match(describeOutcome(after(put(), ...since), put(policy, 3)), /^stale/);
+});
+
+t.test("only the spec and credentials start a generation, and absent parts stay", async (t) => {
+  const full = { ...policy, status, credentials };
+  for (const [change, generation] of [
+    [{}, 3],
+    [{ status: { ...status, scannedAtMs: 2 } }, 3],
+    [{ credentials: { ...credentials } }, 3],
+    [{ credentials: { ...credentials, box: "other" } }, 4],
+    [{ spec: { mode: "enforce" } }, 4],
+  ] as const) {
+    const state = after(put(full), put({ ...policy, ...change }));
+    const expected = { ...full, ...change, generation, version: 4 };
+    t.strictSame(findAutomation(state, "policy", "base"), expected);
+  }
+});
+
+t.test("removing the last record leaves nothing in the state", async (t) => {
+  const state = after(put(), remove);
+  t.notOk("automations" in state);
+  t.match(describeOutcome(state, remove), /^not_found: The policy base/);
+});
+
+t.test("a kind has at most 500 records, which can still be changed", async (t) => {
+  const state = after(...Array.from({ length: 500 }, (_, i) => put({ ...policy, name: `p${i}` })));
+  t.match(describeOutcome(state, put()), /^conflict: .*limit is 500/);
+  t.equal(describeOutcome(state, put({ ...policy, name: "p499", status })), "accepted");
+  t.equal(describeOutcome(state, put({ kind: "ageKey", name: "cluster", spec: {} })), "accepted");
+});
+
+t.test("the commands need cluster version 7", async (t) => {
+  const at = (rules: number) => ({
+    state: stateAfter({ ...raise, rules }),
+    observations: noObservations,
+  });
+  for (const command of [put(), remove]) {
+    t.match(checkVersionGates(command, at(6)), /requires a newer version/);
+    t.equal(checkVersionGates(command, at(7)), undefined);
+  }
+});
+
+t.test("only an admin's token can write or remove a record", async (t) => {
+  for (const [grant, expected] of [
+    [{ role: "admin" }, "accepted"],
+    [{ role: "deploy" }, "forbidden"],
+    [{ role: "deploy", namespaces: ["shop"] }, "forbidden"],
+    [{ role: "viewer" }, "forbidden"],
+  ] as const) {
+    const token = {
+      id: "a1",
+      secretHash: "0".repeat(64),
+      createdAtMs: 0,
+      expiresAtMs: 9,
+      ...grant,
+    };
+    const state = after(put(), { kind: "put_token", token });
+    for (const command of [put(), remove]) {
+      const { outcome } = applyAuthorized({ tokenId: "a1", nowMs: 1 }, state, 5, command);
+      t.equal(outcome.kind === "rejected" ? outcome.code : outcome.kind, expected, grant.role);
+    }
+  }
+});
