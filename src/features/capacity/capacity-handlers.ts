@@ -53,19 +53,27 @@ export const capacityHandlers: Handlers<"capacity", Deps> = {
       const { author, from, signal } = caller;
       await deps.raft.barrier(caller);
       const { request, draining, released = [] } = requireHook(deps).status ?? {};
+      const origin = { author, from, signal };
+      if (draining) {
+        const byHook = { nowMs: deps.clock.now() };
+        // Rejected only if the drain is no longer the hook's.
+        await submit(
+          {
+            kind: "set_eligibility",
+            nodeId: nodeId(draining.nodeId),
+            eligibility: "active",
+            byHook,
+          },
+          origin,
+        );
+      }
       const index = await commit(
         submit,
         { kind: "remove_automation", record: nodeHookName },
         caller,
       );
-      // These are rejected only if the token or the node is gone already.
-      const origin = { author, from, signal };
+      // Rejected only if the token is gone already.
       if (request) await submit({ kind: "revoke_token", tokenId: request.id }, origin);
-      if (draining)
-        await submit(
-          { kind: "set_eligibility", nodeId: nodeId(draining.nodeId), eligibility: "active" },
-          origin,
-        );
       const abandoned = released.map(({ requestId }) => requestId);
       if (request && !request.hasJoined) abandoned.push(request.id);
       return { index, nodes: listAddedNodes(state.get()).map(({ name }) => name), abandoned };

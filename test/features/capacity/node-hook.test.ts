@@ -2,7 +2,8 @@ import { ok } from "node:assert";
 import t from "tap";
 import { nodeId, randomBelow, seededRandom } from "../../../src/lib/index.ts";
 import type { ServiceSpec } from "../../../src/model/spec/index.ts";
-import { clusterNode, template } from "../../builders.ts";
+import { schedulabilityCommands } from "../../../src/model/state/scheduling/schedulability.ts";
+import { clusterNode, serviceSpec, template } from "../../builders.ts";
 import { freshSeed, perTier } from "../../tier.ts";
 import { HookWorld, large } from "./world.ts";
 
@@ -23,6 +24,19 @@ async function withSpareNode(): Promise<HookWorld> {
   ok(world.cluster.perNode()["x1"]);
   world.deploy(0, { name: "batch" });
   return world;
+}
+
+function joinByHand({ cluster }: HookWorld): void {
+  const token = {
+    id: "own",
+    role: "node",
+    secretHash: "",
+    createdAtMs: 0,
+    expiresAtMs: 1,
+  } as const;
+  cluster.submit({ kind: "put_token", token });
+  cluster.submit({ kind: "admit_node", node: clusterNode("x1"), tokenId: token.id, nowMs: 0 });
+  cluster.setMember("x1", "alive");
 }
 
 function writeVolumeOnSpare({ cluster }: HookWorld): void {
@@ -182,6 +196,87 @@ for (const [name, arrange] of Object.entries(keepers)) {
     t.equal(late.cluster.state.nodes.get(x1)?.eligibility, "active");
   });
 }
+
+for (const moment of ["before set_eligibility", "after set_eligibility", "before evacuation"]) {
+  t.test(`an operator's drain ${moment} is neither undone nor ends in a removal`, async (t) => {
+    for (const hasData of [false, true]) {
+      await using world = await withSpareNode();
+      world.intercept = (step) => {
+        const node = world.cluster.state.nodes.get(x1);
+        if (step !== moment || !node) return;
+        for (const command of schedulabilityCommands(node, "drain")) world.cluster.submit(command);
+        if (hasData) world.unrecordedData.add("x1");
+      };
+      await world.run(90);
+      t.strictSame([world.cluster.state.nodes.get(x1)?.eligibility, world.status], ["drain", {}]);
+    }
+  });
+}
+
+t.test("a job that is placed just before the drain keeps running", async (t) => {
+  await using world = await withSpareNode();
+  const mode = { kind: "replicated-job", completions: 1, parallelism: 1, retries: 1 } as const;
+  world.intercept = (step) => {
+    if (step !== "before set_eligibility") return;
+    world.cluster.put({ name: "job", mode, placement: on("x1") });
+    world.cluster.plan();
+  };
+  await world.run(60);
+  const jobs = [...world.cluster.state.tasks.values()].filter(({ run }) => run !== undefined);
+  t.strictSame(
+    [jobs.map(({ desired }) => desired), world.events],
+    [["running"], ["NodeRequested"]],
+  );
+});
+
+t.test("a host that has joined with another token is not reported as expired", async (t) => {
+  await using world = new HookWorld();
+  world.bootMs = Infinity;
+  world.deploy(4);
+  await world.run(30);
+  joinByHand(world);
+  await world.run(150);
+  t.strictSame([eventsOf(world), world.status.request], [["node-needed"], undefined]);
+});
+
+t.test("a released host that joins again is no longer reported as idle", async (t) => {
+  await using world = await withSpareNode();
+  world.intercept = (step) => ok(step !== "before node-idle");
+  await world.run(70);
+  t.equal(world.status.released?.length, 1);
+  joinByHand(world);
+  world.intercept = () => undefined;
+  await world.run(100);
+  t.strictSame([eventsOf(world), world.status], [["node-needed"], { released: [] }]);
+});
+
+t.test("a slow hook creates no host after its request has expired", async (t) => {
+  await using world = new HookWorld({ joinTimeoutMs: 10_000 });
+  world.createMs = 30_000;
+  world.deploy(4);
+  await world.run(60);
+  t.strictSame(eventsOf(world), ["request-expired"]);
+});
+
+t.test("a restored cluster calls the hook only once its backups are resumed", async (t) => {
+  await using world = new HookWorld();
+  const from = { cluster: "old", id: "0a1b2c3d", untilMs: 1 };
+  const spec = { repository: "/mnt", secret: "key", cron: "@daily", timezone: "UTC", keepMs: 1 };
+  world.cluster.submit({ kind: "update_cluster_backup", change: { kind: "restore", from, spec } });
+  world.deploy(4);
+  await world.run(30);
+  t.equal(world.booted, 0);
+  world.cluster.submit({ kind: "update_cluster_backup", change: { kind: "resume" } });
+  await world.run(30);
+  t.equal(world.booted, 1);
+});
+
+t.test("a node stays if its task must stop before the next one starts", async (t) => {
+  await using world = await withSpareNode();
+  world.deploy(1, { update: { ...serviceSpec().update, order: "stop-first" } });
+  await world.run(60);
+  t.strictSame(world.events, ["NodeRequested"]);
+});
 
 t.test("data that is committed just before the removal keeps the node", async (t) => {
   await using world = await withSpareNode();

@@ -32,6 +32,8 @@ export class HookWorld implements AsyncDisposable {
   leader = nodeId("n1");
   booted = 0;
   bootMs = 20_000;
+  /** How long the hook runs before it creates a host. */
+  createMs = 0;
   /** Called before and after each effect of the leader. It may throw, or change the world. */
   intercept: (step: string) => void = () => undefined;
   readonly #clock = new VirtualClock(this.cluster.now);
@@ -140,7 +142,11 @@ export class HookWorld implements AsyncDisposable {
         return { id, sealedToken: { key: "", box: id } };
       },
       openToken: ({ box }) => `the-secret-join-token-of-${box}`,
-      callHook: (_, message) => perform(message.event, () => this.#receive(message)),
+      callHook: async (_, message, options) => {
+        if (message.event === "node-needed" && this.createMs > 0)
+          await this.#clock.sleep(this.createMs, options);
+        await perform(message.event, () => this.#receive(message));
+      },
       inspectDisk: (node) =>
         perform("inspection", () => (this.unrecordedData.has(node) ? "it holds data" : undefined)),
       evacuate: (node) => perform("evacuation", () => void this.#evacuated.add(node)),

@@ -20,13 +20,21 @@ const [web, db, job, scaled] = [
   serviceKey(namespace, "job"),
   serviceKey(namespace, "scaled"),
 ];
-const [first, second] = [nodeId("spare1"), nodeId("spare2")];
+const [first, second, idle] = [nodeId("spare1"), nodeId("spare2"), nodeId("spare3")];
 const nowMs = 1_000_000;
 const volume = "all_data";
 const value = { kind: "secret", name: "all_key" } as const;
 const staging = { kind: "Namespace", namespace: "", name: "all-staging" };
 const writer = task({ id: taskId("writer"), service: db, nodeId: first });
 const outdated = task({ id: taskId("outdated"), service: web, revision: 2, nodeId: second });
+const moved = task({
+  ...outdated,
+  id: taskId("moved"),
+  nodeId: first,
+  replaces: outdated.id,
+  isMove: true,
+});
+const resources = { cpuMillis: 1_000, memoryBytes: 0 };
 
 /** One service of each kind that the commands need. */
 export function specsIn(namespace: string): readonly ServiceSpec[] {
@@ -99,6 +107,29 @@ const script: Script = {
       },
       expectedVersion: 0,
     },
+    {
+      record: {
+        kind: "nodeHook",
+        name: "cluster",
+        spec: {
+          hook: { command: ["hook"] },
+          maxNodes: 1,
+          addAfterMs: 1_000,
+          removeAfterMs: 1_000,
+          joinTimeoutMs: 1_000,
+        },
+        status: {
+          request: {
+            // The nodes that join with this token get a `requestId`.
+            id: "all",
+            sealedToken: { key: "a2V5", box: "Ym94" },
+            shortage: { ...resources, tasks: 1, largest: resources, services: [web] },
+            expiresAtMs: 2 ** 50,
+            isDelivered: true,
+          },
+        },
+      },
+    },
   ],
   remove_automation: () => [{ record: { kind: "ageKey", name: "cluster" } }],
   name_cluster: () => [{ name: "staging" }],
@@ -113,7 +144,8 @@ const script: Script = {
       },
     },
   ],
-  admit_node: () => [first, second].map((id) => ({ node: clusterNode(id), tokenId: "all", nowMs })),
+  admit_node: () =>
+    [first, second, idle].map((id) => ({ node: clusterNode(id), tokenId: "all", nowMs })),
   revoke_token: () => [{ tokenId: "all" }],
   label_node: () => [{ nodeId: first, labels: { disk: "ssd" } }],
   set_quota: () => [{ namespace, quota: { tasks: 20 } }],
@@ -223,6 +255,7 @@ const script: Script = {
   ],
   update_tasks: () => [
     { basedOn: {}, create: [writer, outdated], stop: [], forget: [], rollouts: [] },
+    { basedOn: {}, create: [moved], stop: [], forget: [], rollouts: [] },
   ],
   steer_service: () => [{ service: web, action: "restart", nowMs }],
   steer_rollout: () => [
@@ -305,8 +338,11 @@ const script: Script = {
   forget_volume: () => [{ volume, nodeId: second }],
   remove_value: () => [{ value }],
   remove_namespace: () => [{ namespace }],
-  set_eligibility: () => [{ nodeId: first, eligibility: "drain" }],
-  remove_node: () => [{ nodeId: first }],
+  set_eligibility: () => [
+    { nodeId: first, eligibility: "drain" },
+    { nodeId: idle, eligibility: "drain", byHook: { nowMs } },
+  ],
+  remove_node: () => [{ nodeId: first }, { nodeId: idle, onlyIfUnused: true, releasesHost: true }],
   recover: () => [{ lost: [second] }],
 };
 

@@ -8,6 +8,8 @@ const time = z.string();
 
 const nodeHookViewSchema = z.object({
   spec: z.object(nodeHookSchemas.spec.shape),
+  /** The cluster was restored, and its backups have not been resumed. */
+  isPaused: z.boolean(),
   /** The node that the cluster is waiting for. */
   request: z.object({ id: z.string(), shortage: shortageSchema, expiresAt: time }).nullable(),
   /** Set after a request that brought no capacity. */

@@ -83,13 +83,21 @@ export async function showNodeHook(session: Session): Promise<void> {
   show(session, await session.client.call("getNodeHook", { signal: session.signal }), formatHook);
 }
 
-function formatHook({ spec, request, backoff, error, nodes }: NodeHookView): string {
+function formatHook({ spec, isPaused, request, backoff, error, nodes }: NodeHookView): string {
   const { hook } = spec;
   const rows: DetailRows = [
     [
       "hook",
       "url" in hook ? hook.url : hook.command.map((word) => shellQuoteIfNeeded(word)).join(" "),
     ],
+    ...(isPaused
+      ? [
+          [
+            "paused",
+            "since the restore. Resume it with the backups: skein backup --resume",
+          ] as const,
+        ]
+      : []),
     ["added nodes", `${nodes.length} of at most ${spec.maxNodes}`],
     ["add after", durationLiteral(spec.addAfterMs)],
     ["remove after", durationLiteral(spec.removeAfterMs)],

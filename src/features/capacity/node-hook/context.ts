@@ -79,7 +79,8 @@ export function startHookController(
     watch: [selectChanges(state, (now) => [findNodeHook(now), now.nodes])],
     reconcile: async (options) => {
       const hook = findNodeHook(state.get());
-      if (hook) await reconcile(hook, options);
+      // The rehearsal of a restore must not boot hosts at the original cluster's expense.
+      if (hook && !state.get().clusterBackup?.isPaused) await reconcile(hook, options);
     },
     resyncMs: 2_000,
     retryMaxMs: 60_000,

@@ -3,7 +3,7 @@ import { startDelivery } from "./delivery.ts";
 import { startScaleIn } from "./scale-in.ts";
 import { startScaleOut } from "./scale-out.ts";
 
-/** Runs on the leader. They coordinate only by compare-and-set on the hook's status. */
+/** Runs on the leader. They coordinate only through the hook's status. */
 export function startHookControllers(context: HookContext): AsyncDisposable {
   const running = new AsyncDisposableStack();
   for (const start of [startDelivery, startScaleOut, startScaleIn]) running.use(start(context));

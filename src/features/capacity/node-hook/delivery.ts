@@ -1,7 +1,7 @@
 // Calls the hook for the open request and for released nodes, at least once each.
 
-import { formatIsoTime } from "../../../lib/format-time.ts";
-import { type Abortable, backoffMs, messageOf } from "../../../lib/index.ts";
+import { formatIsoTime, parseIsoTime } from "../../../lib/format-time.ts";
+import { type Abortable, backoffMs, deadline, messageOf } from "../../../lib/index.ts";
 import { findNodeHook, type NodeHook } from "../../../model/state/automation/added-nodes.ts";
 import type { NodeHookStatus, NodeRequest } from "../../../model/state/automation/node-hook.ts";
 import { memberStatus } from "../../../model/state/index.ts";
@@ -13,6 +13,7 @@ import {
   updateStatus,
 } from "./context.ts";
 
+export const callTimeoutMs = 300_000;
 const retryBackoff = { initialMs: 10_000, maxMs: 600_000 };
 /** The previous leader's call may have booted a host, which gets this long to join. */
 const inheritedGraceMs = 30_000;
@@ -71,8 +72,13 @@ export async function tryHook(
   message: HookMessage,
   options: Abortable,
 ): Promise<string | undefined> {
+  // A call that outlasted its request could create a host after `request-expired`.
+  const leftMs =
+    "expiresAt" in message ? parseIsoTime(message.expiresAt) - context.clock.now() : Infinity;
+  const timeoutMs = Math.max(0, Math.min(leftMs, callTimeoutMs));
+  using limit = deadline(context.clock, { ...options, timeoutMs });
   try {
-    await context.callHook(hook, message, options);
+    await context.callHook(hook, message, { signal: limit.signal });
     return undefined;
   } catch (error) {
     options.signal.throwIfAborted();

@@ -32,6 +32,7 @@ export async function describeHook(
   };
   return {
     spec,
+    isPaused: input.state.clusterBackup?.isPaused === true,
     request: request
       ? {
           id: request.id,

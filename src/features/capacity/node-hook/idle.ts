@@ -31,7 +31,6 @@ export function findResumeReason(
   node: ClusterNode,
   explanations: Explanations,
 ): string | undefined {
-  if (node.eligibility !== "drain") return "it accepts tasks again";
   const blocker = findRemovalBlocker(input, node);
   if (blocker !== undefined) return blocker;
   const waiting = new Set(
@@ -88,6 +87,9 @@ function findStayingTask(input: PlanningInput, node: ClusterNode): string | unde
   const replicas = tasks.filter(({ service }) => !isGlobal(input, service));
   for (const task of replicas) {
     const service = state.services.get(task.service);
+    // A drain ignores the update order, and would run both tasks at once.
+    if (service?.spec.update.order === "stop-first")
+      return `${task.service} stops a task before it starts the next`;
     const blocker = service && findDisruptionBlocker(view, service, task);
     if (blocker) return `${task.service} ${blocker}`;
   }

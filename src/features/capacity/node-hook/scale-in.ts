@@ -2,7 +2,11 @@
 
 import { type Abortable, deadline, elapsedMs, type NodeId, nodeId } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
-import { listAddedNodes, type NodeHook } from "../../../model/state/automation/added-nodes.ts";
+import {
+  findNodeHook,
+  listAddedNodes,
+  type NodeHook,
+} from "../../../model/state/automation/added-nodes.ts";
 import type { ClusterNode } from "../../../model/state/index.ts";
 import { type EventDraft, nodeObject } from "../../events/index.ts";
 import {
@@ -53,12 +57,7 @@ class IdleNodeRemover {
       return await updateStatus(context, hook, { draining: undefined }, options);
     const reason = await this.#advanceDrain(node, draining.sinceMs, options);
     if (reason === undefined) return;
-    await submitOrThrow(
-      context,
-      { kind: "set_eligibility", nodeId: node.id, eligibility: "active" },
-      options,
-    );
-    await updateStatus(context, hook, { draining: undefined }, options);
+    await this.#setEligibility(node.id, "active", options);
     this.#record("NodeKept", node, `${node.name} is not removed: ${reason}.`);
   }
 
@@ -81,7 +80,6 @@ class IdleNodeRemover {
     return idle.find((node) => nowMs - sinceMs(node) >= spec.removeAfterMs);
   }
 
-  /** After a crash between the two commits, the next leader finds the node active and gives up. */
   async #beginDrain(hook: NodeHook, { id }: ClusterNode, options: Abortable): Promise<void> {
     const context = this.#context;
     this.#idleSinceMs.delete(id);
@@ -89,17 +87,23 @@ class IdleNodeRemover {
     const input = readIdleInput(context);
     const node = input.state.nodes.get(id);
     if (node === undefined || findKeepReason(input, node) !== undefined) return;
-    await updateStatus(context, hook, { draining: { nodeId: id, sinceMs: input.now } }, options);
+    if (findNodeHook(input.state)?.version !== hook.version) return;
+    await this.#setEligibility(id, "drain", options);
     this.#record(
       "NodeIdle",
       node,
       `${node.name} has not been needed for ${formatDuration(hook.spec.removeAfterMs)}.`,
     );
-    await submitOrThrow(
-      context,
-      { kind: "set_eligibility", nodeId: id, eligibility: "drain" },
-      options,
-    );
+  }
+
+  async #setEligibility(
+    id: NodeId,
+    eligibility: ClusterNode["eligibility"],
+    options: Abortable,
+  ): Promise<void> {
+    const byHook = { nowMs: this.#context.clock.now() };
+    const command = { kind: "set_eligibility", nodeId: id, eligibility, byHook } as const;
+    await submitOrThrow(this.#context, command, options);
   }
 
   /** Returns why the node must stay after all, if it must. */

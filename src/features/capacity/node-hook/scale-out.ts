@@ -88,17 +88,14 @@ async function followRequest(
   const input = readIdleInput(context);
   const { state, now } = input;
   const node = listAddedNodes(state).find(({ requestId }) => requestId === request.id);
-  const token = state.tokens.get(request.id);
-  if (!request.hasJoined && (node || token?.usesLeft === 0))
-    return await updateStatus(context, hook, { request: { ...request, hasJoined: true } }, options);
-  if (token) {
+  if (state.tokens.has(request.id)) {
     // Only a revocation in the log rules out a late join, whatever the nodes' clocks say.
     if (node || now >= request.expiresAtMs)
       await submitOrThrow(context, { kind: "revoke_token", tokenId: request.id }, options);
     return;
   }
   if (node === undefined) {
-    await failRequest(context, hook, "not_joined", options);
+    await failRequest(context, hook, request.hasJoined ? "not_identified" : "not_joined", options);
     if (!request.hasJoined)
       await tryHook(context, hook, { event: "request-expired", requestId: request.id }, options);
     return;

@@ -13,6 +13,7 @@ export const nodeHookName = { kind: "nodeHook", name: "cluster" } as const;
 
 export const requestFailures = {
   not_joined: "no host joined in time",
+  not_identified: "no member has used its token, but its host may have joined and is not deleted",
   not_used: "the new node took none of the waiting tasks",
 } as const;
 

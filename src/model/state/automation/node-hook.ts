@@ -26,7 +26,7 @@ const requestSchema = z.object({
   expiresAtMs: z.number(),
   /** The hook has succeeded, and is not called again. */
   isDelivered: z.boolean(),
-  /** Its token was used, so the host may hold data even if it is no longer a member. */
+  /** Some node has joined meanwhile, with any token, so the host may hold data. */
   hasJoined: z.boolean().optional(),
 });
 
@@ -56,7 +56,7 @@ export const nodeHookSchemas = {
     backoff: z
       .object({
         failures: z.int(),
-        cause: z.enum(["not_joined", "not_used"]),
+        cause: z.enum(["not_joined", "not_identified", "not_used"]),
         atMs: z.number(),
         /** Setting the hook again ends the backoff. */
         generation: z.int(),

@@ -3,7 +3,7 @@
 import type { NodeId } from "../../../lib/index.ts";
 import { editMap, withEntry } from "../../../lib/persistent-map.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
-import { findNodeHook, findRecordedData, nodeHookName } from "../automation/added-nodes.ts";
+import { findNodeHook } from "../automation/added-nodes.ts";
 import {
   type ClusterNode,
   type ClusterState,
@@ -17,7 +17,7 @@ import {
 import { tasksOnNode } from "../task-indexes.ts";
 import { removeLegacyLocations } from "../volumes/legacy-locations.ts";
 import { withoutStorageOn } from "../volumes/storage-changes.ts";
-import { putAutomation } from "./apply-automations.ts";
+import { recordEligibility, recordJoin, recordRelease } from "./apply-added-nodes.ts";
 import { recordPlainHosts } from "./apply-https.ts";
 import { countInterruptions } from "./apply-jobs.ts";
 import { clusterVersionOf, httpsMinVersion } from "./cluster-version.ts";
@@ -84,7 +84,12 @@ export function admitNode(state: ClusterState, command: CommandOf<"admit_node">)
   const tokens = isRepeated ? state.tokens : withEntry(state.tokens, token.id, consumeUse(token));
   const removedNodes = new Set(state.removedNodes);
   removedNodes.delete(node.id);
-  return accepted({ ...state, nodes, tokens, removedNodes });
+  return accepted({
+    ...(isRepeated ? state : recordJoin(state, node)),
+    nodes,
+    tokens,
+    removedNodes,
+  });
 }
 
 /**
@@ -136,8 +141,10 @@ export function setEligibility(
   const node = state.nodes.get(command.nodeId);
   if (node === undefined)
     return rejected(state, "not_found", `Node ${command.nodeId} not found. See: skein node ls`);
+  const recorded = recordEligibility(state, node, command);
+  if (recorded.outcome.kind === "rejected") return recorded;
   const changed = { ...node, eligibility: command.eligibility };
-  return accepted({ ...state, nodes: withEntry(state.nodes, node.id, changed) });
+  return accepted({ ...recorded.state, nodes: withEntry(state.nodes, node.id, changed) });
 }
 
 export function cordonNode(
@@ -186,22 +193,9 @@ export function removeNode(state: ClusterState, command: CommandOf<"remove_node"
       `Cannot remove node ${node.name}: it has been assigned tasks. Try again.`,
     );
   }
-  return command.releasesHost ? releaseNode(state, node) : accepted(withoutNodes(state, [nodeId]));
-}
-
-/** One entry removes the node and queues its `node-idle`, so neither happens without the other. */
-function releaseNode(state: ClusterState, node: ClusterNode): ApplyResult {
-  const { id, name, address, requestId } = node;
-  const hook = findNodeHook(state);
-  const { draining, released = [], ...rest } = hook?.status ?? {};
-  const isDrained = draining?.nodeId === id && node.eligibility === "drain" && !node.isCordoned;
-  if (!hook || !requestId || !isDrained || findRecordedData(state, id) !== undefined)
-    return rejected(state, "stale", `Node ${name} is no longer idle.`);
-  const status = { ...rest, released: [...released, { requestId, node: { id, name, address } }] };
-  return putAutomation(withoutNodes(state, [id]), {
-    kind: "put_automation",
-    record: { ...nodeHookName, spec: hook.spec, status },
-  });
+  const recorded = command.releasesHost ? recordRelease(state, node) : accepted(state);
+  if (recorded.outcome.kind === "rejected") return recorded;
+  return accepted(withoutNodes(recorded.state, [nodeId]));
 }
 
 export function recover(state: ClusterState, { lost }: CommandOf<"recover">): ApplyResult {

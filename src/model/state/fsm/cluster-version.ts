@@ -219,7 +219,9 @@ const versionGates: readonly {
   {
     rules: storageMinVersion,
     name: "Removing an idle node",
-    appliesTo: (command) => command.kind === "remove_node" && command.releasesHost === true,
+    appliesTo: (command) =>
+      (command.kind === "remove_node" && command.releasesHost === true) ||
+      (command.kind === "set_eligibility" && command.byHook !== undefined),
   },
   {
     rules: objectsMinVersion,

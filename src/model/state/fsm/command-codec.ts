@@ -134,6 +134,7 @@ const commandSchema = z.discriminatedUnion("kind", [
     kind: z.literal("set_eligibility"),
     nodeId: nodeIdSchema,
     eligibility: z.enum(["active", "drain"]),
+    byHook: z.object({ nowMs: z.number() }).optional(),
   }),
   z.object({
     kind: z.literal("remove_node"),

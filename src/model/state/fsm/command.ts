@@ -61,6 +61,8 @@ export type Command =
       readonly kind: "set_eligibility";
       readonly nodeId: NodeId;
       readonly eligibility: "active" | "drain";
+      /** Begins or ends the node hook's drain of an idle node. */
+      readonly byHook?: { readonly nowMs: number };
     }
   | {
       readonly kind: "remove_node";

@@ -3,13 +3,14 @@ import type { Command } from "../fsm/command.ts";
 
 /** The commands that drain or cordon a node, or that end both. Empty if it is already so. */
 export function schedulabilityCommands(
-  { id: nodeId, eligibility, isCordoned }: ClusterNode,
+  { id: nodeId, eligibility, isCordoned, requestId }: ClusterNode,
   wanted: ClusterNode["eligibility"] | "cordon",
 ): readonly Command[] {
   if (wanted === "cordon")
     return isCordoned ? [] : [{ kind: "cordon_node", nodeId, isCordoned: true }];
   const commands: Command[] = [];
-  if (wanted !== eligibility)
+  // The drain of an added node may be the hook's, which the command takes over.
+  if (wanted !== eligibility || (wanted === "drain" && requestId !== undefined))
     commands.push({ kind: "set_eligibility", nodeId, eligibility: wanted });
   if (wanted === "active" && isCordoned)
     commands.push({ kind: "cordon_node", nodeId, isCordoned: false });

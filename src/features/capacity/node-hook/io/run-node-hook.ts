@@ -8,14 +8,13 @@ import { issueToken } from "../../../../node/pki/issue-token.ts";
 import type { AutomationCredentials } from "../../../secrets/io/automation-credentials.ts";
 import type { HookContext } from "../context.ts";
 import { startHookControllers } from "../controllers.ts";
+import { callTimeoutMs } from "../delivery.ts";
 
 type Deps = NodeContext &
   Pick<HookContext, "explanations" | "voters" | "recordEvent" | "inspectDisk"> & {
     readonly automationCredentials: AutomationCredentials;
     readonly evacuateImages: HookContext["evacuate"];
   };
-
-const callTimeoutMs = 300_000;
 
 export function runNodeHook(deps: Deps): AsyncDisposable {
   const { state, raft, clock, automationCredentials: vault } = deps;
