@@ -5,4 +5,5 @@
 export { type ActiveAlert, type AlertReason, alertReasons } from "./alert.ts";
 export type { AlertInputs } from "./context.ts";
 export { type AlertEvaluation, AlertEvaluator } from "./evaluator.ts";
+export { notificationSubject } from "./notification-alerts.ts";
 export type { TaskObservation } from "./task-observer.ts";

@@ -1,5 +1,6 @@
 // Detects receivers and a heartbeat URL that do not accept what is sent to them.
 
+import type { AutomationName } from "../../model/state/automation/automation.ts";
 import { automationsOf } from "../../model/state/automation/records.ts";
 import { commandAction } from "./actions.ts";
 import { type AlertCandidate, clusterSubject } from "./alert.ts";
@@ -15,7 +16,7 @@ export function detectNotificationAlerts({ state }: AlertContext): readonly Aler
     const { sinceMs, error } = status.failure;
     const what = kind === "receiver" ? `Notifications to ${name} fail` : "The heartbeat fails";
     return {
-      ...clusterSubject("notification_failed", `${kind}/${name}`),
+      ...notificationSubject({ kind, name }),
       severity: "warning",
       tasks: 0,
       sinceMs,
@@ -25,4 +26,8 @@ export function detectNotificationAlerts({ state }: AlertContext): readonly Aler
       actions: [commandAction("Receivers", "skein notify ls")],
     };
   });
+}
+
+export function notificationSubject({ kind, name }: AutomationName) {
+  return clusterSubject("notification_failed", `${kind}/${name}`);
 }

@@ -5,6 +5,7 @@ import { automationsOf } from "../../model/state/automation/records.ts";
 import { AlertTracker } from "./alert-tracker.ts";
 import type { NotifierDeps } from "./deps.ts";
 import { matchesFilters, recordChanges } from "./outbox.ts";
+import { failureAlertId } from "./public-alert.ts";
 import { writeStatus } from "./write-status.ts";
 
 /** The changes of one pass are sent together. */
@@ -31,7 +32,10 @@ export function startAlertLoop(deps: NotifierDeps): Controller {
       };
       const { firing, ended } = tracker.update(cluster, open, clock.monotonic());
       for (const { name, spec } of receivers) {
-        const changes = { firing: firing.filter((alert) => matchesFilters(spec, alert)), ended };
+        // Reports of its own failure would keep a rate-limited receiver failing forever.
+        const ownId = failureAlertId(name);
+        const wanted = firing.filter((alert) => alert.id !== ownId && matchesFilters(spec, alert));
+        const changes = { firing: wanted, ended };
         await writeStatus(
           deps,
           name,

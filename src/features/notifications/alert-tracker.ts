@@ -1,5 +1,6 @@
 // Decides when an alert has lasted long enough to be sent, and when it has ended.
 
+import { findPrimaryFault, protectedVolumeViews } from "../../api/views/protected-volumes.ts";
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { runsPerNode } from "../../model/spec/index.ts";
@@ -89,9 +90,10 @@ function hasEnded({ reason }: PublicAlert, times: { clearMs: number; ageMs: numb
 /** Whether the reports that would show the problem are present. Without them, no alert is raised. */
 function isObserved(
   { object, reason }: PublicAlert,
-  { state, observations }: Cluster,
+  cluster: Cluster,
   { taskObservations, unplaced }: AlertEvaluation,
 ): boolean {
+  const { state, observations } = cluster;
   const isReporting = (id: NodeId) =>
     !state.nodes.has(id) ||
     (memberStatus(observations, id) === "alive" && observations.reports.has(id));
@@ -101,6 +103,8 @@ function isObserved(
   if (object.startsWith("volume/")) {
     const group = groupOfVolume(state, name);
     if (group === undefined) return true;
+    if (findPrimaryFault(cluster, group)) return false;
+    if (reason === "volume_degraded" && lacksCopies(cluster, name)) return false;
     return [group.primary, ...(standbyReasons.has(reason) ? group.standbys : [])].every(
       isReporting,
     );
@@ -116,5 +120,12 @@ function isObserved(
   return (runsPerNode(spec.mode) && reachable.length > 0 ? reachable : tasks).every(
     ({ isReachable, status }) =>
       isReachable && status && (status.phase === "completed" || isServing(status)),
+  );
+}
+
+/** No alert is raised while a new standby gets its first copy, but the volume is still at risk. */
+function lacksCopies(cluster: Cluster, volume: string): boolean {
+  return protectedVolumeViews(cluster).some(
+    ({ name, copiesInSync, desiredCopies }) => name === volume && copiesInSync < desiredCopies,
   );
 }

@@ -9,8 +9,8 @@ import {
 } from "../../lib/index.ts";
 import type { DeliveryFailure } from "../../model/state/automation/receiver.ts";
 import { findAutomation } from "../../model/state/automation/records.ts";
-import type { NotifierDeps, Receiver } from "./deps.ts";
-import { type Notice, toNotification } from "./format.ts";
+import { MessageRefusedError, type NotifierDeps, type Receiver } from "./deps.ts";
+import { type Notice, sortByUrgency, toNotification } from "./format.ts";
 import { acknowledge, dueNotices } from "./outbox.ts";
 import type { OutageCell } from "./quorum-loop.ts";
 import { writeStatus } from "./write-status.ts";
@@ -26,6 +26,8 @@ export function startDeliveryLoop(
   const { state, isLeader, raft, clock } = deps;
   const find = () => findAutomation(state.get(), "receiver", name);
   let nextAttemptMs = 0;
+  /** Halved by each refusal, or a message above the receiver's size limit would block all others. */
+  let maxNotices: number | undefined;
 
   function send(receiver: Receiver, notices: readonly Notice[], options: Abortable) {
     nextAttemptMs = clock.monotonic() + minIntervalMs;
@@ -42,8 +44,11 @@ export function startDeliveryLoop(
   }
 
   async function sendOutbox(receiver: Receiver, options: Abortable): Promise<void> {
-    const notices = dueNotices(receiver.status?.outbox ?? []);
-    if (notices.length === 0) return;
+    const notices = sortByUrgency(dueNotices(receiver.status?.outbox ?? [])).slice(0, maxNotices);
+    if (notices.length === 0) {
+      maxNotices = undefined;
+      return;
+    }
     // A deposed leader must not repeat an alert that its successor has resolved.
     await raft.barrier(options);
     if (!isLeader.get() || find() !== receiver) return;
@@ -51,6 +56,7 @@ export function startDeliveryLoop(
       await send(receiver, notices, options);
     } catch (error) {
       options.signal.throwIfAborted();
+      if (error instanceof MessageRefusedError) maxNotices = Math.ceil(notices.length / 2);
       await writeStatus(
         deps,
         name,

@@ -26,8 +26,12 @@ const maxTitleLength = 200;
 export function toNotification(state: ClusterState, notices: readonly Notice[]): Notification {
   return {
     cluster: state.name ?? `skein-${state.clusterId.slice(0, 8)}`,
-    notices: levels.flatMap((level) => notices.filter((each) => levelOf(each) === level)),
+    notices: sortByUrgency(notices),
   };
+}
+
+export function sortByUrgency(notices: readonly Notice[]): readonly Notice[] {
+  return levels.flatMap((level) => notices.filter((each) => levelOf(each) === level));
 }
 
 export function formatWebhook(format: "json" | "slack" | "ntfy", notification: Notification) {

@@ -11,7 +11,9 @@ import { createClusterAlert } from "./public-alert.ts";
 type Outbox = readonly OutboxEntry[];
 
 /** The size at which an outbox takes no more. Warnings leave room for what is broken. */
-const maxEntries = { warning: 100, broken: 200 };
+const maxEntries = { commonWarning: 100, warning: 150, broken: 200 };
+/** A warning is common once the outbox has this many entries with its reason. */
+const commonCount = 10;
 
 export type AlertChanges = {
   /** Worst first. */
@@ -33,7 +35,7 @@ export function recordChanges(outbox: Outbox, { firing, ended }: AlertChanges): 
   const entries = new Map(outbox.map((entry) => [entry.id, entry]));
   const firingIds = new Set<string>();
   for (const alert of firing) {
-    const fits = entries.has(alert.id) || entries.size < maxEntries[alert.severity];
+    const fits = entries.has(alert.id) || hasRoom(entries, alert);
     const next = fits ? alert : toOverflowAlert(alert);
     const known = entries.get(next.id);
     const isWorse = next.severity === "broken" && known?.severity === "warning";
@@ -47,6 +49,16 @@ export function recordChanges(outbox: Outbox, { firing, ended }: AlertChanges): 
     // The two times may come from different clocks.
     return { ...entry, endedMs: Math.max(endedMs, entry.sinceMs) };
   });
+}
+
+/** Lasting warnings of one reason, such as policy violations, must not keep out a failed backup. */
+function hasRoom(
+  entries: ReadonlyMap<string, OutboxEntry>,
+  { severity, reason }: PublicAlert,
+): boolean {
+  if (entries.size >= maxEntries[severity]) return false;
+  if (severity === "broken" || entries.size < maxEntries.commonWarning) return true;
+  return [...entries.values()].filter((each) => each.reason === reason).length < commonCount;
 }
 
 function toOverflowAlert({ severity, sinceMs }: PublicAlert): PublicAlert {

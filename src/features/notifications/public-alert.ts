@@ -3,7 +3,12 @@
 import { escapeControls } from "../../lib/escape-controls.ts";
 import { hashText } from "../../lib/text-hash.ts";
 import type { PublicAlert } from "../../model/state/automation/receiver.ts";
-import { type ActiveAlert, type AlertReason, alertReasons } from "../alerts/index.ts";
+import {
+  type ActiveAlert,
+  type AlertReason,
+  alertReasons,
+  notificationSubject,
+} from "../alerts/index.ts";
 
 /** A failing service moves between these, as when its crash loop pauses its rollout. */
 export const taskFailureReasons: ReadonlySet<string> = new Set<AlertReason>([
@@ -51,8 +56,7 @@ export function toPublicAlert(alert: ActiveAlert): PublicAlert {
   const text =
     isTaskFailure || reasonsWithPublicCause.has(reason) ? alert.cause : alertReasons[reason];
   return {
-    // Some ids contain words of a message.
-    id: hashText(key, 16),
+    id: toPublicId(key),
     severity,
     reason,
     object: isLeaders ? "cluster" : alert.object,
@@ -67,5 +71,15 @@ export function createClusterAlert(
   reason: "no_quorum" | "too_many_alerts" | "test",
   fields: Pick<PublicAlert, "severity" | "sinceMs" | "summary">,
 ): PublicAlert {
-  return { id: hashText(reason, 16), reason, object: "cluster", namespace: null, ...fields };
+  return { id: toPublicId(reason), reason, object: "cluster", namespace: null, ...fields };
+}
+
+/** The id of the alert that a receiver fails. */
+export function failureAlertId(name: string): string {
+  return toPublicId(notificationSubject({ kind: "receiver", name }).id);
+}
+
+/** Hashed, because some ids contain words of a message. */
+function toPublicId(key: string): string {
+  return hashText(key, 16);
 }

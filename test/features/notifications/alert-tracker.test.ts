@@ -10,6 +10,9 @@ import type { OutboxEntry } from "../../../src/model/state/automation/receiver.t
 import type { TaskStatus } from "../../../src/model/state/index.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "../alerts/alert-harness.ts";
+import { OperatedCluster } from "../replication/operator.ts";
+import { n1, n2 } from "../replication/planner/planned-cluster.ts";
+import { publicAlert } from "./alerts.ts";
 
 class Scenario {
   readonly world = new FakeCluster(["n1", "n2", "n3"]);
@@ -89,4 +92,27 @@ t.test("neither a task's output nor the cause of an unlisted reason is sent", as
     );
     t.notMatch(JSON.stringify([scenario.outbox, unlisted]), "hunter2");
   }
+});
+
+function resolvesVolumeAlert({ facts }: OperatedCluster, reason: string): boolean {
+  const tracker = new AlertTracker();
+  const open = [publicAlert("data", { reason, object: "volume/data" })];
+  return [0, 50_000].some((ms) =>
+    tracker.update({ ...facts, nowMs: 200_000 + ms }, open, ms).ended.has("data"),
+  );
+}
+
+t.test("a degraded volume is not resolved during a standby's first copy", async (t) => {
+  const cluster = new OperatedCluster().protect();
+  t.ok(resolvesVolumeAlert(cluster, "volume_degraded"));
+  cluster.change({ kind: "set_in_sync", before: [n2], nodes: [] });
+  cluster.reportPool(n2, { newest: undefined });
+  t.notOk(resolvesVolumeAlert(cluster, "volume_degraded"));
+});
+
+t.test("removing a volume's primary resolves none of its alerts", async (t) => {
+  const cluster = new OperatedCluster().protect();
+  t.ok(resolvesVolumeAlert(cluster, "failover_unavailable"));
+  cluster.commit({ kind: "remove_node", nodeId: n1 });
+  t.notOk(resolvesVolumeAlert(cluster, "failover_unavailable"));
 });

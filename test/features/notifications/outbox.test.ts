@@ -55,3 +55,10 @@ t.test("filters select by severity and namespace", async (t) => {
   t.strictSame(select({ severity: "broken" }), [true, false, true, true]);
   t.strictSame(select({ namespaces: ["shop"] }), [true, true, false, false]);
 });
+
+t.test("a flood of one warning leaves room for other warnings", async (t) => {
+  const flood = Array.from({ length: 500 }, (_, i) => ({ ...warning, id: `w${i}` }));
+  const backup = { ...warning, reason: "backup_failed" };
+  t.strictSame(dueNotices(fire(deliver(fire([], ...flood)), ...flood, backup)), [backup]);
+  t.equal(fire([], ...flood.map((each) => ({ ...each, reason: each.id }))).length, 151);
+});

@@ -4,12 +4,15 @@ import { type Abortable, type Clock, deadline } from "../../../lib/index.ts";
 import { sendHttpRequest } from "../../../lib/io/http-request.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
+import { MessageRefusedError } from "../deps.ts";
 import { formatWebhook, type Notification } from "../format.ts";
 
 type Options = Abortable & { readonly clock: Clock };
 type Credentials = Readonly<Record<string, string | undefined>>;
 
 const timeoutMs = 15_000;
+/** Servers use any of these for a message that is too long. */
+const refusalStatuses = new Set([400, 413, 422]);
 
 export async function sendNotification(
   spec: ReceiverSpec,
@@ -39,5 +42,7 @@ function startDeadline({ clock, signal }: Options) {
 }
 
 function checkStatus({ status }: { readonly status: number }): void {
-  if (status < 200 || status > 299) throw new Error(`it responded with status ${status}`);
+  if (status >= 200 && status <= 299) return;
+  const message = `it responded with status ${status}`;
+  throw refusalStatuses.has(status) ? new MessageRefusedError(message) : new Error(message);
 }
