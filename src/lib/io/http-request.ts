@@ -1,6 +1,6 @@
 // Sends one request to a URL that a user has configured.
 
-import type { IncomingMessage } from "node:http";
+import type { Agent, IncomingMessage } from "node:http";
 import type { Abortable } from "../async.ts";
 import { codeOf } from "../errors.ts";
 import { readTextBounded } from "./bounded-stream.ts";
@@ -11,20 +11,22 @@ type Request = Abortable & {
   readonly body?: string;
   /** PEM. Replaces the default certificate authorities. */
   readonly ca?: string | undefined;
+  /** By default, the connection is not reused. */
+  readonly agent?: Agent;
 };
 
 /**
  * Follows no redirect. Errors name nothing of the URL, which may be a credential. Unlike `fetch`, it
  * takes a user and password in the URL, and keeps no second HTTP client in memory.
  */
-export async function sendHttpRequest(url: string, { headers, body, ca, signal }: Request) {
+export async function sendHttpRequest(url: string, { headers, body, ca, agent, signal }: Request) {
   const { request } = await (/^https:/i.test(url) ? import("node:https") : import("node:http"));
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const options = {
         method: body === undefined ? "GET" : "POST",
         headers: { "user-agent": "skein", ...headers },
-        agent: false,
+        agent: agent ?? false,
         ca,
         signal,
       };

@@ -3,7 +3,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { x25519 } from "@noble/curves/ed25519.js";
 import { bech32 } from "@scure/base";
-import { type Abortable } from "../../../../lib/index.ts";
+import type { Abortable } from "../../../../lib/index.ts";
 import { findAutomation } from "../../../../model/state/automation/records.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import type { AutomationCredentials } from "../../../secrets/io/automation-credentials.ts";

@@ -1,13 +1,16 @@
 // Lists refs over HTTPS with one request of Git's protocol version 2; see gitprotocol-v2(5).
 
+import { Agent } from "node:https";
 import { withTimeout } from "../../../../lib/async.ts";
-import { type Abortable } from "../../../../lib/index.ts";
+import type { Abortable } from "../../../../lib/index.ts";
 import { sendHttpRequest } from "../../../../lib/io/http-request.ts";
 import { systemClock } from "../../../../lib/io/system.ts";
 import type { Remote, RemoteRefs } from "../rendered.ts";
 import { encodeBasicCredential } from "./git-environment.ts";
 
 const timeoutMs = 5_000;
+/** The repositories of one server share connections, since a handshake costs more than a poll. */
+const agent = new Agent({ keepAlive: true, timeout: timeoutMs });
 const encodeLine = (text: string) => `${(text.length + 5).toString(16).padStart(4, "0")}${text}\n`;
 const parameters = [
   "peel",
@@ -37,7 +40,7 @@ export async function requestRefs(
   };
   const url = `${remote.url.replace(/\/$/, "")}/git-upload-pack`;
   const response = await withTimeout(systemClock, { ...options, timeoutMs }, (signal) =>
-    sendHttpRequest(url, { headers, body, ca: remote.caCertificate, signal }),
+    sendHttpRequest(url, { headers, body, ca: remote.caCertificate, agent, signal }),
   ).catch(() => undefined);
   if (response?.status !== 200 || !response.text.endsWith("\n0000")) return undefined;
   const commits = new Map<string, string>();

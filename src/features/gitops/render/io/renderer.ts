@@ -2,7 +2,7 @@
 
 import { createHmac } from "node:crypto";
 import type { MessagePort } from "node:worker_threads";
-import { type DeployContext } from "../../../../api/client/deploy-context.ts";
+import type { DeployContext } from "../../../../api/client/deploy-context.ts";
 import type { BlobRef } from "../../../../lib/blob-ref.ts";
 import { type Abortable, assert, messageOf } from "../../../../lib/index.ts";
 import {

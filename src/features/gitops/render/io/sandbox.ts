@@ -1,6 +1,6 @@
 // Runs Helm, Kustomize and SOPS under bubblewrap.
 
-import { type Abortable } from "../../../../lib/index.ts";
+import type { Abortable } from "../../../../lib/index.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import { maxMemoryBytes, maxOutputBytes } from "../limits.ts";
 import { RenderError } from "../rendered.ts";
