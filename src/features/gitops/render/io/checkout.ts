@@ -38,7 +38,7 @@ export class Checkout {
     if (this.#entries.size < entries.length)
       throw new RenderError(
         "render_failed",
-        "The commit has two files of one name. Check it with: git fsck",
+        "The commit has two files of one name. Rename one of them.",
       );
     this.#children = Map.groupBy(entries, ({ path }) => dirname(path));
     this.#links = new Map(
