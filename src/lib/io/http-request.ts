@@ -13,13 +13,18 @@ type Request = Abortable & {
   readonly ca?: string | undefined;
   /** By default, the connection is not reused. */
   readonly agent?: Agent;
+  /** Closes the connection after the response head, and returns no text. */
+  readonly discardsResponse?: boolean;
 };
 
 /**
  * Follows no redirect. Errors name nothing of the URL, which may be a credential. Unlike `fetch`, it
  * takes a user and password in the URL, and keeps no second HTTP client in memory.
  */
-export async function sendHttpRequest(url: string, { headers, body, ca, agent, signal }: Request) {
+export async function sendHttpRequest(
+  url: string,
+  { headers, body, ca, agent, discardsResponse, signal }: Request,
+) {
   const { request } = await (/^https:/i.test(url) ? import("node:https") : import("node:http"));
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -32,7 +37,8 @@ export async function sendHttpRequest(url: string, { headers, body, ca, agent, s
       };
       request(url, options, resolve).on("error", reject).end(body);
     });
-    const text = await readTextBounded(response);
+    if (discardsResponse) response.destroy();
+    const text = discardsResponse ? "" : await readTextBounded(response);
     return { status: response.statusCode ?? 0, headers: response.headers, text };
   } catch (error) {
     signal.throwIfAborted();

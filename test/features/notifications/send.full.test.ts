@@ -1,6 +1,8 @@
 import { once } from "node:events";
+import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import t from "tap";
+import { MessageRefusedError } from "../../../src/features/notifications/deps.ts";
 import { sendNotification } from "../../../src/features/notifications/io/send.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { publicAlert } from "./alerts.ts";
@@ -70,4 +72,17 @@ t.test("a webhook gets its token, and its response is not quoted", async (t) => 
   });
   failingPaths.add("/topic");
   await t.rejects(send(), /^it responded with status 503$/);
+});
+
+t.test("a webhook's status decides, even if its response never ends", async (t) => {
+  await using server = createHttpServer((request, response) => {
+    response.writeHead(Number(request.url?.slice(1))).write(Buffer.alloc(2 ** 21));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const { port } = server.address() as AddressInfo;
+  const spec = { format: "json", severity: "warning" } as const;
+  const send = (status: number) =>
+    sendNotification(spec, { url: `http://127.0.0.1:${port}/${status}` }, notification, options);
+  await t.resolves(send(200));
+  t.type(await send(413).catch((error: unknown) => error), MessageRefusedError);
 });

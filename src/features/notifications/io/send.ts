@@ -28,12 +28,12 @@ export async function sendNotification(
   }
   const request = formatWebhook(spec.format, notification);
   const headers = { ...request.headers, ...(token && { authorization: `Bearer ${token}` }) };
-  checkStatus(await sendHttpRequest(url, { ...request, headers, ca: spec.caCertificate, signal }));
+  await callUrl(url, { ...request, headers, ca: spec.caCertificate, signal });
 }
 
 export async function sendHeartbeat({ url = "" }: Credentials, options: Options): Promise<void> {
   using limit = startDeadline(options);
-  checkStatus(await sendHttpRequest(url, { signal: limit.signal }));
+  await callUrl(url, { signal: limit.signal });
 }
 
 function startDeadline({ clock, signal }: Options) {
@@ -41,7 +41,9 @@ function startDeadline({ clock, signal }: Options) {
   return deadline(clock, { timeoutMs, signal, reason });
 }
 
-function checkStatus({ status }: { readonly status: number }): void {
+/** The status alone decides, or a long or broken response would repeat an accepted message. */
+async function callUrl(url: string, request: Parameters<typeof sendHttpRequest>[1]): Promise<void> {
+  const { status } = await sendHttpRequest(url, { ...request, discardsResponse: true });
   if (status >= 200 && status <= 299) return;
   const message = `it responded with status ${status}`;
   throw refusalStatuses.has(status) ? new MessageRefusedError(message) : new Error(message);
