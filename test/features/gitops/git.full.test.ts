@@ -43,6 +43,15 @@ for (const [name, remote] of Object.entries({ https, ssh })) {
   });
 }
 
+t.test("keys and passwords may be saved with a BOM and CRLF", options, async (t) => {
+  const save = (text: string) => `\ufeff${text.replaceAll("\n", "\r\n")}`;
+  for (const remote of [
+    { ...ssh, sshKey: save(ssh.sshKey), knownHosts: save(ssh.knownHosts) },
+    { ...https, password: save(https.password), caCertificate: save(https.caCertificate) },
+  ])
+    t.equal(await failureOf(listRefs(remote, { signal })), "no error");
+});
+
 t.test("a wrong credential, host key or certificate is named as the cause", options, async (t) => {
   const read = (name: string) => readFileSync(join(server.root, name), "utf8");
   const cases: [Remote, RegExp][] = [

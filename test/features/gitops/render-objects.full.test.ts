@@ -1,5 +1,7 @@
+import { execFileSync } from "node:child_process";
 import t from "tap";
-import { failureOf, needs, startRendering } from "./render-harness.ts";
+import { runSandboxed } from "../../../src/features/gitops/render/io/sandbox.ts";
+import { failureOf, needs, signal, startRendering } from "./render-harness.ts";
 
 const configMap = (name: string, value = "a") =>
   `apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: ${name}\ndata:\n  key: ${value}\n`;
@@ -124,5 +126,44 @@ t.test(
         ),
         message,
       );
+  },
+);
+
+t.test("a manifest that is not UTF-8 is neither garbled nor skipped", needs("git"), async (t) => {
+  const { render } = await startRendering(t);
+  const files = { "app/a.yaml": Buffer.from(configMap("a", "café"), "latin1") };
+  t.match(await failureOf(render(files)), /^render_failed: app\/a.yaml is not UTF-8/);
+});
+
+t.test("a program that is killed is no fault of the commit", needs("bwrap"), async (t) => {
+  const run = (script: string) =>
+    failureOf(runSandboxed(["sh", "-c", script], { subject: "app", files: new Map(), signal }));
+  t.match(await run("kill -KILL $$"), /^unavailable: app: sh was killed/);
+  t.match(await run("exit 1"), /^render_failed/);
+});
+
+t.test(
+  "other files count only if a packaged chart reads files",
+  needs("bwrap", "helm"),
+  async (t) => {
+    const { render } = await startRendering(t);
+    const library = (body: string) => ({
+      "Chart.yaml": chart("common"),
+      templates: { "_a.tpl": `{{ define "value" }}{{ ${body} }}{{ end }}` },
+    });
+    const cwd = t.testdir({
+      random: library("randAlpha 9"),
+      reading: library('.Files.Get "staging.yaml"'),
+    });
+    for (const name of ["random", "reading"]) {
+      const before = await render({
+        "app/Chart.yaml": chart("app"),
+        "app/charts/common-1.0.0.tgz": execFileSync("tar", ["cz", name], { cwd }),
+        "app/templates/a.yaml": configMap("a", '{{ include "value" . }}'),
+        "app/staging.yaml": "a",
+      });
+      const after = await render({ "app/staging.yaml": "b" });
+      t.equal(after.digests[0] === before.digests[0], name === "random", name);
+    }
   },
 );

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import t from "tap";
 import { ageRecipients } from "../../../src/features/gitops/render/io/age-key.ts";
 import { failureOf, needs, startRendering } from "./render-harness.ts";
+import { SyncedCluster } from "./sync/synced-cluster.ts";
 
 const options = needs("bwrap", "sops", "kustomize", "helm");
 const { open, render, encrypt, ageKey, directory } = await startRendering(t);
@@ -88,4 +89,29 @@ t.test("Helm reads encrypted values, and its errors do not quote them", options,
       '{{ fail (print "got " (trunc 9 .Values.password) " " (b64enc .Values.password)) }}',
   };
   t.match(await failureOf(render(files, { files: ["secrets.yaml"] })), "got [redacted] [redacted]");
+});
+
+t.test("an encrypted file may have gained a BOM and CRLF", options, async (t) => {
+  const { services } = await render({
+    app: null,
+    "app/compose.yaml": "services: {web: {image: web:$TAG}}",
+    "app/.env": `\ufeff${encrypt(cluster, "a.env", "TAG=1").replaceAll("\n", "\r\n")}`,
+  });
+  t.equal(services[0]?.spec.template.image, "web:1");
+});
+
+t.test("a refusal by the API does not quote a decrypted value", options, async (t) => {
+  await using shop = await SyncedCluster.start();
+  const text = `{apiVersion: v1, kind: Secret, metadata: {name: a, labels: {a: ${password}!}}}`;
+  const file = encrypt(cluster, "a.yaml", text, "--encrypted-regex=^labels$");
+  await using rendered = await open({ app: null, "app/a.yaml": file });
+  t.match(await failureOf(shop.sync([], { rendered })), /^invalid: .*value: "\[redacted\]"/);
+});
+
+t.test("a sync reports the warnings of its render", options, async (t) => {
+  await using shop = await SyncedCluster.start();
+  await using rendered = await open({ app: null, "app/a.yaml": secret("a") });
+  const warnings = ["the variable TAG is not set"];
+  await shop.sync([], { rendered: { ...rendered, warnings } });
+  t.strictSame(shop.warnings, warnings);
 });

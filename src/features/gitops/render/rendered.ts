@@ -82,6 +82,8 @@ export type Rendered = (RenderedCompose | RenderedObjects) &
     /** The first line of the commit message. */
     readonly subject: string;
     readonly warnings: readonly string[];
+    /** Removes this commit's decrypted values from a message. */
+    readonly redact: (text: string) => Promise<string>;
   };
 
 /**

@@ -52,7 +52,7 @@ export function classifyDrift(
     last = { version: live.version, kind: compare(applied, live) };
     comparisons.set(applied, last);
   }
-  if (!isRemoved) return last.kind;
+  if (!isRemoved) return applied.isTransient ? undefined : last.kind;
   // One that a user has created anew is theirs, unless it is identical, as after a restore.
   return live.createdAtMs === applied.createdAtMs || !last.kind ? "extraneous" : undefined;
 }

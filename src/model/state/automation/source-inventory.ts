@@ -17,7 +17,7 @@ const definitionSchema = z.object({
   values: z.array(z.string()).optional(),
   /** The definition itself suspends or pauses the workload. */
   isSuspended: z.literal(true).optional(),
-  /** A hook, or a job with a time to live. Its absence is no drift. */
+  /** A hook, or a job with a time to live. It never counts as drifted. */
   isTransient: z.literal(true).optional(),
   /** An annotation exempts it from pruning. */
   isKept: z.literal(true).optional(),

@@ -323,3 +323,11 @@ for (const next of ["same", "previous"]) {
     },
   );
 }
+
+t.test("an edit to an install hook, which no sync would undo, is no drift", async (t) => {
+  await using shop = await SyncedCluster.start();
+  const metadata = { name: "db", annotations: { "helm.sh/hook": "pre-install" } };
+  await shop.sync([{ ...secret("a"), metadata }], { chart: "1" });
+  await shop.patch("Secret", "db", { stringData: { password: "b" } });
+  t.strictSame(shop.drift, []);
+});

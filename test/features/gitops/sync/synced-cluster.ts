@@ -1,5 +1,6 @@
 // A source that syncs manifests through the real Kubernetes API and state machine.
 
+import type { Rendered } from "../../../../src/features/gitops/render/rendered.ts";
 import { syncCommit } from "../../../../src/features/gitops/sync/io/sync-commit.ts";
 import type { SyncRequest } from "../../../../src/features/gitops/sync/sync-request.ts";
 import { parseSourceAuthor } from "../../../../src/model/state/authority.ts";
@@ -17,11 +18,15 @@ import { type Document, KubeHarness } from "../../kubernetes/harness.ts";
 type Options = Partial<Pick<SyncRequest, "corrects" | "prunes" | "isDryRun">> & {
   /** Renders as Helm does, with this digest for all objects. */
   readonly chart?: string;
+  /** A real render, in place of the objects. */
+  readonly rendered?: Rendered;
 };
 
 export class SyncedCluster implements AsyncDisposable {
   readonly kube: KubeHarness;
   term = 1;
+  /** Those of the last sync. */
+  warnings: readonly string[] = [];
   /** Runs before each write to the log, including those of the inventory. */
   beforeWrite = (): void => undefined;
   #inventory: Inventory | undefined;
@@ -86,6 +91,7 @@ export class SyncedCluster implements AsyncDisposable {
         commit: fingerprint(objects),
         subject: "",
         warnings: [],
+        redact: async (text) => text,
         [Symbol.asyncDispose]: async () => undefined,
       },
       inventory: this.#inventory,
@@ -104,7 +110,8 @@ export class SyncedCluster implements AsyncDisposable {
       content,
       discoverOwners: async () => [],
     };
-    const { inventory, changes } = await syncCommit(all, request, deps);
+    const { inventory, changes, warnings } = await syncCommit(all, request, deps);
+    this.warnings = warnings;
     if (!request.isDryRun) await saveInventory(inventory);
     return changes.map(({ action, resource, details }) => [action, resource, ...details].join(" "));
   }

@@ -58,7 +58,10 @@ export async function createGitEnvironment(
 }
 
 export function encodeBasicCredential({ username = "git", password }: Remote): string | undefined {
-  return password && Buffer.from(`${username}:${password}`).toString("base64");
+  // The password comes from a file, which may start with a byte order mark.
+  return (
+    password && Buffer.from(`${username}:${password.replace(/^\ufeff/, "")}`).toString("base64")
+  );
 }
 
 async function createSshCommand(
@@ -83,7 +86,8 @@ async function createSshCommand(
     UpdateHostKeys: "no",
     CheckHostIP: "no",
     GlobalKnownHostsFile: "/dev/null",
-    UserKnownHostsFile: createMemoryFile(knownHosts, resources),
+    // A byte order mark would become part of the first host name.
+    UserKnownHostsFile: createMemoryFile(knownHosts.trimStart(), resources),
     // It would take most of the CPU time of a poll. ML-KEM stays, where `ssh` has it.
     KexAlgorithms: "'-sntrup*'",
     ConnectTimeout: "15",

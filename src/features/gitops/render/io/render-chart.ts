@@ -2,9 +2,11 @@
 
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
+import { gunzipSync } from "node:zlib";
 
 import { gitVersion } from "../../../kubernetes/object.ts";
 import { isObject } from "../../../kubernetes/schema/json.ts";
+import { maxRepositoryBytes } from "../limits.ts";
 import { RenderError, type RenderedObjects } from "../rendered.ts";
 import { joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
@@ -106,6 +108,21 @@ function listInputs(
   const interpreted = list((name) => chartFile.test(name));
   const readsFiles =
     settings.helmValues?.includes(".Files") ||
-    interpreted.some((path) => path.endsWith(".tgz") || decryptor.peek(path)?.includes(".Files"));
+    interpreted.some((path) =>
+      path.endsWith(".tgz")
+        ? mayReadFiles(checkout.read(path))
+        : decryptor.peek(path)?.includes(".Files"),
+    );
   return readsFiles ? list() : interpreted;
+}
+
+/** A packaged chart can read its parent's files in a template that the parent includes. */
+function mayReadFiles(archive: Buffer): boolean {
+  try {
+    const tar = gunzipSync(archive, { maxOutputLength: maxRepositoryBytes });
+    return tar.includes(".Files") || tar.includes(".tgz\0");
+  } catch {
+    // Helm reports what is wrong with it.
+    return true;
+  }
 }

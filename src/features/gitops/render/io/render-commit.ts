@@ -64,7 +64,12 @@ export async function renderCommit(
     (limited) => raceAbort(call("render", { ...tree, settings, ageKey }), limited),
   );
   const owned = resources.move();
-  const common = { commit, subject, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  const common = {
+    commit,
+    subject,
+    redact: (text: string) => raceAbort(call("redact", text), signal),
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
   if (result.format !== "compose") return { ...result, ...common };
   return {
     ...result,

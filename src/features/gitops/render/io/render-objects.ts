@@ -1,5 +1,6 @@
 // Renders plain manifests and kustomizations.
 
+import { isUtf8 } from "node:buffer";
 import { join } from "node:path";
 import { formatBytes } from "../../../../lib/units.ts";
 import { type ManifestObject, readObjects } from "../../../kubernetes/client/manifests.ts";
@@ -20,6 +21,8 @@ export async function renderManifests(context: RenderContext): Promise<readonly 
   let size = 0;
   for (const name of files.length > 0 ? files : listManifests(checkout, directory)) {
     const bytes = await decryptor.read(name, context);
+    if (!isUtf8(bytes))
+      throw new RenderError("render_failed", `${name} is not UTF-8 text. Convert it.`);
     const text = bytes.toString();
     if (
       name.endsWith(".json") &&

@@ -94,6 +94,7 @@ function createRenderer(
       const note = (text: string) => daemon.note(redact(text));
       return track(compose.prepare({ client: daemon.client, note, signal }, request));
     },
+    redact: (text: string) => redact(text),
     /** Resolves when the thread's programs have ended. */
     async cancel() {
       cancellation.abort();

@@ -19,7 +19,7 @@ type Options = Abortable & {
 
 type Outcome =
   | { readonly kind: "done"; readonly stdout: Buffer }
-  | { readonly kind: "failed"; readonly stderr: string }
+  | { readonly kind: "failed"; readonly stderr: string; readonly isKilled: boolean }
   | { readonly kind: "overflow" };
 
 const maxErrorLength = 4_000;
@@ -60,7 +60,13 @@ export async function runLimited(
   signal.throwIfAborted();
   if (size > maxOutputBytes) return { kind: "overflow" };
   if (status === 0) return { kind: "done", stdout: Buffer.concat(chunks) };
-  return { kind: "failed", stderr: stderr.trim() || `it ended with ${killedBy ?? status}` };
+  // bwrap reports the signal that ended its child as a shell does.
+  const isKilled = killedBy !== null || status > 128;
+  return {
+    kind: "failed",
+    stderr: stderr.trim() || `it ended with ${killedBy ?? status}`,
+    isKilled,
+  };
 }
 
 function killGroup(pid: number | undefined): void {

@@ -48,7 +48,12 @@ export async function runSandboxed(
     throw failure(
       `exceeds the limit of ${formatBytes(maxOutputBytes)} of output. Split the source.`,
     );
-  const { stderr } = outcome;
+  const { stderr, isKilled } = outcome;
+  if (isKilled)
+    throw new RenderError(
+      "unavailable",
+      `${subject}: ${name} was killed. Check the leader's free memory.`,
+    );
   if (stderr.startsWith("bwrap: "))
     throw new RenderError(
       "unavailable",

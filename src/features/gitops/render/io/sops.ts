@@ -49,8 +49,8 @@ export class Decryptor {
       ["sops", "--decrypt", `--input-type=${format}`, `--output-type=${format}`, "/input"],
       {
         subject: path,
-        files: new Map<string, string | Buffer>([
-          ["/input", stored],
+        files: new Map([
+          ["/input", restoreEncoding(stored)],
           ["/keys", `${ageKey}\n${deriveNamespaceKey(ageKey, namespace)}\n`],
         ]),
         env: { SOPS_AGE_KEY_FILE: "/keys" },
@@ -104,6 +104,13 @@ export function detectSopsFormat(path: string, content: Buffer): Format | undefi
   if (!/^\s*\{/.test(text) || !/"sops":\s*\{/.test(text)) return undefined;
   const isWrapped = /^\s*\{\s*"data":\s*"[^"]*",\s*"sops":/.test(text);
   return isWrapped && !path.endsWith(".json") ? "binary" : "json";
+}
+
+/** Removes the byte order mark and CRLF that Windows tools add to the output of sops. */
+function restoreEncoding(stored: Buffer): string {
+  const text = new TextDecoder().decode(stored);
+  // Otherwise a CR belongs to an unencrypted value, which the MAC covers.
+  return text.endsWith("\r\n") ? text.replaceAll("\r\n", "\n") : text;
 }
 
 function listValues(content: Buffer, format: Format): readonly string[] {

@@ -1,5 +1,5 @@
 import { DeployError } from "../../../../api/client/deploy-context.ts";
-import type { Abortable } from "../../../../lib/index.ts";
+import { type Abortable, CodedError, codeOf, messageOf } from "../../../../lib/index.ts";
 import { formatSourceAuthor, grantOfSource } from "../../../../model/state/authority.ts";
 import {
   composeKind,
@@ -7,6 +7,7 @@ import {
 } from "../../../../model/state/automation/source-inventory.ts";
 import type { NodeContext } from "../../../../node/context.ts";
 import type { KubernetesDeps } from "../../../kubernetes/io/deps.ts";
+import { RenderError } from "../../render/rendered.ts";
 import { SyncProgress } from "../sync-progress.ts";
 import type { SyncRequest, SyncResult } from "../sync-request.ts";
 import { pruneServices, syncServices } from "../sync-services.ts";
@@ -20,9 +21,25 @@ export type SyncDeps = ClientDeps &
 /**
  * Applies what has changed since the inventory, and prunes what is gone. It does not wait for
  * rollouts. After a failure, repeat it with the inventory that it saved last.
- * @throws ApiError, DeployError, RenderError
+ * The API quotes what it refuses, so errors and warnings are redacted.
  */
 export async function syncCommit(
+  deps: SyncDeps,
+  request: SyncRequest,
+  options: Abortable,
+): Promise<SyncResult> {
+  const { redact, warnings } = request.rendered;
+  const result = await applyCommit(deps, request, options).catch(async (error: unknown) => {
+    if (error instanceof RenderError) throw error;
+    throw new CodedError(codeOf(error) ?? "failed", await redact(messageOf(error)));
+  });
+  return {
+    ...result,
+    warnings: [...(await Promise.all(result.warnings.map(redact))), ...warnings],
+  };
+}
+
+async function applyCommit(
   deps: SyncDeps,
   request: SyncRequest,
   { signal }: Abortable,
