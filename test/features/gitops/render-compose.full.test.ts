@@ -120,6 +120,16 @@ t.test("a submodule or LFS file is refused where it is used", options, async (t)
   );
 });
 
+t.test("a path above the project is answered with the folder to choose", options, async (t) => {
+  const { render } = await startRendering(t);
+  for (const name of ["compose.yaml", "Chart.yaml", "kustomization.yaml"]) {
+    const files = { app: null, [`app/${name}`]: "name: shop" };
+    t.match(await failureOf(render(files, { path: "." })), /--path app$/, name);
+  }
+  const manifest = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: compose}";
+  t.has(await render({ app: null, "app/more/compose.yaml": manifest }), { format: "manifests" });
+});
+
 t.test("an empty or broken project is an error", options, async (t) => {
   const { render } = await startRendering(t);
   const cases: [Files, RegExp][] = [

@@ -32,7 +32,7 @@ export type TreeEntry = {
 const explanations: readonly (readonly [RegExp, string])[] = [
   [
     /Host key verification failed/,
-    "the server's host key is not the pinned one. If the server has a new key, verify it and update the source.",
+    "the server's host key is not the pinned one. If the server has a new key, verify it. Give --known-hosts the output of ssh-keyscan for this host and port.",
   ],
   [/Load key /, "the SSH key cannot be read. Give a private key without a passphrase."],
   [
@@ -41,7 +41,7 @@ const explanations: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /could not read Username|Authentication failed|returned error: 40[13]/,
-    "authentication failed. Check the URL, and give the source a credential that can read the repository.",
+    "authentication failed. Check the URL, and give a credential that can read the repository with --username and --password-file.",
   ],
   [
     /returned error: 30\d/,
@@ -49,7 +49,7 @@ const explanations: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /certificate verification failed|SSL certificate problem|server verification failed/,
-    "the server's certificate is expired or not trusted. For a private CA, give the source its certificate.",
+    "the server's certificate is expired or not trusted. For a private CA, give its certificate with --ca-file.",
   ],
 ];
 

@@ -41,7 +41,7 @@ export async function renderManifests(context: RenderContext): Promise<readonly 
   return readObjects(texts);
 }
 
-function listManifests(checkout: Checkout, directory: string): readonly string[] {
+export function listManifests(checkout: Checkout, directory: string): readonly string[] {
   return checkout
     .listFiles(directory, (name) => !/(?:^|\/)\./.test(name))
     .filter((name) => /\.(?:ya?ml|json)$/.test(name))

@@ -7,7 +7,12 @@ import { RenderError, type RenderedCompose, type RenderedObjects } from "../rend
 import { joinPath } from "./checkout.ts";
 import { renderChart } from "./render-chart.ts";
 import type { RenderContext } from "./render-context.ts";
-import { kustomizationNames, renderKustomization, renderManifests } from "./render-objects.ts";
+import {
+  kustomizationNames,
+  listManifests,
+  renderKustomization,
+  renderManifests,
+} from "./render-objects.ts";
 
 export async function renderPath(
   base: Omit<RenderContext, "directory" | "files">,
@@ -33,10 +38,25 @@ export async function renderPath(
       "kustomize",
       withDigests(await renderKustomization(context, main)),
     );
+  if (main === undefined) refuseNestedProjects(context);
   if (main === undefined || isKubernetesManifest({ text: checkout.read(main).toString() }))
     return checkObjects(context, "manifests", withDigests(await renderManifests(context)));
   const { renderCompose } = await import("./render-compose.ts");
   return await renderCompose(context);
+}
+
+/** These files would fail as manifests. The usual cause is a path that was left out. */
+function refuseNestedProjects({ checkout, directory }: RenderContext): void {
+  const nested = listManifests(checkout, directory).find((file) =>
+    defaultFiles.includes(basename(file))
+      ? !isKubernetesManifest({ text: checkout.read(file).toString() })
+      : ["Chart.yaml", ...kustomizationNames].includes(basename(file)),
+  );
+  if (nested === undefined) return;
+  throw new RenderError(
+    "render_failed",
+    `${nested} is in a subfolder of the source's path, where only plain manifests are read. Choose the folder to deploy, as with: --path ${dirname(nested)}`,
+  );
 }
 
 function locateFiles({ checkout, settings }: Pick<RenderContext, "checkout" | "settings">) {
