@@ -1,5 +1,6 @@
 import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { pluralize } from "../../lib/index.ts";
+import { warningCodes } from "../../model/reasons/codes.ts";
 import { truncateTexts } from "../../model/reasons/failure.ts";
 import { redactWarning } from "../../model/reasons/redact.ts";
 import type { NodeWarning } from "../../model/reasons/schemas.ts";
@@ -202,13 +203,18 @@ function nodeWarningAlert(
     command,
   } = warning.details;
   const reason = dedicatedReasons.find((each) => each === warning.reason) ?? "node_warning";
+  // Notifications send this cause, and the warning's own text may quote a program.
+  const text =
+    context.audience === "external" && reason === "node_warning"
+      ? warningCodes[warning.reason]
+      : summary;
   return {
     // The key derives from the message, so the id must use the redacted warning.
     ...nodeSubject(name, reason, onsetKeys.warning(warning)),
     severity: brokenReasons.has(reason) ? "broken" : "warning",
     tasks: 0,
     sinceMs: findOnset(context, id, onsetKeys.warning(reported))?.sinceMs,
-    cause: toSentence(toClause(summary)).replaceAll(nodePlaceholder, name),
+    cause: toSentence(toClause(text)).replaceAll(nodePlaceholder, name),
     remedy: toSentence(remedy).replaceAll(nodePlaceholder, name),
     actions: [command ? nodeCommandAction(name, "Fix", command) : doctorAction(name)],
   };

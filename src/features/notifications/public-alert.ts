@@ -29,6 +29,7 @@ export const taskFailureReasons: ReadonlySet<string> = new Set<AlertReason>([
  */
 const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "node_lost",
+  "node_warning",
   "engine_silent",
   "disk_full",
   "pool_full",

@@ -6,6 +6,7 @@ import {
   recordChanges,
 } from "../../../src/features/notifications/outbox.ts";
 import { toPublicAlert } from "../../../src/features/notifications/public-alert.ts";
+import { nodeWarning } from "../../../src/model/reasons/warning.ts";
 import type { OutboxEntry } from "../../../src/model/state/automation/receiver.ts";
 import type { TaskStatus } from "../../../src/model/state/index.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
@@ -78,6 +79,15 @@ t.test("a new leader resolves nothing while it lacks the reports", async (t) => 
   t.strictSame(scenario.run(120), []);
   harness.inputOverrides = {};
   t.strictSame(scenario.run(40), ["end of node_lost", "end of crash_loop"]);
+});
+
+t.test("a node's warning is sent with its description, not its text", async (t) => {
+  const scenario = new Scenario();
+  const warnings = [nodeWarning("isolation_unenforced", "nft printed hunter2")];
+  scenario.harness.reportOverrides.set("n2", { warnings });
+  t.strictSame(scenario.run(30), ["node_warning"]);
+  t.match(JSON.stringify(scenario.outbox), "The node cannot enforce network isolation.");
+  t.notMatch(JSON.stringify(scenario.outbox), "hunter2");
 });
 
 t.test("neither a task's output nor the cause of an unlisted reason is sent", async (t) => {
