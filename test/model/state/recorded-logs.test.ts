@@ -102,8 +102,8 @@ const expectedRejections = {
     token_invalid: [6],
     not_found: [9],
     quota_exceeded: [15],
-    conflict: [16, 29, 76, 77, 154],
-    invalid: [159, 160, 161],
+    conflict: [16, 29, 76, 77, 161],
+    invalid: [166, 167, 168],
   },
 };
 
