@@ -56,7 +56,7 @@ async function run(options: BenchOptions): Promise<readonly Case[]> {
   const flags = ["--timing=lan"];
   const node = new DemoNode({
     name: "n1",
-    address: "127.0.186.1",
+    address: "127.0.187.1",
     directory,
     runtime: "process",
     flags,

@@ -22,6 +22,7 @@ export function sourceView(facts: ClusterFacts, source: Source): SourceView {
     intervalMs: spec.intervalMs,
     prunes: spec.prunes,
     selfHeals: spec.selfHeals,
+    allowsBuilds: spec.allowsBuilds ?? false,
     phase: phaseOf(state, source),
     synced: synced
       ? { commit: synced.commit, subject: synced.subject, at: formatIsoTime(synced.atMs) }

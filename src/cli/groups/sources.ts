@@ -92,6 +92,8 @@ function addSettingFlags(command: Command): Command {
     .option("--known-hosts <FILE>", "the host key of the SSH server, as ssh-keyscan prints it")
     .option("--webhook-secret-file <FILE>", "accept webhooks that are signed with this secret")
     .option("--interval <DURATION>", "how often to poll, from 1s to 24h; default: 45s")
+    .option("--allow-builds", "build images on the leader, where a build can read all its images")
+    .option("--no-allow-builds", "refuse a project with builds (default)")
     .option("--prune", "remove what the repository no longer declares (default)")
     .option("--no-prune", "keep it")
     .option("--self-heal", "correct drift automatically")

@@ -136,6 +136,7 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
     const added = await skein(
       "source",
       "add",
+      "--allow-builds",
       namespace,
       url,
       ...login,

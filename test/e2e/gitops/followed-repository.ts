@@ -41,6 +41,7 @@ export async function followRepository(
   await skein(
     "source",
     "add",
+    "--allow-builds",
     namespace,
     url,
     ...login,

@@ -92,6 +92,7 @@ t.test("sources of several formats", { skip, timeout: 400_000 }, async (t) => {
     await skein(
       "source",
       "add",
+      "--allow-builds",
       name,
       repository.ssh.url,
       `--path=${name}`,

@@ -140,3 +140,9 @@ t.test("an empty or broken project is an error", options, async (t) => {
   ];
   for (const [files, message] of cases) t.match(await failureOf(render(files)), message);
 });
+
+t.test("a build is refused unless the source allows builds", options, async (t) => {
+  const { render } = await startRendering(t);
+  const files = { ...project({ build: "." }), "app/Dockerfile": "FROM scratch" };
+  await t.rejects(render(files, { allowsBuilds: undefined }), /shop --allow-builds/);
+});

@@ -35,7 +35,7 @@ export async function startRendering(t: Test) {
   /** Commits the changes, and renders `app`. */
   const open = async (files: Files, given: Partial<RenderSettings> = {}) => {
     const commit = await repository.commit(files);
-    const settings = { namespace: "shop", path: "app", ...given };
+    const settings = { namespace: "shop", path: "app", allowsBuilds: true, ...given };
     return await renderCommit(
       { remote: repository.https, commit, settings, ageKey, directory },
       { signal },

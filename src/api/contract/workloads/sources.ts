@@ -22,6 +22,7 @@ const sourceView = z.object({
   intervalMs: z.number(),
   prunes: z.boolean(),
   selfHeals: z.boolean(),
+  allowsBuilds: z.boolean(),
   /** `synced`, `syncing`, `drifted`, `rolled_back`, `failed` or `suspended`. */
   phase: z.string(),
   /** The last sync that succeeded. */

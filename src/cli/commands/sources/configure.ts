@@ -25,6 +25,7 @@ type Flags = WaitFlags & {
   readonly interval?: string;
   readonly prune?: boolean;
   readonly selfHeal?: boolean;
+  readonly allowBuilds?: boolean;
 };
 
 export async function addSource(
@@ -64,6 +65,7 @@ export async function setSource(
     intervalMs: flags.interval === undefined ? undefined : parseInterval(flags.interval),
     prunes: flags.prune,
     selfHeals: flags.selfHeal,
+    allowsBuilds: flags.allowBuilds,
   };
   const credentials = {
     username: flags.username,

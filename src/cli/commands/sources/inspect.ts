@@ -65,6 +65,7 @@ function formatSource(source: SourceView, nowMs: number): string {
       ...toRows("variables", source.variables),
       ["prune", prunes ? "on" : "off"],
       ["self-heal", selfHeals ? "on" : "off"],
+      ["builds", source.allowsBuilds ? "allowed" : "not allowed"],
       ["status", toWords(source.phase)],
       ["commit", formatCommit(synced)],
       ...toRows("synced", synced ? [`${formatAge(synced.at, nowMs)} ago`] : []),

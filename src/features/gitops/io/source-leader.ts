@@ -103,14 +103,14 @@ async function sync(
   options: Abortable,
 ) {
   const { name, generation, spec, status } = source;
-  const { path, files, profiles, variables, helmValues, prunes } = spec;
+  const { path, files, profiles, variables, helmValues, allowsBuilds, prunes } = spec;
   // Read before any wait: it fences the writes of a leader that is deposed meanwhile.
   const { term } = deps.raft.status.get();
   await using rendered = await renderCommit(
     {
       remote: openRemote(deps, source),
       commit,
-      settings: { namespace: name, path, files, profiles, variables, helmValues },
+      settings: { namespace: name, path, files, profiles, variables, helmValues, allowsBuilds },
       ageKey: await loadAgeKey(deps, deps.credentials, options),
       directory: deps.paths.checkouts,
     },

@@ -34,6 +34,7 @@ export type RenderSettings = {
   readonly variables?: Readonly<Record<string, string>> | undefined;
   /** YAML that overrides the values files. */
   readonly helmValues?: string | undefined;
+  readonly allowsBuilds?: boolean | undefined;
 };
 
 /**

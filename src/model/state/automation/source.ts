@@ -24,6 +24,8 @@ const spec = z.strictObject({
   prunes: z.boolean(),
   /** Corrects drift without a request. */
   selfHeals: z.boolean(),
+  /** A build can do more than a deploy token, so an admin must allow it. */
+  allowsBuilds: z.boolean().optional(),
   isSuspended: z.boolean(),
 });
 

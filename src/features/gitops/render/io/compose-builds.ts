@@ -17,7 +17,7 @@ import { mapImages } from "../../../../model/spec/pod.ts";
 import { ImageBuilder } from "../../../images/io/deploy/builder.ts";
 import { listImages, selectBuilds, withPins } from "../../../images/io/deploy/built-images.ts";
 import { uploadImage } from "../../../images/io/deploy/upload-image.ts";
-import { type PrepareRequest, RenderError } from "../rendered.ts";
+import { type PrepareRequest, RenderError, type RenderSettings } from "../rendered.ts";
 import { joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
 import { findProgram } from "./run-limited.ts";
@@ -31,10 +31,15 @@ const createIgnore = dockerignore as unknown as typeof dockerignore.default;
  * Drops the keys that read or write caches and tags on the node, and names each image for its
  * namespace. Otherwise a build could replace an image that others run.
  */
-export function confineBuilds(manifest: Manifest): Manifest {
+export function confineBuilds(manifest: Manifest, { allowsBuilds }: RenderSettings): Manifest {
   const { namespace } = manifest;
   const names = new Map<string, string>();
   const builds = (manifest.builds ?? []).map(({ service, image, keys }): BuildSpec => {
+    if (!allowsBuilds)
+      throw new RenderError(
+        "render_failed",
+        `Cannot build ${service}: this source may not build, because a build can read the images of other namespaces. Use an image from a registry, or as an admin: skein source set ${namespace} --allow-builds`,
+      );
     const refused = findRefusedKey(keys);
     if (refused !== undefined)
       throw new RenderError(

@@ -35,7 +35,7 @@ export async function renderCompose(outer: RenderContext): Promise<RenderedCompo
     context.warn(
       `${path}: decrypted values that go into a service's environment are stored unencrypted; use \`secrets\` for passwords`,
     );
-  const manifest = await readValues(context, confineBuilds(parsed));
+  const manifest = await readValues(context, confineBuilds(parsed, context.settings));
   const describe = (file: FileSpec | undefined) => [
     file,
     file && readValue(file, files.environment),
