@@ -15,7 +15,7 @@ import {
   describeLoad,
 } from "./report.ts";
 
-const target = { host: "127.0.218.3", port: 8161 };
+const target = { host: "127.0.173.3", port: 8161 };
 const intervalMs = 10;
 const boundMs = 25;
 

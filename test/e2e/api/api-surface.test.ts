@@ -165,7 +165,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
       // A node has no metrics during its first ten seconds.
       t.strictSame(
         refused.filter((path) => path !== "/v1/figures/history"),
-        ["/v1/volumes/none"],
+        ["/v1/volumes/none/snapshots", "/v1/volumes/none"],
       );
     },
   );

@@ -136,7 +136,6 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
     const added = await skein(
       "source",
       "add",
-      "--allow-builds",
       namespace,
       url,
       ...login,
@@ -283,6 +282,7 @@ t.test("a namespace follows a Git repository", { skip, timeout: 600_000 }, async
   });
 
   await t.test("the next leader finishes a sync whose leader was killed", async (t) => {
+    await skein("source", "set", namespace, "--allow-builds");
     const status = await node.get<StatusView>("/v1/status");
     const leader = nodes.find(({ name }) => name === status?.leader);
     node = leader === nodes[1] ? nodes[2] : nodes[1];

@@ -37,7 +37,7 @@ spec:
 
 t.test("a source syncs Kubernetes objects", { skip, timeout: 600_000 }, async (t) => {
   await using server = await startGitServer();
-  await using one = await OneNode.start(clusterDirectory(t), "127.0.213.11");
+  await using one = await OneNode.start(clusterDirectory(t), "127.0.172.11");
   const { node } = one;
   const removeAll = async (namespace: string) => {
     for (const { name } of await node.json<{ name: string }[]>("ls", "-n", namespace))

@@ -9,7 +9,7 @@ import { shortDirectory } from "../directory.ts";
 import { buildImage } from "../images/build.ts";
 import { OneNode, whyNoNode } from "../one-node.ts";
 
-const address = "127.0.218.1";
+const address = "127.0.174.1";
 const base = "skein-test/qemu:1";
 const skip = process.arch === "x64" ? await whyNoNode() : "the example's guest is for x86-64";
 
