@@ -55,6 +55,15 @@ t.test("the state machine rejects a second move while one is in progress", async
   t.throws(() => begin(cluster, moves.slice(1)), /Another task is being moved/);
 });
 
+t.test("a dry run during a move lists what follows that move", async (t) => {
+  const cluster = lopsided();
+  const [, ...rest] = preview(cluster);
+  begin(cluster);
+  cluster.run(3_000);
+  t.strictSame(cluster.perNode(), { n1: 4, n2: 1 });
+  t.strictSame(preview(cluster), rest);
+});
+
 for (const behaviour of ["fails", "crashes", "hangs", "dies"] as const) {
   t.test(`a move whose new task ${behaviour} is cancelled, and the old task stays`, async (t) => {
     const cluster = lopsided(

@@ -1,7 +1,7 @@
 // Chooses the tasks that a rebalance moves, and their new nodes. See decision 71.
 
 import type { NodeId, ServiceKey, TaskId } from "../../../lib/index.ts";
-import { withEntry } from "../../../lib/persistent-map.ts";
+import { withEntry, withoutKey } from "../../../lib/persistent-map.ts";
 import {
   type Command,
   compareText,
@@ -11,6 +11,7 @@ import {
   tasksOf,
   tasksOnNode,
 } from "../../../model/state/index.ts";
+import { listMoves } from "../../../model/state/scheduling/moves.ts";
 import { createDryRunView, findBetterNode, type SchedulerView } from "../../../scheduler/index.ts";
 import { findDisruptionBlocker, isActive, type PlanningInput } from "../disruption.ts";
 import { findPinningReason } from "./pinning.ts";
@@ -29,10 +30,13 @@ type Step = {
  * sequence ends, and no move undoes another.
  */
 export function* planMoves(input: PlanningInput): Generator<Step> {
-  // Readiness and budgets are the same after each move, so they are checked on the real state.
-  const view = createDryRunView(input);
-  const pinned = new Set<TaskId>();
   let { state } = input;
+  // A move in progress counts as done.
+  for (const { original } of listMoves(input.state))
+    state = { ...state, tasks: withoutKey(state.tasks, original.id) };
+  // Readiness and budgets are the same after each move, so they are checked on the real state.
+  const view = createDryRunView({ ...input, state });
+  const pinned = new Set<TaskId>();
   for (let hasMoved = true; hasMoved; ) {
     hasMoved = false;
     for (const { task, service, emptier } of listCandidates(
