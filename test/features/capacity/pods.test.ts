@@ -20,7 +20,7 @@ t.test(
       metadata: { name: "web" },
       spec: { minAvailable, selector: {} },
     });
-    const api = await startWith(withImage("Deployment", "web:1", { replicas: 4 }), budget(4));
+    await using api = await startWith(withImage("Deployment", "web:1", { replicas: 4 }), budget(4));
     api.cluster.join("n4");
     t.strictSame(planMoves(inputOf(api)).next().value, {
       skipped: { service: web, reason: "has no disruption budget left" },
@@ -36,6 +36,8 @@ t.test(
 t.test("a pod that anti-affinity keeps off all nodes counts as a shortage", async (t) => {
   const terms = [{ labelSelector: {}, topologyKey: "kubernetes.io/hostname" }];
   const affinity = { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution: terms } };
-  const api = await startWith(withImage("Deployment", "web:1", { replicas: 4 }, { affinity }));
+  await using api = await startWith(
+    withImage("Deployment", "web:1", { replicas: 4 }, { affinity }),
+  );
   t.equal(measureShortage(inputOf(api), api.cluster.lastPlan.explanations)?.tasks, 1);
 });
