@@ -138,6 +138,7 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
       const examples: Readonly<Record<string, string>> = {
         ...{ namespace: "shop", name: "web", node: "n2", volume: "none", kind: "secret" },
         ...{ url: "http://shop.localhost/", object: "service/shop/web", image: "none" },
+        id: "none",
         at: new Date().toISOString(),
       };
       const before = exchanges.length;
@@ -164,8 +165,15 @@ t.test("the API surface of a cluster", { timeout: 400_000 }, async (t) => {
         .map(({ url }) => url.pathname);
       // A node has no metrics during its first ten seconds.
       t.strictSame(
-        refused.filter((path) => path !== "/v1/figures/history"),
-        ["/v1/volumes/none/snapshots", "/v1/volumes/none"],
+        refused.filter((path) => path !== "/v1/figures/history").sort(),
+        [
+          "/v1/access-logs",
+          "/v1/node-hook",
+          "/v1/sources/shop",
+          "/v1/volumes/none",
+          "/v1/volumes/none/snapshots",
+        ],
+        "only what does not exist is refused",
       );
     },
   );
