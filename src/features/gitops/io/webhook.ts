@@ -1,10 +1,11 @@
 // Receives the push webhooks of Git hosts. One only triggers a poll, so its payload is not parsed.
 
-import { createHmac, hash, timingSafeEqual } from "node:crypto";
+import { createHmac } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { addAbortSignal } from "node:stream";
 import { ApiError, createProblem } from "../../../api/contract/problem.ts";
 import { type Abortable, deadline } from "../../../lib/index.ts";
+import { constantTimeEqual } from "../../../lib/io/constant-time.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { findAutomation } from "../../../model/state/automation/records.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -112,8 +113,4 @@ function checkSize(bytes: number): void {
     "too_large",
     `The payload exceeds ${formatBytes(maxBodyBytes)}. Send only push events.`,
   );
-}
-
-function constantTimeEqual(a: string, b: string): boolean {
-  return timingSafeEqual(hash("sha256", a, "buffer"), hash("sha256", b, "buffer"));
 }

@@ -1,9 +1,9 @@
 // Encrypts and decrypts secrets, and serves their data keys to the nodes that need them.
 
-import { hash, timingSafeEqual } from "node:crypto";
 import { z } from "zod";
 import type { Abortable } from "../../../lib/async.ts";
 import { messageOf, type NodeId, whenCell } from "../../../lib/index.ts";
+import { constantTimeEqual } from "../../../lib/io/constant-time.ts";
 import { type Envelope, nodeName, storedValueKey } from "../../../model/state/index.ts";
 import type { ObjectName } from "../../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../../node/context.ts";
@@ -218,8 +218,4 @@ export class KeyService {
       },
     );
   }
-}
-
-function constantTimeEqual(left: Uint8Array, right: Uint8Array): boolean {
-  return timingSafeEqual(hash("sha256", left, "buffer"), hash("sha256", right, "buffer"));
 }
