@@ -118,8 +118,8 @@ t.test("standbys", { skip, timeout }, async (t) => {
     );
     t.comment(`pool use in each quarter: ${peaks.map(formatBytes).join(", ")}`);
     t.strictSame([...new Set(samples.map(({ state }) => state))], ["protected"]);
-    // The snapshots of the last ten minutes accumulate first.
-    if (isLong) t.ok((peaks[3] ?? 0) < 1.2 * (peaks[2] ?? 0), "pool use levels off");
+    // The snapshots of the last ten minutes accumulate first, and use levels off only after this run.
+    if (isLong) t.ok((peaks[3] ?? 0) < 1.2 * (peaks[2] ?? 0), "the last quarter adds under 20 %");
     await databases.whenReplicated(standby);
     t.strictSame(await databases.verify(), []);
   });
