@@ -138,6 +138,27 @@ t.test("roles", { skip: await whyNoNode(), timeout: 400_000 }, async (t) => {
     return { namespace, name, spec, host: `${name}.localhost` };
   };
   const [own, other] = [await loadFixture(shop, "web"), await loadFixture(zoo, "okapi")];
+  // Restored sources are suspended, so they need no Git server. Nor does the hook's delay ever pass.
+  const source = {
+    url: `https://${address}:1/app.git`,
+    ref: "refs/heads/main",
+    path: ".",
+    variables: { A: "PLANTED-variable" },
+    helmValues: "a: PLANTED-value",
+    ...{ intervalMs: 60_000, prunes: true, selfHeals: false, isSuspended: true },
+  };
+  const hourMs = 3_600_000;
+  const hook = {
+    hook: { command: ["true", "PLANTED-argument"] },
+    maxNodes: 1,
+    ...{ addAfterMs: hourMs, removeAfterMs: hourMs, joinTimeoutMs: hourMs },
+  };
+  for (const record of [
+    { kind: "source", name: shop, spec: source },
+    { kind: "source", name: zoo, spec: source },
+    { kind: "nodeHook", name: "cluster", spec: hook },
+  ] as const)
+    await local.call("restoreAutomation", { body: { record }, signal });
   const createHolder = async (role: string, isScoped: boolean) => {
     const scopeFlags = isScoped ? ["-n", shop, "-n", `${shop}-empty`] : [];
     const name = `${role}${isScoped ? "-kept" : ""}`;
