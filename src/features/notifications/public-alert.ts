@@ -38,6 +38,12 @@ const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "update_waits",
   "update_rolled_back",
   "notification_failed",
+  "source_unreachable",
+  "source_drifted",
+  "sync_failed",
+  "sync_rolled_back",
+  "image_denied",
+  "image_check_failed",
 ]);
 
 /** The leader reports these about itself, but they outlast its term. */

@@ -1,5 +1,6 @@
 import t from "tap";
 import { deriveCommittedEvents } from "../../../src/features/events/committed-events.ts";
+import { toPublicAlert } from "../../../src/features/notifications/public-alert.ts";
 import { FakeCluster } from "../../scheduler/fake-cluster.ts";
 import { AlertHarness } from "../alerts/alert-harness.ts";
 import { SourceWorld } from "./controller/world.ts";
@@ -27,6 +28,24 @@ t.test("a failure raises one alert across commits, without its message for viewe
   ]);
   world.put({ isSuspended: true });
   t.strictSame(await causesAfter(1), []);
+});
+
+t.test("a notification names the commit that failed, but does not quote the error", async (t) => {
+  await using world = new SourceWorld();
+  world.head = "broken";
+  world.put();
+  await world.run(2);
+  const harness = new AlertHarness(new FakeCluster(["n1"]));
+  harness.inputOverrides = {
+    state: world.state.get(),
+    nowMs: world.clock.now(),
+    audience: "external",
+  };
+  const sent = harness
+    .alerts()
+    .map(toPublicAlert)
+    .find(({ reason }) => reason === "sync_failed");
+  t.equal(sent?.summary, "Commit broken cannot be deployed to shop.");
 });
 
 t.test("a sync, a lasting failure, a suspension and a removal are one event each", async (t) => {

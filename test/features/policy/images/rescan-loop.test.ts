@@ -1,10 +1,11 @@
 import t from "tap";
 import { AlertEvaluator, type AlertInputs } from "../../../../src/features/alerts/index.ts";
+import { toPublicAlert } from "../../../../src/features/notifications/public-alert.ts";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
 import { OperatedCluster } from "../../replication/operator.ts";
 import { CheckedCluster, hourMs, image, scanner, service } from "./checked-cluster.ts";
 
-function alertsOf({ state, clock }: CheckedCluster, more: Partial<AlertInputs> = {}): string {
+function findImageAlerts({ state, clock }: CheckedCluster, more: Partial<AlertInputs>) {
   const { alerts } = new AlertEvaluator().evaluate({
     ...new OperatedCluster().facts,
     state: state.get(),
@@ -16,8 +17,12 @@ function alertsOf({ state, clock }: CheckedCluster, more: Partial<AlertInputs> =
     findPastFailure: () => undefined,
     ...more,
   });
-  return alerts
-    .flatMap(({ id, reason, cause }) => (reason.startsWith("image_") ? `${id} ${cause}` : []))
+  return alerts.filter(({ reason }) => reason.startsWith("image_"));
+}
+
+function alertsOf(cluster: CheckedCluster, more: Partial<AlertInputs> = {}): string {
+  return findImageAlerts(cluster, more)
+    .map(({ id, cause }) => `${id} ${cause}`)
     .join("\n");
 }
 
@@ -51,6 +56,18 @@ t.test("a finding raises an alert, which outlasts an outage and ends with the im
   cluster.setPolicy({});
   await cluster.clock.advance(5_000);
   t.equal(alertsOf(cluster), "");
+});
+
+t.test("a notification names the policy, but does not quote the scanner", async (t) => {
+  for (const [outcome, summary] of [
+    ["denied", /^The image \S+ fails the scanner check of the policy p\.$/],
+    ["unavailable", /^The scanner check of the policy p has no verdict on 1 image\.$/],
+  ] as const) {
+    const cluster = new CheckedCluster();
+    cluster.outcomeOf = () => outcome;
+    await cluster.deploy(service(1));
+    t.match(findImageAlerts(cluster, { audience: "external" }).map(toPublicAlert), [{ summary }]);
+  }
 });
 
 t.test("a scanner that is down is retried with backoff, without log entries", async (t) => {
