@@ -42,7 +42,6 @@ const holes: readonly Substitution[] = [
   [/name$|^registry/, "registry.example.com", /^skein registry /],
   [/^name$|^expected$/, "prod", /^skein (?:ctx|cluster-name) /],
   [/^args\.join/, "10.0.0.1 -n shop", /^skein ctx add /],
-  [/^name$/, "paused", /^docker unpause/],
   [/^name$/, "backup", /^skein job runs? .*(?:rollout-failures|log-sources|deploy\.ts)/],
   [/(?:^|\.)name$|^service$/, "web"],
   [/^host\.slice/, "db"],

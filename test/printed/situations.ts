@@ -18,6 +18,7 @@ export type Situation = {
   /** The command changes the deployment, so the next case redeploys. */
   readonly disturbs?: true;
   readonly before?: readonly steps.Step[];
+  /** Cases share their hosts, so these steps must also undo any change to a host. */
   readonly after?: readonly steps.Step[];
   readonly on?: string;
   readonly reply?: string;
@@ -74,12 +75,21 @@ const engineSituations: readonly Situation[] = (
     {
       pattern: /^ufw allow /,
       before: ["cp -a /etc/ufw /run/ufw && mount --bind /run/ufw /etc/ufw"],
+      after: ["umount /etc/ufw && rm -r /run/ufw"],
     },
     { pattern: /^htpasswd -nB \w+$/ },
-    { pattern: /^docker (?:ps|(?:image|builder) prune)\b/ },
+    { pattern: /^docker (?:ps|builder prune)\b/ },
+    {
+      pattern: /^docker image prune\b/,
+      before: [
+        "docker save -o /run/images.tar $(docker images --format '{{.Repository}}:{{.Tag}}' | grep -v '<none>')",
+      ],
+      after: ["docker load -i /run/images.tar"],
+    },
     {
       pattern: /^docker unpause /,
-      before: ["docker run -d --name paused example/web:1", "docker pause paused"],
+      before: ["docker run -d --name web example/web:1", "docker pause web"],
+      after: ["docker rm -f web"],
     },
   ] satisfies Situation[]
 ).map((each) => ({ ...each, testbed: "engines" }));
