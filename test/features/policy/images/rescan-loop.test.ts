@@ -2,6 +2,7 @@ import t from "tap";
 import { AlertEvaluator, type AlertInputs } from "../../../../src/features/alerts/index.ts";
 import { toPublicAlert } from "../../../../src/features/notifications/public-alert.ts";
 import { randomBelow, seededRandom } from "../../../../src/lib/index.ts";
+import { matchWhole } from "../../../match-whole.ts";
 import { OperatedCluster } from "../../replication/operator.ts";
 import { CheckedCluster, hourMs, image, scanner, service } from "./checked-cluster.ts";
 
@@ -66,7 +67,9 @@ t.test("a notification names the policy, but does not quote the scanner", async 
     const cluster = new CheckedCluster();
     cluster.outcomeOf = () => outcome;
     await cluster.deploy(service(1));
-    t.match(findImageAlerts(cluster, { audience: "external" }).map(toPublicAlert), [{ summary }]);
+    matchWhole(t, findImageAlerts(cluster, { audience: "external" }).map(toPublicAlert), [
+      { summary },
+    ]);
   }
 });
 
