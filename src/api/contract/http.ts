@@ -23,7 +23,7 @@ export function isKubernetesPath(url = ""): boolean {
   return /^\/(?:apis?|openapi|version|healthz|livez|readyz)(?:[/?]|$)/.test(url);
 }
 
-export const userAgent = "skein/0.3";
+export const userAgent = "skein/0.4";
 
 export type LegacyRelease = "0.1" | "0.2";
 
