@@ -20,6 +20,8 @@ type ControllerOptions = {
   readonly resyncMs?: Duration;
   /** Upper limit of the exponential backoff after a failed pass. */
   readonly retryMaxMs: number;
+  /** Read after a failed pass: a wait that the other side demands. It may exceed `retryMaxMs`. */
+  readonly retryAfterMs?: () => number;
   /** Logged for each failed pass, with the fields `error` and `retryInMs`. */
   readonly failureMessage: string;
   /** Default: `warn`. */
@@ -125,7 +127,10 @@ class RunningController implements Controller {
         await this.#untilDue();
       } catch (error) {
         if (signal.aborted) return;
-        const retryInMs = backoffMs(failures, { initialMs: retryInitialMs, maxMs: retryMaxMs });
+        const retryInMs = Math.max(
+          backoffMs(failures, { initialMs: retryInitialMs, maxMs: retryMaxMs }),
+          this.#options.retryAfterMs?.() ?? 0,
+        );
         failures += 1;
         this.failure = messageOf(error);
         logger[failureLevel]({ error: this.failure, retryInMs }, failureMessage);

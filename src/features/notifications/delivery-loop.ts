@@ -9,10 +9,11 @@ import {
 } from "../../lib/index.ts";
 import type { DeliveryFailure } from "../../model/state/automation/receiver.ts";
 import { findAutomation } from "../../model/state/automation/records.ts";
-import { MessageRefusedError, type NotifierDeps, type Receiver } from "./deps.ts";
+import type { NotifierDeps, Receiver } from "./deps.ts";
 import { type Notice, sortByUrgency, toNotification } from "./format.ts";
 import { acknowledge, dueNotices } from "./outbox.ts";
 import type { OutageCell } from "./quorum-loop.ts";
+import { MessageRefusedError, RefusalBackoff } from "./refusals.ts";
 import { writeStatus } from "./write-status.ts";
 
 /** The least time between two attempts. */
@@ -25,13 +26,22 @@ export function startDeliveryLoop(
 ): Controller {
   const { state, isLeader, raft, clock } = deps;
   const find = () => findAutomation(state.get(), "receiver", name);
+  const refusals = new RefusalBackoff(clock);
   let nextAttemptMs = 0;
   /** Halved by each refusal, or a message above the receiver's size limit would block all others. */
   let maxNotices: number | undefined;
 
-  function send(receiver: Receiver, notices: readonly Notice[], options: Abortable) {
+  async function send(receiver: Receiver, notices: readonly Notice[], options: Abortable) {
     nextAttemptMs = clock.monotonic() + minIntervalMs;
-    return deps.send(receiver, toNotification(state.get(), notices), options);
+    try {
+      await deps.send(receiver, toNotification(state.get(), notices), options);
+      refusals.reset();
+    } catch (error) {
+      const mayBeTooLong = error instanceof MessageRefusedError && notices.length > 1;
+      if (mayBeTooLong) maxNotices = Math.ceil(notices.length / 2);
+      else refusals.recordFailure(error);
+      throw error;
+    }
   }
 
   async function sendOutage(receiver: Receiver, options: Abortable): Promise<void> {
@@ -56,7 +66,6 @@ export function startDeliveryLoop(
       await send(receiver, notices, options);
     } catch (error) {
       options.signal.throwIfAborted();
-      if (error instanceof MessageRefusedError) maxNotices = Math.ceil(notices.length / 2);
       await writeStatus(
         deps,
         name,
@@ -83,6 +92,7 @@ export function startDeliveryLoop(
     },
     delayMs: () => nextAttemptMs - clock.monotonic(),
     retryMaxMs: 60_000,
+    retryAfterMs: () => refusals.remainingMs,
     failureMessage: "cannot notify a receiver; check it with `skein notify ls`",
     clock,
     logger: deps.logger.child({ receiver: name }),

@@ -7,9 +7,6 @@ import type { Notification } from "./format.ts";
 
 export type Receiver = Automation<"receiver">;
 
-/** The receiver has refused the content of a message, and may accept a shorter one. */
-export class MessageRefusedError extends Error {}
-
 export type NotifierDeps = Pick<
   NodeContext,
   "self" | "state" | "observations" | "isLeader" | "submit" | "clock" | "logger"

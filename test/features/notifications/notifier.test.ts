@@ -1,55 +1,34 @@
 import t from "tap";
-import { MessageRefusedError } from "../../../src/features/notifications/deps.ts";
 import type { Notice } from "../../../src/features/notifications/format.ts";
 import { startNotifier } from "../../../src/features/notifications/notifier.ts";
 import type { Outage } from "../../../src/features/notifications/quorum-loop.ts";
-import { Cell, nodeId, silentLogger } from "../../../src/lib/index.ts";
+import { MessageRefusedError } from "../../../src/features/notifications/refusals.ts";
+import { Cell } from "../../../src/lib/index.ts";
 import type { PublicAlert } from "../../../src/model/state/automation/receiver.ts";
-import { apply } from "../../../src/model/state/index.ts";
-import { WatchedClock } from "../../agent/watched-clock.ts";
-import { FakeCluster } from "../../scheduler/fake-cluster.ts";
-import { leaderStatus } from "../alerts/alert-harness.ts";
 import { publicAlert } from "./alerts.ts";
+import { createLeader } from "./leader.ts";
 
 /** Returns what a receiver accepts in half an hour, of alerts that are due in a healthy cluster. */
 async function deliver(
   alerts: readonly PublicAlert[],
   check: (notices: readonly Notice[], nowMs: number) => void,
 ): Promise<readonly Notice[]> {
-  const world = new FakeCluster(["n1", "n2", "n3"]);
+  const leader = createLeader();
+  const { clock } = leader;
   const spec = { format: "json", severity: "warning" } as const;
   const status = { outbox: alerts.map((alert) => ({ ...alert, isSent: false })) };
-  world.submit({ kind: "put_automation", record: { kind: "receiver", name: "ops", spec, status } });
-  const state = new Cell(world.state);
-  const clock = new WatchedClock();
+  await leader.submit({
+    kind: "put_automation",
+    record: { kind: "receiver", name: "ops", spec, status },
+  });
   const accepted: Notice[] = [];
   await using _notifier = startNotifier(
     {
-      self: nodeId("n1"),
-      state,
-      observations: new Cell(world.observations),
-      isLeader: new Cell(true),
-      raft: {
-        status: new Cell({
-          ...leaderStatus,
-          votersOutgoing: [],
-          isSettled: true,
-          slowWriteMs: undefined,
-          feeder: undefined,
-        }),
-        barrier: async () => state.get().index,
-      },
-      submit: async (command) => {
-        const result = apply(state.get(), state.get().index + 1, command);
-        state.set(result.state);
-        return result.outcome;
-      },
+      ...leader,
       send: async (_, { notices }) => {
         check(notices, clock.now());
         accepted.push(...notices);
       },
-      clock,
-      logger: silentLogger,
     },
     new Cell<Outage | undefined>(undefined),
   );

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer } from "node:net";
 import t from "tap";
-import { MessageRefusedError } from "../../../src/features/notifications/deps.ts";
-import { sendNotification } from "../../../src/features/notifications/io/send.ts";
+import { sendHeartbeat, sendNotification } from "../../../src/features/notifications/io/send.ts";
+import { MessageRefusedError, RefusedError } from "../../../src/features/notifications/refusals.ts";
 import { systemClock as clock } from "../../../src/lib/io/system.ts";
 import { publicAlert } from "./alerts.ts";
 import { mailPassword, startMailServer, startWebhook } from "./servers.ts";
@@ -27,13 +27,18 @@ for (const tls of ["starttls", "implicit"] as const) {
   t.test(`mail with ${tls} TLS needs a trusted certificate and the password`, async (t) => {
     const { url, mails, caCertificate } = await startMailServer(t, t.testdir(), tls);
     await t.rejects(sendMail(url), /--ca-file/);
-    await t.rejects(
-      sendMail(url, { caCertificate }, { password: "guess" }),
-      /^the mail server refused the user name or password \(SMTP status 535\)$/,
+    const refusal = await sendMail(url, { caCertificate }, { password: "guess" }).catch(
+      (error) => error,
     );
+    t.type(refusal, RefusedError);
+    t.equal(refusal.message, "the mail server refused the user name or password (SMTP status 535)");
     await sendMail(url, { caCertificate });
     t.equal(mails.length, 1);
-    t.match(mails[0], { isEncrypted: true, text: `Subject: ${title}\r\n` });
+    t.match(mails[0], {
+      isEncrypted: true,
+      clientName: /^example\.test$/,
+      text: `Subject: ${title}\r\n`,
+    });
   });
 }
 
@@ -86,3 +91,29 @@ t.test("a webhook's status decides, even if its response never ends", async (t) 
   await t.resolves(send(200));
   t.type(await send(413).catch((error: unknown) => error), MessageRefusedError);
 });
+
+const date = "Mon, 04 Jan 2021 09:00:00 GMT";
+const responses = [
+  { status: 429, header: "3600", isRefusal: true, retryAfterMs: 3_600_000 },
+  { status: 503, header: "Mon, 04 Jan 2021 09:02:00 GMT", isRefusal: true, retryAfterMs: 120_000 },
+  { status: 429, header: "Mon, 04 Jan 2021 08:00:00 GMT", isRefusal: true },
+  { status: 429, header: "soon", isRefusal: true },
+  { status: 401, isRefusal: true },
+  { status: 301, isRefusal: true },
+  { status: 408, isRefusal: false },
+  { status: 503, isRefusal: false },
+];
+
+for (const { status, header, isRefusal, retryAfterMs } of responses) {
+  const outcome = isRefusal ? "a refusal" : "an outage";
+  t.test(`status ${status} with Retry-After ${header ?? "absent"} is ${outcome}`, async (t) => {
+    await using server = createHttpServer((_, response) => {
+      response.writeHead(status, { date, ...(header && { "retry-after": header }) }).end();
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const failure = await sendHeartbeat({ url }, options).catch((error) => error);
+    t.equal(failure instanceof RefusedError, isRefusal);
+    t.equal(failure.retryAfterMs, retryAfterMs);
+  });
+}

@@ -42,7 +42,7 @@ export async function startMailServer(
     stdio: "ignore",
   });
   const caCertificate = readFileSync(caFile, "utf8");
-  const mails: { text: string; isEncrypted: boolean }[] = [];
+  const mails: { text: string; isEncrypted: boolean; clientName: string }[] = [];
   const server = new SMTPServer({
     key: readFileSync(keyFile),
     cert: caCertificate,
@@ -53,9 +53,13 @@ export async function startMailServer(
       username === "ops" && password === mailPassword
         ? done(null, { user: username })
         : done(new Error(`${password} is wrong`)),
-    onData: async (stream, { secure }, done) => {
+    onData: async (stream, { secure, hostNameAppearsAs }, done) => {
       // Joins the soft line breaks of quoted-printable.
-      mails.push({ text: (await text(stream)).replaceAll("=\r\n", ""), isEncrypted: secure });
+      mails.push({
+        text: (await text(stream)).replaceAll("=\r\n", ""),
+        isEncrypted: secure,
+        clientName: hostNameAppearsAs,
+      });
       done();
     },
   });

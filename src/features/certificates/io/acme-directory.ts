@@ -2,8 +2,9 @@
 
 import acme from "acme-client";
 import { z } from "zod";
+import { parseRetryAfter } from "../../../lib/io/retry-after.ts";
 import type { IssuingDeps } from "../types.ts";
-import { callIssuer, parseRetryAfter } from "./acme-requests.ts";
+import { callIssuer } from "./acme-requests.ts";
 import { formatCertificateId } from "./x509.ts";
 
 const directorySchema = z.object({
@@ -48,7 +49,7 @@ export const fetchRenewalInfo: IssuingDeps["fetchRenewalInfo"] = async (
     return {
       startMs: suggestedWindow.start,
       endMs: suggestedWindow.end,
-      retryAfterMs: parseRetryAfter(headers["retry-after"]),
+      retryAfterMs: parseRetryAfter(headers, Date.now()),
       explanationUrl: explanationURL,
     };
   });

@@ -4,6 +4,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import acme from "acme-client";
 import { z } from "zod";
 import { codeOf, messageOf } from "../../../lib/index.ts";
+import { parseRetryAfter } from "../../../lib/io/retry-after.ts";
 import { timeoutSignal } from "../../../lib/io/system.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
@@ -40,7 +41,7 @@ interceptors.request.use((request) => Object.assign(request, { signal: signals.g
 interceptors.response.use((response) => {
   const { status, data, headers } = response;
   if (status < 400 || problemSchema.parse(data).type.endsWith(":badNonce")) return response;
-  throw toCertificateError(status, data, parseRetryAfter(headers["retry-after"]));
+  throw toCertificateError(status, data, parseRetryAfter(headers, Date.now()));
 });
 
 /** Runs calls to the ACME library with a timeout. @throws CertificateError */
@@ -95,11 +96,4 @@ function unreachableError(reason: string, waitMs?: number): CertificateError {
     remedy: "Skein retries automatically. Without internet access, use --issuer local.",
     waitMs,
   });
-}
-
-/** Parses `Retry-After`, which holds seconds or a date, into milliseconds. */
-export function parseRetryAfter(field: unknown): number | undefined {
-  const text = String(field);
-  const waitMs = /^\d+$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - Date.now();
-  return Number.isNaN(waitMs) ? undefined : waitMs;
 }

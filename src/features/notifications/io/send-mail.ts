@@ -6,6 +6,7 @@ import { createTransport } from "nodemailer";
 import { type Abortable, codeOf, raceAbort } from "../../../lib/index.ts";
 import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
 import { formatText, formatTitle, type Notification } from "../format.ts";
+import { RefusedError } from "../refusals.ts";
 
 /** By nodemailer's error code. Its messages quote the server, which may echo a credential. */
 const failures: Readonly<Record<string, string>> = {
@@ -35,6 +36,8 @@ export async function sendMail(
       host,
       port,
       secure,
+      // For EHLO. The default on a host without a dotted name is [127.0.0.1], which relays refuse.
+      name: from.slice(from.lastIndexOf("@") + 1),
       requireTLS: !isPlaintext,
       ignoreTLS: isPlaintext,
       ...(caCertificate && { tls: { ca: caCertificate } }),
@@ -53,7 +56,8 @@ export async function sendMail(
     const code = codeOf(error) ?? "an unknown error";
     const status = error instanceof Error && "responseCode" in error && Number(error.responseCode);
     const failure = failures[code] ?? `the connection to the mail server failed with ${code}`;
-    throw new Error(status ? `${failure} (SMTP status ${status})` : failure);
+    // A temporary status (4xx) is a refusal too: servers use it for throttling and greylisting.
+    throw status ? new RefusedError(`${failure} (SMTP status ${status})`) : new Error(failure);
   } finally {
     connection.destroy();
   }

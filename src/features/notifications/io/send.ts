@@ -2,17 +2,19 @@
 
 import { type Abortable, type Clock, deadline } from "../../../lib/index.ts";
 import { sendHttpRequest } from "../../../lib/io/http-request.ts";
+import { parseRetryAfter } from "../../../lib/io/retry-after.ts";
 import { formatSeconds } from "../../../lib/units.ts";
 import type { ReceiverSpec } from "../../../model/state/automation/receiver.ts";
-import { MessageRefusedError } from "../deps.ts";
 import { formatWebhook, type Notification } from "../format.ts";
+import { MessageRefusedError, RefusedError } from "../refusals.ts";
 
 type Options = Abortable & { readonly clock: Clock };
 type Credentials = Readonly<Record<string, string | undefined>>;
 
 const timeoutMs = 15_000;
 /** Servers use any of these for a message that is too long. */
-const refusalStatuses = new Set([400, 413, 422]);
+const tooLongStatuses = new Set([400, 413, 422]);
+const requestTimeoutStatus = 408;
 
 export async function sendNotification(
   spec: ReceiverSpec,
@@ -28,12 +30,12 @@ export async function sendNotification(
   }
   const request = formatWebhook(spec.format, notification);
   const headers = { ...request.headers, ...(token && { authorization: `Bearer ${token}` }) };
-  await callUrl(url, { ...request, headers, ca: spec.caCertificate, signal });
+  await callUrl(url, { ...request, headers, ca: spec.caCertificate, signal }, options.clock);
 }
 
 export async function sendHeartbeat({ url = "" }: Credentials, options: Options): Promise<void> {
   using limit = startDeadline(options);
-  await callUrl(url, { signal: limit.signal });
+  await callUrl(url, { signal: limit.signal }, options.clock);
 }
 
 function startDeadline({ clock, signal }: Options) {
@@ -42,9 +44,17 @@ function startDeadline({ clock, signal }: Options) {
 }
 
 /** The status alone decides, or a long or broken response would repeat an accepted message. */
-async function callUrl(url: string, request: Parameters<typeof sendHttpRequest>[1]): Promise<void> {
-  const { status } = await sendHttpRequest(url, { ...request, discardsResponse: true });
+async function callUrl(
+  url: string,
+  request: Parameters<typeof sendHttpRequest>[1],
+  clock: Clock,
+): Promise<void> {
+  const { status, headers } = await sendHttpRequest(url, { ...request, discardsResponse: true });
   if (status >= 200 && status <= 299) return;
   const message = `it responded with status ${status}`;
-  throw refusalStatuses.has(status) ? new MessageRefusedError(message) : new Error(message);
+  const retryAfterMs = parseRetryAfter(headers, clock.now()) ?? 0;
+  if (retryAfterMs > 0) throw new RefusedError(message, retryAfterMs);
+  if (tooLongStatuses.has(status)) throw new MessageRefusedError(message);
+  const isOutage = status >= 500 || status === requestTimeoutStatus;
+  throw isOutage ? new Error(message) : new RefusedError(message);
 }
