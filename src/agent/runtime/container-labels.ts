@@ -18,6 +18,8 @@ export const containerLabels = {
   launcher: "skein.launcher",
   /** The named generic resources that it has claimed, as `KIND=NAME,…`. */
   resources: "skein.resources",
+  /** Its task and namespace as JSON, for saving its log once the state no longer has them. */
+  logOrigin: "skein.log-origin",
   /** Set by the runtime: the template's exposed ports, without those of the image. */
   exposedPorts: "skein.ports",
   /** Set by the runtime: identifies the data directory of the daemon that created it. */

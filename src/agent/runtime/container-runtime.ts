@@ -221,6 +221,9 @@ export type RemoveOptions = {
   readonly signal: AbortSignal;
 };
 
+/** Must not reject. A log that has yielded a line by the time it resolves can be read to its end. */
+export type RemovalHook = (container: Container) => Promise<void>;
+
 /**
  * Runs containers on this host. A runtime sees only the containers that carry this node's label.
  * Every method can be retried after a crash: removing a missing container and stopping a stopped
@@ -290,6 +293,8 @@ export interface ContainerRuntime extends AsyncDisposable {
    * @throws RuntimeError `still_running` if `onlyIfStopped` is set and the container is running.
    */
   remove(containerId: string, options: RemoveOptions): Promise<void>;
+  /** Makes `remove` wait for `hook` first. Absent in runtimes without logs. */
+  setRemovalHook?(hook: RemovalHook): void;
   /**
    * Runs a health check command, and returns its exit code and up to 4 KiB of output. When aborted,
    * rejects with the signal's reason if the command was slow, or with `engine_unreachable` if the

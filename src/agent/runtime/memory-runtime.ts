@@ -9,6 +9,7 @@ import type {
   ContainerRequest,
   ContainerRunOptions,
   ContainerRuntime,
+  RemovalHook,
   RemoveOptions,
   RuntimeInfo,
 } from "./container-runtime.ts";
@@ -31,6 +32,7 @@ export class MemoryRuntime implements ContainerRuntime {
   readonly #owner: Readonly<Record<string, string>>;
   readonly #subscriptions = new Set<() => void>();
   #isClosed = false;
+  #removalHook: RemovalHook | undefined;
 
   constructor({ host, nodeId, clusterId }: MemoryRuntimeOptions) {
     this.#host = host;
@@ -114,7 +116,13 @@ export class MemoryRuntime implements ContainerRuntime {
     this.#assertReachable(signal);
     const container = this.#find(containerId);
     if (onlyIfStopped && container?.state.kind === "running") throw stillRunningError(containerId);
-    if (container !== undefined) this.#host.remove(containerId);
+    if (container === undefined) return;
+    if (this.#removalHook !== undefined) await this.#removalHook(toContainer(container));
+    this.#host.remove(containerId);
+  }
+
+  setRemovalHook(hook: RemovalHook): void {
+    this.#removalHook = hook;
   }
 
   async exec(

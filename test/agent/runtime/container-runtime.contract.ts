@@ -38,6 +38,10 @@ export type ContractHarness = AsyncDisposable & {
 
 const memoryRuns = new Map<string, number>();
 
+/** More output than the buffers between the engine and a reader hold. */
+const verboseLines = 9_000;
+const verboseText = "x".repeat(200);
+
 /** The test programs, each as a shell script and as a {@link MemoryProcess}. */
 const programs = {
   graceful: {
@@ -64,6 +68,13 @@ const programs = {
       for (const text of ["one", "two", "three"]) self.print("stdout", text);
       self.print("stderr", "oops");
       self.exit(7);
+    },
+  },
+  verbose: {
+    script: `i=0; while [ $i -lt ${verboseLines} ]; do echo ${verboseText}; i=$((i+1)); done`,
+    run(self: MemoryProcess) {
+      for (let line = 0; line < verboseLines; line += 1) self.print("stdout", verboseText);
+      self.exit(0);
     },
   },
   countsRuns: {
@@ -530,6 +541,18 @@ export async function containerRuntimeContract(
     t.same(linesOn("stdout"), ["one", "two", "three"]);
     t.same(linesOn("stderr"), ["oops"]);
     t.ok(lines.every(({ timeMs }) => Math.abs(Date.now() - timeMs) < 60_000));
+  });
+
+  await t.test("a log that the removal hook opens can be read after the removal", async (t) => {
+    const id = await runtime.run(shell("verbose"), { signal });
+    await exitCodeOf(id);
+    const lines = runtime.logs(id, { follow: false, tail: 10_000, signal })[Symbol.asyncIterator]();
+    runtime.setRemovalHook?.(async (container) => {
+      if (container.id === id && container.state.kind === "exited") await lines.next();
+    });
+    await runtime.remove(id, { signal });
+    const rest = await collect({ [Symbol.asyncIterator]: () => lines });
+    t.equal(rest.length, verboseLines - 1);
   });
 
   await t.test("logs honours tail", async (t) => {

@@ -26,6 +26,7 @@ import type {
   OomEvent,
   PinImageOptions,
   PullOptions,
+  RemovalHook,
   RemoveOptions,
   RuntimeInfo,
   SandboxOptions,
@@ -278,7 +279,12 @@ class DockerRuntime implements ContainerRuntime {
     if (volumeOwner !== undefined) {
       await this.#starter.retainedVolumes.retain(volumeOwner, inspected.mounts);
     }
+    await this.#containers.runRemovalHook(inspected.container);
     await this.#containers.remove(containerId, options);
+  }
+
+  setRemovalHook(hook: RemovalHook): void {
+    this.#containers.setRemovalHook(hook);
   }
 
   async exec(

@@ -22,6 +22,7 @@ import type {
   ContainerRequest,
   ContainerRunOptions,
   ContainerRuntime,
+  RemovalHook,
   RemoveOptions,
   RuntimeInfo,
 } from "../../container-runtime.ts";
@@ -126,6 +127,7 @@ class ProcessRuntime implements ContainerRuntime {
   readonly #orphans: ProcessOrphans;
   readonly #livenessSocket: Disposable;
   readonly #listeners = new Set<() => void>();
+  #removalHook: RemovalHook | undefined;
 
   constructor(
     options: ProcessRuntimeOptions,
@@ -300,7 +302,12 @@ class ProcessRuntime implements ContainerRuntime {
     if ((await monitor.check()).kind !== "running") await monitor.preventStart();
     else if (onlyIfStopped) throw stillRunningError(containerId);
     else await this.#kill(monitor, { signal });
+    await this.#removalHook?.(toProcessContainer(await monitor.state(), monitor));
     await this.#containers.remove(containerId);
+  }
+
+  setRemovalHook(hook: RemovalHook): void {
+    this.#removalHook = hook;
   }
 
   async exec(

@@ -4,7 +4,7 @@ import type { Abortable, NodeId } from "../../../../../lib/index.ts";
 import { timeoutSignal } from "../../../../../lib/io/system.ts";
 import { formatSeconds } from "../../../../../lib/units.ts";
 import { containerLabels } from "../../../container-labels.ts";
-import type { RemoveOptions } from "../../../container-runtime.ts";
+import type { Container, RemovalHook, RemoveOptions } from "../../../container-runtime.ts";
 import { RuntimeError, stillRunningError } from "../../../errors.ts";
 import { type DockerEngine, engineStatusOf, extractEngineMessage } from "../docker-engine.ts";
 import { type InspectedContainer, parseContainerInspection } from "./docker-container.ts";
@@ -20,6 +20,7 @@ export class OwnedDockerContainers {
   readonly #engine: DockerEngine;
   readonly #owner: { readonly nodeId: NodeId; readonly clusterId: string };
   readonly #ownedIds = new Map<string, readonly string[]>();
+  #removalHook: RemovalHook | undefined;
 
   constructor(
     engine: DockerEngine,
@@ -40,8 +41,12 @@ export class OwnedDockerContainers {
         `Container ${containerId} not found on this node. It may have been replaced; list the current tasks with: skein ps`,
       );
     }
+    return this.#cacheOwned(containerId, inspected.container);
+  }
+
+  #cacheOwned(containerId: string, { labels }: Container): readonly string[] {
     if (this.#ownedIds.size >= maxCachedIds) this.#ownedIds.clear();
-    const launcher = inspected.container.labels[containerLabels.launcher];
+    const launcher = labels[containerLabels.launcher];
     return this.#ownedIds.getOrInsert(containerId, launcher ? [launcher] : []);
   }
 
@@ -138,6 +143,16 @@ export class OwnedDockerContainers {
     }
   }
 
+  setRemovalHook(hook: RemovalHook): void {
+    this.#removalHook = hook;
+  }
+
+  async runRemovalHook(container: Container): Promise<void> {
+    // Lets the hook open the log with one request.
+    this.#cacheOwned(container.id, container);
+    await this.#removalHook?.(container);
+  }
+
   /** Implements `ContainerRuntime.remove`, without checking ownership. */
   async remove(containerId: string, options: RemoveOptions): Promise<void> {
     try {
@@ -147,7 +162,10 @@ export class OwnedDockerContainers {
       const dependents = /has dependent containers(.*)/.exec(extractEngineMessage(error))?.[1];
       if (dependents === undefined) throw error;
       for (const id of dependents.match(/[0-9a-f]{64}/g) ?? []) {
-        if (await this.inspect(id, options)) await this.#removeOne(id, options);
+        const dependent = await this.inspect(id, options);
+        if (dependent === undefined) continue;
+        await this.runRemovalHook(dependent.container);
+        await this.#removeOne(id, options);
       }
       await this.#removeOne(containerId, options);
     }
