@@ -12,10 +12,7 @@ const timeoutMs = 1_000;
 /** The output of one exit. A container can exit more than once. */
 type ExitOutput = { readonly finishedAtMs: number; readonly text: string };
 
-/**
- * Caches the last output of failed containers. Logs are deleted with their task, yet they may be
- * the only explanation of a failed update.
- */
+/** Caches the last output of failed containers, which often explains a failed update. */
 export class LastOutputCache {
   readonly #runtime: Pick<ContainerRuntime, "logs">;
   readonly #clock: Clock;

@@ -61,7 +61,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     warnings: () => [...started.warnings(), ...queue.losses()],
   });
   const metrics = startPrometheus(context, { facts, sampling: collectors });
-  const logs = startLogs(context);
+  const logs = startLogs(context, started.logSaver);
   const openExec = startExec(context, audit.note);
   const gitops = startGitops(context, { facts, credentials: started.automationCredentials });
   const { handlers } = combineFeatures([

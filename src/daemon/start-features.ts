@@ -13,6 +13,7 @@ import { startFileSync } from "../features/file-sync/io/start-file-sync.ts";
 import { startFirewall } from "../features/firewall/io/start-firewall.ts";
 import { startImages } from "../features/images/io/start-images.ts";
 import { startRegistries } from "../features/images/io/start-registries.ts";
+import { startSavingLogs } from "../features/logs/saved/io/start-saving-logs.ts";
 import { startMetricsSampling } from "../features/metrics/io/start-sampling.ts";
 import { openApiCertificate } from "../features/pod-api/io/api-certificate.ts";
 import { startPodInputs } from "../features/pod-inputs/io/start-pod-inputs.ts";
@@ -31,7 +32,7 @@ import { startVolumes } from "../features/volumes/io/start-volumes.ts";
 import { blobHandlers } from "../node/blob-handlers.ts";
 import { watchDigests } from "../node/consensus/digest-watch.ts";
 import type { NodeContext } from "../node/context.ts";
-import { combineFeatures } from "../node/feature.ts";
+import { combineFeatures, type Feature } from "../node/feature.ts";
 import { watchDataDirectory } from "../node/identity/data-watch.ts";
 import { startReporting } from "../node/report/start-reporting.ts";
 import { startNodeAgent } from "../node/start-agent.ts";
@@ -46,9 +47,11 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   const { explanations, pending } = await startScheduler(context);
   const firewall = startFirewall(context);
   const { routes, gate } = startRouting(context);
+  // Starts before everything that removes containers.
+  const savedLogs = startSavingLogs(context);
   const replication = startReplication(context);
   const { secrets, images, imageChecks, volumes, clusterBackup, workload, forKubernetes } =
-    startWorkloadFeatures(context, events, replication);
+    startWorkloadFeatures(context, events, replication, savedLogs);
   const { agent, fence } = await startNodeAgent(context, {
     gate,
     prestart: workload.prestart,
@@ -116,6 +119,7 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
     forKubernetes,
     metrics,
     explainScaling,
+    logSaver: savedLogs.saver,
   };
 }
 
@@ -124,6 +128,7 @@ function startWorkloadFeatures(
   context: NodeContext,
   events: EventRecorder,
   { pools }: Replication,
+  savedLogs: Pick<Feature, "prestart">,
 ) {
   const secrets = startSecrets(context);
   const certificates = startCertificates(context, secrets);
@@ -163,6 +168,7 @@ function startWorkloadFeatures(
   // Prestart hooks run in this order.
   const workload = combineFeatures([
     { prestart: createTemplatePrestart(context) },
+    savedLogs,
     images,
     startTakeover(context),
     { prestart: findVolumeSources(context) },

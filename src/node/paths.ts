@@ -7,6 +7,8 @@ export type Paths = {
   readonly log: string;
   readonly events: string;
   readonly audit: string;
+  /** The logs of removed containers. Other files in it get deleted. */
+  readonly savedLogs: string;
   /** Temporary checkouts of Git sources. */
   readonly checkouts: string;
   readonly containers: string;
@@ -90,6 +92,7 @@ export function resolveNodePaths(dataDirectory: string): Paths {
     log: join(dataDirectory, "raft"),
     events: join(dataDirectory, "events"),
     audit: join(dataDirectory, "audit"),
+    savedLogs: join(dataDirectory, "skein-saved-logs"),
     checkouts: join(dataDirectory, "checkouts"),
     containers: join(dataDirectory, "processes"),
     content: join(dataDirectory, "content"),

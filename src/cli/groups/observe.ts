@@ -79,7 +79,10 @@ function addLogs(program: Command): void {
       .option(...here)
       .option("-t, --timestamps", "prefix each line with its time")
       .option("--no-log-prefix", "omit the task and node names")
-      .option("--since <TIME>", "not older than this: 10m, 14:05, or RFC 3339")
+      .option(
+        "--since <TIME>",
+        "not older than this, also of removed containers: 10m, 14:05, or RFC 3339",
+      )
       .option("--until <TIME>", "not newer than this: 10m, 14:05, or RFC 3339")
       .option("--grep <TEXT>", "only lines that contain this text, ignoring case; not a pattern")
       .option("--tail <N>", "only the last N matching lines of each task")
@@ -89,7 +92,7 @@ function addLogs(program: Command): void {
           "the requests of routes with an access log instead, as JSON lines",
         ).conflicts(["container", "allContainers", "previous"]),
       )
-      .option("--previous", "in a Kubernetes pod, the run before the last restart")
+      .option("--previous", "the container from before the last restart or replacement")
       .option("-c, --container <NAME>", "in a pod, this container instead of the main one")
       .addOption(new Option("--all-containers", "in a pod, all containers").conflicts("container")),
     async (session, [names], options) =>

@@ -273,7 +273,7 @@ function planPurge(
   };
   return [
     ...steps,
-    { description: `DELETE ${data}: services, secrets, certificates and keys`, apply },
+    { description: `DELETE ${data}: services, secrets, logs, certificates and keys`, apply },
   ];
 }
 

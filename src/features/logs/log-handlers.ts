@@ -9,9 +9,13 @@ import { checkQueryNamespace, unfiltered } from "../../api/server/rbac/checks.ts
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../lib/index.ts";
 import { containersOf } from "../../model/spec/index.ts";
-import { type ClusterState, type Task, taskName, tasksOf } from "../../model/state/index.ts";
+import { type ClusterState, tasksOf } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import { parseOptionalTime } from "../events/event-handlers.ts";
+import type { FindSavedLogs, SavedLogListing } from "./saved/find-saved-logs.ts";
+import { type LoggedTask, toLoggedTask } from "./saved/log-origin.ts";
+import type { SavedLog } from "./saved/saved-log.ts";
+import type { TaskFilter } from "./select-tasks.ts";
 
 export type TaskLogOptions = {
   readonly follow: boolean;
@@ -25,6 +29,8 @@ export type TaskLogOptions = {
   readonly container?: string | undefined;
   /** Reads the container that holds the run before the current one. */
   readonly previous?: boolean | undefined;
+  /** Also reads earlier containers, unless they were removed before this time. */
+  readonly removedSinceMs?: number | undefined;
   readonly signal: AbortSignal;
 };
 
@@ -33,9 +39,11 @@ type Deps = Pick<NodeContext, "state"> & {
    * Merges the lines of the selected tasks in arrival order. With `follow`, new tasks are included.
    */
   logs(
-    isSelected: (task: Task, state: ClusterState) => boolean,
+    isSelected: TaskFilter,
     options: TaskLogOptions,
+    saved?: SavedLogListing,
   ): AsyncIterable<LogEntry>;
+  readonly findSavedLogs: FindSavedLogs;
 };
 
 type LogTarget = { readonly service: ServiceKey; readonly task: string | undefined };
@@ -56,30 +64,34 @@ export const logPermission = {
 export const logHandlers: Handlers<"logs", Deps> = {
   logs: {
     permission: logPermission,
-    handle: ({ query, within, signal }, deps) => {
+    async *handle({ query, within, signal }, deps) {
       const { namespace, object, container } = query;
       const previous = query.previous === "true";
-      const state = deps.state.get();
       const named = parseTargets(object);
-      for (const each of named) {
-        checkExists(state, each);
-        checkContainer(state, each.service, container);
-      }
       const namespaces = namespace === undefined ? within : [namespace];
-      const isInNamespace = ({ service }: Task) =>
-        namespaces?.includes(splitServiceKey(service).namespace) ?? true;
-      return deps.logs(
-        (task, now) =>
-          named.length === 0
-            ? isInNamespace(task)
-            : named.some((each) => matchesTarget(each, task, now)),
-        {
-          ...parseLogQuery(query),
-          ...(previous && { previous, follow: false }),
-          container,
-          signal,
-        },
-      );
+      const removedSinceMs =
+        parseOptionalTime(query.removedSince ?? query.since) ?? (previous ? 0 : undefined);
+      const scope =
+        named.length > 0
+          ? { services: named.map(({ service }) => service) }
+          : namespaces && { namespaces };
+      const saved =
+        removedSinceMs === undefined
+          ? undefined
+          : await deps.findSavedLogs({ ...scope, removedSinceMs }, { signal });
+      for (const target of named) checkTarget(deps.state.get(), target, container, saved?.logs);
+      const isSelected: TaskFilter = (task) =>
+        named.length === 0
+          ? (namespaces?.includes(splitServiceKey(task.service).namespace) ?? true)
+          : named.some((target) => matchesTarget(target, task));
+      const options = {
+        ...parseLogQuery(query),
+        ...(previous && { previous, follow: false }),
+        container,
+        removedSinceMs,
+        signal,
+      };
+      yield* deps.logs(isSelected, options, saved);
     },
   },
 };
@@ -102,15 +114,24 @@ export function parseTargets(list: string): readonly LogTarget[] {
   });
 }
 
-function matchesTarget(
-  { service, task: requested }: LogTarget,
-  task: Task,
-  state: ClusterState,
-): boolean {
+function matchesTarget({ service, task: requested }: LogTarget, task: LoggedTask): boolean {
   if (task.service !== service) return false;
   if (requested === undefined || requested === task.id || requested === String(task.slot))
     return true;
-  return taskName(state, task) === `${splitServiceKey(service).name}.${requested}`;
+  return task.name === `${splitServiceKey(service).name}.${requested}`;
+}
+
+/** Throws unless the target and its container exist, or have a saved log. */
+function checkTarget(
+  state: ClusterState,
+  target: LogTarget,
+  container: string | undefined,
+  saved: readonly SavedLog[] = [],
+): void {
+  const logs = saved.filter(({ task }) => matchesTarget(target, task));
+  if (logs.length === 0) checkExists(state, target);
+  if (!logs.some((log) => log.container === container))
+    checkContainer(state, target.service, container);
 }
 
 export function checkExists(state: ClusterState, named: LogTarget): void {
@@ -120,7 +141,10 @@ export function checkExists(state: ClusterState, named: LogTarget): void {
   if (tasks.length === 0 && !state.services.has(service)) {
     throw new ApiError("not_found", `Service ${service} not found. See: skein ls`);
   }
-  if (task !== undefined && !tasks.some((each) => matchesTarget(named, each, state))) {
+  if (
+    task !== undefined &&
+    !tasks.some((each) => matchesTarget(named, toLoggedTask(state, each)))
+  ) {
     throw new ApiError("not_found", `Task ${service}.${task} not found. See: skein ps`);
   }
 }

@@ -1,30 +1,11 @@
 // Streams task logs between nodes, and resumes them after a container restart or a lost connection.
 
 import { z } from "zod";
-import {
-  type Container,
-  type ContainerLogLine,
-  containerLabels,
-} from "../../agent/runtime/index.ts";
-import { isSandbox } from "../../agent/runtime/sandbox.ts";
+import type { ContainerLogLine } from "../../agent/runtime/index.ts";
 import { type LogEntry, maxMatchLength } from "../../api/contract/index.ts";
 import { formatIsoTime } from "../../lib/format-time.ts";
-import {
-  backoffMs,
-  codeOf,
-  messageOf,
-  splitServiceKey,
-  type TaskId,
-  taskId,
-} from "../../lib/index.ts";
-import {
-  type ClusterState,
-  nodeName,
-  statusOf,
-  type Task,
-  taskName,
-  templateOf,
-} from "../../model/state/index.ts";
+import { backoffMs, messageOf, type NodeId, splitServiceKey, taskId } from "../../lib/index.ts";
+import { type ClusterState, nodeName } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
 import {
   type CallContext,
@@ -33,9 +14,19 @@ import {
   serveStream,
   streamProtocol,
 } from "../../transport/index.ts";
+import { type LocalLogDeps, readLocalLog } from "./local-logs.ts";
 import type { TaskLogOptions } from "./log-handlers.ts";
 import { isSearch, searchLog } from "./log-search.ts";
 import { mergeStreams } from "./merge-streams.ts";
+import type { SavedLogListing } from "./saved/find-saved-logs.ts";
+import type { LoggedTask } from "./saved/log-origin.ts";
+import {
+  isRetired,
+  listCurrentTasks,
+  listPrunedTasks,
+  selectPreviousTasks,
+  type TaskFilter,
+} from "./select-tasks.ts";
 
 const requestSchema = z.object({
   taskId: z.string().max(64).transform(taskId),
@@ -46,6 +37,8 @@ const requestSchema = z.object({
   match: z.string().max(maxMatchLength).optional(),
   previous: z.boolean().optional(),
   untilMs: z.number().optional(),
+  /** Release 0.3 ignores this, and has no saved logs. */
+  removedSinceMs: z.number().optional(),
   /** The caller understands a failure frame. Release 0.2 neither sets nor reads this. */
   acceptsFailure: z.boolean().optional(),
 });
@@ -77,10 +70,9 @@ type LogFrame = z.infer<typeof frameSchema>;
 /** The node responded, but could not read the log. */
 class UnreadableLogError extends Error {}
 
-type TaskLogsOptions = Pick<
-  NodeContext,
-  "self" | "state" | "observations" | "network" | "clock" | "logger" | "runtime"
->;
+type TaskLogsOptions = LocalLogDeps & Pick<NodeContext, "self" | "network" | "clock" | "logger">;
+
+type TaskLocation = Pick<LoggedTask, "id" | "nodeId">;
 
 /** The exponential backoff for reopening a stream. */
 const reopenMinMs = 250;
@@ -99,31 +91,74 @@ export class TaskLogs {
   }
 
   /**
-   * Merges the lines of the selected tasks in arrival order. With `follow`, new tasks are included.
+   * Yields the lines of the selected tasks that only `saved` knows, oldest task first. Then merges
+   * those of the others in arrival order. With `follow`, new tasks are included.
    */
-  read(
-    isSelected: (task: Task, state: ClusterState) => boolean,
+  async *read(
+    isSelected: TaskFilter,
+    options: TaskLogOptions,
+    saved: SavedLogListing = { logs: [], unreachable: [] },
+  ): AsyncIterable<LogEntry> {
+    const { state, observations } = this.#options;
+    const initial = state.get();
+    const current = listCurrentTasks(initial, isSelected);
+    const pruned = listPrunedTasks(initial, saved.logs).filter(isSelected);
+    yield* saved.unreachable.map((node) => this.#describeUnlisted(node));
+    if (options.previous) {
+      const selected = selectPreviousTasks(initial, observations.get(), [...pruned, ...current]);
+      yield* this.#readRetired(selected.retired, { ...options, previous: false });
+      yield* this.#merge(() => selected.current, initial, options);
+      return;
+    }
+    yield* this.#readRetired(pruned, options);
+    const isKnown = ({ id }: LoggedTask) =>
+      initial.tasks.has(id) || pruned.some((task) => task.id === id);
+    const listAdded = () =>
+      listCurrentTasks(state.get(), (task) => isSelected(task) && !isKnown(task));
+    // `current` is kept, since a task may have left the state while the others were read.
+    yield* this.#merge(() => [...current, ...listAdded()], initial, options);
+  }
+
+  /** Reads one task at a time, since there can be thousands. */
+  async *#readRetired(
+    tasks: readonly LoggedTask[],
+    options: TaskLogOptions,
+  ): AsyncIterable<LogEntry> {
+    const unreachable = new Set<NodeId>();
+    for (const task of tasks.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
+      if (options.signal.aborted) return;
+      if (unreachable.has(task.nodeId)) continue;
+      for await (const entry of this.#readTask(task, { ...options, follow: false })) {
+        if (entry.stream === "missing" && entry.reason === undefined) unreachable.add(task.nodeId);
+        yield entry;
+      }
+    }
+  }
+
+  #merge(
+    listTasks: () => readonly LoggedTask[],
+    initial: ClusterState,
     options: TaskLogOptions,
   ): AsyncIterable<LogEntry> {
     const { state } = this.#options;
-    const known = state.get().tasks;
-    const selectTasks = () => {
-      const now = state.get();
-      return [...now.tasks.values()].filter((task) => isSelected(task, now));
-    };
     // The runs of a job share task names, so they are read one after another.
-    const sourceOf = ({ id, service, slot, run }: Task) =>
+    const sourceOf = ({ id, service, slot, run }: LoggedTask) =>
       options.follow || run === undefined ? id : `${service}.${slot}`;
-    return mergeStreams<readonly Task[], LogEntry>({
-      sources: () => Map.groupBy(selectTasks(), sourceOf),
+    // The merge asks for its sources after every batch of lines.
+    const sourcesByTasks = new WeakMap<object, ReadonlyMap<string, readonly LoggedTask[]>>();
+    return mergeStreams<readonly LoggedTask[], LogEntry>({
+      sources: () =>
+        sourcesByTasks.getOrInsertComputed(state.get().tasks, () =>
+          Map.groupBy(listTasks(), sourceOf),
+        ),
       changed: options.follow ? state : undefined,
-      open: (tasks) => this.#readSequentially(tasks, known, options),
+      open: (tasks) => this.#readSequentially(tasks, initial.tasks, options),
       signal: options.signal,
     });
   }
 
   async *#readSequentially(
-    tasks: readonly Task[],
+    tasks: readonly LoggedTask[],
     known: ClusterState["tasks"],
     options: TaskLogOptions,
   ): AsyncIterable<LogEntry> {
@@ -133,8 +168,21 @@ export class TaskLogs {
     }
   }
 
+  #describeUnlisted(node: NodeId): LogEntry {
+    const { state, clock } = this.#options;
+    return {
+      time: formatIsoTime(clock.now()),
+      namespace: "",
+      task: "",
+      node: nodeName(state.get(), node),
+      stream: "missing",
+      reason: "unlisted",
+      text: "The node does not respond. It may have logs of removed containers.",
+    };
+  }
+
   /** With `follow`, continues in the task's next container and after a node outage. */
-  async *#readTask(task: Task, options: TaskLogOptions): AsyncIterable<LogEntry> {
+  async *#readTask(task: LoggedTask, options: TaskLogOptions): AsyncIterable<LogEntry> {
     const { state, clock, logger } = this.#options;
     const { follow, signal } = options;
     const { namespace } = splitServiceKey(task.service);
@@ -148,7 +196,11 @@ export class TaskLogs {
     ): LogEntry => ({
       time: formatIsoTime(timeMs),
       namespace,
-      task: taskName(state.get(), task),
+      task: task.name,
+      ...(options.removedSinceMs !== undefined && {
+        revision: task.revision,
+        isRetired: isRetired(state.get(), task),
+      }),
       ...(task.run !== undefined && { run: task.run }),
       node: nodeName(state.get(), task.nodeId),
       ...rest,
@@ -171,7 +223,7 @@ export class TaskLogs {
         isMissing = true;
       }
       if (!follow || signal.aborted) return;
-      if (state.get().tasks.get(task.id)?.desired !== "running") return;
+      if (isRetired(state.get(), task)) return;
       const pastMs = options.tail === undefined ? options.sinceMs : openedMs;
       requested = { ...options, tail: undefined, sinceMs: lastMs ?? pastMs };
       const pauseMs = backoffMs(retries, { initialMs: reopenMinMs, maxMs: reopenMaxMs });
@@ -179,8 +231,11 @@ export class TaskLogs {
     }
   }
 
-  /** Reads the task's current container. */
-  async *readContainer(task: Task, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
+  /** Reads the task's log once, until its current container exits. */
+  async *readContainer(
+    task: TaskLocation,
+    options: TaskLogOptions,
+  ): AsyncIterable<ContainerLogLine> {
     const read = (requested: TaskLogOptions) =>
       unwrapFrames(this.#callRead(task.nodeId, toRequest(task, requested), requested));
     if (!isSearch(options)) return yield* read(options);
@@ -196,68 +251,10 @@ export class TaskLogs {
 
   async *#serve(request: LogRequest, { signal }: CallContext): AsyncIterable<LogFrame> {
     try {
-      yield* this.#readLocal(request.taskId, { ...request, signal });
+      yield* readLocalLog(this.#options, request.taskId, { ...request, signal });
     } catch (error) {
-      // A container that was removed meanwhile has no more lines.
-      if (codeOf(error) === "not_found") return;
       if (request.acceptsFailure) yield { failure: messageOf(error) };
     }
-  }
-
-  async *#readLocal(id: TaskId, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
-    const all = await this.#options.runtime.list({ signal: options.signal });
-    const container = this.#pickContainer(
-      all.filter((each) => each.taskId === id && !isSandbox(each)),
-      id,
-      options.container,
-    );
-    if (container === undefined) return;
-    yield* options.previous
-      ? this.#readPrevious(container, { ...options, follow: false })
-      : this.#readLines(container.id, options);
-  }
-
-  /** In a sandbox each run has its own container. Elsewhere a restart continues the same log. */
-  async *#readPrevious(
-    { id, taskId, labels }: Container,
-    options: TaskLogOptions,
-  ): AsyncIterable<ContainerLogLine> {
-    const task = this.#options.state.get().tasks.get(taskId);
-    const { containers = [] } = (task && statusOf(this.#options.observations.get(), task)) ?? {};
-    const lifecycle = containers.find(
-      ({ name }) => name === labels[containerLabels.container],
-    )?.lifecycle;
-    const previousId = lifecycle === undefined ? id : lifecycle.lastExit?.containerId;
-    if (previousId) yield* this.#readLines(previousId, options);
-  }
-
-  async *#readLines(containerId: string, options: TaskLogOptions): AsyncIterable<ContainerLogLine> {
-    const { runtime } = this.#options;
-    const { follow, tail, sinceMs = 0, signal } = options;
-    const lines = isSearch(options)
-      ? searchLog((reading) => runtime.logs(containerId, { ...reading, signal }), options)
-      : runtime.logs(containerId, { follow, signal, ...(tail === undefined ? {} : { tail }) });
-    for await (const line of lines) {
-      if (line.timeMs >= sinceMs) yield line;
-    }
-  }
-
-  /** Picks the newest container with this name, by default the main one. */
-  #pickContainer(
-    containers: readonly Container[],
-    id: TaskId,
-    name: string | undefined,
-  ): Container | undefined {
-    const state = this.#options.state.get();
-    const task = state.tasks.get(id);
-    const template = task === undefined ? undefined : templateOf(state, task);
-    const requested = name ?? template?.pod?.main;
-    const startsOf = ({ labels }: Container) => Number(labels[containerLabels.restarts] ?? 0);
-    return containers
-      .filter(
-        ({ labels }) => requested === undefined || labels[containerLabels.container] === requested,
-      )
-      .toSorted((a, b) => startsOf(b) - startsOf(a))[0];
   }
 }
 
@@ -273,8 +270,8 @@ function describeGap(error: unknown) {
   return error instanceof UnreadableLogError ? ({ ...gap, reason: "unreadable" } as const) : gap;
 }
 
-function toRequest(task: Task, options: TaskLogOptions): LogRequest {
-  const { follow, tail, sinceMs, container, match, untilMs } = options;
+function toRequest(task: TaskLocation, options: TaskLogOptions): LogRequest {
+  const { follow, tail, sinceMs, container, match, untilMs, removedSinceMs } = options;
   return {
     taskId: task.id,
     follow,
@@ -285,5 +282,6 @@ function toRequest(task: Task, options: TaskLogOptions): LogRequest {
     ...(container === undefined ? {} : { container }),
     ...(match === undefined ? {} : { match }),
     ...(untilMs === undefined ? {} : { untilMs }),
+    ...(removedSinceMs === undefined ? {} : { removedSinceMs }),
   };
 }

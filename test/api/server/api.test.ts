@@ -16,6 +16,7 @@ import type { Session } from "../../../src/cli/session/session.ts";
 import { placementHandlers } from "../../../src/features/diagnostics/placement-handlers.ts";
 import { eventHandlers } from "../../../src/features/events/event-handlers.ts";
 import { logHandlers } from "../../../src/features/logs/log-handlers.ts";
+import { toLoggedTask } from "../../../src/features/logs/saved/log-origin.ts";
 import { clusterHandlers } from "../../../src/features/nodes/cluster-handlers.ts";
 import { nodeHandlers } from "../../../src/features/nodes/node-handlers.ts";
 import { tokenHandlers } from "../../../src/features/nodes/token-handlers.ts";
@@ -179,9 +180,10 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     }),
     ...bindHandlers(logHandlers, {
       state,
+      findSavedLogs: async () => ({ logs: [], unreachable: [] }),
       async *logs(isSelected, { sinceMs }) {
         for (const each of state.get().tasks.values()) {
-          if (!isSelected(each, state.get())) continue;
+          if (!isSelected(toLoggedTask(state.get(), each))) continue;
           const time = new Date(sinceMs ?? 0).toISOString();
           const { id, service } = each;
           const { namespace } = splitServiceKey(service);

@@ -148,3 +148,26 @@ t.test("logs reports an unreadable log with the cause", async (t) => {
   );
   t.not((await runLogs(["db.1"], {}, { entries: [gap] })).status, 0);
 });
+
+t.test("logs names the revision of a retired task", async (t) => {
+  const entries = [
+    { ...entry, revision: 2, isRetired: true },
+    { ...entry, revision: 3, isRetired: false },
+  ];
+  t.has(await runLogs(["db"], { since: "1h" }, { entries }), {
+    printed: "db.1 (n1, revision 2) | ready\ndb.1 (n1) | ready\n",
+    noted: "",
+  });
+  t.has(await runLogs(["db.1"], { since: "1h" }, { entries }), {
+    printed: "ready\nready\n",
+    noted: "-- shop/db.1, revision 2 --\n-- shop/db.1, revision 3 --\n",
+  });
+});
+
+t.test("logs does not fail for an unreachable node that runs none of the tasks", async (t) => {
+  const entries = [{ ...entry, stream: "missing", reason: "unlisted" } as const];
+  t.has(await runLogs(["db"], { since: "1h" }, { entries }), {
+    noted: "logs are missing from an unreachable node: n1\n",
+    status: 0,
+  });
+});

@@ -101,6 +101,11 @@ t.test("three daemons with the process runtime", { timeout: 500_000 }, async (t)
     await untilServed(nodes, 2, 4);
   });
 
+  await t.test("the logs of replaced replicas are kept, also on the restarted node", async (t) => {
+    const { stdout } = await n1.skein("logs", "shop/web", "--since", "1h");
+    t.equal(stdout.match(/revision 1\) \| version 1 listens/g)?.length, 3);
+  });
+
   await t.test("down removes the service and closes its port", async (t) => {
     t.match(await n3.skein("down", "-f", file), { status: 0 });
     t.strictSame(await n3.json("ls"), []);

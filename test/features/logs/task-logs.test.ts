@@ -21,6 +21,7 @@ function startNode({
   const state = new Cell<ClusterState>(clusterOf("n1"));
   const logs = new TaskLogs({
     observations: new Cell(noObservations),
+    saver: { list: async () => [], read: async () => [] },
     self,
     network,
     runtime,

@@ -9,6 +9,10 @@ export const logEntrySchema = z.object({
   time: z.string(),
   namespace: z.string(),
   task: z.string(),
+  /** The task's revision. Set with `since`, `removedSince` or `previous`. */
+  revision: z.number().int().optional(),
+  /** Whether the task has been replaced or removed, or is stopping for that. Set with `revision`. */
+  isRetired: z.boolean().optional(),
   /** The run number, for a job. */
   run: z.number().int().optional(),
   node: z.string(),
@@ -17,6 +21,7 @@ export const logEntrySchema = z.object({
   text: z.string(),
   /**
    * For `missing`. `unreadable`: the node responds but cannot read the log, and `text` says why.
+   * `unlisted`: the node may have logs of removed containers. Namespace and task are empty.
    */
   reason: z.string().optional(),
 });
@@ -37,7 +42,7 @@ export const logQuerySchema = z.object({
   tail: z.coerce.number().int().min(0).max(100_000).optional(),
   /** A container of a pod. Default: the main container. */
   container: z.string().max(63).optional(),
-  /** In a Kubernetes pod, reads the run before the last restart. Disables `follow`. */
+  /** Reads the container from before the last restart or replacement. Disables `follow`. */
   previous: z.enum(["true", "false"]).optional(),
 });
 
@@ -46,7 +51,10 @@ export const routes = {
     method: "GET",
     path: "/v1/logs",
     summary: "Stream the logs of the named tasks, of a namespace or of the cluster",
-    query: logQuerySchema,
+    query: logQuerySchema.extend({
+      /** Includes the saved logs of containers that were removed since then. Default: `since`. */
+      removedSince: z.iso.datetime({ offset: true }).optional(),
+    }),
     response: logEntrySchema,
     stream: true,
   },

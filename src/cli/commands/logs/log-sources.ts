@@ -4,7 +4,8 @@ import { once } from "node:events";
 import { PassThrough } from "node:stream";
 import type { ServiceView } from "../../../api/contract/index.ts";
 import type { RouteInput } from "../../../api/contract/routes.ts";
-import { resolveTaskSelector } from "../../session/find-task.ts";
+import { codeOf } from "../../../lib/errors.ts";
+import { resolveTaskSelector, splitTaskName } from "../../session/find-task.ts";
 import type { Session } from "../../session/session.ts";
 import { sidecarNamesOf } from "../../session/sidecars.ts";
 
@@ -24,6 +25,13 @@ export type LogSelection = {
   readonly names: "none" | "task" | "namespace";
 };
 
+/** What one argument selects. */
+type Target = {
+  readonly namespace: string;
+  readonly isTask: boolean;
+  readonly sources: readonly Source[];
+};
+
 /** A name selects the container of that Compose service. A namespace selects all its containers. */
 export async function resolveLogSources(
   session: Session,
@@ -31,7 +39,8 @@ export async function resolveLogSources(
   {
     namespace,
     allContainers,
-  }: { readonly namespace?: string | undefined; readonly allContainers: boolean },
+    since,
+  }: Pick<LogQuery, "namespace" | "since"> & { readonly allContainers: boolean },
 ): Promise<LogSelection> {
   const { client, signal } = session;
   if (texts.length === 0) {
@@ -47,17 +56,56 @@ export async function resolveLogSources(
       names: namespace === undefined ? "namespace" : "task",
     };
   }
-  const found = await Array.fromAsync(texts, (text) => resolveTaskSelector(session, text));
-  for (const { service } of found) noteEarlierRuns(session, service);
-  const sources = mergeSources(
-    found.flatMap(({ service, task, sidecar }) => {
-      const object = toObjectFilter(service, task);
-      return allContainers ? [{ object }, ...sidecarSources(service, object)] : { object, sidecar };
+  const targets = await Array.fromAsync(texts, (text) =>
+    resolveTarget(session, text, allContainers).catch(async (error: unknown) => {
+      if (since === undefined || codeOf(error) !== "not_found") throw error;
+      const removed = await findRemovedTarget(session, text, since);
+      if (removed === undefined) throw error;
+      return removed;
     }),
   );
-  const namespaces = new Set(found.map(({ service }) => service.namespace));
-  const isOne = found.length === 1 && found[0]?.task !== undefined && sources.length === 1;
+  const sources = mergeSources(targets.flatMap((target) => target.sources));
+  const namespaces = new Set(targets.map((target) => target.namespace));
+  const isOne = targets.length === 1 && targets[0]?.isTask && sources.length === 1;
   return { sources, names: isOne ? "none" : namespaces.size > 1 ? "namespace" : "task" };
+}
+
+async function resolveTarget(
+  session: Session,
+  text: string,
+  allContainers: boolean,
+): Promise<Target> {
+  const { service, task, sidecar } = await resolveTaskSelector(session, text);
+  noteEarlierRuns(session, service);
+  const object = toObjectFilter(service, task);
+  const sources = allContainers
+    ? [{ object }, ...sidecarSources(service, object)]
+    : [{ object, sidecar }];
+  return { namespace: service.namespace, isTask: task !== undefined, sources };
+}
+
+/** Finds a service that is gone, such as a job after its time to live, by its saved logs. */
+async function findRemovedTarget(
+  session: Session,
+  text: string,
+  since: string,
+): Promise<Target | undefined> {
+  const { client, signal } = session;
+  const { service, task } = await splitTaskName(session, text);
+  const slash = service.indexOf("/");
+  const named = slash < 0 ? session.namespace : service.slice(0, slash);
+  const namespace = named ?? (await session.project?.()) ?? "default";
+  const object = toObjectFilter({ namespace, name: service.slice(slash + 1) }, task);
+  try {
+    await Array.fromAsync(
+      client.stream("logs", { query: { object, since, tail: 0, follow: "false" }, signal }),
+    );
+    return { namespace, isTask: task !== undefined, sources: [{ object }] };
+  } catch (error) {
+    // A token may have no access to the default namespace.
+    if (codeOf(error) === "not_found" || codeOf(error) === "forbidden") return undefined;
+    throw error;
+  }
 }
 
 /**
@@ -72,7 +120,10 @@ function noteEarlierRuns({ note }: Session, { namespace, name, job }: ServiceVie
   );
 }
 
-export function toObjectFilter({ namespace, name }: ServiceView, task?: string): string {
+export function toObjectFilter(
+  { namespace, name }: Pick<ServiceView, "namespace" | "name">,
+  task?: string,
+): string {
   const key = `${namespace}/${name}`;
   return task === undefined ? key : `${key}/${task.replace(`${name}.`, "")}`;
 }

@@ -97,9 +97,13 @@ async function printTaskLogs(
 ): Promise<void> {
   const { client, signal } = session;
   const { container, allContainers = false } = options;
-  const { namespace, match, until } = query;
+  const { namespace, match, since, until } = query;
   const follow = query.follow === "true";
-  const { sources, names } = await resolveLogSources(session, texts, { namespace, allContainers });
+  const { sources, names } = await resolveLogSources(session, texts, {
+    namespace,
+    allContainers,
+    since,
+  });
   const streams = sources.map(async function* ({ object, sidecar }): AsyncIterable<Line> {
     const chosen = container ?? sidecar;
     const entries = client.stream("logs", {
@@ -112,7 +116,11 @@ async function printTaskLogs(
   const sent = reportMissing(session, mergeLogStreams(streams, { areEndless: follow }));
   const entries = (match ?? until) === undefined ? sent : filterMatches(session, sent, query);
   if (session.output === "json") return await printJson(session, entries, follow);
-  for await (const entry of markRuns(session, entries))
+  const hasPrefix = names !== "none" && options.logPrefix !== false;
+  for await (const entry of markRuns(
+    session,
+    hasPrefix ? entries : markRevisions(session, entries),
+  ))
     session.print(formatLine(entry, names, options), { verbatim: true });
 }
 
@@ -123,15 +131,15 @@ async function* reportMissing(
 ): AsyncIterable<LogEntry> {
   const missing = new Set<string>();
   let isEmpty = true;
-  let isAnyUnreadable = false;
+  let isAnyTaskMissing = false;
   for await (const entry of entries) {
     const { node, stream } = entry;
+    if (stream === "missing" && entry.reason !== "unlisted") isAnyTaskMissing = true;
     if (stream !== "missing") {
       missing.delete(node);
       isEmpty = false;
       yield entry;
     } else if (entry.reason === "unreadable") {
-      isAnyUnreadable = true;
       session.note(
         `cannot read the log of ${entry.namespace}/${entry.task} on ${node}: ${entry.text}\n`,
       );
@@ -140,7 +148,7 @@ async function* reportMissing(
       session.note(`logs are missing from an unreachable node: ${node}\n`);
     }
   }
-  if (isEmpty && (isAnyUnreadable || missing.size > 0)) session.setExitCode(exitCode.unreachable);
+  if (isEmpty && isAnyTaskMissing) session.setExitCode(exitCode.unreachable);
 }
 
 /** Marks the start of each job run on stderr, since all runs use the same task names. */
@@ -155,6 +163,23 @@ async function* markRuns(
     if (run !== (runs.get(key) ?? 1)) {
       runs.set(key, run);
       note(`-- ${key}, run ${run} --\n`);
+    }
+    yield entry;
+  }
+}
+
+/** Marks on stderr where the lines of retired tasks begin and end, for output without prefixes. */
+async function* markRevisions(
+  { note }: Session,
+  entries: AsyncIterable<LogEntry>,
+): AsyncIterable<LogEntry> {
+  const marked = new Map<string, number | undefined>();
+  for await (const entry of entries) {
+    const { namespace, task, revision, isRetired } = entry;
+    const key = `${namespace}/${task}`;
+    if ((isRetired || marked.has(key)) && marked.get(key) !== revision) {
+      marked.set(key, revision);
+      note(`-- ${key}, revision ${revision} --\n`);
     }
     yield entry;
   }
@@ -234,7 +259,8 @@ function formatLine(
   const text = timestamps ? `${entry.time} ${entry.text}` : entry.text;
   if (names === "none" || !logPrefix) return `${text}\n`;
   const name = names === "namespace" ? `${namespace}/${task}` : task;
-  return `${name} (${node}) | ${text}\n`;
+  const origin = entry.isRetired ? `${node}, revision ${entry.revision}` : node;
+  return `${name} (${origin}) | ${text}\n`;
 }
 
 /**
@@ -261,7 +287,7 @@ async function rejectMisreadFlags(
   if (services.some(({ name }) => name === namespace)) {
     throw new CliError(
       "usage",
-      `-p names a project here. Output from before a restart is always included: ${logs(namespace)}`,
+      `-p names a project here. For the output from before a restart: ${logs("--previous", namespace)}`,
     );
   }
 }

@@ -5,6 +5,7 @@ import { groupIndex } from "../../../lib/map-index.ts";
 import { deriveUuid } from "../../../lib/text-hash.ts";
 import type { ClusterState, Service } from "../../../model/state/index.ts";
 import {
+  builtInNamespaces,
   findNamespaceObject,
   namespacesWithObjects,
   objectsInNamespace,
@@ -18,7 +19,6 @@ import { notFound, objectError } from "../status.ts";
 import { formatTime } from "../time.ts";
 import { clusterCreatedAtMs } from "./facts.ts";
 
-const builtIn = ["default", "kube-public", "kube-system"];
 const nameLabel = "kubernetes.io/metadata.name";
 
 const composeServices = groupIndex(
@@ -29,10 +29,10 @@ const composeServices = groupIndex(
 /** Every namespace, with the time of its creation. */
 export function listNamespaces(state: ClusterState): ReadonlyMap<string, number> {
   const times = new Map<string, number>();
-  for (const name of [...builtIn, ...namespacesWithObjects(state)])
+  for (const name of [...builtInNamespaces, ...namespacesWithObjects(state)])
     times.set(name, clusterCreatedAtMs({ state }));
   for (const [name, [oldest]] of composeServices(state.services))
-    if (oldest && !builtIn.includes(name)) times.set(name, oldest.createdAtMs);
+    if (oldest && !builtInNamespaces.includes(name)) times.set(name, oldest.createdAtMs);
   for (const each of recordsOf(state, "namespace").values()) times.set(each.name, each.createdAtMs);
   return times;
 }
@@ -47,13 +47,13 @@ export function checkNamespaceExists(state: ClusterState, name: string): void {
       name,
       `stands for the Compose project ${project}, whose name Kubernetes does not allow. Use another namespace`,
     );
-  if (project || builtIn.includes(name) || findNamespaceObject(state, name)) return;
+  if (project || builtInNamespaces.includes(name) || findNamespaceObject(state, name)) return;
   if (objectsInNamespace(state, name).size === 0) throw notFound(namespaceResource, name);
 }
 
 function checkDelete(object: INamespace, { view }: RequestContext): void {
   const name = nameOf(object);
-  if (builtIn.includes(name))
+  if (builtInNamespaces.includes(name))
     throw objectError(
       "Forbidden",
       namespaceResource,

@@ -117,6 +117,9 @@ export function hasRecord<Type extends RecordType>(
   return object?.record?.type === type;
 }
 
+/** The Kubernetes namespaces that always exist. */
+export const builtInNamespaces: readonly string[] = ["default", "kube-public", "kube-system"];
+
 export function findNamespaceObject(state: WithObjects, name: string): StoredObject | undefined {
   return findObject(state, { kind: "Namespace", namespace: "", name });
 }

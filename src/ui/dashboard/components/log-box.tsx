@@ -1,6 +1,7 @@
 // A virtualized, live view of task logs.
 
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { formatIsoTime } from "../../../lib/format-time.ts";
 import { pluralize } from "../../../lib/index.ts";
 import {
   type BufferedLogLine,
@@ -21,6 +22,8 @@ type LogBoxProps = {
   /** Text that each node searches for in its full logs. */
   readonly match?: string;
   readonly container?: string | undefined;
+  /** Includes the containers that were removed within this time. */
+  readonly removedWithinMs?: number;
   /** A node that is already known to be unreachable. */
   readonly unreachableNode?: string | undefined;
   /** The initial number of lines per task. */
@@ -62,8 +65,10 @@ export function LogBox(props: LogBoxProps) {
   const hasNamespaces =
     all[0]?.namespace !== all.at(-1)?.namespace ||
     shown.some(({ namespace }) => namespace !== shown[0]?.namespace);
-  const sourceOf = ({ namespace, task }: BufferedLogLine) =>
-    hasNamespaces ? `${namespace}/${task}` : task;
+  const sourceOf = ({ namespace, task, revision, isRetired }: BufferedLogLine) => {
+    const name = hasNamespaces ? `${namespace}/${task}` : task;
+    return isRetired ? `${name} rev ${revision}` : name;
+  };
   const widest = useRef(0);
   widest.current = Math.min(
     28,
@@ -88,7 +93,10 @@ export function LogBox(props: LogBoxProps) {
           {shown.map((line) => (
             <li key={line.id} class={line.stream}>
               {hasTimes && <Time of={line.time} />}
-              <span class={`source hue${hueOf(line.task)}`} title={`${line.task} on ${line.node}`}>
+              <span
+                class={`source hue${hueOf(line.task)}`}
+                title={`${sourceOf(line)} on ${line.node}`}
+              >
                 {sourceOf(line)}
               </span>
               <p>{highlight(line.text, props.match ?? "")}</p>
@@ -124,18 +132,28 @@ function emptyMessage(
   return match ? "No matching lines yet." : "No log lines yet.";
 }
 
-function useLines({ objects, namespace, match, container, tail }: LogBoxProps) {
+function useLines({
+  objects,
+  namespace,
+  match,
+  container,
+  tail,
+  removedWithinMs = 0,
+}: LogBoxProps) {
   const { client } = useDashboard();
   const rerender = useRerender();
   const selection = { object: objects.join(","), namespace, match: match || undefined, container };
   const state = useMemo<{ readonly lines: LogBuffer; interruption?: LogInterruption | undefined }>(
     () => ({ lines: new LogBuffer() }),
-    [JSON.stringify(selection)],
+    [JSON.stringify(selection), removedWithinMs],
   );
   useWhileVisible(
     (lifetime) => {
       const open: OpenLogStream = ({ since, signal }) => {
-        const query = { ...selection, since, tail: since ? 10_000 : tail, follow: "true" } as const;
+        const removedSince =
+          removedWithinMs > 0 ? formatIsoTime(lifetime.clock.now() - removedWithinMs) : undefined;
+        const range = since ? { since, tail: 10_000 } : { removedSince, tail };
+        const query = { ...selection, ...range, follow: "true" } as const;
         return client.stream("logs", { query, signal });
       };
       // Re-render at most once per frame.

@@ -1,5 +1,6 @@
 // The logs screen, which merges and searches the logs of any set of tasks.
 
+import { useState } from "preact/hooks";
 import { maxMatchLength } from "../../../api/contract/index.ts";
 import { formatLogObject, listMirrorNamespaces, type UiRoute } from "../../model/index.ts";
 import { Heading } from "../components/heading.tsx";
@@ -16,10 +17,20 @@ const initialLines = 2_000;
 /** The minimum per task when searching, since all matches may be in one task. */
 const minMatchesPerTask = 500;
 
+const hourMs = 3_600_000;
+/** How far back to include the logs of removed containers. */
+const removalPeriods = [
+  { label: "Removed: none", ms: 0 },
+  { label: "Removed: last hour", ms: hourMs },
+  { label: "Removed: last day", ms: 24 * hourMs },
+  { label: "Removed: last week", ms: 7 * 24 * hourMs },
+];
+
 export function LogsScreen({ route }: { readonly route: LogsRoute }) {
   const { uiState, live } = useDashboard();
   const { objects, namespace, container } = route;
   const match = useDebounced(uiState.get().filter);
+  const [removedWithinMs, setRemovedWithinMs] = useState(hourMs);
   const tasks =
     objects.length === 0
       ? live.mirror.tasks.all.length
@@ -28,13 +39,25 @@ export function LogsScreen({ route }: { readonly route: LogsRoute }) {
     <div class="full-height">
       <Heading title="Logs" line={<Sources route={route} />}>
         <div class="tools">
+          <select
+            aria-label="Logs of removed containers"
+            title="Logs of removed containers"
+            value={removedWithinMs}
+            onChange={(event) => setRemovedWithinMs(Number(event.currentTarget.value))}
+          >
+            {removalPeriods.map(({ label, ms }) => (
+              <option key={ms} value={ms}>
+                {label}
+              </option>
+            ))}
+          </select>
           <Toggle label="Times" of="hasTimes" />
           <Toggle label="Wrap" of="wraps" />
           <Filter label="Search logs" maxLength={maxMatchLength} />
         </div>
       </Heading>
       <LogBox
-        {...{ objects, namespace, match, container }}
+        {...{ objects, namespace, match, container, removedWithinMs }}
         tail={Math.max(match ? minMatchesPerTask : 1, Math.floor(initialLines / (tasks || 1)))}
       />
     </div>

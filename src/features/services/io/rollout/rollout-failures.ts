@@ -37,17 +37,20 @@ export async function explainRolloutFailure(
     const causes = await findFailureCauses(context, service, filter);
     return new ServiceError(name, "failed", [summary, ...causes].join("\n  "));
   };
-  const haltedError = (how: string) =>
-    withEvents(`The update of ${name} ${how}. See: skein events ${key}`);
+  // Only `--since` finds the logs of tasks that have been removed.
+  const failedError = (how: string) =>
+    withEvents(
+      `The update of ${name} ${how}: new tasks failed. See: skein events ${key}; for their output: skein logs ${key} --since 1h`,
+    );
   switch (verdict.reason) {
     case "Complete":
     case "CanaryReady":
     case "InProgress":
       return undefined;
     case "RolledBack":
-      return await haltedError("was rolled back: new tasks failed");
+      return await failedError("was rolled back");
     case "UpdateFailed":
-      return await haltedError("was paused: new tasks failed");
+      return await failedError("was paused");
     case "Paused":
       if (service.spec.batch)
         return new ServiceError(
@@ -55,10 +58,12 @@ export async function explainRolloutFailure(
           "failed",
           `${name} is suspended. Change suspend or parallelism in its manifest.`,
         );
-      return await haltedError(`was paused manually; to continue: skein rollout resume ${key}`);
+      return await withEvents(
+        `The update of ${name} was paused manually; to continue: skein rollout resume ${key}. See: skein events ${key}`,
+      );
     case "BackingOff":
       return await withEvents(
-        `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}; for their output: skein logs ${key}`,
+        `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}; for their output: skein logs ${key} --since 1h`,
       );
     case "JobFailed":
       return await failedRunError(context, service, verdict.run);
