@@ -10,6 +10,7 @@ import {
   type ObjectWith,
 } from "../../../model/state/objects/stored-object.ts";
 import { budgetsOf, measureBudget } from "../../../model/state/scheduling/budgets.ts";
+import { guardedReplicas } from "../../../model/state/scheduling/last-replica.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { nameOf, namespaceOf } from "../object.ts";
@@ -76,22 +77,23 @@ export const evictionAction: Action<IPod> = {
       if (basedOn !== undefined) await submit({ kind: "delete_object", object, basedOn, nowMs });
       return;
     }
-    const ready = budgetsOf(view.state, task)
-      .flatMap((budget) => measure(view, budget).ready)
-      .map(({ id }) => id);
-    await submit({ ...stop, ready });
+    const ready = [
+      ...budgetsOf(view.state, task).flatMap((budget) => measure(view, budget).ready),
+      ...guardedReplicas(view.state, task).filter((replica) => isReady(view, replica)),
+    ];
+    await submit({ ...stop, ready: ready.map(({ id }) => id) });
   },
 };
 
-function measure({ state, observations }: View, budget: ObjectWith<"budget">) {
-  return measureBudget(state, budget, (task: Task) => {
-    const status = statusOf(observations, task);
-    return (
-      status !== undefined &&
-      isServing(status) &&
-      memberStatus(observations, task.nodeId) === "alive"
-    );
-  });
+function measure(view: View, budget: ObjectWith<"budget">) {
+  return measureBudget(view.state, budget, (task) => isReady(view, task));
+}
+
+function isReady({ observations }: View, task: Task): boolean {
+  const status = statusOf(observations, task);
+  return (
+    status !== undefined && isServing(status) && memberStatus(observations, task.nodeId) === "alive"
+  );
 }
 
 function budgetStatus(view: View, budget: ObjectWith<"budget">) {

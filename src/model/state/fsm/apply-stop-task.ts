@@ -10,6 +10,7 @@ import {
 import type { ClusterState } from "../cluster-state.ts";
 import { podIdentity } from "../objects/pod-identity.ts";
 import { checkEviction } from "../scheduling/budgets.ts";
+import { checkLastReplica } from "../scheduling/last-replica.ts";
 import type { Task } from "../task.ts";
 import { withAttemptCounted } from "./apply-jobs.ts";
 import { collectGarbage, markDeleted } from "./delete-objects.ts";
@@ -30,7 +31,10 @@ export function stopTask(state: ClusterState, command: CommandOf<"stop_task">): 
     return rejected(state, "conflict", message);
   }
   const ready = new Set(command.ready);
-  const refusal = command.ready && checkEviction(state, task, ({ id }) => ready.has(id));
+  const isReady = ({ id }: Task) => ready.has(id);
+  const refusal =
+    command.ready &&
+    (checkEviction(state, task, isReady) ?? checkLastReplica(state, task, isReady));
   if (refusal) return rejected(state, "conflict", refusal, { reason: "disruption_budget" });
   const next = task.desired === "running" ? requestStop(state, task, command) : state;
   const stopped = next.tasks.get(task.id);

@@ -44,6 +44,8 @@ export const storageMinVersion = 7;
 export const acmeExtensionsMinVersion = 7;
 /** Nodes acknowledge log entries to the leader, instead of gossiping a report for each. */
 export const acksMinVersion = 7;
+/** An eviction spares the last serving replica of a Compose service. */
+export const lastReplicaMinVersion = 8;
 /** The state holds API objects, and tasks can run in sandboxes. */
 export const objectsMinVersion = 7;
 const initialClusterVersion = 1;
