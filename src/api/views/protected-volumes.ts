@@ -19,6 +19,7 @@ import {
   desiredGroups,
   protectionOf,
 } from "../../model/state/replication/desired-groups.ts";
+import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
 import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import {
   groupForVolume,
@@ -135,7 +136,7 @@ function groupView(facts: ProtectionFacts, group: VolumeGroup) {
   const copies = listCopyNodes(facts, group).map((node) => copyView(facts, group, node));
   const inSync = copies.filter(({ isInSync, isReachable }) => isInSync && isReachable);
   const origin = originOf(group);
-  const isDraining = state.nodes.get(primary)?.eligibility === "drain" && !group.operation;
+  const isDraining = mustLeavePrimary(state, group) && !group.operation;
   return {
     ...groupHealth(facts, group, copies),
     primary: copyNodeName(state, group, primary),

@@ -8,6 +8,7 @@ import {
 } from "../../api/views/protected-volumes.ts";
 import type { NodeId, ServiceKey } from "../../lib/index.ts";
 import { formatDuration } from "../../lib/units.ts";
+import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
 import { isPrimaryLost } from "../../model/state/replication/failover-rules.ts";
 import { groupForVolume, groupOfVolume } from "../../model/state/replication/groups.ts";
 import { poolStatusOf } from "../../model/state/replication/standby-rules.ts";
@@ -236,10 +237,10 @@ function detectBlockedDrain({ state }: AlertContext, subject: Subject): AlertCan
 /** A user's move or restore that failed has changed nothing, and its command reports the error. */
 function detectFailedOperation(context: AlertContext, subject: Subject): AlertCandidate[] {
   const { view, group, names } = subject;
-  const { outcome, operation, isActive, primary } = group;
+  const { outcome, operation, isActive } = group;
   if (outcome?.error === undefined || view.drainObstacle) return [];
   const { kind } = outcome.request;
-  const isDrain = kind === "move" && context.state.nodes.get(primary)?.eligibility === "drain";
+  const isDrain = kind === "move" && mustLeavePrimary(context.state, group);
   // The first failure may be that of an earlier drain.
   if ((isActive && !isDrain) || (operation && outcome.failures < 2)) return [];
   return [

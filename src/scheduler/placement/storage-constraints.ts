@@ -16,6 +16,7 @@ import {
   serviceKeyOf,
   storageMounts,
 } from "../../model/state/index.ts";
+import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
 import { findPinnedStorage } from "../../model/state/replication/standby-rules.ts";
 import type { NodeInfo, SchedulerView } from "../scheduler-view.ts";
@@ -191,7 +192,7 @@ function findAwaitedOperation(
   const isAlive = (id: NodeId) => view.node(id)?.status === "alive";
   if (operation?.request.kind === "failover") return { awaits: "automatic_failover" };
   if (!isLost && isAlive(group.primary))
-    return view.node(group.primary)?.node.eligibility === "drain" ? { awaits: "move" } : {};
+    return mustLeavePrimary(view.state, group) ? { awaits: "move" } : {};
   if (standbys.length === 0) return {};
   return { awaits: fence?.isConfirmed && inSync.some(isAlive) ? "automatic_failover" : "failover" };
 }

@@ -3,6 +3,7 @@
 import { defaultReplication } from "../../../model/spec/storage/protection-spec.ts";
 import { memberStatus, sameValue } from "../../../model/state/index.ts";
 import { desiredGroups, usersOfGroup } from "../../../model/state/replication/desired-groups.ts";
+import { mustLeavePrimary } from "../../../model/state/replication/evacuation.ts";
 import { groupLeaseMs, isPrimaryLost } from "../../../model/state/replication/failover-rules.ts";
 import {
   type GroupChange,
@@ -44,7 +45,8 @@ function planGroup(input: PlanInput, group: VolumeGroup): GroupChange | undefine
 }
 
 /** Ends a planned operation that cannot complete, or whose cause has gone. */
-function planAbort(input: PlanInput, { operation, primary }: VolumeGroup): GroupChange | undefined {
+function planAbort(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
+  const { operation, primary } = group;
   if (operation?.phase !== "preparing" && operation?.phase !== "stopping") return undefined;
   const { id, request, isAutomatic, phase } = operation;
   const { nodes } = input.state;
@@ -54,7 +56,7 @@ function planAbort(input: PlanInput, { operation, primary }: VolumeGroup): Group
   if (down !== undefined)
     return { kind: "abort", operation: id, error: `${nodes.get(down)?.name} went down.` };
   const isDrain = isAutomatic && request.kind === "move" && phase === "preparing";
-  if (!isDrain || nodes.get(primary)?.eligibility === "drain") return undefined;
+  if (!isDrain || mustLeavePrimary(input.state, group)) return undefined;
   return { kind: "abort", operation: id, error: "The drain was cancelled." };
 }
 
@@ -92,7 +94,7 @@ function planConfiguration(input: PlanInput, group: VolumeGroup): GroupChange | 
 
 function planDrain(input: PlanInput, group: VolumeGroup): GroupChange | undefined {
   const { state } = input;
-  if (state.nodes.get(group.primary)?.eligibility !== "drain") return undefined;
+  if (!mustLeavePrimary(state, group)) return undefined;
   if (findPinnedStorage(state, group) || !mayRetry(input, group, "move")) return undefined;
   const to = chooseMoveTarget(input, group);
   return to && { kind: "begin", request: { kind: "move", to }, isAutomatic: true };

@@ -137,6 +137,22 @@ t.test(
   },
 );
 
+t.test("a cordoned primary moves only once a replica needs a new task", async (t) => {
+  const cluster = new PlannedCluster().protect();
+  cluster.commit({ kind: "cordon_node", nodeId: n1, isCordoned: true });
+  cluster.plan(hour);
+  t.equal(cluster.group.operation, undefined, "the task still runs");
+
+  const { service, id: taskId } = writer;
+  cluster.commit({ kind: "stop_task", service, taskId, ready: [], nowMs: 0 });
+  cluster.plan();
+  t.strictSame(cluster.group.operation?.request, { kind: "move", to: n2 }, "after an eviction");
+
+  cluster.commit({ kind: "steer_service", service, action: "stop", nowMs: 0 });
+  cluster.plan(hour);
+  t.equal(cluster.group.operation, undefined, "a stopped service needs no task");
+});
+
 t.test("a drain moves the primary, whose copy stays until another is in sync", async (t) => {
   const cluster = new PlannedCluster().protect();
   cluster.commit({ kind: "set_eligibility", nodeId: n1, eligibility: "drain" });
