@@ -110,7 +110,7 @@ export function planService(inputs: RoutingInputs, key: ServiceKey): ServicePlan
         redirectsToHttps(state, rule, nowMs) && { redirectsToHttps: true }),
     };
   });
-  return { key, ports, hostRoutes, metered: planMetering(service), discovery };
+  return { key, ports, hostRoutes, metered: planMetering(state, service), discovery };
 }
 
 /** Returns a function that plans the backend of one of a service's container ports. */

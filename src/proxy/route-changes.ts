@@ -10,6 +10,7 @@ import {
   availabilityOf,
   changedServices,
   compareText,
+  isScaledToZero,
   routeToNode,
   type Service,
   sameValue,
@@ -24,6 +25,7 @@ import {
   rulesByBackend,
   rulesByHost,
 } from "../model/state/routes/active-rules.ts";
+import { findServiceBackend } from "../model/state/routes/backends.ts";
 import { listDependentServices } from "./discovery/index.ts";
 import { isHttpsPortPublished } from "./plan-https.ts";
 import type { RoutingInputs } from "./plan-routes.ts";
@@ -52,7 +54,21 @@ export function findChanges(before: RoutingInputs | undefined, after: RoutingInp
     ...listServicesWithChangedCertificates(before, after),
     ...listServicesWithChangedPolicies(before.state, after.state),
   ]);
-  return { services: services.union(findChangedFrontends(before, after, services)), nodes };
+  const frontends = findChangedFrontends(before, after, services);
+  const sleeping = listSleepingBackends(before, after, frontends);
+  return { services: new Set([...services, ...frontends, ...sleeping]), nodes };
+}
+
+/** The metering of a service at zero replicas depends on the route records that lead to it. */
+function listSleepingBackends(
+  before: RoutingInputs,
+  after: RoutingInputs,
+  frontends: ReadonlySet<ServiceKey>,
+): readonly ServiceKey[] {
+  return [...frontends].flatMap((key) => {
+    const service = findServiceBackend(after.state, key) ?? findServiceBackend(before.state, key);
+    return service && isScaledToZero(service) ? serviceKeyOf(service.spec) : [];
+  });
 }
 
 const frontendsOf = ({ state }: RoutingInputs) => recordsOf(state, "frontend");

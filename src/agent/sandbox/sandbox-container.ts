@@ -1,6 +1,7 @@
 // The sandbox container of a pod, and how the other containers join it.
 
 import type { TaskContainer, TaskTemplate } from "../../model/spec/index.ts";
+import { listHostAliases } from "../../model/spec/service-queries.ts";
 import { pauseImage, sandboxName } from "../runtime/sandbox.ts";
 
 /** The sandbox starts first, always restarts and stops last, like a sidecar. */
@@ -30,9 +31,7 @@ export function buildSandboxContainer(pod: TaskTemplate): TaskContainer {
     engine: {
       ipc: sandbox?.ipc ?? "shareable",
       sysctls: sandbox?.sysctls,
-      extraHosts: sandbox?.hostAliases?.flatMap(({ address, names }) =>
-        names.map((host) => ({ host, address })),
-      ),
+      extraHosts: sandbox?.hostAliases && listHostAliases(pod),
     },
   };
   return { name: sandboxName, role: "companion", template, startsAfterHealthy: [] };

@@ -39,6 +39,7 @@ import {
   tasksOf,
   templateOf,
 } from "../../model/state/index.ts";
+import { listPublishedPortsOf } from "../../model/state/network/published-ports.ts";
 import { podIdentity } from "../../model/state/objects/pod-identity.ts";
 import { listRulesOf } from "../../model/state/routes/backends.ts";
 import type { ServiceView } from "../contract/workloads/services.ts";
@@ -114,7 +115,7 @@ export function serviceView(
     ...(isPaused && { rollout: "paused", pauseCause: "asked" }),
     image: spec.template.image,
     ...(address && { address }),
-    endpoints: [...servicePorts.map(formatPortMapping), ...listEndpoints(facts, service)],
+    endpoints: listEndpoints(facts, service),
     ...(servicePorts.length > 0 && { servicePorts }),
     ...pendingFields(facts.pending.get(key) ?? []),
     createdAt: formatIsoTime(service.createdAtMs),
@@ -172,12 +173,9 @@ export function desiredCount({ state, observations }: ClusterFacts, service: Ser
 }
 
 function listEndpoints(facts: ClusterFacts, service: Service): string[] {
-  const { spec } = service;
-  const ports = spec.ports.map(formatPortMapping);
-  return [
-    ...ports,
-    ...listRulesOf(facts.state, service).flatMap((rule) => listIngressUrls(facts, rule)),
-  ];
+  const ports = listPublishedPortsOf(facts.state, service).map(formatPortMapping);
+  const urls = listRulesOf(facts.state, service).flatMap((rule) => listIngressUrls(facts, rule));
+  return [...ports, ...new Set(urls)];
 }
 
 export function taskViews(

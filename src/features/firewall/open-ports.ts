@@ -1,7 +1,6 @@
 import type { FirewallPort } from "../../api/contract/index.ts";
 import type { NodeId } from "../../lib/index.ts";
 import { isLoopback, type PortSpec } from "../../model/spec/index.ts";
-import { publishedByFrontends } from "../../model/state/frontends/frontend.ts";
 import {
   type ClusterState,
   compareText,
@@ -11,7 +10,8 @@ import {
   tasksOnNode,
   templateOf,
 } from "../../model/state/index.ts";
-import { recordsOf } from "../../model/state/objects/stored-object.ts";
+import { listAllPublishedPorts } from "../../model/state/network/published-ports.ts";
+import { listAllRules } from "../../model/state/routes/backends.ts";
 
 type PortInputs = {
   readonly state: ClusterState;
@@ -34,22 +34,30 @@ export function planOpenPorts(
   { namespace, omitsHostMode }: PortFilter = {},
 ): readonly FirewallPort[] {
   const isIncluded = (key: string) => namespace === undefined || key.startsWith(`${namespace}/`);
-  const services = [...inputs.state.services].filter(([key]) => isIncluded(key));
-  const hasHosts =
-    services.some(([, { spec }]) => spec.ingress.length > 0) ||
-    recordsOf(inputs.state, "route", namespace).size > 0;
+  const hasHosts = listAllRules(inputs.state).some(({ key }) => isIncluded(key));
   return mergeRanges([
     tcpPort(inputs.clusterPort, "cluster"),
     ...(hasHosts ? [tcpPort(inputs.httpPort, "http")] : []),
     ...(hasHosts && inputs.httpsPort !== undefined ? [tcpPort(inputs.httpsPort, "https")] : []),
-    ...services.flatMap(([key, { spec }]) => spec.ports.flatMap((port) => toOpenPorts(port, key))),
-    ...publishedByFrontends(inputs.state).flatMap(({ key, port }) =>
+    ...listAllPublishedPorts(inputs.state).flatMap(({ key, port }) =>
       isIncluded(key) ? toOpenPorts(port, key) : [],
     ),
     ...(omitsHostMode
       ? []
       : listTaskHostPorts(inputs).filter(({ purpose }) => isIncluded(purpose))),
   ]);
+}
+
+/** Whether a namespace takes any traffic from outside the cluster. */
+export function needsOpenPorts(state: ClusterState, namespace: string): boolean {
+  const isIncluded = (key: string) => key.startsWith(`${namespace}/`);
+  return (
+    listAllRules(state).some(({ key }) => isIncluded(key)) ||
+    listAllPublishedPorts(state).some(({ key }) => isIncluded(key)) ||
+    state.services
+      .entries()
+      .some(([key, { spec }]) => isIncluded(key) && spec.template.hostPorts.length > 0)
+  );
 }
 
 /**

@@ -12,6 +12,7 @@ import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { statusView } from "../../api/views/status-view.ts";
 import { coversPort } from "../../model/spec/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
+import { listAllPublishedPorts } from "../../model/state/network/published-ports.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { FactsSource } from "../../node/facts.ts";
 
@@ -55,7 +56,12 @@ function filterStatus(view: RouteResponse<"status">, scope: TokenScope): RouteRe
   if (scope.isWholeCluster) return view;
   const { services, tasks, asleep } = statusView(scopeFacts(scope));
   const { asleep: _all, portAddresses = {}, ...rest } = view;
-  const ports = scope.ownSpecs.flatMap((spec) => [...spec.ports, ...spec.template.hostPorts]);
+  const ports = [
+    ...listAllPublishedPorts(scope.state).flatMap(({ key, port }) =>
+      scope.hasKey(key) ? port : [],
+    ),
+    ...scope.ownSpecs.flatMap((spec) => spec.template.hostPorts),
+  ];
   const addresses = Object.entries(portAddresses).filter(([address]) =>
     ports.some((port) => port.address === address),
   );

@@ -62,8 +62,16 @@ export function mayShareRoute(one: RouteClaim, other: RouteClaim): boolean {
  * Whether a rule forwards requests to replicas. A redirect does not, so the container sees neither
  * its port nor its host.
  */
-export function forwardsToReplicas({ options }: IngressRule): boolean {
+export function forwardsToReplicas({ options }: Pick<IngressRule, "options">): boolean {
   return options?.redirect === undefined;
+}
+
+/** The entries that a task adds to its /etc/hosts, from `extra_hosts` or `hostAliases`. */
+export function listHostAliases({ engine, sandbox }: TaskTemplate) {
+  const ofPod = sandbox?.hostAliases?.flatMap(({ address, names }) =>
+    names.map((host) => ({ host, address })),
+  );
+  return ofPod ?? engine?.extraHosts ?? [];
 }
 
 /** Returns the setting by which a service bypasses the proxy, if any. */

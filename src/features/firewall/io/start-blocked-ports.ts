@@ -3,14 +3,15 @@
 import { networkInterfaces } from "node:os";
 import { z } from "zod";
 import { type Abortable, type NodeId, selectChanges, whenCell } from "../../../lib/index.ts";
-import { memberStatus, selectFromServices, splitAddress } from "../../../model/state/index.ts";
+import { memberStatus, splitAddress } from "../../../model/state/index.ts";
+import { selectExternalPorts } from "../../../model/state/network/published-ports.ts";
 import type { NodeContext } from "../../../node/context.ts";
 import { wildcardHost } from "../../../node/settings.ts";
 import { readKernelRoutes } from "../../../proxy/discovery/io/local-range.ts";
 import { fanOut, serveUnary, unaryProtocol } from "../../../transport/index.ts";
 import { startBlockedPortMonitor } from "../blocked/blocked-port-monitor.ts";
 import { type InboundPort, warnOfBlockedPorts } from "../blocked/blocked-ports.ts";
-import { planOpenPorts } from "../open-ports.ts";
+import { needsOpenPorts, planOpenPorts } from "../open-ports.ts";
 import { detectManager, readFilters } from "./other-firewalls.ts";
 
 /** A deployment queries at most this many nodes. The others report by gossip. */
@@ -25,17 +26,13 @@ const blockedPortsProtocol = unaryProtocol({
   handlerTimeoutMs: 3_000,
 });
 
-const portsByService = selectFromServices(({ spec: { ports, ingress, template } }) =>
-  JSON.stringify([ports, template.hostPorts, ingress.length > 0]),
-);
-
 export type BlockedPorts = ReturnType<typeof startBlockedPorts>;
 
 export function startBlockedPorts(context: NodeContext) {
   const { self, state, observations, clock, logger, resources } = context;
   const monitor = resources.use(
     startBlockedPortMonitor({
-      watch: [selectChanges(state, (now) => [portsByService(now), now.nodes.get(self)])],
+      watch: [selectChanges(state, (now) => [...selectExternalPorts(now), now.nodes.get(self)])],
       ports: () => listPublicPorts(context),
       detectManager,
       readFilters,
@@ -57,6 +54,7 @@ export function startBlockedPorts(context: NodeContext) {
 
   /** Queries the nodes, because a deployment can finish before their reports have spread. */
   async function checkNamespace(namespace: string, { signal }: Abortable): Promise<string[]> {
+    if (!needsOpenPorts(state.get(), namespace)) return [];
     const [{ nodes, index }, observed] = [state.get(), observations.get()];
     const comesFirst = (id: NodeId) =>
       id === self ||

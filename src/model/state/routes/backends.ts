@@ -1,10 +1,18 @@
-// Relates the rules of route records to the services behind them.
+// Relates routes to services, whether a service's spec declares them or a route record does.
 
 import { type ServiceKey, serviceKey, splitServiceKey } from "../../../lib/index.ts";
+import type { ServiceSpec } from "../../spec/index.ts";
 import { type ClusterState, type Service, serviceKeyOf } from "../cluster-state.ts";
-import { findFrontend, frontendKey, parseFrontendKey } from "../frontends/frontend.ts";
-import { listCandidateFrontends } from "../frontends/select-pods.ts";
-import { activeRules, type HostRule, rulesByBackend } from "./active-rules.ts";
+import {
+  type Frontend,
+  findFrontend,
+  findFrontendPort,
+  frontendKey,
+  parseFrontendKey,
+} from "../frontends/frontend.ts";
+import { listCandidateFrontends, resolveTargetPort } from "../frontends/select-pods.ts";
+import { activeRules, backendKeyOf, type HostRule, rulesByBackend } from "./active-rules.ts";
+import type { RouteTarget } from "./route-record.ts";
 
 /** Finds the Compose service that stands in for a missing frontend of the same name. */
 export function findServiceBackend(state: ClusterState, key: ServiceKey): Service | undefined {
@@ -22,12 +30,51 @@ export function listFrontendKeys(state: ClusterState, key: ServiceKey): readonly
   return names.map(({ namespace, name }) => frontendKey(namespace, name));
 }
 
+/** One destination of a host and path. A rule that splits its traffic has several. */
+type Route = HostRule & { readonly options?: RouteTarget["options"] };
+
+type ServiceRoute = Route & {
+  /** The container port. Undefined if the rule names a port that its frontend or pods lack. */
+  readonly port: number | undefined;
+};
+
 /** Lists the rules that lead to a service: its own, and those of route records. */
-export function listRulesOf(state: ClusterState, { spec }: Service): readonly HostRule[] {
+export function listRulesOf(state: ClusterState, { spec }: Service): readonly ServiceRoute[] {
   const byBackend = rulesByBackend(activeRules(state));
   if (byBackend.size === 0) return spec.ingress;
-  const rules = listFrontendKeys(state, serviceKeyOf(spec)).flatMap(
-    (key) => byBackend.get(key) ?? [],
-  );
-  return [...spec.ingress, ...new Set(rules)];
+  const routes: ServiceRoute[] = [...spec.ingress];
+  for (const key of listFrontendKeys(state, serviceKeyOf(spec))) {
+    for (const rule of new Set(byBackend.get(key))) {
+      for (const target of rule.targets) {
+        if (backendKeyOf(rule, target) !== key) continue;
+        const port = findContainerPort(findFrontend(state, key), spec, target);
+        routes.push({ ...rule, options: target.options, port });
+      }
+    }
+  }
+  return routes;
+}
+
+function findContainerPort(
+  frontend: Frontend | undefined,
+  { template }: ServiceSpec,
+  { backend }: RouteTarget,
+): number | undefined {
+  if (backend === undefined) return undefined;
+  if (frontend === undefined) return typeof backend.port === "number" ? backend.port : undefined;
+  const port = findFrontendPort(frontend.record, backend.port);
+  return port && template.sandbox && resolveTargetPort(port, template.sandbox);
+}
+
+/** Lists every rule in force, with the key of its service or frontend. That need not exist. */
+export function* listAllRules(
+  state: ClusterState,
+): Generator<{ readonly key: ServiceKey; readonly rule: Route }> {
+  for (const [key, { spec }] of state.services) {
+    for (const rule of spec.ingress) yield { key, rule };
+  }
+  for (const rule of activeRules(state).values()) {
+    for (const target of rule.targets)
+      yield { key: backendKeyOf(rule, target), rule: { ...rule, options: target.options } };
+  }
 }

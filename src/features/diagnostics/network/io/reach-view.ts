@@ -4,6 +4,7 @@
 import { ApiError, type ReachTarget, type ReachView } from "../../../../api/contract/index.ts";
 import type { ClusterFacts } from "../../../../api/views/service-views.ts";
 import { type ServiceKey, taskId } from "../../../../lib/index.ts";
+import { listHostAliases } from "../../../../model/spec/service-queries.ts";
 import {
   fullTaskName,
   nodeName,
@@ -108,7 +109,8 @@ function lookUpHostsFile(
   service: ServiceKey,
   host: string,
 ): string | undefined {
-  const extra = state.services.get(service)?.spec.template.engine?.extraHosts ?? [];
+  const template = state.services.get(service)?.spec.template;
+  const extra = template ? listHostAliases(template) : [];
   const { address } =
     [{ host: "localhost", address: "127.0.0.1" }, ...extra].find(
       (entry) => entry.host.toLowerCase() === host.toLowerCase(),
@@ -116,7 +118,7 @@ function lookUpHostsFile(
   if (address === undefined || isIpv4Literal(address)) return address;
   throw new ApiError(
     "invalid",
-    `extra_hosts of ${service} maps ${host} to ${address}, but only IPv4 addresses can be probed. Pass one with --to`,
+    `${template?.sandbox ? "hostAliases" : "extra_hosts"} of ${service} maps ${host} to ${address}, but only IPv4 addresses can be probed. Pass one with --to`,
   );
 }
 
