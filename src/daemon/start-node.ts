@@ -2,6 +2,7 @@ import { abortOnDispose, Cell } from "../lib/index.ts";
 import { startAcks } from "../node/acks/start-acks.ts";
 import { chooseAddressRange } from "../node/choose-address-range.ts";
 import { startClusterVersionLoop } from "../node/consensus/cluster-version-loop.ts";
+import { DeployGate } from "../node/consensus/deploy-gate.ts";
 import { watchLeadership } from "../node/consensus/leadership.ts";
 import { trackLogHead } from "../node/consensus/log-head.ts";
 import { PolicyGate } from "../node/consensus/policy-gate.ts";
@@ -43,8 +44,10 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
     startAcks({ ...connected, isLeader, log: raft.status, gossiped }),
   );
   const policyGate = new PolicyGate({ ...local, barrier: (options) => raft.barrier(options) });
+  const deployGate = new DeployGate(local.state);
   const submit = createSubmit({
     ...local,
+    deployGate,
     policyGate,
     log: raft,
     observations,
@@ -77,6 +80,7 @@ export async function startNode(local: LocalContext, storage: LogStorage): Promi
   return {
     ...member,
     trust,
+    deployGate,
     policyGate,
     isLeader,
     isSettled,

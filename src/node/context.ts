@@ -25,6 +25,7 @@ import type { ClusterKey } from "../transport/io/pki/cluster-key.ts";
 import type { Credentials } from "../transport/io/pki/credentials.ts";
 import type { Identity } from "../transport/io/pki/identity.ts";
 import type { DeliverAcks } from "./acks/ack.ts";
+import type { DeployGate } from "./consensus/deploy-gate.ts";
 import type { PolicyGate } from "./consensus/policy-gate.ts";
 import type { ClusterMembership } from "./identity/enter-cluster.ts";
 import type { DaemonLog } from "./log-output.ts";
@@ -102,7 +103,8 @@ export type NodeContext = LocalContext & {
   /** An index whose routes all live nodes have confirmed. Advances only while a local task stops. */
   readonly confirmedRoutesIndex: ReadableCell<number>;
   readonly submit: Submit;
-  /** A part of `submit`. Dry runs call it directly. */
+  /** The two gates are parts of `submit`. Dry runs call them directly. */
+  readonly deployGate: DeployGate;
   readonly policyGate: PolicyGate;
   readonly runtime: ContainerRuntime;
   readonly runtimeKind: ChosenRuntime["kind"];

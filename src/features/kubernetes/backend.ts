@@ -9,6 +9,7 @@ export type Backend = Pick<
   NodeContext,
   "state" | "observations" | "submit" | "clock" | "random" | "logger" | "signal"
 > & {
+  readonly deployGate: NodeContext["deployGate"];
   readonly policyGate?: NodeContext["policyGate"];
   view(): View;
   /** Resolves once this node has applied every entry that was committed before the call. */

@@ -7,12 +7,14 @@ import {
   repositoryOf,
   type ServiceSpec,
 } from "../../model/spec/index.ts";
+import { claimMounts } from "../../model/state/claims/claim-mounts.ts";
 import {
   type ClusterState,
-  declaredStorage,
   describeData,
   locationNodeName,
+  replicaStorage,
   type StorageLocation,
+  type StorageMount,
   serviceKeyOf,
   storageOf,
 } from "../../model/state/index.ts";
@@ -53,16 +55,20 @@ export function abandonedDataNotices(
 export function unboundDataNotices(state: ClusterState, spec: ServiceSpec): string[] {
   if (keepsAnonymousVolumes(spec)) return [];
   const key = serviceKeyOf(spec);
-  const cause =
-    spec.update.strategy?.kind === "blue-green"
-      ? "uses blue-green updates"
-      : "may run several tasks";
+  const cause = explainScratchVolumes(spec);
   return recordedVolumes(state, spec)
     .filter(({ isDetached }) => !isDetached)
     .map(
       ({ name, target, node }) =>
         `${key} ${cause}, so it is no longer bound to its anonymous volume ${name} on ${node}: new tasks may start with an empty ${target}. ${remedy}`,
     );
+}
+
+function explainScratchVolumes({ template, update }: ServiceSpec): string {
+  if (template.sandbox) return "is a Kubernetes workload";
+  return update.strategy?.kind === "blue-green"
+    ? "uses blue-green updates"
+    : "may run several tasks";
 }
 
 /** Warns of anonymous volumes that a running service has lost, as when its image moved a `VOLUME`. */
@@ -90,7 +96,11 @@ function isCovered({ template }: ServiceSpec, target: string): boolean {
 }
 
 function hasNewStorage(state: ClusterState, spec: ServiceSpec): boolean {
-  return mountsIn(spec).some(({ name, isWritten }) => isWritten && !storageOf(state).has(name));
+  // A claim may arrive after its workload, and gets a storage record before it has data.
+  const hasUnboundClaim = claimMounts(state, spec, spec.template, 1).some(({ volume }) => !volume);
+  const isNew = ({ name, binding }: StorageMount) =>
+    binding ? dataOf(state, name).length === 0 : !storageOf(state).has(name);
+  return hasUnboundClaim || mountsIn(state, spec).some((mount) => mount.isWritten && isNew(mount));
 }
 
 function mayBeRenamed(old: ServiceSpec, spec: ServiceSpec): boolean {
@@ -102,8 +112,8 @@ function mayBeRenamed(old: ServiceSpec, spec: ServiceSpec): boolean {
 }
 
 function changedMounts(state: ClusterState, old: ServiceSpec, spec: ServiceSpec): Abandoned[] {
-  const mounts = mountsIn(spec);
-  return mountsIn(old)
+  const mounts = mountsIn(state, spec);
+  return mountsIn(state, old)
     .filter(({ name }) => !mounts.some((mount) => mount.name === name))
     .map(({ name, spec: mount }) => ({
       name,
@@ -114,7 +124,7 @@ function changedMounts(state: ClusterState, old: ServiceSpec, spec: ServiceSpec)
 
 /** Without the old spec, the storage records still show what a service of this name used. */
 function changedWhileDown(state: ClusterState, spec: ServiceSpec): Abandoned[] {
-  const mounts = mountsIn(spec);
+  const mounts = mountsIn(state, spec);
   if (!hasNewStorage(state, spec)) return [];
   return [...storageOf(state)]
     .filter(([name, { kind }]) => kind !== "image" && !mounts.some((mount) => mount.name === name))
@@ -160,7 +170,7 @@ export function renamedWhileDownNotices(
     (spec) => namespaces.has(spec.namespace) && !known.has(serviceKeyOf(spec)),
   );
   const present = new Set<string>([...specs.map(serviceKeyOf), ...state.services.keys()]);
-  const mounted = new Set(specs.flatMap(mountsIn).map(({ name }) => name));
+  const mounted = new Set(specs.flatMap((spec) => mountsIn(state, spec)).map(({ name }) => name));
   const notices = data.flatMap(({ name, location, isAnonymous, users }) => {
     if (mounted.has(name) || users.some((user) => present.has(user))) return [];
     const successors = added.filter((spec) =>
@@ -183,15 +193,16 @@ function describeAbandoned(
   spec: ServiceSpec,
   { name, locations, target }: Abandoned,
 ): string | undefined {
-  const next = mountsIn(spec).find((mount) => mount.spec?.target === target);
+  const next = mountsIn(state, spec).find((mount) => mount.spec?.target === target);
   if (locations.length === 0 || (next && dataOf(state, next.name).length > 0)) return undefined;
   const nodes = [...new Set(locations.map((each) => locationNodeName(state, each)))].sort();
   const storage = `${next ? describeMount(next) : "new storage"}${target ? ` at ${target}` : ""}`;
   return `${serviceKeyOf(spec)} starts with ${storage}, which may be empty, and leaves ${describeData(name)} behind on ${nodes.join(", ")}. ${remedy}`;
 }
 
-function mountsIn(spec: ServiceSpec) {
-  return declaredStorage(spec, spec.template, 1);
+/** The first replica stands for all. Anonymous volumes have their own rules. */
+function mountsIn(state: ClusterState, spec: ServiceSpec) {
+  return replicaStorage(state, spec, spec.template, 1).filter(({ kind }) => kind !== "image");
 }
 
 function dataOf(state: ClusterState, name: string): readonly StorageLocation[] {

@@ -1,3 +1,4 @@
+import type { Change } from "../../api/contract/common/changes.ts";
 import { versionPrecondition } from "../../api/contract/common/expected-versions.ts";
 import type { RouteResponse } from "../../api/contract/routes.ts";
 import { commitOrQueue, type SubmitOrQueue } from "../../api/server/commit.ts";
@@ -16,17 +17,17 @@ import {
 import type { NodeContext } from "../../node/context.ts";
 import { findMovedTagNotices, type IsCreatedFrom } from "../images/moved-tags.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
-import { foreignOwnerNotices } from "./foreign-owners.ts";
-import { collectWarnings, type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
-import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { commitReplacement, findServicesToRemove, planReplacement } from "./replace-services.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
+import {
+  collectVerdicts,
+  type PreviewDeps,
+  previewVerdicts,
+  type Verdicts,
+} from "./review/verdicts.ts";
 import { checkCommand, withPlaceholderSecrets, withRevisions } from "./service-state.ts";
-import { collectStorageNotices } from "./storage-notices.ts";
-import { unusedNetworkNotices } from "./unused-networks.ts";
 
 export type ApplyDeps = ResolveDeps &
-  ProtectionDeps &
   PreviewDeps &
   Pick<NodeContext, "submit" | "clock"> & {
     readonly raft: Pick<NodeContext["raft"], "barrier">;
@@ -42,7 +43,7 @@ export async function applyServices(
 ): Promise<RouteResponse<"applyServices">> {
   const { body, signal } = request;
   if (body.remove !== undefined && !body.dryRun) await deps.raft.barrier({ signal });
-  const { specs, removed, ...notes } = await prepare(request, deps);
+  const { specs, removed, notices } = await prepare(request, deps);
   const before = deps.facts().state.services;
   const changes = specs.map((spec) => diffService(before.get(serviceKeyOf(spec)), spec));
   const isUnchanged =
@@ -59,38 +60,39 @@ export async function applyServices(
     ...preconditions,
     nowMs: deps.clock.now(),
   };
-  if (body.dryRun) notes.notices.push(...(await previewPolicies(deps, command, request)));
-  const change = collectWarnings(deps.change, notes.notices);
-  if (removed.length > 0) {
-    const { state } = deps.facts();
-    const steps = planReplacement(
-      body.dryRun ? withPlaceholderSecrets(state, command) : state,
-      command,
-      removed,
-    );
-    const others = findOrphanedServices([...specs, ...removed], state.services);
-    if (body.dryRun) return { index: state.index, changes, others, ...notes };
-    const index = await commitReplacement(steps, { change }, request);
+  const { state } = deps.facts();
+  const planned = body.dryRun ? withPlaceholderSecrets(state, command) : state;
+  const steps = removed.length > 0 ? planReplacement(planned, command, removed) : undefined;
+  const respond = (index: number, shown: Change[], verdicts: Verdicts) => ({
+    index,
+    changes: shown,
+    others: findOrphanedServices([...specs, ...removed], deps.facts().state.services),
+    ...verdicts,
+    notices: [...notices, ...(verdicts.notices ?? [])],
+  });
+  if (body.dryRun) {
+    const verdicts = await previewVerdicts(deps, steps ?? [command], request);
+    if (steps === undefined) checkCommand(state, command);
+    return respond(state.index, changes, verdicts);
+  }
+  if (isUnchanged && !onlyNew && steps === undefined) {
+    // The review's warnings still hold. Admission policies judge only what changes.
+    const verdicts = await previewVerdicts({ deployGate: deps.deployGate }, [command], request);
     await acceptRollbacks(deps, specs, request);
-    return { index, changes: withRevisions(deps.facts(), index, ...changes), others, ...notes };
+    return respond(deps.facts().state.index, changes, verdicts);
   }
-  if (body.dryRun) checkCommand(deps.facts().state, command);
-  if (body.dryRun || (isUnchanged && !onlyNew)) {
-    if (!body.dryRun) await acceptRollbacks(deps, specs, request);
-    const { state } = deps.facts();
-    const others = findOrphanedServices(specs, state.services);
-    return { index: state.index, changes, others, ...notes };
-  }
-  const index = await commitOrQueue(change, command, request);
+  const verdicts: Verdicts = {};
+  const change = collectVerdicts(deps.change, verdicts);
+  const index = steps
+    ? await commitReplacement(steps, { change }, request)
+    : await commitOrQueue(change, command, request);
   await acceptRollbacks(deps, specs, request);
-  const { services } = deps.facts().state;
-  const others = findOrphanedServices(specs, services);
-  return { index, changes: withRevisions(deps.facts(), index, ...changes), others, ...notes };
+  return respond(index, withRevisions(deps.facts(), index, ...changes), verdicts);
 }
 
 /** Resolves the submitted specs, and finds the services to remove and the notices for the client. */
 async function prepare(request: RouteRequest<"applyServices">, deps: ApplyDeps) {
-  const { body, signal, within, release } = request;
+  const { body, signal, release } = request;
   // An earlier CLI ignores the keys in a file, so their absence must not delete the standbys.
   const submitted = body.services.map((spec) =>
     release
@@ -117,26 +119,7 @@ async function prepare(request: RouteRequest<"applyServices">, deps: ApplyDeps) 
     isCreatedFrom: deps.isCreatedFrom,
     signal,
   });
-  const put = {
-    kind: "put_services",
-    specs,
-    remove: removed.map(serviceKeyOf),
-    nowMs: deps.clock.now(),
-  } as const;
-  const { warnings, ...promised } = await reviewProtection(deps, [put], {
-    isDryRun: body.dryRun,
-    signal,
-  });
-  const notices = [
-    ...adapted.notices,
-    ...unrefreshed,
-    ...moved,
-    ...collectStorageNotices(deps.facts(), specs, { removed, within, isPartial: body.onlyNew }),
-    ...warnings,
-    ...foreignOwnerNotices(specs, deps.facts().state),
-    ...unusedNetworkNotices(specs, deps.facts().state),
-  ];
-  return { specs, removed, notices, ...promised };
+  return { specs, removed, notices: [...adapted.notices, ...unrefreshed, ...moved] };
 }
 
 /** Best effort: if this fails, the rollback warning remains until the next deploy. */

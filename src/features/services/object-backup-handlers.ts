@@ -13,7 +13,7 @@ import {
   type ObjectName,
 } from "../../model/state/objects/stored-object.ts";
 import type { NodeContext } from "../../node/context.ts";
-import { type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
+import { type PreviewDeps, previewVerdicts } from "./review/verdicts.ts";
 import { exportStorage } from "./storage-backup.ts";
 
 type Deps = PreviewDeps &
@@ -54,7 +54,7 @@ export const objectBackupHandlers: Handlers<"objectBackup", Deps> = {
       const missing = request.body.objects.filter((saved) => isMissing(state.get(), saved));
       for (const saved of missing) {
         const command = toRestoreCommand(state.get(), saved, clock.now());
-        if (request.body.dryRun) await previewPolicies(deps, command, request);
+        if (request.body.dryRun) await previewVerdicts(deps, [command], request);
         else await commit(submit, command, request);
       }
       return {

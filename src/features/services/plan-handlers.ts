@@ -17,17 +17,17 @@ import {
   serviceKeyOf,
 } from "../../model/state/index.ts";
 import { usesProtection } from "../../model/state/replication/protection-rules.ts";
+import type { NodeContext } from "../../node/context.ts";
 import { whatIfView } from "../diagnostics/planning.ts";
 import { toEligibilityCommands } from "../nodes/node-handlers.ts";
 import { adoptionCommand } from "../takeover/adoption-command.ts";
 import { adaptToClusterVersion } from "./adapt-to-cluster-version.ts";
-import { type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
-import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
 import { type ResolveDeps, resolveSpecs } from "./resolve-specs.ts";
+import { type PreviewDeps, previewVerdicts } from "./review/verdicts.ts";
 import { requireService } from "./service-state.ts";
-import { collectDeployedStorageNotices, collectStorageNotices } from "./storage-notices.ts";
+import { collectDeployedStorageNotices } from "./storage-notices.ts";
 
-type Deps = ResolveDeps & ProtectionDeps & PreviewDeps;
+type Deps = ResolveDeps & Pick<NodeContext, "clock"> & PreviewDeps;
 
 export const planHandlers: Handlers<"plan", Deps> = {
   storageWarnings: {
@@ -58,7 +58,8 @@ export const planHandlers: Handlers<"plan", Deps> = {
       redact: (view) => ({ ...view, pending: view.pending.map(redactPendingView) }),
     },
     audit: "none",
-    handle: async ({ body, query, signal, within }, deps) => {
+    handle: async (request, deps) => {
+      const { body, query, signal } = request;
       const options = { hasValues: query.values === "true" };
       const adapted = adaptToClusterVersion(body.services, deps.facts());
       const specs = await resolveSpecs(deps, adapted.specs, { isDryRun: true, signal });
@@ -72,7 +73,6 @@ export const planHandlers: Handlers<"plan", Deps> = {
         takeover?.adoptions.map((each) => adoptionCommand(deps.facts().state, each, takeover)) ??
         [];
       const commands: Command[] = [
-        ...adoptions,
         ...placeholderValueCommands(deps.facts().state, specs),
         ...(specs.length === 0 ? [] : [{ kind: "put_services", specs, nowMs } as const]),
         ...scaled.map(
@@ -95,25 +95,22 @@ export const planHandlers: Handlers<"plan", Deps> = {
         (state, command) => apply(state, state.index + 1, command).state,
         deps.facts().state,
       );
-      const { warnings, ...promised } = await reviewProtection(deps, commands, {
-        isDryRun: true,
-        signal,
-      });
-      const notices = [
-        ...collectStorageNotices({ ...deps.facts(), state: adopted }, specs, { within }),
-        ...warnings,
-        ...(await previewPolicies(deps, { kind: "put_services", specs, nowMs }, { signal })),
-      ];
+      const verdicts = await previewVerdicts(deps, commands, request, adopted);
       const isProtected = usesProtection(adopted) || specs.some(hasProtectedVolume);
       const replication = isProtected ? await import("../replication/what-if/index.ts") : undefined;
       return {
         changes,
         others,
-        ...(notices.length > 0 && { notices }),
-        ...promised,
+        ...verdicts,
         ...whatIfView(
           deps.facts(),
-          { commands, kill, addNodes, replication, ...(load && { load }) },
+          {
+            commands: [...adoptions, ...commands],
+            kill,
+            addNodes,
+            replication,
+            ...(load && { load }),
+          },
           nowMs,
         ),
       };

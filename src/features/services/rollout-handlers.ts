@@ -18,12 +18,17 @@ import { serviceKey } from "../../lib/index.ts";
 import { isPinned } from "../../model/spec/index.ts";
 import { type Command, pinValueVersions } from "../../model/state/index.ts";
 import type { NodeContext } from "../../node/context.ts";
+import type { FactsSource } from "../../node/facts.ts";
 import { refuseSharedDirectory } from "../takeover/check-promotion.ts";
-import { collectWarnings, type PreviewDeps, previewPolicies } from "./policy-warnings.ts";
-import { type ProtectionDeps, reviewProtection } from "./protection/review.ts";
+import {
+  collectVerdicts,
+  type PreviewDeps,
+  previewVerdicts,
+  type Verdicts,
+} from "./review/verdicts.ts";
 import { checkCommand, requireService, withRevisions } from "./service-state.ts";
 
-type Deps = ProtectionDeps &
+type Deps = FactsSource &
   PreviewDeps &
   Pick<NodeContext, "submit" | "clock"> & { readonly change: SubmitOrQueue };
 
@@ -31,9 +36,8 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
   scaleService: {
     permission: namespaceDeployer,
     audit: "raft-log",
-    handle: async (request, deps) => {
-      const { facts, change, clock } = deps;
-      const { params, body, signal } = request;
+    handle: async (request, { facts, change, clock }) => {
+      const { params, body } = request;
       const service = serviceKey(params.namespace, params.name);
       const before = requireService(facts(), service);
       const { replicas } = body;
@@ -45,9 +49,9 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         ...preconditions,
         nowMs: clock.now(),
       };
-      await reviewProtection(deps, [command], { isDryRun: false, signal });
-      const index = await commitOrQueue(change, command, request);
-      return { index, changes: [diffReplicas(before, replicas)] };
+      const verdicts: Verdicts = {};
+      const index = await commitOrQueue(collectVerdicts(change, verdicts), command, request);
+      return { index, changes: [diffReplicas(before, replicas)], ...pickNotices(verdicts) };
     },
   },
   steerService: {
@@ -126,9 +130,9 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
         nowMs: clock.now(),
         ...versionPrecondition({ [service]: body.version }),
       };
-      const notices: string[] = [];
+      const verdicts: Verdicts = {};
       const index = await commitOrQueue(
-        collectWarnings(change, notices),
+        collectVerdicts(change, verdicts),
         { kind: "roll_back_service", ...common, ...chosen },
         request,
       );
@@ -139,7 +143,7 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
           index,
           diffRollback(before, requireService(facts(), service), index),
         ),
-        ...(notices.length > 0 && { notices }),
+        ...pickNotices(verdicts),
       };
     },
   },
@@ -167,18 +171,22 @@ export const rolloutHandlers: Handlers<"rollouts", Deps> = {
       const { image } = spec.template;
       const shown = { changes, version: source.version, image, isPinned: isPinned(image) };
       const command: Command = { kind: "put_services", specs: [spec], nowMs: clock.now() };
-      const notices = dryRun ? [...(await previewPolicies(deps, command, request))] : [];
+      const verdicts = dryRun ? await previewVerdicts(deps, [command], request) : {};
       if (dryRun) checkCommand(facts().state, command);
       if (dryRun || changes.every(({ action }) => action === "none")) {
-        return { index: facts().state.index, ...shown, ...(notices.length > 0 && { notices }) };
+        return { index: facts().state.index, ...shown, ...pickNotices(verdicts) };
       }
-      const index = await commit(collectWarnings(submit, notices), command, request);
+      const index = await commit(collectVerdicts(submit, verdicts), command, request);
       return {
         ...shown,
         index,
         changes: withRevisions(facts(), index, ...changes),
-        ...(notices.length > 0 && { notices }),
+        ...pickNotices(verdicts),
       };
     },
   },
 };
+
+function pickNotices({ notices }: Verdicts) {
+  return notices && { notices };
+}

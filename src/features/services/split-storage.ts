@@ -14,6 +14,7 @@ import {
   findUnmetConstraint,
   nodeName,
   type Observations,
+  replicaStorage,
   reportedProbe,
   type StorageMount,
   serviceKeyOf,
@@ -56,6 +57,9 @@ export function splitStorageNotices(
 
 function listUses(spec: ServiceSpec): Use[] {
   if (spec.isStopped) return [];
+  // The host paths of a DaemonSet are meant to be each node's own.
+  if (spec.template.sandbox && runsPerNode(spec.mode)) return [];
+  // A claim is never split, because all its users share one location.
   const nextSlotNames = new Set(declaredStorage(spec, spec.template, 2).map(({ name }) => name));
   // A template in the name asks for storage per slot or per node.
   const data = declaredStorage(spec, spec.template, 1)
@@ -88,12 +92,16 @@ function overlaps(a: Use, b: Use): boolean {
 function splitByReplicas(facts: Facts, { spec, label, mount }: Use): string | undefined {
   if (mount === undefined || !hasReplicas(spec) || eligibleNodes(facts, spec).size < 2)
     return undefined;
-  const isPinned = declaredStorage(spec, spec.template, 1).some(
-    ({ name }) => storageOf(facts.state).get(name)?.isSingle,
+  const nextSlot = replicaStorage(facts.state, spec, spec.template, 2);
+  const isPinned = replicaStorage(facts.state, spec, spec.template, 1).some(
+    ({ name, kind, binding, isShared }) => {
+      if (binding) return !isShared && nextSlot.some((other) => other.name === name);
+      return kind !== "image" && storageOf(facts.state).get(name)?.isSingle;
+    },
   );
   if (isPinned && !runsPerNode(spec.mode)) return undefined;
   const alternative = mount.isRoaming ? "add `:ro` if it is only read" : "use shared storage";
-  return `${label} is split: replicas of ${serviceKeyOf(spec)} on different nodes do not see the same files. If they have to, keep them on one node with \`x-machines\`, or ${alternative}.`;
+  return `${label} is split: replicas of ${serviceKeyOf(spec)} on different nodes do not see the same files. If they have to, keep them on one node with \`${placementKey(spec)}\`, or ${alternative}.`;
 }
 
 function splitByPlacement(facts: Facts, use: Use, sharers: readonly Use[]): string | undefined {
@@ -113,7 +121,7 @@ function splitByPlacement(facts: Facts, use: Use, sharers: readonly Use[]): stri
         .join(", ")})`;
     const pair = [describe(use, here), describe(other, there)].sort().join(" and ");
     const { label } = other.name.length > use.name.length ? other : use;
-    return `${label} is split: ${pair} use it on different nodes. If they have to share it, give them the same \`x-machines\`.`;
+    return `${label} is split: ${pair} use it on different nodes. If they have to share it, give them the same \`${placementKey(use.spec)}\`.`;
   }
   return undefined;
 }
@@ -126,7 +134,7 @@ function expectedNodes(facts: Facts, { spec }: Use): ReadonlySet<NodeId> {
   );
   if (runsPerNode(spec.mode) || (hasReplicas(spec) && running.length < slotCount(spec)))
     return eligible;
-  const locations = declaredStorage(spec, spec.template, 1).flatMap(
+  const locations = replicaStorage(facts.state, spec, spec.template, 1).flatMap(
     (mount) => findLocation(facts.state, mount) ?? [],
   );
   const known = [running, locations].map((list) =>
@@ -148,4 +156,8 @@ function eligibleNodes({ state, observations }: Facts, spec: ServiceSpec): Reado
 
 function hasReplicas(spec: ServiceSpec): boolean {
   return runsPerNode(spec.mode) || slotCount(spec) > 1;
+}
+
+function placementKey({ template }: ServiceSpec): string {
+  return template.sandbox ? "nodeSelector" : "x-machines";
 }

@@ -64,6 +64,16 @@ export function parseAuthorToken(author: string): string | undefined {
   return author.startsWith(tokenAuthor) ? author.slice(tokenAuthor.length) : undefined;
 }
 
+/** The namespaces to which the author of a request is limited. Undefined means all. */
+export function namespacesOfAuthor(state: ClusterState, author: string): Grant["namespaces"] {
+  const source = parseSourceAuthor(author);
+  if (source !== undefined) return grantOfSource(source).namespaces;
+  const tokenId = parseAuthorToken(author);
+  if (tokenId === undefined) return undefined;
+  const grant = grantOf(state.tokens.get(tokenId));
+  return grant === undefined ? [] : grant.namespaces;
+}
+
 /** The origin of a request, as known to the node that received it. */
 export type ActorOrigin = {
   /** See {@link formatAuthor} and {@link formatSourceAuthor}. */

@@ -57,7 +57,7 @@ export class PolicyGate {
     { signal, isPublic = false }: ReviewOptions,
   ): Promise<Outcome> {
     const { state, barrier } = this.#options;
-    if (!isReviewed(command) || clusterVersionOf(state.get()) < storageMinVersion)
+    if (!bringsTemplateOrStorage(command) || clusterVersionOf(state.get()) < storageMinVersion)
       return await propose();
     // A node that was cut off, as one with queued changes was, may not know a policy yet.
     await barrier({ signal });
@@ -89,7 +89,7 @@ export class PolicyGate {
     { signal }: Abortable,
     state = this.#options.state.get(),
   ): Promise<PolicyVerdict> {
-    if (!isReviewed(command) || automationsOf(state, "policy").length === 0)
+    if (!bringsTemplateOrStorage(command) || automationsOf(state, "policy").length === 0)
       return { warnings: [] };
     return await this.#review(state, command, { signal, isDryRun: true });
   }
@@ -102,7 +102,7 @@ export class PolicyGate {
 }
 
 /** No other command brings a task template or storage for a claim, so healing never waits here. */
-function isReviewed(command: Command): boolean {
+export function bringsTemplateOrStorage(command: Command): boolean {
   if (command.kind !== "put_object")
     return command.kind === "put_services" || command.kind === "roll_back_service";
   const type = command.record?.type;

@@ -11,19 +11,20 @@ import type { NodeContext, Submit } from "../context.ts";
 
 /**
  * Creates the single path by which commands enter the Raft log. It rejects those that some member
- * is too old to apply, or that fail admission.
+ * is too old to apply, or that fail admission or the deploy review.
  */
 export function createSubmit(
   options: Pick<NodeContext, "self" | "observations" | "store"> & {
     readonly log: CommandLog;
     readonly policyGate?: NodeContext["policyGate"];
+    readonly deployGate?: NodeContext["deployGate"];
     /** The wall clock, for entry timestamps. */
     readonly now: () => number;
     /** The wall-clock time against which a token's expiry is checked. */
     readonly tokenNow: (tokenId: string) => number;
   },
 ): Submit {
-  const { self, store, log, observations, policyGate, now, tokenNow } = options;
+  const { self, store, log, observations, policyGate, deployGate, now, tokenNow } = options;
   return async (command, { author = "", from, queuedAtMs, ...submitOptions }) => {
     const facts = { state: store.state.get(), observations: observations.get() };
     const message = checkVersionGates(command, facts);
@@ -46,6 +47,8 @@ export function createSubmit(
         asker: actor,
       });
     const review = { ...submitOptions, isPublic: isReplay };
-    return await (policyGate?.admit(command, propose, review) ?? propose());
+    const proposeIfAllowed = () => policyGate?.admit(command, propose, review) ?? propose();
+    return await (deployGate?.admit(command, proposeIfAllowed, { ...review, author }) ??
+      proposeIfAllowed());
   };
 }

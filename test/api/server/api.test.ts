@@ -49,6 +49,7 @@ import {
 } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf, serviceSpec, task, template, updateTasks } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
+import { createDeployGate } from "../../features/services/deploy-gate.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { fakeHandlers } from "../handlers.ts";
 
@@ -140,7 +141,7 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
     hasQueuedChanges: () => false,
     recentEvents: async () => ({ events: [], unreachable: [] }),
     explainScaling: async () => ({}),
-    checkStorageSupport: async () => ({ repositories: {} }),
+    deployGate: createDeployGate(facts),
     isPortTaken: async () => false,
     isCreatedFrom: async (containerId: string) => containerId !== "old",
     pinImage: async (image: string) => {

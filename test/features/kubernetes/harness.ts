@@ -9,6 +9,7 @@ import { pipeline } from "node:stream";
 import { parseAllDocuments } from "yaml";
 import { ApiError } from "../../../src/api/contract/problem.ts";
 import { startApiServer } from "../../../src/api/server/io/server.ts";
+import type { CheckStorageSupport } from "../../../src/features/backups/storage-support.ts";
 import { apiPathOf } from "../../../src/features/kubernetes/api/discovery.ts";
 import { createKubernetesApi } from "../../../src/features/kubernetes/io/create-api.ts";
 import type { KubernetesDeps } from "../../../src/features/kubernetes/io/deps.ts";
@@ -42,6 +43,7 @@ import { generateTokenSecret } from "../../../src/node/pki/tokens.ts";
 import { toPendingReasons } from "../../../src/node/start-scheduler.ts";
 import { FakeCluster, type FakeClusterOptions } from "../../scheduler/fake-cluster.ts";
 import { createValueSetNodes } from "../secrets/value-set-nodes.ts";
+import { createDeployGate } from "../services/deploy-gate.ts";
 
 /** A parsed response or manifest. Tests reach into it freely. */
 export type Document = ReturnType<typeof JSON.parse>;
@@ -83,6 +85,8 @@ export class KubeHarness implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), "skein-kube-"));
   readonly valueSetNode;
   hasQuorum = true;
+  /** What the nodes tell the deploy review. */
+  checkStorageSupport: CheckStorageSupport = async () => ({ repositories: {} });
   /** Plain HTTP without authentication, as for `kubectl --server`. */
   url = "";
   /** Plain HTTP that requires a token. */
@@ -112,7 +116,12 @@ export class KubeHarness implements AsyncDisposable {
       directory,
       signal: abortOnDispose(this.#stack),
     });
+    const deployGate = createDeployGate(
+      () => this.deps.facts(),
+      (...args) => this.checkStorageSupport(...args),
+    );
     this.deps = {
+      deployGate,
       state: this.#state,
       observations: this.#observations,
       facts: () => ({
@@ -130,7 +139,10 @@ export class KubeHarness implements AsyncDisposable {
           return cluster.state.index;
         },
       },
-      submit: async (command, { author = "" }) => this.#commit(command, parseAuthorToken(author)),
+      submit: (command, { author = "", signal }) => {
+        const propose = async () => this.#commit(command, parseAuthorToken(author));
+        return deployGate.admit(command, propose, { author, signal });
+      },
       valueSets: {
         write: async (...args) => (await this.valueSetNode()).sets.write(...args),
         open: async (...args) => (await this.valueSetNode()).sets.open(...args),

@@ -9,6 +9,7 @@ import { systemClock } from "../../../src/lib/io/system.ts";
 import type { Command } from "../../../src/model/state/index.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 import { quietSession } from "../../cli/views.ts";
+import { createDeployGate } from "../services/deploy-gate.ts";
 import { backedUpCluster } from "./backed-up-cluster.ts";
 import { OperatedCluster } from "./operator.ts";
 import { database, n1, n2, n3 } from "./planner/planned-cluster.ts";
@@ -110,7 +111,11 @@ t.test("skein plan prints a volume's outcome only to a token of its namespace", 
   assert("filter" in permission, "the route has a filter");
   const print = async (namespace: string) => {
     const scope = new TokenScope({ role: "viewer", namespaces: [namespace] }, facts);
-    const deps = { facts: () => facts, clock: systemClock };
+    const deps = {
+      facts: () => facts,
+      clock: systemClock,
+      deployGate: createDeployGate(() => facts),
+    };
     const call = async (_: string, request: object) =>
       permission.filter(await handle({ query: {}, ...request } as never, deps as never), scope);
     const lines: string[] = [];

@@ -1,6 +1,9 @@
 import t from "tap";
-import type { StorageSupport } from "../../../src/features/backups/storage-support.ts";
-import { type ApplyDeps, applyServices } from "../../../src/features/services/apply-services.ts";
+import type {
+  CheckStorageSupport,
+  StorageSupport,
+} from "../../../src/features/backups/storage-support.ts";
+import { applyServices } from "../../../src/features/services/apply-services.ts";
 import { ConversionWatch } from "../../../src/features/services/io/rollout/conversion-watch.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
 import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
@@ -10,6 +13,7 @@ import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 import { findProblems, parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
+import { createDeployGate } from "./deploy-gate.ts";
 
 const gib = 2 ** 30;
 const db = serviceKey("shop", "db");
@@ -79,26 +83,30 @@ class Cluster {
   up(text: string, { dryRun = false, release = "" } = {}) {
     const voters = [...this.state.nodes.keys()];
     const members = new Map(voters.map((id) => [id, { status: "alive" }]));
-    const checkStorageSupport: ApplyDeps["checkStorageSupport"] = async (node) => {
+    const checkStorageSupport: CheckStorageSupport = async (node) => {
       this.calls += 1;
       const answer = this.support.get(node);
       if (answer === "down") throw new Error("unreachable");
       return { pools: { freeBytes: 5 * gib, volumeBytes: {} }, repositories: {}, ...answer };
     };
+    const facts = () => ({
+      state: this.state,
+      observations: { members, reports: new Map() },
+      log: { voters },
+    });
+    const deployGate = createDeployGate(facts as never, checkStorageSupport);
+    const caller = { author: "local", signal: new AbortController().signal };
     const deps = {
-      facts: () => ({
-        state: this.state,
-        observations: { members, reports: new Map() },
-        log: { voters },
-      }),
-      change: async (command: Command) => this.submit(command),
+      facts,
+      deployGate,
+      change: (command: Command) =>
+        deployGate.admit(command, async () => this.submit(command), caller),
       clock: new VirtualClock(),
       pinImage: async (image: string) => image,
       hasQueuedChanges: () => false,
-      checkStorageSupport,
     };
     const body = { services: parseValid(text).services, dryRun };
-    const request = { body, query: {}, release, signal: new AbortController().signal };
+    const request = { body, query: {}, release, ...caller };
     return applyServices(request as never, deps as never);
   }
 }

@@ -2,6 +2,7 @@ import t from "tap";
 import { plan } from "../../../src/cli/commands/deploy/plan.ts";
 import { planHandlers } from "../../../src/features/services/plan-handlers.ts";
 import { nothingToTakeOver, quietSession } from "../../cli/views.ts";
+import { createDeployGate } from "../services/deploy-gate.ts";
 import { createVolumeFixture } from "../volumes/volume-fixture.ts";
 
 t.test("a plan places a service on the node whose data it would adopt", async (t) => {
@@ -20,13 +21,17 @@ t.test("a plan places a service on the node whose data it would adopt", async (t
     clock: { now: () => 0 },
     pinImage: async (image: string) => image,
   };
+  const deployGate = createDeployGate(deps.facts as never);
   for (const node of ["a", "b", "c"]) {
     const steps = { ...nothingToTakeOver.steps, adoptions: [{ name: "blog_db", node }] };
     const call = async (route: string, request: object) => {
       if (route === "takeOver") t.fail("a plan changes nothing");
       if (route === "planTakeover") return { ...nothingToTakeOver, steps };
       return route === "whatIf"
-        ? planHandlers.whatIf.handle({ query: {}, ...request } as never, deps as never)
+        ? planHandlers.whatIf.handle(
+            { query: {}, author: "local", ...request } as never,
+            { ...deps, deployGate } as never,
+          )
         : [];
     };
     const output: string[] = [];

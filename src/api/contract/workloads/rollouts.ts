@@ -34,7 +34,7 @@ export const revisionViewSchema = z.object({
 });
 
 const reviewedSchema = appliedSchema.extend({
-  /** The warnings of admission policies. */
+  /** The warnings of the deploy review and of admission policies. */
   notices: z.array(z.string()).optional(),
 });
 
@@ -58,7 +58,7 @@ export const routes = {
       replicas: z.number().int().min(0).max(10_000),
       version: expectedVersionSchema,
     }),
-    response: appliedSchema,
+    response: reviewedSchema,
   },
   steerService: {
     method: "POST",

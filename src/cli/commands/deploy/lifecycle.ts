@@ -57,7 +57,8 @@ export async function scale(
     });
     if (session.output === "json") session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
     else session.print(describeChanges(applied, false));
-    if (replicas > service.desired) await warnOfStorage(session, service);
+    for (const notice of applied.notices ?? []) session.note(`warning: ${notice}\n`);
+    if (replicas > service.desired) await warnOfStorage(session, service, applied.notices);
     const scaled = { replicas, index: applied.index };
     const options = { namespace, isUpdate: false, scaled };
     waits.push(() => followRollout(session, new Set([name]), options));

@@ -51,7 +51,7 @@ export async function rollBack(
   if (detach) return;
   const { changes } = applied;
   await followRollout(session, new Set([name]), { namespace, isUpdate: true, changes });
-  await warnOfStorage(session, service);
+  await warnOfStorage(session, service, applied.notices);
 }
 
 /** Builds the request for the named or previous revision. Asks for confirmation if it is risky. */

@@ -61,10 +61,13 @@ export class Transaction implements RequestContext {
   async #preview(command: Command): Promise<Outcome> {
     const { state } = this.view;
     const outcome = this.#simulate(command);
-    const { policyGate } = this.#operation.backend;
-    if (outcome.kind === "rejected" || policyGate === undefined) return outcome;
-    const { refusal, warnings } = await policyGate.preview(command, this.caller, state);
-    return refusal ?? { ...outcome, warnings };
+    if (outcome.kind === "rejected") return outcome;
+    const { deployGate, policyGate } = this.#operation.backend;
+    const review = await deployGate.preview([command], this.caller, state);
+    if (review.refusal) return review.refusal;
+    const { refusal, warnings = [] } =
+      (await policyGate?.preview(command, this.caller, state)) ?? {};
+    return refusal ?? { ...outcome, warnings: [...review.warnings, ...warnings] };
   }
 
   #simulate(command: Command): Outcome {

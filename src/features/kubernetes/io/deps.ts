@@ -17,6 +17,7 @@ export type KubernetesDeps = FactsSource &
   > & {
     readonly raft: Pick<NodeContext["raft"], "barrier">;
     readonly recordAudit: RecordAudit;
+    readonly deployGate: NodeContext["deployGate"];
     readonly policyGate?: NodeContext["policyGate"];
     readonly pinImage: PinImage;
     readonly followEvents: EventsBackend["followEvents"];

@@ -10,6 +10,8 @@ import { jobHandlers } from "../job-handlers.ts";
 import { namespaceHandlers } from "../namespace-handlers.ts";
 import { ownerHandlers } from "../owner-handlers.ts";
 import { planHandlers } from "../plan-handlers.ts";
+import type { ProtectionDeps } from "../protection/review.ts";
+import { createDeployReview } from "../review/deploy-review.ts";
 import { rolloutHandlers } from "../rollout-handlers.ts";
 import { serviceHandlers } from "../service-handlers.ts";
 import { taskHandlers } from "../task-handlers.ts";
@@ -20,14 +22,13 @@ const coalesceMs = 50;
 /** Serves the routes that read and change services. */
 export function startServices(
   context: NodeContext,
-  sources: Pick<
-    ApplyDeps,
-    "facts" | "change" | "hasQueuedChanges" | "pinImage" | "checkStorageSupport"
-  > &
+  sources: Pick<ApplyDeps, "facts" | "change" | "hasQueuedChanges" | "pinImage"> &
+    Pick<ProtectionDeps, "checkStorageSupport"> &
     Pick<Scheduling, "pending">,
 ) {
   const { state, observations, runtime, clock } = context;
   const deps = { ...context, ...sources, isPortTaken };
+  context.deployGate.attach(createDeployReview(deps));
   return {
     handlers: {
       ...bindHandlers(serviceHandlers, {

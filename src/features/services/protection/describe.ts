@@ -12,12 +12,18 @@ import {
 } from "../../../model/state/replication/desired-groups.ts";
 import { describeFailover } from "../../../model/state/replication/failover-rules.ts";
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
-import { eligibleNodes, involvedGroups, mountsWithBackup, type ProposedChange } from "./change.ts";
+import type { ProposedChange } from "../review/proposed-change.ts";
+import {
+  eligibleNodes,
+  involvedGroups,
+  mountsWithBackup,
+  visiblePart,
+} from "./involved-volumes.ts";
 
 type Note = readonly [volumes: readonly string[], text: string];
 
 export function describeProtection(change: ProposedChange, voters: number) {
-  const groups = involvedGroups(change);
+  const groups = involvedGroups(change).map((group) => visiblePart(change, group));
   return {
     protection: formatNotes(
       groups.flatMap((group) => [
@@ -68,7 +74,7 @@ function* describeConversion(
   const anchor = volumes.find(asksItself) ?? volumes.find((name) => !added.includes(name));
   yield [
     added.filter((name) => !asksItself(name)),
-    `used together with ${anchor}, and so copied, moved and restored with it.`,
+    `used together with ${anchor ?? "a volume of another namespace"}, and so copied, moved and restored with it.`,
   ];
   const hasData = (name: string) =>
     mounts.some((mount) => {
@@ -97,16 +103,17 @@ function* describeShortage(
 
 function* describeReduction(
   { before }: ProposedChange,
-  { volumes, policy }: DesiredGroup,
+  { volumes, policy, mounts }: DesiredGroup,
 ): Iterable<Note> {
   const name = volumes.find((each) => groupOfVolume(before, each));
   const old = name && (desiredGroupOf(before, name) ?? groupOfVolume(before, name))?.policy;
   if (!old) return;
   const dropped = old.copies.count - (policy?.copies.count ?? 1);
+  const prefix = mounts.some(({ binding }) => binding) ? "skein/" : "x-";
   if (policy === undefined)
     yield [
       volumes,
-      "without `x-copies` and `x-snapshots`, standbys are deleted and nothing fails over. The data stays in its pool on the primary.",
+      `without \`${prefix}copies\` and \`${prefix}snapshots\`, standbys are deleted and nothing fails over. The data stays in its pool on the primary.`,
     ];
   else if (dropped > 0) yield [volumes, `${pluralize(dropped, "standby")} will be deleted.`];
 }
@@ -127,10 +134,14 @@ function* describeBackups({ before, after, services }: ProposedChange): Iterable
     else if (backup.keepMs < old.keepMs)
       yield [[name], `backups older than ${formatDuration(backup.keepMs)} will be deleted.`];
   }
-  for (const { name, backup, isWritten } of mountsWithBackup(after, services))
-    if (!known.has(name) && isWritten && !backup.stops && !desiredGroupOf(after, name))
-      yield [
-        [name],
-        "backups read the files while they change, which can corrupt the backup of a database. Add `x-copies: 1` for snapshots, or `stop: true`.",
-      ];
+  for (const { name, backup, isWritten, binding } of mountsWithBackup(after, services)) {
+    if (known.has(name) || !isWritten || backup.stops || desiredGroupOf(after, name)) continue;
+    const remedy = binding
+      ? "Annotate its PersistentVolume with `skein/copies=1` for snapshots, or `skein/backupStop=true`."
+      : "Add `x-copies: 1` for snapshots, or `stop: true`.";
+    yield [
+      [name],
+      `backups read the files while they change, which can corrupt the backup of a database. ${remedy}`,
+    ];
+  }
 }

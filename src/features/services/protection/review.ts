@@ -1,14 +1,13 @@
 // Checks a change that involves protected volumes, and explains its effect. The state machine has
 // the rules that need no node.
 
-import { acceptedIndex } from "../../../api/server/commit.ts";
 import type { Abortable, Clock } from "../../../lib/index.ts";
 import { hasProtectedVolume } from "../../../model/spec/storage/protection.ts";
-import { apply, type Command, serviceKeyOf } from "../../../model/state/index.ts";
 import { usesProtection } from "../../../model/state/replication/protection-rules.ts";
 import type { FactsSource } from "../../../node/facts.ts";
 import type { CheckStorageSupport } from "../../backups/storage-support.ts";
-import { withPlaceholderSecrets } from "../service-state.ts";
+import { type Finding, toWarnings } from "../review/finding.ts";
+import { listClientSpecs, type ProposedChange } from "../review/proposed-change.ts";
 import { pinnedStorageNotices } from "./pinned-storage.ts";
 
 export type ProtectionDeps = FactsSource & {
@@ -16,39 +15,26 @@ export type ProtectionDeps = FactsSource & {
   readonly checkStorageSupport: CheckStorageSupport;
 };
 
-/**
- * Returns warnings, and in `protection` what the volumes are promised.
- * @throws ApiError if they cannot get the protection that the commands ask for.
- */
+/** Finds what the volumes are promised, what they lose, and what they ask for but cannot get. */
 export async function reviewProtection(
+  change: ProposedChange,
   deps: ProtectionDeps,
-  commands: readonly Command[],
-  options: Abortable & { readonly isDryRun: boolean },
-): Promise<{ readonly warnings: readonly string[]; readonly protection?: string[] }> {
-  const { state: before, observations, log } = deps.facts();
-  const specs = commands.flatMap((each) => (each.kind === "put_services" ? each.specs : []));
-  if (!usesProtection(before) && !specs.some(hasProtectedVolume)) return { warnings: [] };
+  options: Abortable,
+): Promise<readonly Finding[]> {
+  const { before, after, specs } = change;
+  const isAskedFor = usesProtection(after) || listClientSpecs(change).some(hasProtectedVolume);
+  if (!isAskedFor && !usesProtection(before)) return [];
   const [{ checkSettings }, { checkNodes }, { describeProtection }] = await Promise.all([
     import("./check-settings.ts"),
     import("./check-nodes.ts"),
     import("./describe.ts"),
   ]);
-  checkSettings({ state: before, observations }, specs, options);
-  let after = before;
-  for (const command of commands) {
-    const state = options.isDryRun ? withPlaceholderSecrets(after, command) : after;
-    const result = apply(state, state.index + 1, command);
-    if (options.isDryRun) acceptedIndex(result.outcome);
-    // Otherwise the log decides, since this node may be behind it.
-    after = result.state;
-  }
-  const scaled = commands.flatMap((each) => (each.kind === "scale_service" ? each.service : []));
-  const services = new Set([...specs.map(serviceKeyOf), ...scaled]);
-  const change = { before, after, observations, services };
-  const unverified = await checkNodes(change, deps, options);
-  const { warnings, protection } = describeProtection(change, log.voters.length);
-  return {
-    warnings: [...unverified, ...warnings, ...pinnedStorageNotices(after, specs)],
-    ...(protection.length > 0 && { protection }),
-  };
+  const invalid = checkSettings(change);
+  if (invalid !== undefined) return [invalid];
+  const { warnings, protection } = describeProtection(change, deps.facts().log.voters.length);
+  return [
+    ...(await checkNodes(change, deps, options)),
+    ...toWarnings([...warnings, ...pinnedStorageNotices(after, specs)]),
+    ...protection.map((message): Finding => ({ kind: "protection", message })),
+  ];
 }

@@ -18,7 +18,7 @@ import type { HttpsCommand } from "../https.ts";
 import type { RunChange, TaskResult } from "../job-run.ts";
 import type { ObjectCommand } from "../objects/object-commands.ts";
 import type { GroupCommand } from "../replication/group-commands.ts";
-import { type SchedulingCommand } from "../scheduling/scheduling-commands.ts";
+import type { SchedulingCommand } from "../scheduling/scheduling-commands.ts";
 import type { StoredValueName, ValueBody } from "../secrets/stored-values.ts";
 import type { Task } from "../task.ts";
 import type { StorageCommand } from "../volumes/storage-commands.ts";
@@ -254,8 +254,10 @@ export type Outcome =
   | {
       readonly kind: "accepted";
       readonly index: number;
-      /** From admission policies. `submit` adds them, not `apply`. */
+      /** From the deploy review and admission policies. `submit` adds them, not `apply`. */
       readonly warnings?: readonly string[];
+      /** From the deploy review: what protected volumes are promised. */
+      readonly protection?: readonly string[];
     }
   | ({
       readonly kind: "rejected";

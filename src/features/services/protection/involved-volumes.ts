@@ -1,13 +1,12 @@
-// A proposed change, and the protected volumes that it involves.
+// Finds the protected volumes that a change involves, and the nodes that may hold them.
 
-import type { NodeId, ServiceKey } from "../../../lib/index.ts";
+import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { allowsNode } from "../../../model/state/claims/claim-problems.ts";
 import {
   allStorageMounts,
   type ClusterState,
   findLocation,
   findUnmetConstraint,
-  type Observations,
   type StorageMount,
 } from "../../../model/state/index.ts";
 import {
@@ -15,19 +14,22 @@ import {
   desiredGroups,
   protectionOf,
 } from "../../../model/state/replication/desired-groups.ts";
-
-export type ProposedChange = {
-  readonly before: ClusterState;
-  readonly after: ClusterState;
-  readonly observations: Observations;
-  /** The services that were submitted, changed or not. */
-  readonly services: ReadonlySet<ServiceKey>;
-};
+import { isVisible, type ProposedChange } from "../review/proposed-change.ts";
 
 export function involvedGroups({ after, services }: ProposedChange): readonly DesiredGroup[] {
   return desiredGroups(after).filter(({ mounts }) =>
     mounts.some(({ service }) => services.has(service)),
   );
+}
+
+/** For messages: without the services and volumes of namespaces that the author may not see. */
+export function visiblePart(change: ProposedChange, group: DesiredGroup): DesiredGroup {
+  const mounts = group.mounts.filter(({ service }) => isVisible(change, splitServiceKey(service)));
+  return {
+    ...group,
+    services: group.services.filter((spec) => isVisible(change, spec)),
+    volumes: group.volumes.filter((volume) => mounts.some(({ name }) => name === volume)),
+  };
 }
 
 export function mountsWithBackup(state: ClusterState, services: ReadonlySet<ServiceKey>) {

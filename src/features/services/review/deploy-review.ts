@@ -1,0 +1,82 @@
+// The one list of checks for a user's change, whichever client or kind of workload it comes from.
+
+import type { Abortable } from "../../../lib/index.ts";
+import type { Command } from "../../../model/state/index.ts";
+import type { DeployReview } from "../../../node/consensus/deploy-gate.ts";
+import { foreignOwnerNotices } from "../foreign-owners.ts";
+import { type ProtectionDeps, reviewProtection } from "../protection/review.ts";
+import { collectStorageNotices } from "../storage-notices.ts";
+import { unusedNetworkNotices } from "../unused-networks.ts";
+import { type Finding, toWarnings } from "./finding.ts";
+import { listClientSpecs, type ProposedChange, proposeChange } from "./proposed-change.ts";
+
+type Reviewer = (
+  change: ProposedChange,
+  deps: ProtectionDeps,
+  options: Abortable,
+) => readonly Finding[] | Promise<readonly Finding[]>;
+
+const reviewers: readonly Reviewer[] = [reviewStorage, reviewProtection, reviewNames];
+
+export function createDeployReview(deps: ProtectionDeps): DeployReview {
+  return async (state, commands, options) => {
+    const { observations } = deps.facts();
+    const change = proposeChange({ state, observations }, commands, options);
+    const findings: Finding[] = [];
+    for (const review of reviewers) findings.push(...(await review(change, deps, options)));
+    const error = findings.find((finding) => finding.kind === "error");
+    if (error !== undefined && commands.every(mayBeRefused)) {
+      const message = options.isPublic ? error.message : formatRefusal(error);
+      return {
+        refusal: { kind: "rejected", code: error.code, message },
+        warnings: [],
+        protection: [],
+      };
+    }
+    const problems = findings.filter(({ kind }) => kind !== "protection");
+    const promises = findings.filter(({ kind }) => kind === "protection");
+    return {
+      warnings: [...new Set(problems.map(formatLine))],
+      protection: promises.map(formatLine),
+    };
+  };
+}
+
+function mayBeRefused({ kind }: Command): boolean {
+  // Objects arrive in any order, so the next one may solve the problem.
+  if (kind === "put_object") return false;
+  // A rollback is the way out of an outage.
+  return kind !== "roll_back_service";
+}
+
+function formatRefusal({ message, details }: Finding): string {
+  if (details === undefined) return message;
+  return [`${message} No service was changed.`, ...details].join("\n  ");
+}
+
+/** A warning may become an HTTP header, which has no line breaks. */
+function formatLine({ message, details = [] }: Finding): string {
+  return [message, ...details].join(" ");
+}
+
+function reviewStorage(change: ProposedChange): readonly Finding[] {
+  const { before, commands, after, observations, specs, within } = change;
+  const puts = commands.filter((command) => command.kind === "put_services");
+  const removed = puts
+    .flatMap(({ remove = [] }) => remove)
+    .flatMap((key) => before.services.get(key)?.spec ?? []);
+  const isWholeProject = puts.some(({ onlyNew }) => !onlyNew);
+  // The new specs are compared with the old services and data, but mount the claims that they bring.
+  const state = { ...before, ...(after.objects && { objects: after.objects }) };
+  const options = { removed, within, isPartial: !isWholeProject };
+  return toWarnings(collectStorageNotices({ state, observations }, specs, options));
+}
+
+/** Only a Compose file can name the volumes and networks of other namespaces. */
+function reviewNames(change: ProposedChange): readonly Finding[] {
+  const specs = listClientSpecs(change);
+  return toWarnings([
+    ...foreignOwnerNotices(specs, change.before),
+    ...unusedNetworkNotices(specs, change.before),
+  ]);
+}

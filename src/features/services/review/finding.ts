@@ -1,0 +1,17 @@
+import type { RejectionCode } from "../../../model/state/fsm/command.ts";
+
+export type Finding = {
+  readonly message: string;
+  /** What nodes reported, one line each. Viewers must not read it. */
+  readonly details?: readonly string[];
+} & (
+  | { readonly kind: "warning" }
+  /** What a protected volume is promised. */
+  | { readonly kind: "protection" }
+  /** The change cannot work as it is. */
+  | { readonly kind: "error"; readonly code: RejectionCode }
+);
+
+export function toWarnings(messages: readonly string[]): readonly Finding[] {
+  return messages.map((message) => ({ kind: "warning", message }));
+}
