@@ -2,9 +2,10 @@
 // output.
 
 import type { AgentOptions } from "./agent.ts";
-import { findExpectedPorts } from "./expected-ports.ts";
+import { findExpectedPorts, isServedByPredecessor } from "./expected-ports.ts";
 import type { ContainerHealth } from "./health/health.ts";
 import { HealthMonitor } from "./health/health-monitor.ts";
+import { type ClosedPortEvidence } from "./health/port-readiness.ts";
 import { LastOutputCache } from "./last-output.ts";
 import { LimitMonitor } from "./limits/limit-monitor.ts";
 import type { LocalTasks } from "./local-tasks.ts";
@@ -29,6 +30,7 @@ export class ContainerMonitor implements AsyncDisposable {
   readonly limits: LimitMonitor;
   readonly networks: NetworkMonitor;
   readonly lastOutput: LastOutputCache;
+  #checked: readonly Container[] = [];
 
   constructor(options: AgentOptions, localTasks: LocalTasks, { onHealth, onDetail }: Listener) {
     const { runtime, probes, clock } = options;
@@ -41,7 +43,14 @@ export class ContainerMonitor implements AsyncDisposable {
       onChange: onDetail,
     });
     const beforeServing = this.networks.refresh.bind(this.networks);
-    this.#health = new HealthMonitor({ runtime, probes, clock, beforeServing, onChange: onHealth });
+    this.#health = new HealthMonitor({
+      runtime,
+      probes,
+      clock,
+      beforeServing,
+      examineClosedPorts: (id, ports) => this.#examineClosedPorts(options, id, ports),
+      onChange: onHealth,
+    });
     this.lastOutput = new LastOutputCache({ runtime, clock });
     const { runCounters = { hooks: new Map(), kills: new Map() }, onIncident = () => undefined } =
       options;
@@ -81,6 +90,7 @@ export class ContainerMonitor implements AsyncDisposable {
 
   /** Runs the containers' `post_start` hooks, and then their health checks. */
   check(containers: readonly Container[]): void {
+    this.#checked = containers;
     this.#hooks.watch(containers, (each) => this.#localTasks.templateOfContainer(each)?.postStart);
     this.probes.watch(this.#localTasks.probeTargets(containers));
     this.#health.watch(
@@ -100,5 +110,20 @@ export class ContainerMonitor implements AsyncDisposable {
     await this.#health[Symbol.asyncDispose]();
     await this.probes[Symbol.asyncDispose]();
     await this.networks[Symbol.asyncDispose]();
+  }
+
+  #examineClosedPorts(
+    { state, observations }: AgentOptions,
+    containerId: string,
+    ports: readonly number[],
+  ): ClosedPortEvidence | undefined {
+    const container = this.#checked.find(({ id }) => id === containerId);
+    const task = container && state.get().tasks.get(container.taskId);
+    if (task === undefined) return undefined;
+    const { tcp = [], udp = [] } = this.networks.networkOf(task.id) ?? {};
+    return {
+      isServedByPredecessor: isServedByPredecessor(task, ports, state.get(), observations?.get()),
+      listensElsewhere: udp.length > 0 || tcp.some((port) => !ports.includes(port)),
+    };
   }
 }

@@ -38,6 +38,22 @@ export function findExpectedPorts(
   };
 }
 
+/** Whether a task that this one is about to replace listens on one of these ports. */
+export function isServedByPredecessor(
+  task: Task,
+  ports: readonly number[],
+  state: ClusterState,
+  observations: Observations = noObservations,
+): boolean {
+  return tasksOf(state, task.service).some((other) => {
+    if (other.desired !== "running" || !isSuccessor(task, other)) return false;
+    const status = statusOf(observations, other);
+    // A daemon that has just started has no reports, and must not release an update by that.
+    if (status === undefined) return other.slot === task.slot;
+    return ports.some((port) => status.network?.tcp.includes(port));
+  });
+}
+
 /** Tasks in other slots count too: in a stop-first update, they are the only predecessors left. */
 function isSuccessor(task: Task, other: Task): boolean {
   if (other.id === task.id || task.run !== undefined) return false;

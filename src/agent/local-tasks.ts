@@ -1,5 +1,5 @@
 import type { NodeId, ReadableCell, TaskId } from "../lib/index.ts";
-import type { TaskTemplate } from "../model/spec/index.ts";
+import { forwardsToReplicas, type TaskTemplate } from "../model/spec/index.ts";
 import { startDeadlineMs } from "../model/spec/start-deadline.ts";
 import {
   type ClusterState,
@@ -9,13 +9,14 @@ import {
   tasksOnNode,
   templateOf,
 } from "../model/state/index.ts";
+import { listRulesOf } from "../model/state/routes/backends.ts";
 import type { HealthTarget } from "./health/health-monitor.ts";
 import { buildHealthTargets, containersByName } from "./pod.ts";
 import { containerRunKey } from "./run-counters.ts";
 import type { Container } from "./runtime/index.ts";
 import { isSandboxed } from "./runtime/sandbox.ts";
 import { findProbeAddress, type ProbedContainer } from "./sandbox/probe-monitor.ts";
-import { containerNameOf } from "./task-record.ts";
+import { containerNameOf, restartsOf } from "./task-record.ts";
 
 /** A snapshot of this node's tasks and their templates, as of the agent's last pass. */
 export class LocalTasks {
@@ -24,6 +25,11 @@ export class LocalTasks {
   #tasks: readonly Task[] = [];
   /** Cached, because once a service is removed the state no longer says how to stop its tasks. */
   #templates: ReadonlyMap<TaskId, TaskTemplate | undefined> = new Map();
+  /** The routed ports that each task's current containers started with. */
+  readonly #routed = new Map<
+    TaskId,
+    { readonly restarts: number; readonly ports: readonly number[] }
+  >();
 
   constructor(self: NodeId, state: ReadableCell<ClusterState>) {
     this.#self = self;
@@ -47,6 +53,7 @@ export class LocalTasks {
   refresh(): void {
     this.#tasks = this.readIfChanged() ?? this.#tasks;
     this.#templates = new Map(this.#tasks.map((task) => [task.id, this.templateOf(task)]));
+    for (const id of this.#routed.keys()) if (!this.#templates.has(id)) this.#routed.delete(id);
   }
 
   templateOf(task: Task): TaskTemplate | undefined {
@@ -94,7 +101,8 @@ export class LocalTasks {
         const template = task && this.templateOf(task);
         if (template === undefined || template.sandbox || task?.desired !== "running") return [];
         const spec = this.#state.get().services.get(task.service)?.spec;
-        const access = task.run === undefined ? spec : undefined;
+        const routedPorts = this.#trackRoutedPorts(task, taskContainers);
+        const access = spec && task.run === undefined ? { ...spec, routedPorts } : undefined;
         return buildHealthTargets(template, taskContainers, access).map((target) => {
           const container = taskContainers.find(({ id }) => id === target.containerId);
           const checked = container && this.templateOfContainer(container);
@@ -102,5 +110,24 @@ export class LocalTasks {
         });
       },
     );
+  }
+
+  /** Omits routes that came after the containers started, so that none makes a serving task unready. */
+  #trackRoutedPorts(task: Task, containers: readonly Container[]): readonly number[] {
+    const state = this.#state.get();
+    const service = state.services.get(task.service);
+    const main = containers.find(
+      ({ state, endpoints }) => state.kind === "running" && endpoints.length > 0,
+    );
+    if (service === undefined || main === undefined) return [];
+    const current = listRulesOf(state, service)
+      .filter(forwardsToReplicas)
+      .flatMap(({ port }) => port ?? []);
+    const restarts = restartsOf(main);
+    const known = this.#routed.get(task.id);
+    const ports =
+      known?.restarts === restarts ? known.ports.filter((port) => current.includes(port)) : current;
+    this.#routed.set(task.id, { restarts, ports });
+    return ports;
   }
 }

@@ -81,8 +81,11 @@ export function canStartContainer(
   });
 }
 
-/** The parts of a service spec that determine how traffic reaches it. */
-export type ServiceExposure = Pick<ServiceSpec, "ports" | "ingress" | "autoscale">;
+/** How traffic reaches a task. */
+export type ServiceExposure = Pick<ServiceSpec, "ports" | "ingress" | "autoscale"> & {
+  /** Container ports that routes lead to, including those of an Ingress or HTTPRoute. */
+  readonly routedPorts?: readonly number[];
+};
 
 /**
  * Returns the health check targets of a task's containers. A pod's ports belong to its main
@@ -91,7 +94,10 @@ export type ServiceExposure = Pick<ServiceSpec, "ports" | "ingress" | "autoscale
 export function buildHealthTargets(
   template: TaskTemplate,
   containers: readonly Container[],
-  { ports, ingress: ingressRules, autoscale }: ServiceExposure = { ports: [], ingress: [] },
+  { ports, ingress: ingressRules, autoscale, routedPorts = [] }: ServiceExposure = {
+    ports: [],
+    ingress: [],
+  },
 ): readonly HealthTarget[] {
   const known = containersByName(template);
   const ingress = ingressRules.filter(forwardsToReplicas);
@@ -108,11 +114,15 @@ export function buildHealthTargets(
     if (spec === undefined) {
       if (imageHealth !== undefined) return [{ containerId, startedAtMs, imageHealth }];
       const served = listExposedPorts(template, { ports, ingress });
-      const own = each.endpoints.filter(({ target }) => served.has(target));
+      const own = each.endpoints.filter(
+        ({ target }) => served.has(target) || routedPorts.includes(target),
+      );
+      const isDeclared = own.some(({ target }) => served.has(target));
+      const origin = isDeclared ? {} : { isOnlyRouted: true };
       const isServer = container.role === "main" && own.length > 0;
       const published = [...ports, ...template.hostPorts];
       const hasUdp = published.some(({ protocol }) => protocol === "udp");
-      return isServer ? [{ containerId, startedAtMs, ports: own, hasUdp, ...hold }] : [];
+      return isServer ? [{ containerId, startedAtMs, ports: own, hasUdp, ...origin, ...hold }] : [];
     }
     const main = containers.find(
       (other) =>
@@ -135,7 +145,8 @@ function listExposedPorts(
 
 /**
  * Chooses the Host header of an HTTP check. Many applications reject unknown hosts, so an ingress
- * host is preferred. The fallback, `localhost`, is accepted by most.
+ * host is preferred. The fallback, `localhost`, is accepted by most. The hosts of route records do
+ * not count: adding one must not change the check of a task that serves.
  */
 function chooseHostHeader({ test }: HealthCheckSpec, ingress: ServiceExposure["ingress"]): string {
   if (test.kind !== "http") return "localhost";

@@ -28,6 +28,14 @@ export type PortTarget = StartTiming & {
    * Whether it also has UDP ports. These cannot be probed, and may be the only ones that it serves.
    */
   readonly hasUdp: boolean;
+  /** Only an Ingress or HTTPRoute names these ports. It is deployed separately, and may be wrong. */
+  readonly isOnlyRouted?: boolean;
+};
+
+/** Tells whether a container or a route is at fault for closed ports. */
+export type ClosedPortEvidence = {
+  readonly isServedByPredecessor: boolean;
+  readonly listensElsewhere: boolean;
 };
 
 type ProbeLoop = {
@@ -43,6 +51,10 @@ export type PortReadinessOptions = {
    * Awaited before a container is reported ready, since clients may connect immediately afterwards.
    */
   readonly beforeServing?: (containerId: string, probedPorts?: readonly number[]) => Promise<void>;
+  readonly examineClosedPorts?: (
+    containerId: string,
+    ports: readonly number[],
+  ) => ClosedPortEvidence | undefined;
   readonly onChange: () => void;
 };
 
@@ -103,7 +115,7 @@ export class PortReadinessMonitor implements AsyncDisposable {
 
   async #run(loop: ProbeLoop, target: PortTarget): Promise<void> {
     const { containerId, ports, hasUdp, startedAtMs } = target;
-    const { clock, beforeServing, onChange } = this.#options;
+    const { clock, beforeServing, examineClosedPorts, onChange } = this.#options;
     const { signal } = loop.abort;
     // An older container, such as one adopted from the previous daemon, has had time to open its
     // other ports.
@@ -114,10 +126,17 @@ export class PortReadinessMonitor implements AsyncDisposable {
       const before = closed.length;
       closed = await this.#findClosedPorts(closed, signal);
       if (closed.length < before) firstOpenAtMs ??= clock.monotonic();
+      const awaited = closed.map(({ target }) => target);
+      const evidence = target.isOnlyRouted ? examineClosedPorts?.(containerId, awaited) : undefined;
+      // Unless the route works today, it must not keep the container from its other clients.
+      if (evidence !== undefined && !evidence.isServedByPredecessor) {
+        const isAdopted = startedAtMs < this.#createdAtMs;
+        if (isAdopted) break;
+        if (evidence.listensElsewhere) firstOpenAtMs ??= clock.monotonic();
+      }
       const isGraceOver =
         firstOpenAtMs !== undefined && clock.monotonic() - firstOpenAtMs >= graceMs;
       if (closed.length === 0 || isGraceOver) break;
-      const awaited = closed.map(({ target }) => target);
       const message = `It does not listen yet on port ${awaited.join(", ")}, or listens only on localhost inside the container.`;
       const isKnown = loop.health?.details?.ports?.join() === awaited.join();
       loop.health = {
