@@ -11,19 +11,26 @@ const pollMs = 500;
 const maxWarnings = 5;
 
 /**
- * Returns the services of one namespace with their final URLs. Warns about missing certificates.
+ * Returns the services with their final URLs. Warns about missing certificates: theirs, and those
+ * of `routeObjects`, such as `Ingress shop/web`, whose backends may be deployed separately.
  */
 export async function awaitCertificates(
   session: Session,
   services: readonly ServiceView[],
+  routeObjects: readonly string[] = [],
 ): Promise<readonly ServiceView[]> {
   const { client, signal } = session;
-  const namespace = services.find(({ spec }) => spec.ingress.length > 0)?.namespace;
-  if (namespace === undefined) return services;
+  const served = new Set(
+    services.flatMap(({ endpoints }) => endpoints.filter(isUrl)).map(toHostAndPath),
+  );
+  if (served.size === 0 && routeObjects.length === 0) return services;
+  const isDeployed = ({ urls, keys }: RouteView) =>
+    urls.some((url) => served.has(toHostAndPath(url))) ||
+    routeObjects.some((object) => object === keys["object"]);
   const fetchRoutes = async () => {
     // Best effort: an older daemon lacks the route.
-    const all = await client.call("listRoutes", { query: { namespace }, signal }).catch(() => []);
-    return all.filter(({ service }) => services.some(({ name }) => name === service));
+    const all = await client.call("listRoutes", { signal }).catch(() => []);
+    return all.filter(isDeployed);
   };
   let routes = await fetchRoutes();
   for (let waitedMs = 0; routes.some(isPending) && waitedMs < timeoutMs; waitedMs += pollMs) {
@@ -37,14 +44,25 @@ export async function awaitCertificates(
   if (routes.some(({ urls }) => urls.some((url) => url.startsWith("https:"))))
     warnings.push(...(await checkOldProxies(session)));
   for (const warning of warnings) session.note(`warning: ${warning}\n`);
+  const finalUrls = Map.groupBy(
+    routes.flatMap(({ urls }) => urls),
+    toHostAndPath,
+  );
   return services.map((view) => {
-    const urls = view.spec.ingress.flatMap(
-      ({ host, path }) =>
-        routes.find((each) => each.host === host && each.path === path)?.urls ?? [],
+    const endpoints = view.endpoints.flatMap(
+      (endpoint) => finalUrls.get(toHostAndPath(endpoint)) ?? endpoint,
     );
-    const ports = view.endpoints.filter((endpoint) => !endpoint.includes("://"));
-    return urls.length === 0 ? view : { ...view, endpoints: [...ports, ...urls] };
+    return { ...view, endpoints: [...new Set(endpoints)] };
   });
+}
+
+function isUrl(endpoint: string): boolean {
+  return endpoint.includes("://");
+}
+
+/** Identifies a route. Its scheme and port change when it gets a certificate. */
+function toHostAndPath(url: string): string {
+  return url.replace(/^https?:\/\/([^/:]*)(?::\d+)?/, "$1");
 }
 
 /** Warns about proxies that predate an upgrade, where a certificate alone does not enable HTTPS. */

@@ -8,14 +8,13 @@ import { type Located, ObjectClient } from "../../../features/kubernetes/client/
 import { type KubeObject, nameOf, namespaceOf } from "../../../features/kubernetes/object.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import { createSecretReader } from "../../deploy/secret-reader.ts";
-import { describeAddresses } from "../../output/format-addresses.ts";
+import { awaitAndReport, warnOfNetwork } from "../../rollout/closing-report.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { CliError } from "../../session/cli-error.ts";
 import type { YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive } from "../../session/confirm-destructive.ts";
 import { exitCode } from "../../session/exit-code.ts";
 import { type Session, show } from "../../session/session.ts";
-import { withWaitTimeout } from "../../session/wait-timeout.ts";
 import { waitUntilGone } from "./wait-until-gone.ts";
 
 type Options = YesFlag & {
@@ -51,6 +50,7 @@ const composeOnlyFlags = [
   "envFile",
 ];
 const dataKinds = ["PersistentVolumeClaim", "PersistentVolume"];
+const routeKinds = ["Ingress", "HTTPRoute"];
 const pastTense = { create: "created", update: "updated", none: "unchanged" } as const;
 
 /** Checks all objects by a dry run, applies them, and waits for their workloads. */
@@ -59,21 +59,30 @@ export async function upKubernetes(
   options: Options,
   input: Input,
 ): Promise<void> {
-  const { items, status } = await locateAll(session, options, input);
-  const plan = await applyAll(session, options, items);
+  const items = await locateAll(session, options, input);
+  const sinceMs = Date.now();
+  const { plan, warnings } = await applyAll(session, options, items);
   if (!options.dryRun) await startStopped(session, items);
   if (options.exitCode && plan.some(({ action }) => action !== "none"))
     session.setExitCode(exitCode.changes);
-  const isWaiting = !options.dryRun && (!options.detach || options.wait);
-  const services = isWaiting
-    ? await withWaitTimeout(session, options.waitTimeout ?? 0, (limited) =>
-        awaitWorkloads(limited, items),
-      )
-    : [];
   const objects = plan.map(({ object, action }) => ({ ...identify(object), action }));
-  show(session, { objects, services }, () =>
-    isWaiting ? describeAddresses(services, status) : "",
-  );
+  const namespaces = [...new Set(objects.flatMap(({ namespace }) => namespace ?? []))];
+  if (options.dryRun || (options.detach && !options.wait)) {
+    show(session, { objects, services: [] }, () => "");
+    if (!options.dryRun) await warnOfNetwork(session, namespaces);
+    return;
+  }
+  await awaitAndReport(session, {
+    namespaces,
+    routeObjects: items
+      .filter(({ object }) => routeKinds.includes(object.kind ?? ""))
+      .map(describe),
+    warnings,
+    sinceMs,
+    result: { objects },
+    waitTimeoutMs: options.waitTimeout,
+    follow: (limited) => awaitWorkloads(limited, items),
+  });
 }
 
 async function applyAll(session: Session, options: Options, items: readonly Item[]) {
@@ -93,15 +102,16 @@ async function applyAll(session: Session, options: Options, items: readonly Item
     const action = isNew ? "create" : (checked?.action ?? "create");
     return { ...item, action, warnings: checked?.warnings ?? [] };
   });
-  await forEach(plan, async ({ action, ...item }) => {
+  const printed = await forEach(plan, async ({ action, ...item }) => {
     // The dry run did not see the objects before this one, so its warnings may no longer apply.
     const { warnings } = options.dryRun ? item : await api.apply(item);
     for (const text of warnings)
       session.note(`warning: ${item.place}: ${describe(item)}: ${text}\n`);
     const verb = options.dryRun && action !== "none" ? `would ${action}` : pastTense[action];
     if (session.output !== "json") session.print(`${verb} ${describe(item)}\n`);
+    return warnings;
   });
-  return plan;
+  return { plan, warnings: printed.flat() };
 }
 
 /** Deletes the objects, except namespaces, which may hold others, and claims without `--volumes`. */
@@ -110,7 +120,7 @@ export async function downKubernetes(
   options: Options,
   input: Input,
 ): Promise<void> {
-  const { items } = await locateAll(session, options, input);
+  const items = await locateAll(session, options, input);
   await using reader = await createSecretReader(session, secretNamespacesOf(items));
   const api = new ObjectClient(session.client.transport, session.signal, reader?.proof);
   const present = (
@@ -154,11 +164,10 @@ async function locateAll(session: Session, options: Options, { files, names }: I
   if (session.output === "table")
     session.note(`Kubernetes manifests for ${describeCluster(status)}\n`);
   const api = new ObjectClient(client.transport, signal);
-  const items = await forEach(objects, async (each) => ({
+  return await forEach(objects, async (each) => ({
     ...each,
     ...(await api.locate(each.object, namespace)),
   }));
-  return { items, status };
 }
 
 /** Visits all objects, and then reports every refusal with its place in the files. */

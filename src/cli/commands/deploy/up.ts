@@ -1,12 +1,8 @@
 // Implements `skein up`, which deploys a Compose project.
 
-import type { ServiceView } from "../../../api/contract/index.ts";
 import { isKubernetesManifest } from "../../../compose/load/file-kinds.ts";
 import { type DeployOptions, deploy } from "../../../features/services/io/deploy/deploy.ts";
-import { formatCause } from "../../../features/services/io/rollout/rollout-failures.ts";
-import { codeOf } from "../../../lib/index.ts";
 import type { Manifest, ServiceSpec } from "../../../model/spec/index.ts";
-import { describeAddresses, formatPortWarnings } from "../../output/format-addresses.ts";
 import { describeChanges } from "../../output/format-changes.ts";
 import { announceDeployTarget } from "../../project/deploy-target.ts";
 import { expandDirectories } from "../../project/kubernetes-files.ts";
@@ -19,17 +15,14 @@ import { warnOfOrphans } from "../../project/orphan-warning.ts";
 import { withRenameHint } from "../../project/rename-hint.ts";
 import { selectServices, withDependencies } from "../../project/select-services.ts";
 import { warnOfSharedFolders } from "../../project/shared-folders.ts";
-import { awaitCertificates } from "../../rollout/await-certificates.ts";
+import { awaitAndReport, warnOfNetwork } from "../../rollout/closing-report.ts";
 import { followRollout } from "../../rollout/follow.ts";
 import { noteHaltedUpdates } from "../../rollout/halted-updates.ts";
-import { printWarnings } from "../../rollout/print-warnings.ts";
-import { warnOfStorage } from "../../rollout/storage-warnings.ts";
 import { warnOfUnreachableNodes } from "../../rollout/unreachable-nodes.ts";
 import { CliError } from "../../session/cli-error.ts";
 import { confirm, type YesFlag } from "../../session/confirm.ts";
 import { confirmDestructive, describeAffectedService } from "../../session/confirm-destructive.ts";
 import type { Session } from "../../session/session.ts";
-import { withWaitTimeout } from "../../session/wait-timeout.ts";
 import type { QueueFlags } from "../cluster/queue.ts";
 import { parseScaleArgument } from "./lifecycle.ts";
 
@@ -115,60 +108,23 @@ export async function up(
     if (isJson) session.print(`${JSON.stringify(applied, undefined, 2)}\n`);
     await noteHaltedUpdates(session, applied.changes);
     if (options.dryRun) return;
-    await warnOfBlockedPorts(session, namespace, chosen);
-    await warnOfMissingDiscovery(session, namespace);
+    await warnOfNetwork(session, [namespace]);
     if (!isJson && applied.changes.some(({ action }) => action !== "none"))
       session.note(
         `accepted, but may not be running yet. To wait for it: skein rollout status -n ${namespace}\n`,
       );
     return;
   }
-  const running = await withWaitTimeout(session, options.waitTimeout ?? 0, (limited) =>
-    followRollout(limited, new Set(chosen.map(({ name }) => name)), {
-      namespace,
-      isUpdate: true,
-      changes: applied.changes,
-    }),
-  ).catch(async (error: unknown) => {
-    // Missing service discovery may be the cause.
-    if (["failed", "timed_out"].includes(codeOf(error) ?? ""))
-      await warnOfMissingDiscovery(session, namespace);
-    throw error;
+  const awaited = new Set(chosen.map(({ name }) => name));
+  await awaitAndReport(session, {
+    namespaces: [namespace],
+    warnings: applied.notices,
+    sinceMs: preparedAtMs,
+    result: applied,
+    waitTimeoutMs: options.waitTimeout,
+    follow: (limited) =>
+      followRollout(limited, awaited, { namespace, isUpdate: true, changes: applied.changes }),
   });
-  const services = await awaitCertificates(session, running);
-  const status = await session.client.call("status", { signal: session.signal });
-  if (isJson) session.print(`${JSON.stringify({ ...applied, services }, undefined, 2)}\n`);
-  else session.print(describeAddresses(services, status));
-  // The tasks are running, so these are only warnings.
-  for (const warning of formatPortWarnings(services, status)) session.note(`warning: ${warning}\n`);
-  await warnOfBlockedPorts(session, namespace, chosen);
-  const since = new Date(preparedAtMs);
-  for (const { node, service, message } of await findFailedStarts(session, services, since)) {
-    session.note(
-      `warning: ${node} could not start ${service}, which runs on other nodes: ${message}\nSee: skein events ${service}\n`,
-    );
-  }
-  await warnOfStorage(session, { namespace }, applied.notices);
-  await warnOfMissingDiscovery(session, namespace);
-}
-
-async function warnOfBlockedPorts(
-  session: Session,
-  namespace: string,
-  specs: readonly ServiceSpec[],
-): Promise<void> {
-  const hasPorts = ({ ports, ingress, template }: ServiceSpec) =>
-    ports.length + ingress.length + template.hostPorts.length > 0;
-  if (!specs.some(hasPorts)) return;
-  const { client, signal } = session;
-  const warnings = client.call("blockedPorts", { params: { namespace }, signal });
-  await printWarnings(session, `the firewalls for the ports of ${namespace}`, warnings);
-}
-
-async function warnOfMissingDiscovery(session: Session, namespace: string): Promise<void> {
-  const { client, signal } = session;
-  const warnings = client.call("nameless", { params: { namespace }, signal });
-  await printWarnings(session, `service discovery for ${namespace}`, warnings);
 }
 
 /** Overrides the manifest's replica counts with `--scale web=3`. */
@@ -188,39 +144,4 @@ function applyScaleFlags(manifest: Manifest, pairs: readonly string[]): Manifest
     }
   }
   return { ...manifest, services: manifest.services.map((spec) => scaled.get(spec) ?? spec) };
-}
-
-/** A node that could not start a service, with the error of its last attempt. */
-type FailedStart = {
-  readonly node: string;
-  readonly service: string;
-  readonly message: string;
-};
-
-/**
- * Finds nodes that failed to start these services and run none of their tasks. Other nodes took
- * over, so a full disk or a missing driver would otherwise go unnoticed.
- */
-async function findFailedStarts(
-  { client, signal }: Session,
-  services: readonly ServiceView[],
-  since: Date,
-): Promise<readonly FailedStart[]> {
-  const failed = new Map<string, FailedStart>();
-  for (const { namespace, name: service } of services) {
-    const filter = { type: "Warning", reason: "StartFailed" } as const;
-    const query = { namespace, object: service, ...filter, since: since.toISOString(), limit: 100 };
-    const { events } = await client.call("listEvents", { query, signal });
-    if (events.length === 0) continue;
-    const tasks = await client.call("listTasks", { query: { namespace, service }, signal });
-    const running = new Set(
-      tasks.flatMap(({ status, node }) => (status === "running" && node !== null ? [node] : [])),
-    );
-    for (const event of events) {
-      const { node } = event;
-      if (node === null || running.has(node)) continue;
-      failed.set(`${service} ${node}`, { node, service, message: formatCause(event) });
-    }
-  }
-  return [...failed.values()];
 }
