@@ -1,3 +1,4 @@
+import { withPool } from "./pool.ts";
 import t from "tap";
 import type {
   CheckStorageSupport,
@@ -6,9 +7,7 @@ import type {
 import { applyServices } from "../../../src/features/services/apply-services.ts";
 import { ConversionWatch } from "../../../src/features/services/io/rollout/conversion-watch.ts";
 import { nodeId, serviceKey } from "../../../src/lib/index.ts";
-import { defaultReplication } from "../../../src/model/spec/storage/protection-spec.ts";
 import { apply, type Command } from "../../../src/model/state/index.ts";
-import type { VolumeGroup } from "../../../src/model/state/replication/volume-group.ts";
 import { VirtualClock } from "../../agent/virtual-clock.ts";
 import { applyAll, clusterOf } from "../../builders.ts";
 import { findProblems, parseValid } from "../../compose/parse.ts";
@@ -64,20 +63,7 @@ class Cluster {
 
   pool(id: string): void {
     this.locate(id, "n1");
-    const group: VolumeGroup = {
-      id,
-      namespace: "shop",
-      volumes: [id],
-      policy: defaultReplication,
-      epoch: 1,
-      origins: [],
-      isActive: true,
-      primary: nodeId("n1"),
-      standbys: [],
-      inSync: [],
-      retired: [],
-    };
-    this.state = { ...this.state, volumeGroups: new Map(this.state.volumeGroups).set(id, group) };
+    this.state = withPool(this.state, "shop", id);
   }
 
   up(text: string, { dryRun = false, release = "" } = {}) {

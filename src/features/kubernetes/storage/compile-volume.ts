@@ -117,10 +117,6 @@ function compileProtection(
     );
   if (before && !before.replication && after.replication)
     findings.warn(path, "existing data is copied into a pool, which stops its pods once");
-  if (before?.replication && !after.replication)
-    findings.warn(path, "without skein/copies, standbys are deleted. The data stays in its pool");
-  if (before?.backup && !after.backup)
-    findings.warn(path, "without skein/backupTo, backups end. The existing ones stay");
   return after;
 }
 

@@ -1,5 +1,6 @@
 // Asks the nodes whether they can provide the protection that a change adds.
 
+import { describeRepository, isRepositoryHidden } from "./involved-volumes.ts";
 import { type Abortable, type Clock, type NodeId, pluralize } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
@@ -96,10 +97,19 @@ function checkBackup(
   answers: Answers,
 ): Finding | undefined {
   const { volume, repository, dataNode, nodes } = need;
-  const problems = collectProblems(nodes, (node) => answers.get(node)?.repositories[repository]);
+  const problems = collectProblems(nodes, (node) => {
+    const problem = answers.get(node)?.repositories[repository];
+    return problem && isRepositoryHidden(change, volume)
+      ? "Ask an admin to check the node and the repository."
+      : problem;
+  });
   if (problems.size === 0) return undefined;
   if (dataNode ? problems.has(dataNode) : problems.size === nodes.length)
-    return toError(change, `Volume ${volume} cannot be backed up to ${repository}.`, problems);
+    return toError(
+      change,
+      `Volume ${volume} cannot be backed up to ${describeRepository(change, volume, repository)}.`,
+      problems,
+    );
   const message = `Backups of ${volume} will fail while it is on these nodes:`;
   return { kind: "warning", message, details: formatProblems(change, problems) };
 }

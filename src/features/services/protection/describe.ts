@@ -1,5 +1,6 @@
 // Says what a deploy promises for protected volumes, and what it takes away.
 
+import { findPersistentVolume } from "../../../model/state/claims/claims.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { findBackupGap } from "../../../model/state/backups/cluster-backup-warnings.ts";
@@ -14,6 +15,7 @@ import { describeFailover } from "../../../model/state/replication/failover-rule
 import { groupOfVolume } from "../../../model/state/replication/groups.ts";
 import type { ProposedChange } from "../review/proposed-change.ts";
 import {
+  describeRepository,
   eligibleNodes,
   involvedGroups,
   mountsWithBackup,
@@ -37,6 +39,7 @@ export function describeProtection(change: ProposedChange, voters: number) {
         ...describeReduction(change, group),
       ]),
       ...describeBackups(change),
+      ...describeUnmounted(change),
     ]),
   };
 }
@@ -110,15 +113,12 @@ function* describeReduction(
   if (!old) return;
   const dropped = old.copies.count - (policy?.copies.count ?? 1);
   const prefix = mounts.some(({ binding }) => binding) ? "skein/" : "x-";
-  if (policy === undefined)
-    yield [
-      volumes,
-      `without \`${prefix}copies\` and \`${prefix}snapshots\`, standbys are deleted and nothing fails over. The data stays in its pool on the primary.`,
-    ];
+  if (policy === undefined) yield [volumes, describeEndOfCopies(prefix)];
   else if (dropped > 0) yield [volumes, `${pluralize(dropped, "standby")} will be deleted.`];
 }
 
-function* describeBackups({ before, after, services }: ProposedChange): Iterable<Note> {
+function* describeBackups(change: ProposedChange): Iterable<Note> {
+  const { before, after, services } = change;
   const gap = findBackupGap(after);
   if (gap) yield [mountsWithBackup(after, services).map(({ name }) => name), gap.message];
   const known = new Map(
@@ -127,10 +127,7 @@ function* describeBackups({ before, after, services }: ProposedChange): Iterable
   for (const [name, old] of known) {
     const backup = backupSpecOf(after, name);
     if (backup?.repository !== old.repository)
-      yield [
-        [name],
-        `backups to ${old.repository} end. The existing ones stay there, so keep their password.`,
-      ];
+      yield describeEndOfBackups(change, name, old.repository);
     else if (backup.keepMs < old.keepMs)
       yield [[name], `backups older than ${formatDuration(backup.keepMs)} will be deleted.`];
   }
@@ -144,4 +141,28 @@ function* describeBackups({ before, after, services }: ProposedChange): Iterable
       `backups read the files while they change, which can corrupt the backup of a database. ${remedy}`,
     ];
   }
+}
+
+function* describeUnmounted(change: ProposedChange): Iterable<Note> {
+  const { before, unmountedVolumes } = change;
+  for (const { name, record } of unmountedVolumes) {
+    const old = findPersistentVolume(before, name)?.record;
+    const volumes = [record.mount.source];
+    if (old?.replication && !record.replication) yield [volumes, describeEndOfCopies("skein/")];
+    if (old?.backup && old.backup.repository !== record.backup?.repository)
+      yield describeEndOfBackups(change, record.mount.source, old.backup.repository);
+  }
+}
+
+/** `prefix` is that of the Compose keys, or of a persistent volume's annotations. */
+function describeEndOfCopies(prefix: "x-" | "skein/"): string {
+  return `without \`${prefix}copies\` and \`${prefix}snapshots\`, standbys are deleted and nothing fails over. The data stays in its pool on the primary.`;
+}
+
+function describeEndOfBackups(change: ProposedChange, volume: string, repository: string): Note {
+  const target = describeRepository(change, volume, repository);
+  return [
+    [volume],
+    `backups to ${target} end. The existing ones stay there, so keep their password.`,
+  ];
 }

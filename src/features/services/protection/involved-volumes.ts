@@ -1,5 +1,6 @@
 // Finds the protected volumes that a change involves, and the nodes that may hold them.
 
+import { volumesWithSource } from "../../../model/state/claims/claims.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { allowsNode } from "../../../model/state/claims/claim-problems.ts";
 import {
@@ -30,6 +31,19 @@ export function visiblePart(change: ProposedChange, group: DesiredGroup): Desire
     services: group.services.filter((spec) => isVisible(change, spec)),
     volumes: group.volumes.filter((volume) => mounts.some(({ name }) => name === volume)),
   };
+}
+
+/** An admin chooses the repository of a persistent volume, which a tenant cannot read. */
+export function isRepositoryHidden({ after, within }: ProposedChange, volume: string): boolean {
+  return within !== undefined && volumesWithSource(after, volume).length > 0;
+}
+
+export function describeRepository(
+  change: ProposedChange,
+  volume: string,
+  repository: string,
+): string {
+  return isRepositoryHidden(change, volume) ? "its repository" : repository;
 }
 
 export function mountsWithBackup(state: ClusterState, services: ReadonlySet<ServiceKey>) {

@@ -1,3 +1,4 @@
+import { withPool } from "../../services/pool.ts";
 import t from "tap";
 import { listClaimWarnings } from "../../../../src/features/kubernetes/storage/claim-warnings.ts";
 import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
@@ -85,11 +86,11 @@ t.test("an annotation on its volume protects a bound claim", async (t) => {
     /stops its pods once/,
   );
   t.same(counts(api), [2]);
-  t.match(
-    (await annotate(api, spec.volumeName, { "skein/copies": null })).warnings,
-    /standbys are deleted/,
-  );
-  t.same(counts(api), []);
+  const [volume = ""] = desiredGroups(api.cluster.state).flatMap(({ volumes }) => volumes);
+  api.cluster.state = withPool(api.cluster.state, "default", volume);
+  const { warnings } = await annotate(api, spec.volumeName, { "skein/copies": null });
+  t.match(warnings, /without `skein\/copies` .* standbys are deleted/);
+  t.same(counts(api), [undefined], "the pool stays, without a policy");
 });
 
 t.test("protection that cannot work is refused with its path", async (t) => {
