@@ -101,7 +101,12 @@ export class SyncedCluster implements AsyncDisposable {
       isDryRun: false,
       ...options,
     };
-    const node = { ...deps, submit: this.#submit };
+    const submit: Submit = (command, { author = "", signal }) =>
+      deps.deployGate.admit(command, () => this.#submit(command, { author, signal }), {
+        author,
+        signal,
+      });
+    const node = { ...deps, submit };
     const content = { put: () => Promise.reject(new Error("manifests upload nothing")) };
     const all = {
       ...node,

@@ -1,0 +1,168 @@
+// What the deploy review tells the user who submits a change.
+
+import type { Command } from "../../src/model/state/index.ts";
+import type { Document } from "../features/kubernetes/harness.ts";
+import { type Difference, testParity } from "./table.ts";
+import { type Settings, toObjects, toServices, type Workload } from "./workload.ts";
+
+type Options = { readonly isDryRun?: boolean; readonly isReversed?: boolean };
+
+const topics = {
+  "left behind": /leaves the data of volume default_data\S* behind on n\d/,
+  split: /\/srv\/data is split/,
+  "no pool": /needs a pool on 2 nodes, but none can have one.*n1, n2, n3: Install btrfs-progs/s,
+};
+
+/** Unknown messages stay as they are. */
+function toTopics(messages: readonly string[]): string[] {
+  const toTopic = (message: string) =>
+    Object.entries(topics).find(([, pattern]) => pattern.test(message))?.[0] ?? message;
+  return [...new Set(messages.filter(Boolean).map(toTopic))];
+}
+
+async function submitCommand({ api }: Workload, command: Command, { isDryRun }: Options = {}) {
+  const { deployGate, submit, signal } = api.deps;
+  const caller = { author: "local", signal };
+  api.sync();
+  const preview = isDryRun ? await deployGate.preview([command], caller) : undefined;
+  const result = preview?.refusal ?? preview ?? (await submit(command, caller));
+  return "message" in result
+    ? { refused: toTopics([result.message]) }
+    : toTopics(result.warnings ?? []);
+}
+
+async function review(web: Workload, settings: Settings, options: Options = {}) {
+  if (web.kind === "Compose") {
+    const specs = toServices(settings);
+    return await submitCommand(
+      web,
+      { kind: "put_services", specs, nowMs: web.cluster.now },
+      options,
+    );
+  }
+  const objects = toObjects(web.kind, settings);
+  const messages: string[] = [];
+  for (const object of options.isReversed ? objects.toReversed() : objects) {
+    const reply = await web.api.tryApply(object, { query: options.isDryRun ? "dryRun=All" : "" });
+    if (reply.status >= 300) return { refused: toTopics([reply.body.message]) };
+    messages.push(reply.warnings);
+  }
+  return toTopics(messages);
+}
+
+const replicated = { volume: "data", file: { volumes: { data: { "x-copies": 2 } } } };
+const replicatedClass: Document = {
+  apiVersion: "storage.k8s.io/v1",
+  kind: "StorageClass",
+  metadata: {
+    name: "replicated",
+    annotations: { "storageclass.kubernetes.io/is-default-class": "true" },
+  },
+  provisioner: "skein/local",
+  parameters: { copies: "2" },
+};
+const hostPath = {
+  service: { volumes: ["/srv/data:/data"] },
+  container: { volumeMounts: [{ name: "data", mountPath: "/data" }] },
+  pod: { volumes: [{ name: "data", hostPath: { path: "/srv/data" } }] },
+};
+
+function removeBtrfs({ api }: Workload): void {
+  const pools = { unsupported: "Install btrfs-progs.", freeBytes: 0, volumeBytes: {} };
+  api.checkStorageSupport = async () => ({ pools, repositories: {} });
+}
+
+const onlyWarns: Difference = {
+  expected: ["no pool"],
+  reason: "objects arrive in any order, so none is refused for what another may change",
+  doc: "docs/reference/kubernetes/storage.md#copies-snapshots-and-backups",
+};
+
+for (const [variant, options] of Object.entries({
+  "a deploy": {},
+  "a dry run": { isDryRun: true },
+  "a deploy with the claim last": { isReversed: true },
+})) {
+  testParity([
+    {
+      situation: `${variant} warns when a renamed volume leaves data behind`,
+      run: async (web) => {
+        await web.deploy({ volume: "data" });
+        return await review(web, { volume: "other" }, options);
+      },
+      expected: ["left behind"],
+    },
+    {
+      situation: `${variant} names the nodes that cannot hold a replicated volume`,
+      run: async (web) => {
+        await web.api.apply(replicatedClass);
+        removeBtrfs(web);
+        return await review(web, replicated, options);
+      },
+      expected: { refused: ["no pool"] },
+      differences: { Deployment: onlyWarns, StatefulSet: onlyWarns },
+    },
+  ]);
+}
+
+testParity([
+  {
+    situation: "an update that keeps its replicated volume has no warning and asks no node",
+    run: async (web) => {
+      await web.api.apply(replicatedClass);
+      await web.deploy(replicated);
+      removeBtrfs(web);
+      return await review(web, { ...replicated, image: "web:2" });
+    },
+    expected: [],
+  },
+  {
+    situation: "a volume that was renamed while its service was removed leaves data behind",
+    run: async (web) => {
+      await web.deploy({ volume: "data" });
+      web.cluster.submit({ kind: "remove_services", services: [web.key] });
+      web.run();
+      return await review(web, { volume: "other" });
+    },
+    expected: ["left behind"],
+  },
+  {
+    situation: "a rollback to a revision without the volume leaves data behind",
+    run: async (web) => {
+      await web.deploy();
+      await web.deploy({ volume: "data" });
+      return await submitCommand(web, {
+        kind: "roll_back_service",
+        service: web.key,
+        nowMs: web.cluster.now,
+      });
+    },
+    expected: ["left behind"],
+  },
+  {
+    situation: "scaling up splits a host path",
+    run: async (web) => {
+      await web.deploy(hostPath);
+      return await submitCommand(web, {
+        kind: "scale_service",
+        service: web.key,
+        replicas: 2,
+        nowMs: web.cluster.now,
+      });
+    },
+    expected: ["split"],
+  },
+  {
+    situation: "replicas on several nodes split a host path",
+    alsoFor: ["DaemonSet"],
+    run: (web) => review(web, { ...hostPath, replicas: 2 }),
+    expected: ["split"],
+    differences: {
+      DaemonSet: {
+        expected: [],
+        reason: "its host paths are meant to be each node's own",
+        doc: "docs/reference/storage.md#deploy-warnings",
+      },
+    },
+  },
+]);
