@@ -5,7 +5,7 @@ import type { AgentOptions } from "./agent.ts";
 import { findExpectedPorts, isServedByPredecessor } from "./expected-ports.ts";
 import type { ContainerHealth } from "./health/health.ts";
 import { HealthMonitor } from "./health/health-monitor.ts";
-import { type ClosedPortEvidence } from "./health/port-readiness.ts";
+import type { ClosedPortEvidence } from "./health/port-readiness.ts";
 import { LastOutputCache } from "./last-output.ts";
 import { LimitMonitor } from "./limits/limit-monitor.ts";
 import type { LocalTasks } from "./local-tasks.ts";

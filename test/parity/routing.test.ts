@@ -9,7 +9,7 @@ import { needsOpenPorts } from "../../src/features/firewall/open-ports.ts";
 import { clusterHandlers } from "../../src/features/nodes/cluster-handlers.ts";
 import { ingressHandlers } from "../../src/features/services/ingress-handlers.ts";
 import { listRulesOf } from "../../src/model/state/routes/backends.ts";
-import { quietSession, statusWith } from "../cli/views.ts";
+import { quietSession } from "../cli/views.ts";
 import { type Difference, testParity } from "./table.ts";
 import type { Workload } from "./workload.ts";
 
@@ -121,7 +121,7 @@ testParity([
         isHttp: false,
         message: "in use",
       }));
-      const status = { ...statusWith({ hasQuorum: true }), unsettled: [], closedPorts };
+      const status = { unsettled: [], closedPorts };
       const scope = new TokenScope(
         { role: "deploy", namespaces: ["default"] },
         web.api.deps.facts(),
@@ -129,7 +129,7 @@ testParity([
       const { permission } = clusterHandlers.status;
       return (
         "filter" in permission &&
-        permission.filter(status, scope).closedPorts.map(({ port }) => port)
+        permission.filter(status as never, scope).closedPorts.map(({ port }) => port)
       );
     },
     expected: [9000],

@@ -5,8 +5,7 @@ import { ApiError } from "../../api/contract/problem.ts";
 import type { Handlers } from "../../api/server/handler.ts";
 import { type ServiceKey, splitServiceKey } from "../../lib/index.ts";
 import type { ClusterState } from "../../model/state/index.ts";
-import { activeRules, backendKeyOf } from "../../model/state/routes/active-rules.ts";
-import { listFrontendKeys } from "../../model/state/routes/backends.ts";
+import { listAllRules, listFrontendKeys } from "../../model/state/routes/backends.ts";
 import type { NodeContext } from "../../node/context.ts";
 import type { AccessLogOptions } from "./access-log-reader.ts";
 import { checkExists, logPermission, parseLogQuery, parseTargets } from "./log-handlers.ts";
@@ -54,13 +53,8 @@ const loggedBackends = new WeakMap<ClusterState, ReadonlySet<ServiceKey>>();
 /** Finds the services and frontends that have a route with an access log. */
 function findLoggedBackends(state: ClusterState): ReadonlySet<ServiceKey> {
   return loggedBackends.getOrInsertComputed(state, () => {
-    const keys = new Set<ServiceKey>();
-    for (const [key, { spec }] of state.services)
-      if (spec.ingress.some(({ options }) => options?.logsAccess)) keys.add(key);
-    for (const rule of activeRules(state).values())
-      for (const target of rule.targets)
-        if (target.options?.logsAccess) keys.add(backendKeyOf(rule, target));
-    return keys;
+    const logged = listAllRules(state).filter(({ rule }) => rule.options?.logsAccess);
+    return new Set(logged.map(({ key }) => key));
   });
 }
 

@@ -170,7 +170,11 @@ async function startApi(t: Test, options: { hasQuorum?: boolean; bearer?: string
       tokenClock: deps.clock,
       createToken: () => Promise.reject(new Error("unexpected")),
     }),
-    ...fakeHandlers({ listIntents: async () => [], nameless: async () => [] }),
+    ...fakeHandlers({
+      listIntents: async () => [],
+      blockedPorts: async () => [],
+      nameless: async () => [],
+    }),
     ...bindHandlers(eventHandlers, {
       events: async (query) => ({ ...someEvents, unreachable: [JSON.stringify(query)] }),
       async *followEvents() {

@@ -55,6 +55,7 @@ const readResponses = {
   planTakeover: nothingToTakeOver,
   serviceHistory: [],
   nameless: [],
+  blockedPorts: [],
   listValues: [{ name: "shop_password" }],
   listVolumes: {
     volumes: [{ name: "shop_data", node: "n1", status: "unused", isOwn: true }],

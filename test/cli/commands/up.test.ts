@@ -28,6 +28,7 @@ async function runUp(
     "/v1/namespaces/shop/takeover/plan": [nothingToTakeOver],
     "/v1/namespaces/shop/storage-warnings": [[]],
     "/v1/namespaces/shop/nameless": [[]],
+    "/v1/namespaces/shop/blocked-ports": [[]],
     "/v1/tasks": [[]],
     "/v1/events": [{ events, unreachable: [], isCut: false }],
     "/v1/status": [{ ...status, closedPorts }],

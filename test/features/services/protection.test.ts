@@ -1,4 +1,3 @@
-import { withPool } from "./pool.ts";
 import t from "tap";
 import type {
   CheckStorageSupport,
@@ -13,6 +12,7 @@ import { applyAll, clusterOf } from "../../builders.ts";
 import { findProblems, parseValid } from "../../compose/parse.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { createDeployGate } from "./deploy-gate.ts";
+import { withPool } from "./pool.ts";
 
 const gib = 2 ** 30;
 const db = serviceKey("shop", "db");

@@ -4,7 +4,6 @@
 import { z } from "zod";
 import type { Finding } from "../../../api/contract/index.ts";
 import type { NodeId } from "../../../lib/index.ts";
-import { publishedByFrontends } from "../../../model/state/frontends/frontend.ts";
 import {
   type ClusterState,
   compareText,
@@ -13,7 +12,8 @@ import {
   type Observations,
   splitAddress,
 } from "../../../model/state/index.ts";
-import { activeRules } from "../../../model/state/routes/active-rules.ts";
+import { listAllPublishedPorts } from "../../../model/state/network/published-ports.ts";
+import { listAllRules } from "../../../model/state/routes/backends.ts";
 
 const maxPorts = 64;
 
@@ -43,14 +43,13 @@ export async function probePublishedPorts(
   const report = node && observations.reports.get(node.id);
   const host = node && splitAddress(node.address)?.host;
   if (!node || !report || !host || report.isDialOutOnly) return undefined;
-  const services = [...state.services.values()];
-  const hasIngress =
-    services.some(({ spec }) => spec.ingress.length > 0) || activeRules(state).size > 0;
-  const published = services
-    // A connection would wake the service.
-    .filter((service) => !isScaledToZero(service))
-    .flatMap(({ spec }) => spec.ports)
-    .concat(publishedByFrontends(state).map(({ port }) => port))
+  const hasIngress = [...listAllRules(state)].length > 0;
+  const published = listAllPublishedPorts(state)
+    .flatMap(({ key, port }) => {
+      const service = state.services.get(key);
+      // A connection would wake the service.
+      return service && isScaledToZero(service) ? [] : port;
+    })
     .filter(({ protocol, address = host }) => protocol === "tcp" && address === host)
     .flatMap(({ published: first, count = 1 }) => (first ? [first, first + count - 1] : []));
   const ports = [

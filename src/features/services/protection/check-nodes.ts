@@ -1,6 +1,5 @@
 // Asks the nodes whether they can provide the protection that a change adds.
 
-import { describeRepository, isRepositoryHidden } from "./involved-volumes.ts";
 import { type Abortable, type Clock, type NodeId, pluralize } from "../../../lib/index.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { memberStatus, nodeName } from "../../../model/state/index.ts";
@@ -9,6 +8,7 @@ import { fanOut } from "../../../transport/rpc.ts";
 import type { CheckStorageSupport, StorageSupport } from "../../backups/storage-support.ts";
 import type { Finding } from "../review/finding.ts";
 import type { ProposedChange } from "../review/proposed-change.ts";
+import { describeRepository, isRepositoryHidden } from "./involved-volumes.ts";
 import { type BackupNeed, findNeeds, type PoolNeed } from "./needs.ts";
 
 const maxNamedNodes = 5;

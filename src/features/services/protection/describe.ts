@@ -1,10 +1,10 @@
 // Says what a deploy promises for protected volumes, and what it takes away.
 
-import { findPersistentVolume } from "../../../model/state/claims/claims.ts";
 import { pluralize } from "../../../lib/index.ts";
 import { formatDuration } from "../../../lib/units.ts";
 import { findBackupGap } from "../../../model/state/backups/cluster-backup-warnings.ts";
 import { backupSpecOf } from "../../../model/state/backups/volume-backups.ts";
+import { findPersistentVolume } from "../../../model/state/claims/claims.ts";
 import { findLocation } from "../../../model/state/index.ts";
 import {
   type DesiredGroup,

@@ -1,8 +1,8 @@
 // Finds the protected volumes that a change involves, and the nodes that may hold them.
 
-import { volumesWithSource } from "../../../model/state/claims/claims.ts";
 import { type NodeId, type ServiceKey, splitServiceKey } from "../../../lib/index.ts";
 import { allowsNode } from "../../../model/state/claims/claim-problems.ts";
+import { volumesWithSource } from "../../../model/state/claims/claims.ts";
 import {
   allStorageMounts,
   type ClusterState,

@@ -1,9 +1,9 @@
-import { withPool } from "../../services/pool.ts";
 import t from "tap";
 import { listClaimWarnings } from "../../../../src/features/kubernetes/storage/claim-warnings.ts";
 import { recordsOf } from "../../../../src/model/state/objects/stored-object.ts";
 import { desiredGroups } from "../../../../src/model/state/replication/desired-groups.ts";
 import { matchWhole } from "../../../match-whole.ts";
+import { withPool } from "../../services/pool.ts";
 import { KubeHarness } from "../harness.ts";
 import { claim, deployment, localVolume, statefulSet, storageClass } from "./manifests.ts";
 
