@@ -5,8 +5,8 @@ import {
   type ClusterState,
   locationNodeName,
   nodeName,
-  storageMounts,
   storageOf,
+  storageWithoutClaims,
   tasksOf,
 } from "../../model/state/index.ts";
 
@@ -19,7 +19,7 @@ export function listKeptStorage(
 ): Pick<RemovalResult, "storage" | "isFromCompose"> {
   const specs = keys.flatMap((key) => state.services.get(key)?.spec ?? []);
   const storage = specs.flatMap((spec) =>
-    storageMounts(spec, spec.template, 1).flatMap(
+    storageWithoutClaims(spec, spec.template, 1).flatMap(
       ({ name, kind, service, isWritten, spec: mount }): Kept[] => {
         const record = storageOf(state).get(name);
         if (record === undefined || kind === "volume" || !isWritten) return [];

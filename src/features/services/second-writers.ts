@@ -4,7 +4,10 @@ import { isJobMode, repositoryOf, type ServiceSpec } from "../../model/spec/inde
 import { serviceKeyOf } from "../../model/state/cluster-state.ts";
 import { sameValue } from "../../model/state/same-value.ts";
 import { maxReplicasOf } from "../../model/state/scaling.ts";
-import { declaredStorage, type StorageMount } from "../../model/state/volumes/storage-mounts.ts";
+import {
+  namedStorageWithoutClaims,
+  type StorageMount,
+} from "../../model/state/volumes/storage-mounts.ts";
 import { describeMount } from "./describe-mount.ts";
 
 type SecondWriter = {
@@ -42,7 +45,9 @@ export function findSecondWriters(
 
 function writtenMounts(spec: ServiceSpec): readonly StorageMount[] {
   const isOff = spec.isStopped || (spec.mode.kind === "replicated" && maxReplicasOf(spec) === 0);
-  return isOff ? [] : declaredStorage(spec, spec.template, 1).filter(({ isWritten }) => isWritten);
+  return isOff
+    ? []
+    : namedStorageWithoutClaims(spec, spec.template, 1).filter(({ isWritten }) => isWritten);
 }
 
 function isSameProgram(old: ServiceSpec, spec: ServiceSpec): boolean {

@@ -9,9 +9,9 @@ import {
 } from "../../model/spec/index.ts";
 import {
   type ClusterState,
-  declaredStorage,
   findLocation,
   findUnmetConstraint,
+  namedStorageWithoutClaims,
   nodeName,
   type Observations,
   replicaStorage,
@@ -60,9 +60,11 @@ function listUses(spec: ServiceSpec): Use[] {
   // The host paths of a DaemonSet are meant to be each node's own.
   if (spec.template.sandbox && runsPerNode(spec.mode)) return [];
   // A claim is never split, because all its users share one location.
-  const nextSlotNames = new Set(declaredStorage(spec, spec.template, 2).map(({ name }) => name));
+  const nextSlotNames = new Set(
+    namedStorageWithoutClaims(spec, spec.template, 2).map(({ name }) => name),
+  );
   // A template in the name asks for storage per slot or per node.
-  const data = declaredStorage(spec, spec.template, 1)
+  const data = namedStorageWithoutClaims(spec, spec.template, 1)
     .filter(({ name, isShared }) => !isShared && nextSlotNames.has(name) && !name.includes("{{"))
     .map((mount) => ({ ...mount, spec, label: describeMount(mount), mount }));
   const rendezvous = rendezvousPaths(spec.template).map(({ path, isWritten }) => {

@@ -1,6 +1,10 @@
 import { ApiError } from "../../api/contract/index.ts";
 import type { ServiceSpec } from "../../model/spec/index.ts";
-import { type ClusterState, declaredStorage, serviceKeyOf } from "../../model/state/index.ts";
+import {
+  type ClusterState,
+  namedStorageWithoutClaims,
+  serviceKeyOf,
+} from "../../model/state/index.ts";
 import { pathAliases } from "../../model/state/volumes/path-aliases.ts";
 import { isWithin } from "../file-sync/paths.ts";
 
@@ -12,7 +16,7 @@ export function refuseSharedDirectory(
 ): void {
   const mounts = (spec: ServiceSpec | undefined, source: string) =>
     spec !== undefined &&
-    declaredStorage(spec, spec.template, 1).some(({ name }) => isWithin(source, name));
+    namedStorageWithoutClaims(spec, spec.template, 1).some(({ name }) => isWithin(source, name));
   const before = state.services.get(serviceKeyOf(promoted))?.spec;
   const shared = pathAliases(state, from).find(
     ({ source }) => mounts(promoted, source) && !mounts(before, source),

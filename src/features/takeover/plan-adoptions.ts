@@ -2,16 +2,16 @@ import { ApiError } from "../../api/contract/index.ts";
 import type { TakeoverSteps } from "../../api/contract/storage/takeover.ts";
 import { networkShareId, runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
 import {
-  declaredStorage,
   describeData,
   engineVolumesOf,
   findUnmetConstraint,
   isExternalVolume,
   locationNodeName,
+  namedStorageWithoutClaims,
   serviceKeyOf,
   sourcesOf,
-  storageMounts,
   storageOf,
+  storageWithoutClaims,
 } from "../../model/state/index.ts";
 import {
   findComposeContainers,
@@ -38,7 +38,7 @@ export function planAdoptions(project: TakeoverProject): {
     const found = runsPerNode(spec.mode) ? [] : findDeclared(spec, origin);
     const imageVolumes = findAnonymous(spec, origin);
     const isSingle =
-      storageMounts(spec, spec.template, 1).some(({ kind }) => kind === "image") &&
+      storageWithoutClaims(spec, spec.template, 1).some(({ kind }) => kind === "image") &&
       new Set(imageVolumes.map(({ container, target }) => container + target)).size ===
         imageVolumes.length;
     if (imageVolumes.length > 0 && isSingle)
@@ -59,7 +59,7 @@ export function planAdoptions(project: TakeoverProject): {
 
 function findDeclared(spec: ServiceSpec, origin: SurveyedNode): Adoption[] {
   const mounted = findComposeContainers(spec, origin).flatMap(({ mounts }) => mounts);
-  return declaredStorage(spec, spec.template, 1)
+  return namedStorageWithoutClaims(spec, spec.template, 1)
     .filter(({ name, kind, isShared, isWritten }) => {
       const found = findStorage(origin, name);
       if (found === undefined || isShared || found.shareId === networkShareId) return false;

@@ -13,13 +13,13 @@ import {
   type ServiceSpec,
 } from "../../model/spec/index.ts";
 import {
-  declaredStorage,
   findLocation,
   findUnmetConstraint,
   locationNodeName,
+  namedStorageWithoutClaims,
   slotCount,
-  storageMounts,
   storageOf,
+  storageWithoutClaims,
 } from "../../model/state/index.ts";
 import { pathAliases } from "../../model/state/volumes/path-aliases.ts";
 import { ancestorsOf, isWithin, joinSubpath, relativeWithin } from "../file-sync/paths.ts";
@@ -264,7 +264,9 @@ function findObstacle(
   for (const spec of withSharers(project, users)) {
     if (findUnmetConstraint(spec, host))
       return `the placement constraints of ${spec.name} exclude ${node.name}`;
-    for (const mount of storageMounts(spec, spec.template, 1).filter(({ isShared }) => !isShared)) {
+    for (const mount of storageWithoutClaims(spec, spec.template, 1).filter(
+      ({ isShared }) => !isShared,
+    )) {
       const location = findLocation(state, mount);
       const holders = hosts.filter((each) => findStorage(each, mount.name)?.isEmpty === false);
       const probed =
@@ -284,7 +286,7 @@ function withSharers(
 ): ReadonlySet<ServiceSpec> {
   const namesOf = (spec: ServiceSpec) =>
     new Set(
-      declaredStorage(spec, spec.template, 1).flatMap(({ name, isShared }) =>
+      namedStorageWithoutClaims(spec, spec.template, 1).flatMap(({ name, isShared }) =>
         isShared ? [] : name,
       ),
     );

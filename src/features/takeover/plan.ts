@@ -2,9 +2,9 @@ import type { TakeoverPlan, TakeoverSteps } from "../../api/contract/storage/tak
 import { isTakenOver } from "../../model/spec/compose-origin.ts";
 import { runsPerNode, type ServiceSpec } from "../../model/spec/index.ts";
 import {
-  declaredStorage,
   findLocation,
   findUnmetConstraint,
+  namedStorageWithoutClaims,
   serviceKeyOf,
 } from "../../model/state/index.ts";
 import { planAdoptions } from "./plan-adoptions.ts";
@@ -80,7 +80,7 @@ function findOtherWriters(
   adoptions: TakeoverSteps["adoptions"],
 ): Containers {
   const writtenBy = (spec: ServiceSpec) =>
-    declaredStorage(spec, spec.template, 1).filter(
+    namedStorageWithoutClaims(spec, spec.template, 1).filter(
       ({ isWritten, isShared }) => isWritten && !isShared,
     );
   const accepted = new Set(deployed.flatMap(writtenBy).map(({ name }) => name));

@@ -251,18 +251,18 @@ export {
 export {
   allStorageMounts,
   claimedStorage,
-  declaredStorage,
   expandVolumeName,
   isExternalVolume,
   isLocalVolume,
   mayMatchVolume,
+  namedStorageWithoutClaims,
   perNodeSlot,
   replicaStorage,
   type StorageMount,
   slotCount,
   slotsWithData,
-  storageMounts,
   storageOfTask,
+  storageWithoutClaims,
   writtenStorage,
 } from "./volumes/storage-mounts.ts";
 export type {

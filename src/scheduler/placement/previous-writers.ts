@@ -6,14 +6,14 @@ import {
   activeRolloutSpec,
   type ClusterState,
   claimedStorage,
-  declaredStorage,
   fullTaskName,
+  namedStorageWithoutClaims,
   replicaStorage,
   type Service,
   serviceKeyOf,
-  storageMounts,
   storageOf,
   storageOfTask,
+  storageWithoutClaims,
   type Task,
 } from "../../model/state/index.ts";
 import { isExclusiveClaim } from "../../model/state/volumes/storage-mounts.ts";
@@ -32,7 +32,7 @@ export function exclusiveStorage(
   // Start-first is the default with synced folders, so there it does not imply consent to an
   // overlap.
   const mayOverlap = activeRolloutSpec(service).order === "start-first";
-  const declared = declaredStorage(service.spec, template, slot).filter(
+  const declared = namedStorageWithoutClaims(service.spec, template, slot).filter(
     ({ isWritten, kind }) => isWritten && (!mayOverlap || kind === "synced"),
   );
   return [
@@ -58,7 +58,7 @@ export function awaitPreviousWriters(
 ): StorageConstraint[] {
   const { service, template, slot, only } = request;
   // Anonymous volumes never overlap: a container that finds them in use cannot have them.
-  const anonymous = storageMounts(service.spec, template, slot).filter(
+  const anonymous = storageWithoutClaims(service.spec, template, slot).filter(
     ({ kind }) => kind === "image",
   );
   return [...exclusiveStorage(view.state, service, template, slot), ...anonymous].flatMap(

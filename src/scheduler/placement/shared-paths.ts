@@ -8,9 +8,9 @@ import {
   type ServiceSpec,
 } from "../../model/spec/index.ts";
 import {
-  declaredStorage,
   expandVolumeName,
   findUnmetConstraint,
+  namedStorageWithoutClaims,
   type Service,
   serviceKeyOf,
 } from "../../model/state/index.ts";
@@ -96,7 +96,7 @@ function groupServices(linkable: Specs): Groups {
 /** A writable synced file has no location until its first write, so its sharers must meet before. */
 function linksBySyncedFiles(specs: readonly ServiceSpec[]) {
   const links = specs.flatMap((spec) =>
-    declaredStorage(spec, spec.template, 1)
+    namedStorageWithoutClaims(spec, spec.template, 1)
       .filter(({ isRoaming }) => isRoaming)
       .map(({ name }) => ({ spec, by: name })),
   );

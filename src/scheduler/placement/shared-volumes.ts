@@ -5,9 +5,9 @@ import {
   type ClusterState,
   claimedStorage,
   compareText,
-  declaredStorage,
   isLocalVolume,
   maxReplicasOf,
+  namedStorageWithoutClaims,
   type Service,
   serviceKeyOf,
 } from "../../model/state/index.ts";
@@ -64,7 +64,7 @@ function volumeUsers(state: ClusterState, spec: ServiceSpec): readonly Service[]
 
 function localPaths(spec: ServiceSpec) {
   if (runsPerNode(spec.mode)) return [];
-  return declaredStorage(spec, spec.template, 1).filter(
+  return namedStorageWithoutClaims(spec, spec.template, 1).filter(
     ({ kind, isShared }) => kind === "path" && !isShared,
   );
 }
@@ -82,7 +82,7 @@ function findConnected(
 }
 
 export function pinningVolumes(spec: ServiceSpec, slot: number) {
-  return declaredStorage(spec, spec.template, slot).filter(
+  return namedStorageWithoutClaims(spec, spec.template, slot).filter(
     (mount) => isLocalVolume(mount) && !mount.isRoaming,
   );
 }

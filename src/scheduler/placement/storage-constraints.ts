@@ -14,7 +14,7 @@ import {
   type StorageLocation,
   type StorageMount,
   serviceKeyOf,
-  storageMounts,
+  storageWithoutClaims,
 } from "../../model/state/index.ts";
 import { mustLeavePrimary } from "../../model/state/replication/evacuation.ts";
 import { groupOfVolume } from "../../model/state/replication/groups.ts";
@@ -49,7 +49,7 @@ export function storageConstraints(
     ...volumeSourceConstraints(view, request),
   ];
   if (only !== undefined) {
-    const losses = storageMounts(service.spec, template, slot).flatMap((mount) => {
+    const losses = storageWithoutClaims(service.spec, template, slot).flatMap((mount) => {
       const location = findLocation(view.state, mount, only);
       return location?.lost ? [recordedConstraint(view, mount, [location])] : [];
     });
@@ -120,7 +120,7 @@ export function locateMounts(
   replica: Replica,
 ): StorageConstraint[] {
   const { spec, template, slot } = replica;
-  const mounts = storageMounts(spec, template, slot);
+  const mounts = storageWithoutClaims(spec, template, slot);
   const data = mounts.flatMap((mount) => locateMount(view, usages, replica, mount));
   const system = hostPathsOf(spec, template, slot)
     .filter(({ name }) => !mounts.some((mount) => mount.name === name))

@@ -8,7 +8,7 @@ import {
   type Service,
   serviceKeyOf,
   stoppedTasks,
-  storageMounts,
+  storageWithoutClaims,
   type Task,
   tasksOf,
 } from "../../model/state/index.ts";
@@ -22,8 +22,8 @@ const servicesByStorage = groupIndex(
   ({ spec, templates }: Service) => [
     serviceKeyOf(spec),
     ...[...new Set([spec.template, ...templates.values()])].flatMap((template) => {
-      const second = storageMounts(spec, template, 2);
-      return storageMounts(spec, template, 1).map(({ name }, i) =>
+      const second = storageWithoutClaims(spec, template, 2);
+      return storageWithoutClaims(spec, template, 1).map(({ name }, i) =>
         name === second[i]?.name ? name : anySlot(name),
       );
     }),

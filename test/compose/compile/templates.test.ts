@@ -5,7 +5,7 @@ import {
   expandTaskTemplate,
   expandTemplate,
 } from "../../../src/model/spec/index.ts";
-import { declaredStorage } from "../../../src/model/state/index.ts";
+import { namedStorageWithoutClaims } from "../../../src/model/state/index.ts";
 import { matchWhole } from "../../match-whole.ts";
 import { findProblems, parseValid, web, webFile } from "../parse.ts";
 
@@ -116,7 +116,9 @@ t.test(
     const locations = (name: string) =>
       parseValid(`${webFile("volumes: ['v:/a']")}volumes: {v: {name: '${name}'}}`).services.flatMap(
         (spec) =>
-          declaredStorage(spec, spec.template, 2).map((each) => `${each.name}#${each.slot}`),
+          namedStorageWithoutClaims(spec, spec.template, 2).map(
+            (each) => `${each.name}#${each.slot}`,
+          ),
       );
     t.strictSame(locations("{{.Service.Name}}-{{.Task.Slot}}"), ["default_web-2#2"]);
     t.strictSame(locations("v-{{ .Node.Hostname }}"), ["v-{{.Node.Hostname}}#2"]);

@@ -2,8 +2,8 @@ import t from "tap";
 import { nodeId, taskId } from "../../../src/lib/index.ts";
 import {
   type Command,
-  declaredStorage,
   isLocalVolume,
+  namedStorageWithoutClaims,
   neededVolumesOn,
 } from "../../../src/model/state/index.ts";
 import { applyAll, serviceSpec, task, template, updateTasks } from "../../builders.ts";
@@ -25,8 +25,8 @@ t.test("only named volumes pin a task, and never in a global service", async (t)
       { ...volume("tmp"), source: undefined },
     ],
   });
-  const bound = (spec: Parameters<typeof declaredStorage>[0]) =>
-    declaredStorage(spec, mixed, 2)
+  const bound = (spec: Parameters<typeof namedStorageWithoutClaims>[0]) =>
+    namedStorageWithoutClaims(spec, mixed, 2)
       .filter(isLocalVolume)
       .map(({ name, slot }) => [name, slot]);
   t.strictSame(bound(serviceSpec()), [["data", 2]]);

@@ -7,7 +7,7 @@ import { type Abortable, messageOf } from "../../../lib/index.ts";
 import {
   type ClusterNode,
   type ClusterState,
-  declaredStorage,
+  namedStorageWithoutClaims,
   parseAuthorToken,
   serviceKeyOf,
   storageMinVersion,
@@ -43,7 +43,7 @@ export async function surveyAndPlan(
   const isAdmin = tokenId === undefined || state.tokens.get(tokenId)?.role === "admin";
   const directory = tokenId === undefined ? body.directory : undefined;
   const services = body.services.map((spec) => ({ ...spec, namespace }));
-  const mounts = services.flatMap((spec) => declaredStorage(spec, spec.template, 1));
+  const mounts = services.flatMap((spec) => namedStorageWithoutClaims(spec, spec.template, 1));
   const sources = new Set([
     ...mounts.map(({ name }) => name).filter((name) => !name.includes("{{")),
     ...pathAliases(state, namespace).map(({ source }) => source),

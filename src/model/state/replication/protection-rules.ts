@@ -16,7 +16,7 @@ import { recordsOf } from "../objects/stored-object.ts";
 import { findLocation, isSharedWith, locationNodeName, locationSlot } from "../volumes/storage.ts";
 import {
   allStorageMounts,
-  declaredStorage,
+  namedStorageWithoutClaims,
   perNodeSlot,
   type StorageMount,
   slotCount,
@@ -66,7 +66,7 @@ function* findViolations(state: ClusterState): Iterable<string> {
 }
 
 function* checkVolumes(spec: ServiceSpec): Iterable<string> {
-  const recorded = declaredStorage(spec, spec.template, 1);
+  const recorded = namedStorageWithoutClaims(spec, spec.template, 1);
   for (const mount of mountsOf(spec.template)) {
     const { replication, backup } = spec.volumes?.[mount.source ?? ""] ?? {};
     const storage = recorded.find((each) => each.spec?.source === mount.source);

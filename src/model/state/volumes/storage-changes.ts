@@ -4,17 +4,17 @@ import type { NodeId, ServiceKey } from "../../../lib/index.ts";
 import { editMap } from "../../../lib/persistent-map.ts";
 import { networkShareId } from "../../spec/index.ts";
 import { volumesWithSource } from "../claims/claims.ts";
-import { type ClusterNode, type ClusterState } from "../cluster-state.ts";
+import type { ClusterNode, ClusterState } from "../cluster-state.ts";
 import { groupOfVolume } from "../replication/groups.ts";
 import { desiredReplicas } from "../scaling.ts";
 import { tasksOf } from "../task-indexes.ts";
 import { currentUsers, storageOf } from "./storage.ts";
 import {
   allStorageMounts,
-  declaredStorage,
   isExternalVolume,
+  namedStorageWithoutClaims,
   perNodeSlot,
-  storageMounts,
+  storageWithoutClaims,
 } from "./storage-mounts.ts";
 import type { StorageLocation, StorageRecord, StorageRecords } from "./storage-record.ts";
 
@@ -128,7 +128,7 @@ export function withServiceStorage(state: ClusterState, keys: readonly ServiceKe
 function withOwnedVolumes(state: ClusterState, key: ServiceKey): ClusterState {
   const spec = state.services.get(key)?.spec;
   if (spec === undefined) return state;
-  const added = declaredStorage(spec, spec.template, 1).filter(
+  const added = namedStorageWithoutClaims(spec, spec.template, 1).filter(
     ({ name, kind }) =>
       kind !== "path" && !state.storage?.has(name) && !isExternalVolume(spec, name),
   );
@@ -142,10 +142,12 @@ function withOwnedVolumes(state: ClusterState, key: ServiceKey): ClusterState {
 function releaseScaledDownSlots(state: ClusterState, key: ServiceKey): ClusterState {
   const service = state.services.get(key);
   if (service?.spec.mode.kind !== "replicated") return state;
-  const records = storageMounts(service.spec, service.spec.template, 1).flatMap(({ name }) => {
-    const record = state.storage?.get(name);
-    return record !== undefined && record.locations.length > 1 ? [{ name, record }] : [];
-  });
+  const records = storageWithoutClaims(service.spec, service.spec.template, 1).flatMap(
+    ({ name }) => {
+      const record = state.storage?.get(name);
+      return record !== undefined && record.locations.length > 1 ? [{ name, record }] : [];
+    },
+  );
   if (records.length === 0) return state;
   const running = tasksOf(state, key).filter(({ desired }) => desired === "running");
   const slots = new Set(running.map(({ slot }) => slot));

@@ -15,7 +15,7 @@ import {
   type TaskTemplate,
 } from "../../spec/index.ts";
 import { claimMounts, claimSpecsOf, toBoundMount } from "../claims/claim-mounts.ts";
-import { type Claim, type PersistentVolume } from "../claims/claims.ts";
+import type { Claim, PersistentVolume } from "../claims/claims.ts";
 import { type ClusterState, serviceKeyOf, templateOf } from "../cluster-state.ts";
 import { maxReplicasOf } from "../scaling.ts";
 import type { Task } from "../task.ts";
@@ -55,7 +55,7 @@ export function expandVolumeName(
 }
 
 /** The named volumes, synced folders and data directories that a replica mounts. */
-export function declaredStorage(
+export function namedStorageWithoutClaims(
   spec: ServiceSpec,
   template: TaskTemplate,
   slot: number,
@@ -83,12 +83,12 @@ export function declaredStorage(
 }
 
 /** A replica's declared storage, plus the anonymous volumes that its image may declare. */
-export function storageMounts(
+export function storageWithoutClaims(
   spec: ServiceSpec,
   template: TaskTemplate,
   slot: number,
 ): readonly StorageMount[] {
-  const declared = declaredStorage(spec, template, slot);
+  const declared = namedStorageWithoutClaims(spec, template, slot);
   if (!keepsAnonymousVolumes(spec)) return declared;
   const service = serviceKeyOf(spec);
   const access = { isWritten: true, isShared: false, isRoaming: false };
@@ -141,7 +141,10 @@ export function replicaStorage(
   template: TaskTemplate,
   slot: number,
 ): readonly StorageMount[] {
-  return [...storageMounts(spec, template, slot), ...claimedStorage(state, spec, template, slot)];
+  return [
+    ...storageWithoutClaims(spec, template, slot),
+    ...claimedStorage(state, spec, template, slot),
+  ];
 }
 
 export function storageOfTask(state: ClusterState, task: Task): readonly StorageMount[] {
@@ -202,7 +205,10 @@ export function serviceStorageMounts(
   state: ClusterState,
   spec: ServiceSpec,
 ): readonly StorageMount[] {
-  if (storageMounts(spec, spec.template, 1).length + claimSpecsOf(spec.template).length === 0)
+  if (
+    storageWithoutClaims(spec, spec.template, 1).length + claimSpecsOf(spec.template).length ===
+    0
+  )
     return [];
   const slots = new Set(Array.from({ length: slotCount(spec) }, (_, i) => i + 1));
   // After scaling down, the remaining slots may be any.
@@ -216,7 +222,7 @@ export function slotsWithData(
   { storage }: Pick<ClusterState, "storage">,
   spec: ServiceSpec,
 ): readonly number[] {
-  const used = storageMounts(spec, spec.template, 1)
+  const used = storageWithoutClaims(spec, spec.template, 1)
     .flatMap(({ name }) => storage?.get(name) ?? [])
     .flatMap(({ kind, isSingle, locations }) => (isSingle && kind !== "image" ? [] : locations))
     .filter(({ slot, users }) => slot !== perNodeSlot && users.length > 0);

@@ -9,7 +9,7 @@ import { tasksOf } from "../task-indexes.ts";
 import { addLegacyLocations } from "./legacy-locations.ts";
 import { findLocation } from "./storage.ts";
 import { withRecords } from "./storage-changes.ts";
-import { declaredStorage, isLocalVolume, type StorageMount } from "./storage-mounts.ts";
+import { isLocalVolume, namedStorageWithoutClaims, type StorageMount } from "./storage-mounts.ts";
 
 /** Whether the volume is not pinned yet, but a write would pin the task's replica to its node. */
 export function isUnboundVolume(state: ClusterState, task: Task, volume: string): boolean {
@@ -53,7 +53,7 @@ function findUnboundMount(
 ): StorageMount | undefined {
   const [spec, template] = [state.services.get(task.service)?.spec, templateOf(state, task)];
   if (spec === undefined || template === undefined || !state.nodes.has(task.nodeId)) return;
-  const mount = declaredStorage(spec, template, task.slot)
+  const mount = namedStorageWithoutClaims(spec, template, task.slot)
     .filter(isLocalVolume)
     .find(({ name }) => name === volume);
   if (mount === undefined || findLocation(state, mount) !== undefined) return;
