@@ -24,7 +24,7 @@ import type { VerdictCache } from "./verdict-cache.ts";
 
 type Deps = Pick<NodeContext, "state" | "submit" | "clock" | "logger"> & {
   readonly hash: Hash;
-  readonly cache: Pick<VerdictCache, "get">;
+  readonly cache: Pick<VerdictCache, "get" | "hasPassed" | "passes">;
 };
 
 type Failure = { readonly count: number; readonly verdict: DatedVerdict };
@@ -33,6 +33,8 @@ type Verdicts = Map<ImageCheck, DatedVerdict>;
 /** The verdicts of this long share one log entry. */
 const batchMs = 10_000;
 const retryBackoff = { initialMs: 15_000, maxMs: 600_000 };
+/** An image may be signed at any moment. All failing images share this rate, to spare the registry. */
+const unsignedRetryMs = 60_000;
 const maxSleepMs = 3_600_000;
 
 export class RescanLoop implements AsyncDisposable {
@@ -45,7 +47,10 @@ export class RescanLoop implements AsyncDisposable {
     const { state, clock, logger } = deps;
     this.#deps = deps;
     this.#controller = startController({
-      watch: [selectChanges(state, (now) => [now.services, now.tasks, now.automations?.policy])],
+      watch: [
+        deps.cache.passes,
+        selectChanges(state, (now) => [now.services, now.tasks, now.automations?.policy]),
+      ],
       reconcile: (options) => this.#reconcile(options),
       delayMs: 1_000,
       retryMaxMs: 60_000,
@@ -89,13 +94,22 @@ export class RescanLoop implements AsyncDisposable {
     return [...planned.values()].sort((a, b) => a.dueInMs - b.dueInMs);
   }
 
-  #dueInMs({ id, kind, policy }: ImageCheck, passedAtMs = Number.NEGATIVE_INFINITY): number {
+  #dueInMs(check: ImageCheck, passedAtMs = Number.NEGATIVE_INFINITY): number {
+    const { id, kind, policy } = check;
     const nowMs = this.#deps.clock.now();
     const failure = this.#failures.get(id);
     if (!failure) return rescanMsOf(policy) - elapsedMs(passedAtMs, nowMs);
+    // A deploy has since checked the image, so its finding is outdated.
+    if (this.#deps.cache.hasPassed(check)) return 0;
     const isLasting = kind === "scanner" && failure.verdict.outcome === "denied";
-    const retryMs = isLasting ? rescanMsOf(policy) : backoffMs(failure.count - 1, retryBackoff);
+    const retryMs = isLasting ? rescanMsOf(policy) : this.#retryMs(failure);
     return Math.min(retryMs, rescanMsOf(policy)) - elapsedMs(failure.verdict.atMs, nowMs);
+  }
+
+  #retryMs({ count, verdict }: Failure): number {
+    const delayMs = backoffMs(count - 1, retryBackoff);
+    if (verdict.outcome !== "denied") return delayMs;
+    return Math.min(delayMs, this.#failures.size * unsignedRetryMs);
   }
 
   /** One at a time, which leaves capacity for deploys. */

@@ -1,4 +1,4 @@
-import { type Clock, elapsedMs } from "../../../lib/index.ts";
+import { Cell, type Clock, elapsedMs } from "../../../lib/index.ts";
 import { Semaphore } from "../../../lib/semaphore.ts";
 import { sameValue } from "../../../model/state/same-value.ts";
 import {
@@ -25,6 +25,8 @@ const denialTtlMs = 300_000;
 
 /** Runs each check once for all callers, and to its end even if they stop waiting. */
 export class VerdictCache {
+  /** Counts the checks that have passed, whoever asked for them. */
+  readonly passes = new Cell(0);
   readonly #options: Options;
   /** Oldest first. */
   readonly #entries = new Map<string, Entry>();
@@ -54,6 +56,11 @@ export class VerdictCache {
     );
   }
 
+  hasPassed(check: ImageCheck): boolean {
+    const entry = this.#entries.get(check.id);
+    return entry?.verdict.outcome === "allowed" && this.#isValid(entry, check);
+  }
+
   #isValid({ verdict, spec }: Entry, check: ImageCheck): boolean {
     const ageMs = elapsedMs(verdict.atMs, this.#options.clock.now());
     if (ageMs >= rescanMsOf(check.policy)) return false;
@@ -71,6 +78,7 @@ export class VerdictCache {
       this.#entries.set(check.id, { verdict, spec: check.spec });
     const [oldest = ""] = this.#entries.keys();
     if (this.#entries.size > maxEntries) this.#entries.delete(oldest);
+    if (verdict.outcome === "allowed") this.passes.set(this.passes.get() + 1);
     return verdict;
   }
 }

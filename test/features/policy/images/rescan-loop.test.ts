@@ -127,3 +127,26 @@ t.test(
     }
   },
 );
+
+t.test("a finding ends as soon as a deploy is admitted with the same image", async (t) => {
+  const cluster = new CheckedCluster();
+  cluster.outcomeOf = () => "denied";
+  await cluster.deploy(service(1));
+  await cluster.clock.advance(hourMs / 2);
+  cluster.outcomeOf = () => "allowed";
+  t.strictSame(cluster.findings, ["web denied"]);
+  t.equal(await cluster.admit(service(1, { name: "api" })), "allowed");
+  t.strictSame(cluster.findings, []);
+});
+
+t.test("a signature that is added later is found within a minute", async (t) => {
+  const identities = [{ issuer: "https://issuer.test", subject: "*" }];
+  const cluster = new CheckedCluster({ signature: { keys: [], identities } });
+  cluster.outcomeOf = () => "denied";
+  await cluster.deploy(service(1));
+  await cluster.clock.advance(hourMs / 2);
+  t.strictSame(cluster.findings, ["web denied"]);
+  cluster.outcomeOf = () => "allowed";
+  await cluster.clock.advance(65_000);
+  t.strictSame(cluster.findings, []);
+});
