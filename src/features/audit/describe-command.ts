@@ -167,6 +167,7 @@ function describeClusterCommand(
     case "restore_storage":
     case "recover":
     case "note_deed":
+    case "record_alerts":
     case "bootstrap":
     case "raise_rules":
     case "admit_node":

@@ -9,6 +9,7 @@ import {
   type TaskTemplate,
 } from "../spec/index.ts";
 import type { Owners } from "./admission/resource.ts";
+import type { AlertRecord, ExpiredJob } from "./alert-record.ts";
 import type { Automations } from "./automation/automation.ts";
 import type { ClusterBackup } from "./backups/cluster-backup.ts";
 import type { HttpsState } from "./https.ts";
@@ -208,6 +209,10 @@ export type ClusterState = {
   readonly clusterBackup?: ClusterBackup;
   /** Git sources, admission policies, receivers and hooks. Absent if there are none. */
   readonly automations?: Automations;
+  /** The open alerts. Absent if there are none, and below cluster version 8. */
+  readonly alerts?: readonly AlertRecord[];
+  /** Oldest first. Absent if there are none. */
+  readonly expiredJobs?: readonly ExpiredJob[];
   /** Quotas by namespace. */
   readonly quotas: ReadonlyMap<string, NamespaceQuota>;
   /** The cluster version: see `clusterVersionOf`. Absent means 1. */

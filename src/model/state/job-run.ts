@@ -42,6 +42,8 @@ export type JobRun = {
   readonly cause?: RunFailureCause;
   /** The record remains only so that its number and due time are not used again. */
   readonly isDeleted?: true;
+  /** A user deleted it, which ends its alert. Set from cluster version 8 on. */
+  readonly isDismissed?: true;
 };
 
 /** Why the run of a batch job failed. */

@@ -14,7 +14,7 @@ export const maxOnsetKeyLength = 300;
 export const taskRecoveryMs = 600_000;
 
 /** The used fraction at which a disk is reported as full. */
-const fullDiskThreshold = 0.9;
+export const fullDiskThreshold = 0.9;
 
 /** The keys that identify the onsets in a report. */
 export const onsetKeys = {

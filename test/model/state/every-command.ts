@@ -241,6 +241,26 @@ const script: Script = {
   release_owner: () => [{ resource: { kind: "network", name: "edge" } }],
   put_https: () => [{ shared: { issuer: "local" } }],
   put_hosts: () => [{ changes: [{ host: "all.test", seen: 0, record: { isRenewalAsked: true } }] }],
+  record_alerts: () => {
+    const record = {
+      id: "service/old/db:crash_loop",
+      severity: "broken",
+      reason: "crash_loop",
+      object: "service/old/db",
+      namespace: "old",
+      tasks: 1,
+      sinceMs: 1,
+      cause: "Its task keeps exiting.",
+      remedy: "Fix it.",
+      actions: [],
+      recovery: { revision: 1, stableMs: 10_000 },
+      recordedAtMs: 2,
+    } as const;
+    return [
+      { put: [record, { ...record, id: "other" }], remove: [] },
+      { put: [], remove: ["other"] },
+    ];
+  },
   note_deed: () => [
     {
       id: "d1",

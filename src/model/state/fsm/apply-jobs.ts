@@ -8,8 +8,8 @@ import { runOnceAgainRemedy, runsOnlyOnce } from "../../spec/pods/run-once.ts";
 import { type ApplyResult, accepted, type CommandOf, rejected } from "../apply-result.ts";
 import type { ClusterState, Service } from "../cluster-state.ts";
 import { applyRunChange, type RunChange, type TaskResult } from "../job-run.ts";
-import { type Task } from "../task.ts";
-import { clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
+import type { Task } from "../task.ts";
+import { alertsMinVersion, clusterVersionOf, storageMinVersion } from "./cluster-version.ts";
 
 /** Starts a run of a job now, regardless of its schedule. */
 export function triggerJob(
@@ -66,7 +66,11 @@ export function deleteRun(
     ]);
   if (!next)
     return rejected(state, "not_found", `Run ${number} of ${key} not found. See: skein ps`);
-  return accepted({ ...state, services: withEntry(state.services, key, next) });
+  const dismisses = clusterVersionOf(state) >= alertsMinVersion;
+  const runs = (next.runs ?? []).map((run) =>
+    dismisses && run.number === number ? { ...run, isDismissed: true as const } : run,
+  );
+  return accepted({ ...state, services: withEntry(state.services, key, { ...next, runs }) });
 }
 
 /** Adds the outcome of a batch job's task to its run. */

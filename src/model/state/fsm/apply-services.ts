@@ -3,6 +3,7 @@
 import type { ServiceKey } from "../../../lib/index.ts";
 import { editMap, withEntry } from "../../../lib/persistent-map.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
+import { isExpiredJob } from "../alert-record.ts";
 import {
   type ApplyResult,
   accepted,
@@ -172,7 +173,9 @@ export function removeServices(
   state: ClusterState,
   command: CommandOf<"remove_services">,
 ): ApplyResult {
-  const missing = command.services.find((key) => !state.services.has(key));
+  const missing = command.services.find(
+    (key) => !state.services.has(key) && !isExpiredJob(state, key),
+  );
   // A command with expected versions may arrive late. If the service is already gone, it succeeds.
   if (missing !== undefined && command.expected === undefined) {
     return rejected(state, "not_found", `Service ${missing} not found. See: skein ls`);

@@ -11,6 +11,7 @@ import { checkProtection } from "../replication/protection-rules.ts";
 import { reconcileGroups } from "../replication/reconcile-groups.ts";
 import { bindVolume } from "../volumes/synced-volumes.ts";
 import { reconcileAddresses } from "./apply-addresses.ts";
+import { reconcileAlerts, recordAlerts } from "./apply-alerts.ts";
 import { putAutomation, removeAutomation } from "./apply-automations.ts";
 import { markVolume, reconcileClaims } from "./apply-claims.ts";
 import { updateClusterBackup } from "./apply-cluster-backup.ts";
@@ -54,7 +55,7 @@ import { pruneTemplates } from "./prune-templates.ts";
  */
 export function apply(before: ClusterState, index: number, command: Command): ApplyResult {
   const result = reconcileGroups(before, command, applyCommand({ ...before, index }, command));
-  const applied = reconcileObjects(before, result);
+  const applied = reconcileAlerts(before, command, reconcileObjects(before, result));
   const cause = toServiceCommand(command);
   const pruned = reconcileStoredValues(before, cause, reconcileTemplates(applied));
   const reconciled = reconcileStorage(cause, reconcileAddresses(before, cause, pruned));
@@ -91,6 +92,8 @@ function applyCommand(state: ClusterState, command: Command): ApplyResult {
       return removeAutomation(state, command);
     case "update_cluster_backup":
       return updateClusterBackup(state, command);
+    case "record_alerts":
+      return recordAlerts(state, command);
     case "note_deed":
       return accepted(state);
     case "admit_node":

@@ -42,6 +42,8 @@ export const firstNeverRanMinVersion = 6;
 export const storageMinVersion = 7;
 /** The ACME profile and suggested renewal times are replicated. */
 export const acmeExtensionsMinVersion = 7;
+/** Open alerts are replicated. */
+export const alertsMinVersion = 8;
 /** Nodes acknowledge log entries to the leader, instead of gossiping a report for each. */
 export const acksMinVersion = 7;
 /** An eviction spares the last serving replica of a Compose service. */
@@ -186,6 +188,11 @@ const versionGates: readonly {
     rules: storageMinVersion,
     name: "A source, policy, receiver or hook",
     appliesTo: ({ kind }) => kind === "put_automation" || kind === "remove_automation",
+  },
+  {
+    rules: alertsMinVersion,
+    name: "Recording alerts",
+    appliesTo: ({ kind }) => kind === "record_alerts",
   },
   { rules: rolesMinVersion, name: "The audit log", appliesTo: ({ kind }) => kind === "note_deed" },
   {

@@ -4,6 +4,7 @@ import { Packr } from "msgpackr";
 import { z } from "zod";
 import { serviceSpecSchema } from "../../spec/service-spec.ts";
 import { ownerCommandSchemas } from "../admission/owner-commands.ts";
+import { recordAlertsSchema } from "../alert-record.ts";
 import { type Actor, actorSchema, auditCommandSchema } from "../audit-record.ts";
 import type { SourceAuthority, TokenAuthority } from "../authority.ts";
 import { automationCommandSchemas } from "../automation/automation.ts";
@@ -272,6 +273,7 @@ const commandSchema = z.discriminatedUnion("kind", [
   ...storageCommandSchemas,
   clusterBackupCommandSchema,
   ...automationCommandSchemas,
+  recordAlertsSchema,
   ...groupCommandSchemas,
   auditCommandSchema,
   z.object({ kind: z.literal("trigger_job"), service: serviceKeySchema, nowMs: z.number() }),

@@ -2,6 +2,7 @@ import type { NodeId, ServiceKey, TaskId } from "../../../lib/index.ts";
 import type { ErrorFields } from "../../reasons/codes.ts";
 import type { ServiceSpec } from "../../spec/index.ts";
 import type { OwnerCommand } from "../admission/owner-commands.ts";
+import type { RecordAlertsCommand } from "../alert-record.ts";
 import type { AuditCommand } from "../audit-record.ts";
 import type { AutomationCommand } from "../automation/automation.ts";
 import type { ClusterBackupCommand } from "../backups/cluster-backup.ts";
@@ -165,6 +166,7 @@ export type Command =
   | SchedulingCommand
   | StorageCommand
   | AutomationCommand
+  | RecordAlertsCommand
   | ClusterBackupCommand
   | GroupCommand
   /** A node reports that its task wrote to a synced volume, which pins the volume to that node. */

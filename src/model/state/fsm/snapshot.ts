@@ -45,6 +45,8 @@ type StoredState = {
   readonly storage?: Entries<StorageRecords>;
   readonly volumeLocks?: ClusterState["volumeLocks"];
   readonly volumeGroups?: readonly VolumeGroup[];
+  readonly alerts?: ClusterState["alerts"];
+  readonly expiredJobs?: ClusterState["expiredJobs"];
   readonly automations?: ClusterState["automations"];
   readonly clusterBackup?: ClusterState["clusterBackup"];
   /** Absent if no namespace has a quota. */
@@ -80,6 +82,8 @@ export function encodeState(state: ClusterState, digest?: StoredDigest): Uint8Ar
     ...(state.storage && { storage: [...state.storage] }),
     ...(state.volumeLocks && { volumeLocks: state.volumeLocks }),
     ...(state.volumeGroups && { volumeGroups: [...state.volumeGroups.values()] }),
+    ...(state.alerts && { alerts: state.alerts }),
+    ...(state.expiredJobs && { expiredJobs: state.expiredJobs }),
     ...(state.automations && { automations: state.automations }),
     ...(state.clusterBackup && { clusterBackup: state.clusterBackup }),
     ...(state.quotas.size === 0 ? {} : { quotas: [...state.quotas] }),
@@ -132,6 +136,8 @@ export function decodeState(bytes: Uint8Array): {
     ...(stored.volumeGroups && {
       volumeGroups: persistentMap(stored.volumeGroups.map((each) => [each.id, each])),
     }),
+    ...(stored.alerts && { alerts: stored.alerts }),
+    ...(stored.expiredJobs && { expiredJobs: stored.expiredJobs }),
     ...(stored.automations && { automations: stored.automations }),
     ...(stored.clusterBackup && { clusterBackup: stored.clusterBackup }),
     quotas: new Map(stored.quotas ?? []),
