@@ -6,6 +6,12 @@ import type { Handlers } from "../../api/server/handler.ts";
 import { anyRequest, checkQueryNamespace } from "../../api/server/rbac/checks.ts";
 import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { TokenScope } from "../../api/server/rbac/scope.ts";
+import {
+  type BackendStatus,
+  diagnoseFrontendPort,
+  diagnoseRouteBackend,
+  diagnoseServicePort,
+} from "../../api/views/backend-status.ts";
 import { formatBalancing } from "../../api/views/format-balancing.ts";
 import { withSecretsHidden } from "../../api/views/hide-secrets.ts";
 import { defaultSchemePorts, listIngressUrls, servingPorts } from "../../api/views/ingress-urls.ts";
@@ -16,7 +22,11 @@ import { renderRouteOptions } from "../../model/spec/diff/render-ingress.ts";
 import { isHttpPort, renderRouteKeys } from "../../model/spec/index.ts";
 import { hostRouteName } from "../../model/spec/network/ingress-patterns.ts";
 import { certificateViews } from "../../model/state/certificates/views.ts";
-import { parseFrontendKey } from "../../model/state/frontends/frontend.ts";
+import {
+  findFrontendPort,
+  parseFrontendKey,
+  publishedByFrontends,
+} from "../../model/state/frontends/frontend.ts";
 import { listPortsPublishedFor } from "../../model/state/frontends/select-pods.ts";
 import {
   isScaledToZero,
@@ -144,7 +154,7 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
     all.map((route) => ({ ...route, value: hostRouteName(route) })),
   ).match(url.host, requested);
   if (match === undefined) {
-    const outcome = explainPublishedPort(facts, url, port);
+    const outcome = explainFailingFrontend(facts, port) ?? explainPublishedPort(facts, url, port);
     const notes = outcome === undefined ? [explainNoRoute(all, url), ...portNotes] : [outcome.text];
     return { url: url.href, isServed: outcome?.isServed ?? false, routes: [], notes };
   }
@@ -153,7 +163,7 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
     .filter((route) => hostRouteName(route) === match.value)
     .map((route) => ({
       view: route.value,
-      ...(explainListener(route.value, scheme, refusal) ?? explainRoute(route, target, url)),
+      ...(explainListener(route.value, scheme, refusal) ?? explainRoute(facts, route, target, url)),
     }));
   return {
     url: url.href,
@@ -161,6 +171,17 @@ export function explainUrl(facts: ClusterFacts, url: URL): UrlView {
     routes: matches.map(({ view, text }) => ({ ...view, outcome: text })),
     notes: portNotes,
   };
+}
+
+/** Returns undefined unless a Kubernetes Service publishes the port, and has no working backend. */
+function explainFailingFrontend(facts: ClusterFacts, port: number): Outcome | undefined {
+  const published = publishedByFrontends(facts.state).find((entry) => isHttpPort(entry.port, port));
+  if (published === undefined) return undefined;
+  const { frontend } = published;
+  const target = findFrontendPort(frontend.record, published.port.target);
+  const status = diagnoseFrontendPort({ ...facts, nowMs: facts.nowMs ?? 0 }, frontend, target);
+  if (!("cause" in status)) return undefined;
+  return refused(`No route matches, and port ${port} is not served: ${formatFault(status)}`);
 }
 
 /** Returns undefined if no service publishes the port. */
@@ -228,11 +249,8 @@ function explainListener(
     : served("is redirected to HTTPS, unless a trusted proxy reports that it arrived over HTTPS");
 }
 
-function explainRoute(
-  { path, options = {}, backend, value }: ListedRoute,
-  target: string,
-  url: URL,
-): Outcome {
+function explainRoute(facts: ClusterFacts, route: ListedRoute, target: string, url: URL): Outcome {
+  const { path, options = {}, backend, value } = route;
   if (options.isInMaintenance)
     return refused("gets 503: `maintenance` is set. To serve requests, remove it and deploy again");
   const middleware = new RouteMiddleware(path, options);
@@ -243,11 +261,43 @@ function explainRoute(
   const guard = options.users === undefined ? "" : ", with a password";
   if (location !== undefined) return served(`is redirected to ${location}${guard}`);
   const name = `${value.namespace}/${value.service}`;
-  if (value.replicas.length === 0 && parseFrontendKey(backend.service))
-    return refused(
-      `gets 503: the Service ${name} or its port is missing, no pod of it is ready, or a NetworkPolicy denies the proxy. Check those with kubectl`,
-    );
+  const status = diagnoseRoute(facts, route);
+  const hasReplicas = value.replicas.length > 0;
+  const isFrontend = parseFrontendKey(backend.service) !== undefined;
+  if ("cause" in status && (hasReplicas || isFrontend))
+    return refused(`gets ${hasReplicas ? 502 : 503}: ${formatFault(status)}`);
+  if (!hasReplicas && isFrontend) {
+    const cause =
+      status.kind === "idle" ? "is stopped or has no replicas" : "cannot be reached from this node";
+    return refused(`gets 503: the workload behind ${name} ${cause}. See: skein ls`);
+  }
   if (value.replicas.length === 0 && !value.isAsleep)
     return refused(`finds no ready replica. See: skein why ${backend.service}`);
   return served(`goes to ${name}:${value.port} as ${middleware.targetFor(target)}${guard}`);
+}
+
+function diagnoseRoute(facts: ClusterFacts, route: ListedRoute): BackendStatus {
+  const cluster = { ...facts, nowMs: facts.nowMs ?? 0 };
+  const service = facts.state.services.get(route.backend.service);
+  if (service !== undefined) return diagnoseServicePort(cluster, service, route.value.port);
+  const rule = activeRules(facts.state).get(hostRouteName(route));
+  const backend = rule?.targets[route.targetIndex ?? 0]?.backend;
+  if (rule && backend) return diagnoseRouteBackend(cluster, rule.object, backend).status;
+  return {
+    kind: "misconfigured",
+    cause: "its rule has no backend",
+    remedy: "add one with a weight above 0",
+    services: [],
+  };
+}
+
+function formatFault({
+  kind,
+  cause,
+  remedy,
+  services,
+}: Extract<BackendStatus, { cause: string }>): string {
+  return kind === "misconfigured"
+    ? `${cause}. To fix it, ${remedy}`
+    : `${cause}. See: skein why ${services[0]}`;
 }

@@ -24,12 +24,12 @@ import {
 import { leaseOfTask } from "../../../model/state/task-lease.ts";
 
 /** A task in a crash loop has recovered only after it has run for this long. */
-const stableMs = 10_000;
+export const minStableMs = 10_000;
 /** Two exits that are further apart may be unrelated. */
 const crashLoopIntervalMs = 30_000;
-const listenTimeoutMs = 60_000;
+export const listenTimeoutMs = 60_000;
 /** A process that listens on another port has most likely finished starting. */
-const wrongPortTimeoutMs = 10_000;
+export const wrongPortTimeoutMs = 10_000;
 /** Pulling an image may take minutes. */
 const startTimeoutMs = 300_000;
 
@@ -83,6 +83,8 @@ type Diagnosis = Pick<ObservedTask, "task" | "status"> & {
   readonly failure?: TaskFailure | undefined;
   readonly sinceMs: number;
   readonly isRepeated?: boolean;
+  /** How long a task must run to have recovered. Absent: it only has to serve. */
+  readonly stableMs?: number;
   /** It is worth reporting, but does not keep the task from serving. */
   readonly isMinor?: boolean;
 };
@@ -126,7 +128,7 @@ export function findReplicaFailures(
 export function hasCurrentProblem(status: TaskStatus, nowMs: number): boolean {
   const { phase, health, sinceMs, message } = status;
   if (message === "" || phase === "completed") return false;
-  const isLooping = countCrashes(status) > 1 && nowMs - sinceMs < stableMs;
+  const isLooping = countCrashes(status) > 1 && nowMs - sinceMs < minStableMs;
   return phase !== "running" || health === "unhealthy" || isLooping;
 }
 
@@ -201,7 +203,7 @@ function diagnoseTask(
   const { reason } = inherited;
   if (reason === "start_failed" || reason === "image_unavailable") return undefined;
   const hasRecovered =
-    isServing(status) && (reason === "unhealthy" || ageMs(cluster, task, status) >= stableMs);
+    isServing(status) && (reason === "unhealthy" || ageMs(cluster, task, status) >= minStableMs);
   return hasRecovered ? undefined : inherited;
 }
 
@@ -238,10 +240,16 @@ function diagnoseStatus(
   const isRepeated = hasFailedBefore || exits > (intervalMs > crashLoopIntervalMs ? 2 : 1);
   const forMs = ageMs(cluster, task, status);
   // If the node's clock is far ahead, the task would never appear to have run for long.
-  const isSkewed = onset === undefined && forMs < -stableMs;
+  const isSkewed = onset === undefined && forMs < -minStableMs;
   const hasRunFor = (ms: number) => phase === "running" && (isSkewed || forMs >= ms);
-  const isLooping = isRepeated && !hasRunFor(Math.max(stableMs, 2 * intervalMs));
-  const diagnosis = { ...base, reason: classify(failure), isRepeated };
+  const stableMs = Math.max(minStableMs, 2 * intervalMs);
+  const isLooping = isRepeated && !hasRunFor(stableMs);
+  const diagnosis = {
+    ...base,
+    reason: classify(failure),
+    isRepeated,
+    ...(exits > 0 && { stableMs }),
+  };
   switch (diagnosis.reason) {
     case "task_paused":
       return diagnosis;
@@ -255,11 +263,11 @@ function diagnoseStatus(
       if (isLooping) return diagnosis;
       return hasRunFor(taskRecoveryMs)
         ? undefined
-        : { ...diagnosis, isRepeated: false, isMinor: true };
+        : { ...diagnosis, isRepeated: false, isMinor: true, stableMs: taskRecoveryMs };
     case "crash_loop":
       if (isLooping) return diagnosis;
       return repeatsFinishedWork(cluster, task, status)
-        ? { ...diagnosis, isRepeated: true, isMinor: true }
+        ? { ...diagnosis, isRepeated: true, isMinor: true, stableMs: taskRecoveryMs }
         : diagnoseSlowStart(cluster, task, status);
     default:
       // A running hook also sets a message, but is not a failure.
