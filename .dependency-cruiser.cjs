@@ -325,6 +325,7 @@ const mayImport = {
     "scheduler",
     "api/contract",
     "api/views",
+    "node",
   ],
   "features/exec": [
     "lib",
@@ -540,6 +541,7 @@ const mayImport = {
     "features/services",
     "features/offline-queue",
     "features/watch",
+    "features/alerts",
     "features/notifications",
     "features/upgrade",
     "features/kubernetes",

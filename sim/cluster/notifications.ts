@@ -1,6 +1,7 @@
 // Runs one seed of the `notifications` simulation: the nodes and faults of the cluster simulation,
 // with a crash loop, a lost quorum, and receivers that fail.
 
+import { startRecordLoop } from "../../src/features/alerts/record-loop.ts";
 import type { Notice } from "../../src/features/notifications/format.ts";
 import { startNotifier } from "../../src/features/notifications/notifier.ts";
 import type { Outage } from "../../src/features/notifications/quorum-loop.ts";
@@ -12,6 +13,7 @@ import {
   serviceKey,
   silentLogger,
 } from "../../src/lib/index.ts";
+import { runWhile } from "../../src/lib/run-while.ts";
 import { automationsOf } from "../../src/model/state/automation/records.ts";
 import type { Command } from "../../src/model/state/index.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
@@ -32,7 +34,7 @@ const service = serviceKey(namespace, "crashing");
 type Options = { readonly seed: number; readonly print?: ((line: string) => void) | undefined };
 type Delivery = Notice & { readonly receiver: string };
 
-const isCrashLoop = ({ object, reason }: Notice) =>
+const isCrashLoop = ({ object, reason }: Pick<Notice, "object" | "reason">) =>
   object === `service/${service}` && (reason === "crash_loop" || reason === "update_failed");
 const isNoQuorum = ({ reason }: Notice) => reason === "no_quorum";
 
@@ -78,6 +80,8 @@ class NotificationWorld {
     await this.#advance(60_000);
     this.#nemesis.end();
     await this.#advance(30_000);
+    const recorded = (await this.#leader()).daemon?.store.state.get().alerts ?? [];
+    assert(recorded.some(isCrashLoop), "the crash loop is recorded");
     this.#isCrashing = false;
     await this.#submit({ kind: "remove_services", services: [service] });
     await this.#advance(randomBelow(this.#random, 50_000));
@@ -130,6 +134,9 @@ class NotificationWorld {
       const firing = this.#received(name).filter(({ endedMs }) => endedMs === undefined);
       assert(firing.some(isCrashLoop) && firing.some(isNoQuorum), `${name} gets every alert`);
     }
+    await this.#await("no alert is recorded", () =>
+      this.#cluster.hosts.every(({ daemon }) => daemon?.store.state.get().alerts === undefined),
+    );
     await this.#await("the outboxes are empty", () =>
       this.#cluster.hosts.every(({ daemon }) =>
         automationsOf(daemon?.store.state.get() ?? {}, "receiver").every(
@@ -145,13 +152,30 @@ class NotificationWorld {
     const node = { self: host.id, observations };
     const outage = new Cell(this.#savedOutages.get(host));
     outage.subscribe(() => this.#savedOutages.set(host, outage.get()));
+    const submit = createSubmit({ ...node, store, log: raft, now, tokenNow: now });
+    const recorderDeps = { ...node, state: store.state, raft, submit, clock, logger: silentLogger };
+    runWhile({
+      ...recorderDeps,
+      name: "the recorder of alerts",
+      watch: [isLeader],
+      isNeeded: () => isLeader.get(),
+      start: async () => startRecordLoop(recorderDeps),
+    });
+    let wasRecorded = false;
+    store.state.subscribe(() => {
+      const { alerts = [], services } = store.state.get();
+      const isRecorded = alerts.some(isCrashLoop);
+      if (wasRecorded && !isRecorded && services.has(service))
+        this.#cluster.reportViolation("the record of a crash loop was removed while it lasted");
+      wasRecorded = isRecorded;
+    });
     startNotifier(
       {
         ...node,
         state: store.state,
         raft,
         isLeader,
-        submit: createSubmit({ ...node, store, log: raft, now, tokenNow: now }),
+        submit,
         send: async ({ name }, { notices }, options) => {
           const isDown = name === "down" && this.#isReceiverDown;
           const isLost = () => name === "flaky" && this.#random.next() < 0.25;

@@ -1,5 +1,6 @@
 import { bindHandlers } from "../api/server/handler.ts";
 import { withOpenApi } from "../api/server/io/openapi/openapi-handlers.ts";
+import { startAlertRecorder } from "../features/alerts/start-recorder.ts";
 import type { AuditJournalWriter } from "../features/audit/io/audit-journal-writer.ts";
 import { startAudit } from "../features/audit/io/start-audit.ts";
 import { clusterBackupHandlers } from "../features/cluster-backup/cluster-backup-handlers.ts";
@@ -60,6 +61,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     backend: { ...eventQueries.history, facts, queue },
     warnings: () => [...started.warnings(), ...queue.losses()],
   });
+  context.resources.use(startAlertRecorder(context));
   const metrics = startPrometheus(context, { facts, sampling: collectors });
   const logs = startLogs(context, started.logSaver);
   const openExec = startExec(context, audit.note);
@@ -79,6 +81,7 @@ function startApiFeatures(context: NodeContext, started: Started) {
     startDiagnostics(context, {
       ...started,
       facts,
+      listAlerts: live.listAlerts,
       recentEvents: eventQueries.recentEvents,
       checkStorage: async (options) => {
         const { findMissingPrograms } = await import("../features/backups/missing-programs.ts");

@@ -1,4 +1,6 @@
 import { type ServiceKey, splitServiceKey } from "../../lib/index.ts";
+import type { AlertRecord, AlertRecovery } from "../../model/state/alert-record.ts";
+import type { ObjectName } from "../../model/state/objects/stored-object.ts";
 import type { SuggestedAction } from "./actions.ts";
 
 /** The reason codes of alerts, each with its description. */
@@ -45,14 +47,17 @@ export const alertReasons = {
   unhealthy: "Tasks fail their health check.",
   not_listening:
     "Tasks do not listen on their ports after a minute, or after 10 s if they listen on others.",
+  no_backend: "A route or a Kubernetes Service leads to nothing that would answer.",
   start_slow: "Tasks have not started after five minutes.",
   task_paused: "A container was paused directly in the container engine.",
   task_failed: "Tasks have failed, and their restart policy does not restart them.",
   update_failed: "An update, restart or rollback was paused because its new tasks fail.",
+  update_stalled: "An update of pods has made no progress within its deadline.",
   update_waits: "An update was paused by a user, or is waiting after its canary.",
-  update_rolled_back: "An update was rolled back in the last day, and nothing was deployed since.",
+  update_rolled_back: "An update was rolled back, and nothing was deployed since.",
   policy_violation: "The settings of a deployed service violate an admission policy.",
   job_failed: "The last run of a job has failed.",
+  job_overdue: "A run of a scheduled job does not finish, or was due and has not started.",
   source_unreachable: "The branch or tag of a Git source cannot be read.",
   sync_failed: "A commit of a Git source cannot be rendered or applied.",
   sync_rolled_back: "A service was rolled back from what its Git source declares.",
@@ -63,6 +68,20 @@ export const alertReasons = {
 } as const;
 
 export type AlertReason = keyof typeof alertReasons;
+
+/** A failing service moves between these, as when its crash loop pauses its rollout. */
+export const taskFailureReasons: ReadonlySet<string> = new Set<AlertReason>([
+  "crash_loop",
+  "out_of_memory",
+  "unhealthy",
+  "not_listening",
+  "start_failed",
+  "start_slow",
+  "image_unavailable",
+  "task_failed",
+  "update_failed",
+  "update_stalled",
+]);
 
 /** A problem that needs an operator, with its cause and remedy. */
 export type ActiveAlert = {
@@ -79,7 +98,21 @@ export type ActiveAlert = {
   readonly cause: string;
   readonly remedy: string;
   readonly actions: readonly SuggestedAction[];
+  readonly recovery?: AlertRecovery;
+  /** The id of its record, if `id` depends on the audience. */
+  readonly recordId?: string;
 };
+
+/** What it takes to decide whether an alert has ended. */
+export type OpenAlert = Pick<
+  AlertRecord,
+  "reason" | "object" | "severity" | "recovery" | "recordedAtMs"
+>;
+
+/** The object without its kind. */
+export function objectNameOf({ object }: OpenAlert): string {
+  return object.slice(object.indexOf("/") + 1);
+}
 
 /**
  * A problem detected in one evaluation. `AlertEvaluator` turns it into an alert after its delay.
@@ -96,6 +129,12 @@ type Subject = Pick<AlertCandidate, "id" | "reason" | "object" | "namespace">;
 export function serviceSubject(key: ServiceKey, reason: AlertReason, detail?: string): Subject {
   const { namespace } = splitServiceKey(key);
   return { ...subject(`service/${key}`, reason, detail), namespace };
+}
+
+/** For a Kubernetes object. A Service is `svc`, since `service` stands for a workload. */
+export function objectSubject({ kind, namespace, name }: ObjectName, reason: AlertReason): Subject {
+  const prefix = kind === "Service" ? "svc" : kind.toLowerCase();
+  return { ...subject(`${prefix}/${namespace}/${name}`, reason, undefined), namespace };
 }
 
 export function nodeSubject(name: string, reason: AlertReason, detail?: string): Subject {

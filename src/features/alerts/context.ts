@@ -2,6 +2,7 @@ import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
 import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import type { Audience } from "../../model/reasons/redact.ts";
 import type { NodeWarning, TaskFailure } from "../../model/reasons/schemas.ts";
+import type { AlertRecovery } from "../../model/state/alert-record.ts";
 import {
   areRevisionsEquivalent,
   type ClusterNode,
@@ -48,6 +49,21 @@ export type AlertInputs = {
     of: { readonly revision: number; readonly atMs: number },
   ) => TaskFailure | undefined;
 };
+
+export type SharedInputs = Pick<AlertInputs, "self" | "state" | "observations" | "log" | "nowMs">;
+
+/** Uses nothing that only this node knows, so that every leader finds the same alerts. */
+export function toLeaderInputs(cluster: SharedInputs, leaderForMs: number): AlertInputs {
+  return {
+    ...cluster,
+    audience: "external",
+    startedAtMs: cluster.nowMs - leaderForMs,
+    leaderlessSinceMs: undefined,
+    warnings: cluster.observations.reports.get(cluster.self)?.warnings ?? [],
+    queuedChanges: [],
+    findPastFailure: () => undefined,
+  };
+}
 
 export type AlertContext = AlertInputs & {
   readonly taskObservations: TaskObservations;
@@ -96,6 +112,11 @@ export function isUpdating({ service, taskObservations }: EvaluatedService): boo
     ({ task }) =>
       shouldRun(task) && !areRevisionsEquivalent(service, task.revision, service.revision),
   );
+}
+
+/** Ties the end of an alert to the current revision. */
+export function recoveryOfRevision(subject: EvaluatedService): AlertRecovery {
+  return { revision: subject.service.revision, isUpdate: isUpdating(subject) };
 }
 
 export function findOnset(

@@ -3,7 +3,14 @@
 import { elapsedMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { compareText, onsetKeys } from "../../model/state/index.ts";
 import { type Explanations, explainPending } from "../../scheduler/index.ts";
-import { type ActiveAlert, type AlertCandidate, serviceSubject } from "./alert.ts";
+import {
+  type ActiveAlert,
+  type AlertCandidate,
+  type OpenAlert,
+  serviceSubject,
+  taskFailureReasons,
+} from "./alert.ts";
+import { detectBackendAlerts } from "./backend-alerts.ts";
 import { detectBackupAlerts } from "./backup-alerts.ts";
 import { detectCertificateAlerts } from "./certificate-alerts.ts";
 import {
@@ -14,6 +21,7 @@ import {
   toEvaluatedService,
 } from "./context.ts";
 import { detectImageAlerts } from "./image-alerts.ts";
+import { detectExpiredJobs, detectFailedRun, detectOverdueRun } from "./job-alerts.ts";
 import { detectNodeAlerts } from "./node-alerts.ts";
 import { detectNodeHookAlerts } from "./node-hook-alerts.ts";
 import { detectNotificationAlerts } from "./notification-alerts.ts";
@@ -26,9 +34,11 @@ import {
 } from "./pending-alerts.ts";
 import { detectPolicyAlerts } from "./policy-alerts.ts";
 import { detectQuorumAlerts } from "./quorum-alerts.ts";
+import { type AlertFindings, describeUnconfirmed, findRecord } from "./records.ts";
+import { hasRecovered } from "./recovery.ts";
 import { detectReplicationAlerts, isCoveredByReplication } from "./replication-alerts.ts";
 import { RollbackChecker } from "./rollback.ts";
-import { detectServiceAlerts } from "./service-alerts.ts";
+import { detectServiceAlerts, detectStalledUpdate } from "./service-alerts.ts";
 import { detectSourceAlerts } from "./source-alerts.ts";
 import { detectStorageAlerts, isCoveredByDataLoss } from "./storage-alerts.ts";
 import { type TaskObservations, TaskObserver } from "./task-observer.ts";
@@ -51,9 +61,22 @@ const exactlyTimedReasons: ReadonlySet<AlertCandidate["reason"]> = new Set([
   "update_rolled_back",
 ]);
 
-export type AlertEvaluation = {
-  /** Sorted by severity, worst first. */
+/** Like failing tasks, these explain why a service does not run. */
+const blockingReasons: ReadonlySet<AlertCandidate["reason"]> = new Set([
+  "no_place",
+  "dependency",
+  "task_paused",
+  "data_lost",
+  "primary_down",
+]);
+
+export type AlertEvaluation = AlertFindings & {
+  /** Those detected, and those that await evidence of recovery. Worst first. */
   readonly alerts: readonly ActiveAlert[];
+  /** Whether an alert is about to begin or end, even if the inputs stay the same. */
+  readonly isWaiting: boolean;
+  /** Whether an alert that is not among `alerts` has ended. */
+  readonly hasRecovered: (alert: OpenAlert) => boolean;
   readonly taskObservations: TaskObservations;
   /** Per service, the number of slots that have no task and fit on no node. */
   readonly unplaced: ReadonlyMap<ServiceKey, number>;
@@ -106,7 +129,7 @@ export class AlertEvaluator {
         ),
       ),
     );
-    const active = new Set(this.#promote(unschedulable, nowMs).map(({ id }) => id));
+    const active = new Set(this.#promote(unschedulable, context).map(({ id }) => id));
     const alertedVacancies = (each: EvaluatedService) =>
       active.size > 0 && active.has(serviceSubject(each.key, "no_place").id)
         ? findVacantSlots(context, each, pendingOf(each))
@@ -115,6 +138,8 @@ export class AlertEvaluator {
       ...detectQuorumAlerts(context),
       ...state.nodes.values().flatMap((node) => detectNodeAlerts(context, node)),
       ...services.flatMap((each) => detectServiceAlerts(context, each, alertedVacancies(each))),
+      ...services.flatMap((subject) => detectFailedRun(context, subject)),
+      ...detectExpiredJobs(context),
       ...detectNotificationAlerts(context),
       ...losses,
       ...detectPolicyAlerts(context),
@@ -126,19 +151,14 @@ export class AlertEvaluator {
       ...unschedulable,
       ...detectCertificateAlerts(context),
     ];
-    const broken = new Set(
-      this.#promote(candidates, nowMs).flatMap((each) =>
-        each.severity === "broken" ? each.object : [],
-      ),
-    );
-    candidates.push(
-      ...possiblyPending.flatMap((each) =>
-        detectDependencyAlerts(context, each, pendingOf(each), broken),
-      ),
-    );
-    const alerts = this.#promote(candidates, nowMs).sort(worstFirst);
-    this.#sinceMs = new Map(candidates.map((each) => [each.id, this.#resolveSince(each, nowMs)]));
-    this.#activeIds = new Set(alerts.map(({ id }) => id));
+    // These follow from other problems, so each step is told what has been found.
+    const broken = listObjects(this.#settle(candidates, context).alerts.filter(isBroken));
+    for (const subject of possiblyPending)
+      candidates.push(...detectDependencyAlerts(context, subject, pendingOf(subject), broken));
+    candidates.push(...detectEffects(context, services, this.#settle(candidates, context).alerts));
+    const settled = this.#settle(candidates, context);
+    this.#sinceMs = new Map(candidates.map((each) => [each.id, this.#resolveSince(each, context)]));
+    this.#activeIds = new Set(settled.detected.map(({ id }) => id));
     this.#evaluatedAtMs = nowMs;
     const unplaced = new Map(
       possiblyPending.map((each) => [
@@ -146,7 +166,28 @@ export class AlertEvaluator {
         findVacantSlots(context, each, pendingOf(each)).length,
       ]),
     );
-    return { alerts, taskObservations, unplaced };
+    return {
+      ...settled,
+      hasRecovered: (alert) => hasRecovered(context, alert),
+      taskObservations,
+      unplaced,
+    };
+  }
+
+  /** Combines what is detected with the recorded alerts that are not known to have ended. */
+  #settle(candidates: readonly AlertCandidate[], context: AlertContext) {
+    const detected = this.#promote(candidates, context).sort(worstFirst);
+    const detectedIds = new Set(detected.map(({ id, recordId = id }) => recordId));
+    const undetected = (context.state.alerts ?? []).filter(({ id }) => !detectedIds.has(id));
+    const { ended = [], unconfirmed = [] } = Object.groupBy(undetected, (record) =>
+      hasRecovered(context, record) ? "ended" : "unconfirmed",
+    );
+    return {
+      alerts: [...detected, ...describeUnconfirmed(unconfirmed, detected)].sort(worstFirst),
+      detected,
+      ended: ended.map(({ id }) => id),
+      isWaiting: unconfirmed.length > 0 || candidates.length > detected.length,
+    };
   }
 
   /** Releases the caches that grow with the cluster. */
@@ -169,7 +210,12 @@ export class AlertEvaluator {
     const before = this.#possiblyPending;
     this.#possiblyPending = new Set(possiblyPending.map(({ key }) => key));
     if (!isPeriodic || !context.log.hasQuorum) return possiblyPending;
-    return possiblyPending.filter(({ key }) => before.has(key) || isPendingAtLeader(context, key));
+    // A recorded alert would look resolved if its service were skipped.
+    const alerted = new Set(context.state.alerts?.map(({ namespace }) => namespace));
+    return possiblyPending.filter(
+      ({ key, service }) =>
+        before.has(key) || alerted.has(service.spec.namespace) || isPendingAtLeader(context, key),
+    );
   }
 
   #explain(context: AlertContext, services: readonly EvaluatedService[]): Explanations {
@@ -203,13 +249,14 @@ export class AlertEvaluator {
    * Returns the distinct candidates whose delay has passed. An active alert stays until it is
    * resolved.
    */
-  #promote(candidates: readonly AlertCandidate[], nowMs: number): ActiveAlert[] {
+  #promote(candidates: readonly AlertCandidate[], context: AlertContext): ActiveAlert[] {
+    const { state, nowMs } = context;
     const alerts = new Map<string, ActiveAlert>();
     for (const each of candidates) {
       const { delayMs = 0, ...fields } = each;
-      const sinceMs = this.#resolveSince(each, nowMs);
+      const sinceMs = this.#resolveSince(each, context);
       const wasActive = this.#activeIds.has(each.id) && sinceMs <= this.#evaluatedAtMs;
-      if (delayMs === 0 || wasActive || nowMs - sinceMs >= delayMs) {
+      if (delayMs === 0 || wasActive || findRecord(state, each) || nowMs - sinceMs >= delayMs) {
         alerts.getOrInsert(each.id, { ...fields, sinceMs });
       }
     }
@@ -217,15 +264,48 @@ export class AlertEvaluator {
   }
 
   /**
-   * Prefers the first-seen time, because a new leader or a replacement task resets the reported
-   * one.
+   * Prefers the recorded and then the first-seen time, because a restart, a new leader or a
+   * replacement task resets the reported one.
    */
-  #resolveSince({ id, reason, sinceMs }: AlertCandidate, nowMs: number): number {
+  #resolveSince(candidate: AlertCandidate, { state, nowMs }: AlertContext): number {
+    const { id, reason, sinceMs } = candidate;
+    const record = findRecord(state, candidate);
+    // Each rollback is another event, with a time that is replicated anyway.
+    if (record !== undefined && reason !== "update_rolled_back") return record.sinceMs;
     const isRemembered =
       elapsedMs(this.#evaluatedAtMs, nowMs) <= maxGapMs && !exactlyTimedReasons.has(reason);
     const seenMs = (isRemembered ? this.#sinceMs.get(id) : undefined) ?? nowMs;
     return sinceMs !== undefined && sinceMs <= seenMs + lagMs ? sinceMs : seenMs;
   }
+}
+
+/** Detects what users notice of a problem, unless one of the `known` alerts names its cause. */
+function detectEffects(
+  context: AlertContext,
+  services: readonly EvaluatedService[],
+  known: readonly ActiveAlert[],
+): readonly AlertCandidate[] {
+  const causes = known.filter(
+    ({ reason }) =>
+      reason !== "update_stalled" &&
+      (taskFailureReasons.has(reason) || blockingReasons.has(reason)),
+  );
+  const explained = listObjects(causes);
+  const isNews = ({ object }: AlertCandidate) => !explained.has(object);
+  const overdue = services.flatMap((subject) => detectOverdueRun(context, subject));
+  return [
+    ...services.flatMap((subject) => detectStalledUpdate(context, subject)).filter(isNews),
+    ...overdue.filter((alert) => isNews(alert) || findRecord(context.state, alert)),
+    ...detectBackendAlerts(context, listObjects(causes.filter(isBroken))),
+  ];
+}
+
+function isBroken({ severity }: ActiveAlert): boolean {
+  return severity === "broken";
+}
+
+function listObjects(alerts: readonly ActiveAlert[]): ReadonlySet<string> {
+  return new Set(alerts.map(({ object }) => object));
 }
 
 /** How long each container engine has been unresponsive. The leader measures this separately. */

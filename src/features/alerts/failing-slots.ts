@@ -20,7 +20,10 @@ import type { TaskObservation } from "./task-observer.ts";
 
 const unknownFailure: TaskFailure = { reason: "unknown", message: "", details: {} };
 
-export type FailingSlot = Pick<ReplicaFailure, "sinceMs" | "isNew" | "isServed"> & {
+export type FailingSlot = Pick<
+  ReplicaFailure,
+  "task" | "stableMs" | "sinceMs" | "isNew" | "isServed"
+> & {
   readonly failure: FailureDescription;
 };
 

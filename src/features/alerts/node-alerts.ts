@@ -211,6 +211,7 @@ function nodeWarningAlert(
   return {
     // The key derives from the message, so the id must use the redacted warning.
     ...nodeSubject(name, reason, onsetKeys.warning(warning)),
+    recordId: nodeSubject(name, reason, onsetKeys.warning(redactWarning(reported))).id,
     severity: brokenReasons.has(reason) ? "broken" : "warning",
     tasks: 0,
     sinceMs: findOnset(context, id, onsetKeys.warning(reported))?.sinceMs,

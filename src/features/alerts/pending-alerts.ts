@@ -14,7 +14,13 @@ import {
 import type { PendingReplica } from "../../scheduler/index.ts";
 import { resumeNodeAction, scaleAction, startAction, whyAction } from "./actions.ts";
 import { type AlertCandidate, nodeSubject, serviceSubject } from "./alert.ts";
-import { type AlertContext, type EvaluatedService, findOnset, isUpdating } from "./context.ts";
+import {
+  type AlertContext,
+  type EvaluatedService,
+  findOnset,
+  isUpdating,
+  recoveryOfRevision,
+} from "./context.ts";
 import { byCount, formatTaskShare, toSentence } from "./grammar.ts";
 import { isQuorumLost } from "./quorum-alerts.ts";
 import { formatRolloutName, suggestRollback } from "./rollback.ts";
@@ -145,6 +151,7 @@ function pendingReplacementAlert(
     : `${pluralize(count, "task")} should move but cannot be scheduled`;
   return {
     ...serviceSubject(key, "no_place", "successor"),
+    recovery: recoveryOfRevision(subject),
     severity: "warning",
     cause: `${what}: ${blocker.cause}.`,
     remedy: toSentence(blocker.remedy),
@@ -189,6 +196,7 @@ export function detectDependencyAlerts(
   return [
     {
       ...serviceSubject(key, "dependency"),
+      recovery: recoveryOfRevision(subject),
       severity: isUpdate ? "warning" : "broken",
       tasks: waiting.length,
       sinceMs: pendingSinceMs(context, subject),

@@ -94,6 +94,7 @@ function detectFailedPrimary(context: AlertContext, subject: Subject): AlertCand
   const { outlook, remedy, actions = [] } = adviseFailover(context, subject);
   const alert = {
     ...volumeWarning(view, "primary_down"),
+    recovery: { volume: view.name },
     sinceMs,
     cause: `The data of ${names} is unavailable: ${fault}, and ${outlook}.`,
     remedy: toSentence(remedy),

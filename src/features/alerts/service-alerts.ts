@@ -1,16 +1,16 @@
-// Detects failing tasks, paused or rolled-back rollouts, and failed job runs.
+// Detects failing tasks, and rollouts that are paused, stalled or rolled back.
 
-import { shouldRun } from "../../api/views/rollout/replica-failures.ts";
+import { minStableMs, shouldRun, slotKeyOf } from "../../api/views/rollout/replica-failures.ts";
 import { elapsedMs, pluralize } from "../../lib/index.ts";
-import { decodeStoredFailure } from "../../model/reasons/legacy/state.ts";
 import type { TaskFailure } from "../../model/reasons/schemas.ts";
-import { isJobMode, type TaskTemplate } from "../../model/spec/index.ts";
-import { runsOnlyOnce } from "../../model/spec/pods/run-once.ts";
+import type { TaskTemplate } from "../../model/spec/index.ts";
+import type { AlertRecovery } from "../../model/state/alert-record.ts";
 import {
   areRevisionsEquivalent,
   imagesToPrefetch,
   isServing,
   nodeName,
+  taskRecoveryMs,
   templateOf,
 } from "../../model/state/index.ts";
 import type { PendingReplica } from "../../scheduler/index.ts";
@@ -24,10 +24,16 @@ import {
   whyAction,
 } from "./actions.ts";
 import { type AlertCandidate, type AlertReason, serviceSubject } from "./alert.ts";
-import { type AlertContext, type EvaluatedService, isUpdating } from "./context.ts";
+import {
+  type AlertContext,
+  type EvaluatedService,
+  isUpdating,
+  recoveryOfRevision,
+} from "./context.ts";
 import { describeFailureForAlert, type FailureDescription } from "./describe-failure.ts";
 import { type FailingSlot, findFailingSlots } from "./failing-slots.ts";
-import { byCount, formatTaskShare, toClause, toSentence } from "./grammar.ts";
+import { byCount, formatTaskShare, toSentence } from "./grammar.ts";
+import { findRecord } from "./records.ts";
 import {
   formatRolloutName,
   isRestartRevision,
@@ -35,6 +41,7 @@ import {
   suggestRollback,
 } from "./rollback.ts";
 
+/** An older rollback raises no new alert: earlier releases had already dropped it. */
 const rolledBackAlertMs = 86_400_000;
 
 /** Failures after which the task may have logs. */
@@ -65,7 +72,6 @@ export function detectServiceAlerts(
     ...(isPaused && !hasFailed ? [pausedRolloutAlert(context, subject)] : []),
     ...detectRolledBack(context, subject),
     ...detectPrefetchFailure(context, subject),
-    ...detectFailedRun(context, subject),
   ];
 }
 
@@ -109,6 +115,7 @@ function detectFailingTasks(
   return [
     {
       ...serviceSubject(key, failure.reason),
+      recovery: recoveryOfSlots(subject, slots),
       severity: slots.every(({ isServed }) => isServed) ? "warning" : "broken",
       tasks: count,
       sinceMs: Math.min(...slots.map(({ sinceMs }) => sinceMs)),
@@ -148,6 +155,7 @@ function failedRolloutAlert(
       : describeFailedRollback(subject, failed);
   return {
     ...serviceSubject(key, "update_failed"),
+    recovery: recoveryOfSlots(subject, slots),
     severity: slots.every(({ isServed }) => isServed) ? "warning" : "broken",
     tasks: count,
     sinceMs: service.revisions?.at(-1)?.atMs ?? service.updatedAtMs,
@@ -234,14 +242,16 @@ function detectRolledBack(context: AlertContext, subject: EvaluatedService): Ale
   const { key, service } = subject;
   if (service.rollout !== "rolled_back") return [];
   const { atMs = service.updatedAtMs, source } = service.revisions?.at(-1) ?? {};
-  if (elapsedMs(atMs, context.nowMs) > rolledBackAlertMs) return [];
+  const about = serviceSubject(key, "update_rolled_back");
+  const isOld = elapsedMs(atMs, context.nowMs) > rolledBackAlertMs;
+  if (isOld && !findRecord(context.state, about)) return [];
   const revision = service.revision - 1;
   const failure = describeRevisionFailure(context, subject, revision);
   const isRestart = service.revisions?.at(-2)?.cause === "restart";
   const before = source === undefined ? "The previous revision" : `Revision ${source}`;
   return [
     {
-      ...serviceSubject(key, "update_rolled_back"),
+      ...about,
       severity: "warning",
       tasks: 0,
       sinceMs: atMs,
@@ -329,6 +339,7 @@ function detectPrefetchFailure(context: AlertContext, subject: EvaluatedService)
     return [
       {
         ...serviceSubject(key, "image_unavailable", "ahead"),
+        recovery: recoveryOfRevision(subject),
         severity: "warning",
         tasks: 0,
         sinceMs: service.updatedAtMs,
@@ -341,39 +352,41 @@ function detectPrefetchFailure(context: AlertContext, subject: EvaluatedService)
   return [];
 }
 
-function detectFailedRun(
+/** Detects an update of pods that has passed its progress deadline. */
+export function detectStalledUpdate(
   context: AlertContext,
-  { key, service }: EvaluatedService,
+  subject: EvaluatedService,
 ): AlertCandidate[] {
-  const run = service.runs?.findLast(({ state }) => state === "succeeded" || state === "failed");
-  // The client of a one-off command gets the result directly.
-  if (run?.state !== "failed" || run.isDeleted || service.spec.removedAtEnd) return [];
-  if (
-    !isJobMode(service.spec.mode) ||
-    !areRevisionsEquivalent(service, run.revision, service.revision)
-  )
-    return [];
-  const reported = decodeStoredFailure(run.message);
-  const failure = reported && describeOnce(context, reported, service.spec.template);
-  const cause = failure ? `its last attempt ${failure.predicate(1)}` : toClause(run.message);
-  const hasNoOutput = failure?.startError !== undefined;
-  const runsOnce = runsOnlyOnce(service.spec);
+  const { key, service } = subject;
+  const { progress, revision, pausedAtRevision } = service;
+  if (progress?.state !== "stalled" || progress.revision !== revision) return [];
+  if (pausedAtRevision !== undefined) return [];
   return [
     {
-      ...serviceSubject(key, "job_failed"),
-      severity: "broken",
+      ...serviceSubject(key, "update_stalled"),
+      severity: "warning",
       tasks: 0,
-      sinceMs: run.endedAtMs,
-      cause: `Run ${run.number} of the job failed: ${cause}.`,
-      remedy: runsOnce
-        ? "Fix the cause, delete the job, and apply its manifest again."
-        : "Fix the cause, and run the job again.",
-      actions: [
-        hasNoOutput ? whyAction(key) : logsAction(key),
-        ...(runsOnce ? [] : [commandAction("Run again", `skein job run ${key}`, key)]),
-      ],
+      sinceMs: progress.atMs,
+      recovery: recoveryOfRevision(subject),
+      cause: `${formatRolloutName(service)} has made no progress within its deadline.`,
+      remedy: "Fix what its new pods wait for, or roll back.",
+      actions: [whyAction(key), ...suggestRollback(context, subject)],
     },
   ];
+}
+
+function recoveryOfSlots(subject: EvaluatedService, slots: readonly FailingSlot[]): AlertRecovery {
+  const revision = Math.max(...slots.map(({ task }) => task.revision));
+  const longestMs = Math.max(0, ...slots.map(({ stableMs = 0 }) => stableMs));
+  // Rounded, so that the record does not change with every crash.
+  const stableMs = Math.min(Math.ceil(longestMs / minStableMs) * minStableMs, taskRecoveryMs);
+  const areAllOld = slots.length > 0 && slots.every(({ isNew }) => !isNew);
+  const present = [...slots, ...subject.taskObservations.filter(({ task }) => shouldRun(task))];
+  return {
+    ...(areAllOld ? { revision } : recoveryOfRevision(subject)),
+    stableMs,
+    slots: new Set(present.map(({ task }) => slotKeyOf(subject.service, task))).size,
+  };
 }
 
 function inspectionActions(

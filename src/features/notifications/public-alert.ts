@@ -8,20 +8,8 @@ import {
   type AlertReason,
   alertReasons,
   notificationSubject,
+  taskFailureReasons,
 } from "../alerts/index.ts";
-
-/** A failing service moves between these, as when its crash loop pauses its rollout. */
-export const taskFailureReasons: ReadonlySet<string> = new Set<AlertReason>([
-  "crash_loop",
-  "out_of_memory",
-  "unhealthy",
-  "not_listening",
-  "start_failed",
-  "start_slow",
-  "image_unavailable",
-  "task_failed",
-  "update_failed",
-]);
 
 /**
  * The other reasons whose cause, for the external audience, has only names and numbers. Every reason
@@ -35,6 +23,8 @@ const reasonsWithPublicCause: ReadonlySet<AlertReason> = new Set([
   "pool_full",
   "backup_failed",
   "backup_overdue",
+  "no_backend",
+  "job_overdue",
   "update_waits",
   "update_rolled_back",
   "notification_failed",

@@ -16,6 +16,7 @@ import { filterByNamespace } from "../../api/server/rbac/filters.ts";
 import type { ClusterFacts } from "../../api/views/service-views.ts";
 import { type ServiceKey, serviceKey } from "../../lib/index.ts";
 import { mountsOf } from "../../model/spec/index.ts";
+import { isExpiredJob } from "../../model/state/alert-record.ts";
 import { findAutomation } from "../../model/state/automation/records.ts";
 import { isNamespaceUnused } from "../../model/state/fsm/apply-namespaces.ts";
 import {
@@ -85,7 +86,8 @@ export const namespaceHandlers: Handlers<"namespaces", Deps> = {
     audit: "raft-log",
     handle: async (request, deps) => {
       const key = serviceKey(request.params.namespace, request.params.name);
-      if (!deps.facts().state.services.has(key)) {
+      const { state } = deps.facts();
+      if (!state.services.has(key) && !isExpiredJob(state, key)) {
         throw new ApiError("not_found", `Service ${key} not found. See: skein ls`);
       }
       const preconditions = versionPrecondition({ [key]: request.query.version });

@@ -90,7 +90,8 @@ export class WatchRowBuilder {
   }
 }
 
-export function toAlertRow({ sinceMs, actions, ...fields }: ActiveAlert): AlertView {
+export function toAlertRow(alert: ActiveAlert): AlertView {
+  const { sinceMs, actions, recovery: _recovery, recordId: _recordId, ...fields } = alert;
   return { ...fields, since: formatIsoTime(sinceMs), actions: [...actions] };
 }
 

@@ -63,6 +63,8 @@ export function routeToObject(object: string): UiRoute {
   if (object.startsWith("node/")) return { kind: "node", name: rest };
   if (object.startsWith("source/")) return { kind: "services", namespace: rest };
   if (object.startsWith("volume/")) return { kind: "volumes" };
+  const namespace = /^(?:svc|ingress|httproute)\/([^/]+)/.exec(object)?.[1];
+  if (namespace !== undefined) return { kind: "services", namespace };
   if (!object.startsWith("task/")) return { kind: "nodes" };
   return { kind: "task", service: rest.replace(/\.[^.]*$/, ""), name: objectName(rest) };
 }

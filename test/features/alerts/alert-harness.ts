@@ -2,7 +2,9 @@ import {
   type ActiveAlert,
   AlertEvaluator,
   type AlertInputs,
+  toLeaderInputs,
 } from "../../../src/features/alerts/index.ts";
+import { planRecords } from "../../../src/features/alerts/records.ts";
 import { type NodeId, nodeId } from "../../../src/lib/index.ts";
 import { upgradeStatus } from "../../../src/model/reasons/legacy/failures.ts";
 import type { LogStatus, NodeReport, Observations } from "../../../src/model/state/index.ts";
@@ -26,6 +28,7 @@ export class AlertHarness {
   inputOverrides: Partial<AlertInputs> = {};
   readonly #world: FakeCluster;
   readonly #evaluator = new AlertEvaluator();
+  #recorder = new AlertEvaluator();
   readonly #reports = new Map<NodeId, NodeReport>();
 
   constructor(world: FakeCluster) {
@@ -67,6 +70,41 @@ export class AlertHarness {
     const ids = () => this.alerts().map(({ id }) => id);
     this.#world.run(ms, () => shown.push(ids().join()));
     return shown.filter((each, i) => each !== shown[i - 1]);
+  }
+
+  /** What a node answers that has never been asked before. */
+  query(): readonly ActiveAlert[] {
+    return new AlertEvaluator().evaluate(this.inputs).alerts;
+  }
+
+  /** Advances the model while the leader records. Returns each distinct set of queried reasons. */
+  record(seconds: number, eachSecond: () => void = () => undefined): readonly string[] {
+    const world = this.#world;
+    const shown: string[] = [];
+    for (let second = 0; second < seconds; second += 1) {
+      world.run(1_000, undefined, 1_000);
+      eachSecond();
+      const inputs = toLeaderInputs(this.inputs, world.now);
+      const findings = this.#recorder.evaluate(inputs, { isPeriodic: true });
+      const command = planRecords(world.state, findings, world.now);
+      if (command !== undefined) world.submit(command);
+      const reasons = this.query()
+        .map(({ reason }) => reason)
+        .join();
+      if (reasons !== shown.at(-1)) shown.push(reasons);
+    }
+    return shown;
+  }
+
+  /** Discards what daemons hold in memory: onsets, the failures of tasks, and the leader's timers. */
+  restartDaemons(): void {
+    const world = this.#world;
+    world.now += 1;
+    this.#recorder = new AlertEvaluator();
+    this.#reports.clear();
+    world.changeLeader();
+    for (const id of world.state.nodes.keys()) world.setMember(id, "alive");
+    for (const id of world.state.tasks.keys()) world.setStatus(id, { message: "" });
   }
 
   #observations(): Observations {

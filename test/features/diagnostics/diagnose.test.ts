@@ -170,6 +170,11 @@ const cases: readonly {
     ],
   },
   {
+    title: "a disk that raises an alert is a warning",
+    nodes: [healthy("n1", { diskFreeBytes: 8 }), healthy("n2"), healthy("n3")],
+    findings: [["warning", /disk of n1 is 92% full/, /Free space/]],
+  },
+  {
     title: "a slow disk and disabled IP forwarding are warnings",
     nodes: [
       healthy("n1", { diskSyncMs: 450 }),

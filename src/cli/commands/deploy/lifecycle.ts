@@ -239,7 +239,12 @@ export async function remove(
   names: readonly string[],
   flags: QueueFlags & YesFlag,
 ): Promise<void> {
-  const found = await resolveServices(session, names, "rm");
+  const found = await resolveServices(session, names, "rm").catch(async (error: unknown) => {
+    const isMissing = error instanceof CliError && error.code === "not_found";
+    if (isMissing && (await dismissExpiredJob(session, names))) return undefined;
+    throw error;
+  });
+  if (found === undefined) return;
   await confirmDestructive(session, flags, "removes", () => found.map(describeAffectedService));
   await forEachAllowingQueued(found, async ({ namespace, name }) => {
     const done = await session.client.call("removeService", {
@@ -251,6 +256,25 @@ export async function remove(
     await showRemoved(session, [done]);
   });
   await warnOfUnreachableNodes(session, found);
+}
+
+/** A failed job that its time to live has removed leaves only an alert. Returns false for any other. */
+async function dismissExpiredJob(session: Session, names: readonly string[]): Promise<boolean> {
+  const { client, signal } = session;
+  const [namespace, name] = names[0]?.split("/") ?? [];
+  if (names.length > 1 || !namespace || !name || session.workloadKind) return false;
+  const { attention = [] } = await client.call("status", { signal });
+  const hasAlert = attention.some(
+    ({ object, reason }) => object === `service/${names[0]}` && reason === "job_failed",
+  );
+  if (!hasAlert) return false;
+  const done = await client.call("removeService", {
+    params: { namespace, name },
+    query: { queue: "false" },
+    signal,
+  });
+  await showRemoved(session, [done]);
+  return true;
 }
 
 /** `skein node rm NAME … [--force]` */

@@ -6,7 +6,7 @@ import type { NodeContext } from "../../../node/context.ts";
 import type { Warnings } from "../../../node/feature.ts";
 import type { EventRecorder } from "../../events/io/event-recorder.ts";
 import { Doctor } from "../doctor/io/doctor.ts";
-import { doctorHandlers } from "../doctor/io/doctor-handlers.ts";
+import { type DoctorDeps, doctorHandlers } from "../doctor/io/doctor-handlers.ts";
 import { startNetworkDiagnostics } from "../network/io/start-network-diagnostics.ts";
 import { networkHandlers } from "../network/network-handlers.ts";
 import { type PlacementDeps, placementHandlers } from "../placement-handlers.ts";
@@ -16,6 +16,7 @@ export function startDiagnostics(
   context: NodeContext,
   sources: Omit<PlacementDeps, "clock"> & {
     readonly events: EventRecorder;
+    readonly listAlerts: DoctorDeps["listAlerts"];
     readonly portProblems: ReadableCell<readonly PortProblem[]>;
     /** The node's warnings that the doctor does not detect by itself. */
     readonly componentWarnings: Warnings;
@@ -36,7 +37,7 @@ export function startDiagnostics(
   });
   return {
     handlers: {
-      ...bindHandlers(doctorHandlers, doctor),
+      ...bindHandlers(doctorHandlers, { doctor, listAlerts: sources.listAlerts }),
       ...bindHandlers(networkHandlers, { facts: sources.facts, names: discovery }),
       ...bindHandlers(placementHandlers, { ...sources, clock: context.clock }),
     },

@@ -10,6 +10,7 @@ import { type NodeId, pluralize } from "../../../../lib/index.ts";
 import { formatDuration } from "../../../../lib/units.ts";
 import type { NodeWarning } from "../../../../model/reasons/schemas.ts";
 import type { ClusterNode } from "../../../../model/state/index.ts";
+import { fullDiskThreshold } from "../../../../model/state/onsets.ts";
 import { clockSkewWarningMs } from "../../../../node/report/clock-warning.ts";
 import { describeMtuBlackHole } from "../../../../node/report/mtu-watch.ts";
 import type { ProbeReport } from "../../network/io/task-prober.ts";
@@ -54,7 +55,8 @@ export type CheckedNode =
 
 /** Elections and commits wait for fsync, so a slower disk slows the cluster. */
 const slowSyncMs = 100;
-const fullDiskShare = 0.95;
+/** From the threshold of the alert up to this share, a full disk is only a warning. */
+const criticalDiskShare = 0.95;
 /** Each node validates certificates and tokens against its own clock. */
 const clockWarningMs = 1_000;
 /** The resolution of wall clocks. */
@@ -364,13 +366,12 @@ function findNodeProblems(name: string, result: NodeCheckResult): Finding[] {
   }
   if (diskFreeBytes !== null && diskCapacityBytes !== null && diskCapacityBytes > 0) {
     const share = 1 - diskFreeBytes / diskCapacityBytes;
-    if (share > fullDiskShare) {
-      findings.push(
-        problem(
-          `The disk of ${name} is ${Math.floor(share * 100)}% full.`,
-          `Free space on ${name}, for example: docker image prune`,
-        ),
-      );
+    if (share >= fullDiskThreshold) {
+      findings.push({
+        severity: share > criticalDiskShare ? "problem" : "warning",
+        message: `The disk of ${name} is ${Math.floor(share * 100)}% full.`,
+        remedy: `Free space on ${name}, for example: docker image prune`,
+      });
     }
   }
   return findings;

@@ -1,0 +1,155 @@
+// Detects routes and Kubernetes Services that lead to nothing that would answer.
+
+import {
+  type BackendStatus,
+  diagnoseFrontend,
+  diagnoseRouteBackend,
+  diagnoseServicePort,
+  forwardsRequests,
+} from "../../api/views/backend-status.ts";
+import { anyHost } from "../../model/spec/network/ingress-patterns.ts";
+import { listPublishedPorts } from "../../model/state/frontends/frontend.ts";
+import { compareText } from "../../model/state/index.ts";
+import {
+  describeObject,
+  type ObjectName,
+  recordsOf,
+} from "../../model/state/objects/stored-object.ts";
+import { activeRules, type HostRule } from "../../model/state/routes/active-rules.ts";
+import { attachRoute } from "../../model/state/routes/attachment.ts";
+import { commandAction, whyAction } from "./actions.ts";
+import { type AlertCandidate, type OpenAlert, objectSubject, serviceSubject } from "./alert.ts";
+import type { AlertContext } from "./context.ts";
+import { formatShortList, toSentence } from "./grammar.ts";
+import { isQuorumLost } from "./quorum-alerts.ts";
+import { findRecord } from "./records.ts";
+import { isViewSettled } from "./reporting.ts";
+
+const delaysMs = {
+  /** The objects of one deploy arrive in any order. */
+  misconfigured: 30_000,
+  /** Longer than a failover, or the move of a volume. */
+  down: 60_000,
+  /** Longer than `start_slow` takes, which names the cause. */
+  starting: 330_000,
+};
+
+/** One way in which clients reach a backend. */
+type Entrance = {
+  /** The object to correct. */
+  readonly subject: ReturnType<typeof serviceSubject>;
+  readonly manifest?: ObjectName;
+  readonly status: BackendStatus;
+  readonly rule?: HostRule;
+  /** Nothing shows that it has clients. */
+  readonly mayBeUnused?: boolean;
+};
+
+/** @param broken the objects with an alert of their own, which explains why nothing is ready */
+export function detectBackendAlerts(
+  context: AlertContext,
+  broken: ReadonlySet<string>,
+): readonly AlertCandidate[] {
+  const failing = listEntrances(context).filter(({ status }) => "cause" in status);
+  const bySubject = Map.groupBy(failing, ({ subject }) => subject.id);
+  return [...bySubject.values()].flatMap((entrances) => {
+    const [first] = entrances;
+    if (first === undefined || !("cause" in first.status)) return [];
+    const { subject, manifest, status, mayBeUnused } = first;
+    const isExplained =
+      status.services.some((key) => broken.has(`service/${key}`)) ||
+      (status.kind !== "misconfigured" && isQuorumLost(context));
+    if (isExplained && !findRecord(context.state, subject)) return [];
+    const urls = new Set(entrances.flatMap(({ rule }) => (rule ? formatRule(rule) : [])));
+    const effect = urls.size === 0 ? "" : `requests to ${formatShortList([...urls])} fail: `;
+    return {
+      ...subject,
+      severity: mayBeUnused ? "warning" : "broken",
+      tasks: 0,
+      sinceMs: undefined,
+      delayMs: delaysMs[status.kind],
+      cause: toSentence(effect + status.cause),
+      remedy: toSentence(status.remedy),
+      actions: [
+        ...status.services.slice(0, 1).map(whyAction),
+        ...(manifest ? [describeAction(manifest)] : []),
+      ],
+    };
+  });
+}
+
+/** A daemon that has just restarted does not know yet on which ports its tasks listen. */
+export function isBackendKnown(context: AlertContext, alert: OpenAlert): boolean {
+  const isUnknown = listEntrances(context).some(
+    ({ subject, status }) => subject.object === alert.object && status.kind === "unknown",
+  );
+  return !isUnknown || isViewSettled(context, alert);
+}
+
+const cache = new WeakMap<AlertContext, readonly Entrance[]>();
+
+/** Routes come first, in the same order on every node. */
+function listEntrances(context: AlertContext): readonly Entrance[] {
+  return cache.getOrInsertComputed(context, () => [
+    ...listComposeRoutes(context),
+    ...listObjectRoutes(context),
+    ...listDetachedRoutes(context),
+    ...listFrontends(context),
+  ]);
+}
+
+function* listComposeRoutes(context: AlertContext): Iterable<Entrance> {
+  for (const [key, service] of context.state.services) {
+    for (const rule of service.spec.ingress) {
+      if (!forwardsRequests(rule.options)) continue;
+      const status = diagnoseServicePort(context, service, rule.port);
+      yield { subject: serviceSubject(key, "no_backend"), status, rule };
+    }
+  }
+}
+
+function* listObjectRoutes(context: AlertContext): Iterable<Entrance> {
+  const rules = [...activeRules(context.state)].sort(([a], [b]) => compareText(a, b));
+  for (const [, rule] of rules) {
+    for (const { backend, options } of rule.targets) {
+      if (backend === undefined || !forwardsRequests(options)) continue;
+      const { status, culprit } = diagnoseRouteBackend(context, rule.object, backend);
+      yield { subject: objectSubject(culprit, "no_backend"), manifest: culprit, status, rule };
+    }
+  }
+}
+
+function* listDetachedRoutes({ state }: AlertContext): Iterable<Entrance> {
+  for (const route of recordsOf(state, "route").values()) {
+    const { parents = [] } = route.record;
+    const isAttached = parents.some((parent) => !attachRoute(state, route, parent).refusal);
+    if (parents.length === 0 || isAttached) continue;
+    const status = {
+      kind: "misconfigured",
+      cause: `no listener of its Gateway accepts the ${describeObject(route)}`,
+      remedy: "correct its parentRefs or hostnames, or the listeners of the Gateway",
+      services: [],
+    } as const;
+    yield { subject: objectSubject(route, "no_backend"), manifest: route, status };
+  }
+}
+
+function* listFrontends(context: AlertContext): Iterable<Entrance> {
+  for (const frontend of recordsOf(context.state, "frontend").values()) {
+    yield {
+      subject: objectSubject(frontend, "no_backend"),
+      manifest: frontend,
+      status: diagnoseFrontend(context, frontend),
+      mayBeUnused: listPublishedPorts(frontend.record).length === 0,
+    };
+  }
+}
+
+function formatRule({ host, path }: HostRule): string {
+  if (host === anyHost) return path;
+  return path === "/" ? host : host + path;
+}
+
+function describeAction({ kind, namespace, name }: ObjectName) {
+  return commandAction("Details", `kubectl describe ${kind.toLowerCase()} ${name} -n ${namespace}`);
+}
