@@ -295,9 +295,9 @@ function formatFault({
   kind,
   cause,
   remedy,
-  services,
+  services: [key],
 }: Extract<BackendStatus, { cause: string }>): string {
   return kind === "misconfigured"
     ? `${cause}. To fix it, ${remedy}`
-    : `${cause}. See: skein why ${services[0]}`;
+    : `${cause}. See: skein why ${key}`;
 }
