@@ -38,7 +38,7 @@ function connect(t: Test, kube: KubeHarness, files: Parameters<Test["testdir"]>[
     const session = quietSession({ transport, call } as unknown as ApiClient, {
       workingDirectory,
       namespace: "shop",
-      note: (text) => /^warning: \S+:\d/.test(text) && output.push(text),
+      note: (text) => /^warning: \S+:/.test(text) && output.push(text),
       print: (text) => output.push(text),
     });
     await command(session, { file: [file], detach: true, ...flags });
@@ -96,7 +96,7 @@ t.test(
     await using kube = await KubeHarness.start();
     const cases = {
       field: [config("b", "dta: {}"), /^field:5: .*dta/],
-      syntax: [config("b", "data: a: b"), /^syntax:5: .* in line 9/],
+      syntax: [config("b", "data: a: b"), /^syntax:9: .* needs quotes/],
       custom: [
         "apiVersion: example.com/v1\nkind: Widget\nmetadata: {name: b}",
         /^custom:5: .*no custom resources/,
@@ -128,4 +128,52 @@ t.test("a warning takes the earlier objects of the files into account", async (t
   });
   t.match(await run(up, "classless"), /^warning: classless:1: .*no class fast/);
   t.notMatch(await run(up, "classed"), "warning");
+});
+
+t.test("up, plan and down refuse a missing separator, and change nothing", async (t) => {
+  await using kube = await KubeHarness.start();
+  const run = connect(t, kube, {
+    b: config("b"),
+    k8s: { "all.yaml": config("a") + config("b", "") },
+  });
+  await run(up, "b");
+  for (const command of [up, plan, down])
+    await t.rejects(run(command, "k8s"), { code: "usage", message: /^k8s\/all.yaml:5: .*`---`/ });
+  t.equal(await run(plan, "b"), "unchanged ConfigMap shop/b\n");
+});
+
+t.test("of a repeated key or object, up applies the last and warns", async (t) => {
+  await using kube = await KubeHarness.start();
+  const run = connect(t, kube, {
+    key: config("a", "data: {v: first}\ndata: {v: last}"),
+    object: `${config("a")}---\n${config("a, namespace: shop", "data: {v: last}")}`,
+  });
+  t.match(await run(up, "key"), /^warning: key:5: the key `data` .* line 4.*\ncreated/);
+  t.match(
+    await run(up, "object"),
+    /^warning: object:5: .* at object:1 .*\nunchanged \S+ shop\/a\n$/,
+  );
+});
+
+t.test("subdirectories with manifests are named unless they are given too", async (t) => {
+  await using kube = await KubeHarness.start();
+  const run = connect(t, kube, {
+    k8s: {
+      "a.yaml": config("a"),
+      apps: { db: { "b.yaml": config("b") } },
+      dashboards: { "load.json": "{}" },
+      ".old": { "c.yaml": config("c") },
+    },
+  });
+  for (const command of [plan, up, down])
+    t.match(await run(command, "k8s"), /^warning: k8s: .* not read: k8s\/apps\/db\. /);
+  t.notMatch(await run(up, "", { file: ["k8s", "./k8s/apps/db/"] }), "warning");
+  await t.rejects(run(up, "k8s/apps"), /not read: k8s\/apps\/db\. /);
+});
+
+t.test("a kustomization without a kind is refused with the way to build it", async (t) => {
+  await using kube = await KubeHarness.start();
+  const run = connect(t, kube, { prod: { "kustomization.yaml": "resources: [../base]" } });
+  for (const path of ["prod", "prod/kustomization.yaml"])
+    await t.rejects(run(up, path), /`kubectl kustomize prod`/);
 });

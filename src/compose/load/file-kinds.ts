@@ -1,4 +1,4 @@
-// Recognizes Compose files by name, and Kubernetes manifests by content.
+// Recognizes Compose files and kustomizations by name, and Kubernetes manifests by content.
 
 /** The default Compose file names, in Compose's search order. */
 export const defaultFiles = [
@@ -13,6 +13,8 @@ export const defaultOverrides = [
   "docker-compose.override.yml",
   "docker-compose.override.yaml",
 ];
+
+export const kustomizationNames = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
 export function isKubernetesManifest({ text }: { readonly text: string }): boolean {
   if (/^\s*\{\s*"/.test(text))

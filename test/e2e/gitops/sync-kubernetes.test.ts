@@ -105,4 +105,19 @@ t.test("a source syncs Kubernetes objects", { skip, timeout: 600_000 }, async (t
     await until("self-healing", async () => (await services())[0]?.desired === 1);
     t.strictSame(await drift(), []);
   });
+
+  await t.test("a commit that lacks a separator is refused, and prunes nothing", async (t) => {
+    t.teardown(() => removeAll("plain"));
+    const web = deployment("");
+    const settings = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\n";
+    const { push, skein, versions } = await followRepository(node, server, "plain", {
+      "all.yaml": `${web}---\n${settings}`,
+    });
+    const before = await versions();
+    t.match(await push({ "all.yaml": web + settings }), /^all.yaml:13: a second object/);
+    t.strictSame(await versions(), before);
+    await push({ "all.yaml": `${web}---\n${settings}data: {a: b, a: c}` });
+    t.match(await skein("source", "status", "plain"), "all.yaml:17: the key `a` is repeated");
+    t.strictSame(await versions(), before);
+  });
 });

@@ -167,3 +167,57 @@ t.test(
     }
   },
 );
+
+t.test(
+  "no format drops an object or a value silently",
+  needs("bwrap", "kustomize", "helm"),
+  async (t) => {
+    const { render } = await startRendering(t);
+    const merged = configMap("a") + configMap("b");
+    const repeated = `${configMap("a")}  key: b\n`;
+    const kustomization = "app/kustomization.yaml";
+    const helm = { "app/Chart.yaml": chart("app") };
+    const refused = [
+      [{ "app/a.yaml": merged }, "app/a.yaml:7: a second object"],
+      [
+        { [kustomization]: "resources: [a.yaml]", "app/a.yaml": merged },
+        "app/a.yaml:7: a second object",
+      ],
+      [{ [kustomization]: "resources: [a]\nresources: [b]" }, `${kustomization}:2: the key`],
+      [{ [kustomization]: "resources: [a]\n---\nresources: [b]" }, `${kustomization}:2: only one`],
+      [
+        { ...helm, "app/templates/a.yaml": merged },
+        "the output of app/templates/a.yaml:9: a second object",
+      ],
+      [
+        { "app/Chart.yaml": `${dependency("file://../common")}\ndependencies: []` },
+        "app/Chart.yaml:5: the key",
+      ],
+    ] as const;
+    for (const [files, message] of refused)
+      t.match(await failureOf(render({ app: null, ...files })), `render_failed: ${message}`);
+
+    const accepted = [
+      [{ "app/a.yaml": repeated }, ["app/a.yaml:7"]],
+      [
+        { ...helm, "app/values.yaml": "a: 1\na: 2", "app/templates/a.yaml": repeated },
+        ["app/values.yaml:2", "the output of app/templates/a.yaml:9"],
+      ],
+      // The file of a generator is only data.
+      [
+        {
+          [kustomization]: "configMapGenerator: [{name: a, files: [a.yaml]}]",
+          "app/a.yaml": merged,
+        },
+        [],
+      ],
+    ] as const;
+    for (const [files, places] of accepted) {
+      const { warnings } = await render({ app: null, ...files });
+      t.strictSame(
+        warnings.map((text) => text.split(": ")[0]),
+        places,
+      );
+    }
+  },
+);

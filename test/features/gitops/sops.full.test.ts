@@ -35,6 +35,19 @@ t.test("Kustomize gets all four formats decrypted, and the disk none", options, 
   t.strictSame(["namePrefix", password, ageKey].map(search), [0, 1, 1]);
 });
 
+t.test(
+  "encrypted manifests that lack a separator are refused with its line",
+  options,
+  async (t) => {
+    const first = encrypt(cluster, "a.yaml", secret("a"));
+    const joined = first + encrypt(cluster, "b.yaml", secret("b"));
+    t.match(
+      await failureOf(render({ app: null, "app/all.yaml": joined })),
+      `render_failed: app/all.yaml:${first.split("\n").length}: a second object`,
+    );
+  },
+);
+
 t.test("a file for one namespace is of no use to another", options, async (t) => {
   const file = encrypt(namespace, "a.yaml", secret("a"), onlyData);
   t.has((await render({ app: null, "app/a.yaml": file })).objects[0]?.object, {

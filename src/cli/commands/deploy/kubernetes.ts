@@ -159,15 +159,30 @@ async function locateAll(session: Session, options: Options, { files, names }: I
       "usage",
       `Kubernetes manifests are taken whole and as they are. Leave out ${unusable}`,
     );
-  const objects = readObjects(files);
+  const objects = readObjects(files, (text) => session.note(`warning: ${text}\n`));
   const status = await client.call("status", { signal });
   if (session.output === "table")
     session.note(`Kubernetes manifests for ${describeCluster(status)}\n`);
   const api = new ObjectClient(client.transport, signal);
-  return await forEach(objects, async (each) => ({
+  const items = await forEach(objects, async (each) => ({
     ...each,
     ...(await api.locate(each.object, namespace)),
   }));
+  return keepLastDefinitions(session, items);
+}
+
+/** The last one counts, as with kubectl. Applying each in turn would start a rollout every time. */
+function keepLastDefinitions(session: Session, items: readonly Item[]): readonly Item[] {
+  const definitions = new Map<string, Item>();
+  for (const item of items) {
+    const earlier = definitions.get(describe(item));
+    if (earlier)
+      session.note(
+        `warning: ${item.place}: ${describe(item)} is defined again, so its definition at ${earlier.place} is ignored. Rename or remove one of the two.\n`,
+      );
+    definitions.set(describe(item), item);
+  }
+  return [...definitions.values()];
 }
 
 /** Visits all objects, and then reports every refusal with its place in the files. */

@@ -1,49 +1,76 @@
-// Reads the objects of manifest files, as kubectl does.
+// Reads the objects of manifest files as kubectl does, except that none is dropped silently.
 
-import { DeployError } from "../../../api/client/deploy-context.ts";
-import { messageOf } from "../../../lib/index.ts";
+import type { ManifestFile } from "../../../compose/load/tree-builder.ts";
+import { findUnicodeSpace } from "../../../compose/load/unicode-space.ts";
 import type { KubeObject } from "../object.ts";
-import { isObject } from "../schema/json.ts";
-import { parseYaml } from "../schema/yaml.ts";
+import { asObject } from "../schema/json.ts";
+import { type Document, errorAt, readDocuments } from "./documents.ts";
+import { findEntry, type Outline, walkOutline } from "./outline.ts";
+import { refuseMergedObjects, warnOfRepeatedKeys } from "./repeated-keys.ts";
 
-/** `place` is the file and line at which its document starts. */
+/** `place` is the file and line at which its document or list item starts. */
 export type ManifestObject = { readonly object: KubeObject; readonly place: string };
 
-type File = { readonly name: string; readonly text: string };
+type Warn = (text: string) => void;
 
-export function readObjects(files: readonly File[]): readonly ManifestObject[] {
-  return files.flatMap(({ name, text }) => {
-    const found: ManifestObject[] = [];
-    let line = 1;
-    const plain = text.replaceAll(/\r\n?/g, "\n").replaceAll(/^\ufeff?(?:%YAML .*)?/gm, "");
-    for (const source of plain.split(/^(?=---(?:\s|$))/m)) {
-      const place = `${name}:${line}`;
-      try {
-        for (const object of toObjects(parseYaml(source, { subject: "the file", firstLine: line })))
-          found.push({ object, place });
-      } catch (error) {
-        throw new DeployError("usage", `${place}: ${messageOf(error)}`);
-      }
-      line += source.split("\n").length - 1;
-    }
-    return found;
-  });
+const listKeys = ["apiVersion", "kind", "metadata", "items"];
+
+export function readObjects(files: readonly ManifestFile[], warn: Warn): readonly ManifestObject[] {
+  return files
+    .values()
+    .flatMap(readDocuments)
+    .flatMap((document) => {
+      refuseUnicodeIndentation(document);
+      refuseMergedObjects(document);
+      warnOfRepeatedKeys(document, warn);
+      return listObjects(document, warn);
+    })
+    .toArray();
 }
 
-function toObjects(document: unknown): readonly KubeObject[] {
-  if (document === null) return [];
-  const { apiVersion, kind, metadata, items } = isObject(document) ? document : {};
-  if (typeof apiVersion !== "string" || typeof kind !== "string")
-    throw new Error(
-      "a Kubernetes object needs apiVersion and kind. Deploy Compose files separately, and charts with Helm.",
+/** Such a line is valid YAML, but its key gets another name and another parent. */
+function refuseUnicodeIndentation(document: Document): void {
+  for (const { key = "", line } of walkOutline(document.outline)) {
+    const space = findUnicodeSpace(key);
+    if (space) throw errorAt(document, line, `${space.message}; ${space.hint}`);
+  }
+}
+
+function listObjects(document: Document, warn: Warn): readonly ManifestObject[] {
+  /** A value behind an alias has no outline. */
+  function visit(value: unknown, outline: Outline | undefined, line: number): ManifestObject[] {
+    if (value === null) return [];
+    const refuse = (problem: string) => errorAt(document, line, problem);
+    const { apiVersion, kind, metadata, items } = asObject(value);
+    if (kind === "Kustomization")
+      throw refuse("this is a kustomization. Apply it with: kubectl apply -k");
+    if (typeof apiVersion !== "string" || typeof kind !== "string")
+      throw refuse(
+        "a Kubernetes object needs apiVersion and kind. Deploy Compose files separately, and charts with Helm.",
+      );
+    if (kind.endsWith("List") && Array.isArray(items)) {
+      warnOfStrayKeys(document, outline, warn);
+      const written = findEntry(outline, "items")?.children ?? [];
+      return items.flatMap((item, index) =>
+        visit(item, written[index], written[index]?.line ?? line),
+      );
+    }
+    const { name, namespace } = asObject(metadata);
+    if (typeof name !== "string" || name === "" || typeof (namespace ?? "") !== "string")
+      throw refuse(
+        `this ${kind} needs a metadata.name. Put a name or namespace that looks like a number in quotes.`,
+      );
+    return [{ object: value as KubeObject, place: `${document.name}:${line}` }];
+  }
+  return visit(document.value, document.outline, document.firstLine);
+}
+
+/** The API reports unknown keys of an object, but never sees the List around it. */
+function warnOfStrayKeys({ name }: Document, list: Outline | undefined, warn: Warn): void {
+  for (const { key, line } of list?.children ?? []) {
+    if (key === undefined || listKeys.includes(key)) continue;
+    warn(
+      `${name}:${line}: the key \`${key}\` of a List is ignored. Move it into \`items\`, or remove it.`,
     );
-  if (kind === "Kustomization")
-    throw new Error("this is a kustomization. Apply it with: kubectl apply -k");
-  if (kind.endsWith("List") && Array.isArray(items)) return items.flatMap(toObjects);
-  const { name, namespace } = isObject(metadata) ? metadata : {};
-  if (typeof name !== "string" || name === "" || typeof (namespace ?? "") !== "string")
-    throw new Error(
-      `this ${kind} needs a metadata.name. Put a name or namespace that looks like a number in quotes.`,
-    );
-  return [document as KubeObject];
+  }
 }

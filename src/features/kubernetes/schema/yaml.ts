@@ -1,40 +1,63 @@
 // YAML as Kubernetes reads it: version 1.1, so `0644` is octal and `yes` is true, but without dates
 // and base-60 numbers.
 
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Tags } from "yaml";
+import {
+  type Document,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseDocument,
+  type Tags,
+} from "yaml";
 import { findLimitViolation } from "../../../compose/load/yaml-limits.ts";
 import { StatusError } from "../status.ts";
 import { checkKey, isObject, type JsonObject, parseJson, SizeBudget } from "./json.ts";
 
-/** The options place the text for error messages. */
-export function parseYaml(text: string, { subject = "the body", firstLine = 1 } = {}): unknown {
+export type ParsedYaml = { readonly document: Document.Parsed; readonly lines: LineCounter };
+
+type CreateError = (problem: string) => Error;
+
+/** Parses the body of a request. Of a repeated key, the last value counts. */
+export function parseYaml(text: string): unknown {
   const invalid = (problem: string) =>
-    new StatusError("BadRequest", `${subject} is not valid YAML: ${problem}`);
-  try {
-    // Clients label JSON as YAML, and the JSON parser is a hundred times faster.
-    if (text.startsWith("{")) return parseJson(text);
-  } catch (error) {
-    if (error instanceof StatusError && error.reason !== "BadRequest") throw error;
+    new StatusError("BadRequest", `the body is not valid YAML: ${problem}`);
+  const json = tryParseJson(text);
+  if (json !== undefined) return json;
+  const { document, lines } = parseYamlSyntax(text, invalid);
+  const [error] = document.errors;
+  if (error) {
+    const problem = error.code.toLowerCase().replaceAll("_", " ");
+    throw invalid(`${problem} in line ${lines.linePos(error.pos[0]).line}`);
   }
+  return toJson(document.contents, invalid);
+}
+
+/** Clients label JSON as YAML, and the JSON parser is a hundred times faster. */
+export function tryParseJson(text: string): unknown {
+  try {
+    return text.startsWith("{") ? parseJson(text) : undefined;
+  } catch (error) {
+    if (error instanceof StatusError && error.reason === "BadRequest") return undefined;
+    throw error;
+  }
+}
+
+/** Leaves syntax errors in `document.errors`. */
+export function parseYamlSyntax(text: string, invalid: CreateError): ParsedYaml {
   if (findLimitViolation({ name: "", text })) throw invalid("it is too large or nested too deeply");
-  const lineCounter = new LineCounter();
-  const { contents, errors } = parseDocument(text, {
+  const lines = new LineCounter();
+  const document = parseDocument(text, {
     version: "1.1",
     customTags: keepJsonTags,
-    lineCounter,
+    lineCounter: lines,
     prettyErrors: false,
     // The parser's check takes quadratic time.
     uniqueKeys: false,
     logLevel: "error",
   });
-  const [error] = errors;
-  if (error) {
-    const problem = error.code.toLowerCase().replaceAll("_", " ");
-    throw invalid(`${problem} in line ${lineCounter.linePos(error.pos[0]).line + firstLine - 1}`);
-  }
-  const value = toJson(contents, invalid);
-  new SizeBudget().charge(value);
-  return value;
+  return { document, lines };
 }
 
 function keepJsonTags(tags: Tags): Tags {
@@ -47,7 +70,7 @@ function keepJsonTags(tags: Tags): Tags {
 }
 
 /** Expands aliases and `<<` keys in linear time. */
-function toJson(root: unknown, invalid: (problem: string) => Error): unknown {
+export function toJson(root: unknown, invalid: CreateError): unknown {
   const anchors = new Map<string, unknown>();
   const expansions = new SizeBudget();
 
@@ -83,5 +106,7 @@ function toJson(root: unknown, invalid: (problem: string) => Error): unknown {
     return map;
   }
 
-  return convert(root);
+  const json = convert(root);
+  new SizeBudget().charge(json);
+  return json;
 }

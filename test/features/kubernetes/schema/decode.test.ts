@@ -46,6 +46,10 @@ t.test("parseYaml reads YAML 1.1 without dates and base 60", async (t) => {
   ]);
 });
 
+t.test("parseYaml takes the last value of a repeated key, as charts expect", async (t) => {
+  t.strictSame(parseYaml("kind: A\nkind: B"), { kind: "B" });
+});
+
 t.test("decodeBody refuses oversized and malformed bodies", async (t) => {
   const doubling = Array.from({ length: 40 }, (_, i) => `a${i + 1}: &a${i + 1} [*a${i}, *a${i}]`);
   const cases = [

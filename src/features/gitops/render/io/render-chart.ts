@@ -3,7 +3,8 @@
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join, relative } from "node:path";
 import { gunzipSync } from "node:zlib";
-
+import { readValidDocuments } from "../../../kubernetes/client/documents.ts";
+import { warnOfRepeatedKeys } from "../../../kubernetes/client/repeated-keys.ts";
 import { gitVersion } from "../../../kubernetes/object.ts";
 import { isObject } from "../../../kubernetes/schema/json.ts";
 import { maxRepositoryBytes } from "../limits.ts";
@@ -35,7 +36,11 @@ export async function renderChart(context: RenderContext): Promise<RenderedObjec
   for (const chart of charts)
     for (const each of await linkDependencies(context, chart)) charts.add(each);
   const defaults = [...charts].flatMap((chart) => checkout.findFile(chart, ["values.yaml"]) ?? []);
-  for (const file of [...defaults, ...files]) await decryptor.read(file, context);
+  for (const name of [...defaults, ...files]) {
+    const text = (await decryptor.read(name, context)).toString();
+    for (const document of readValidDocuments({ name, text }))
+      warnOfRepeatedKeys(document, context.warn);
+  }
   const inputs = listInputs(context, [...charts]).map((path) => [path, checkout.digest(path)]);
   const digest = context.digest([inputs, helmValues]);
   const release = namespace.replaceAll("_", "-").slice(0, maxReleaseNameLength).replace(/-+$/, "");
@@ -58,9 +63,8 @@ export async function renderChart(context: RenderContext): Promise<RenderedObjec
   return output
     .split(/^(?=---\n# Source: )/m)
     .flatMap((text) =>
-      readOutput(join(directory, /^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? ""), text),
+      readOutput(context, join(directory, /^# Source: [^/]*\/(.*)/m.exec(text)?.[1] ?? ""), text),
     )
-
     .map((each) => ({ ...each, digest }));
 }
 
@@ -68,7 +72,7 @@ export async function renderChart(context: RenderContext): Promise<RenderedObjec
 async function linkDependencies(context: RenderContext, chart: string): Promise<readonly string[]> {
   const { checkout } = context;
   const file = join(chart, "Chart.yaml");
-  const { dependencies } = await readMapping(context, file);
+  const { dependencies } = await readMapping(context, file, ["dependencies"]);
   const folder = checkout.resolve(join(chart, "charts"));
   const vendored = checkout
     .list(folder)

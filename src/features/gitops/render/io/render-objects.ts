@@ -2,17 +2,35 @@
 
 import { isUtf8 } from "node:buffer";
 import { join } from "node:path";
+import { kustomizationNames } from "../../../../compose/load/file-kinds.ts";
 import { formatBytes } from "../../../../lib/units.ts";
+import {
+  errorAt,
+  readDocuments,
+  readValidDocuments,
+} from "../../../kubernetes/client/documents.ts";
 import { type ManifestObject, readObjects } from "../../../kubernetes/client/manifests.ts";
-import { isObject, type JsonObject } from "../../../kubernetes/schema/json.ts";
-import { parseYaml } from "../../../kubernetes/schema/yaml.ts";
+import {
+  refuseMergedObjects,
+  refuseRepeatedLists,
+  warnOfRepeatedKeys,
+} from "../../../kubernetes/client/repeated-keys.ts";
+import { asObject, isObject, type JsonObject } from "../../../kubernetes/schema/json.ts";
 import { maxOutputBytes } from "../limits.ts";
 import { RenderError } from "../rendered.ts";
 import { type Checkout, joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
 import { runSandboxed, sandboxRoot } from "./sandbox.ts";
 
-export const kustomizationNames = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+/** The keys of a kustomization that add objects. Kustomize ignores all but the last of a repeat. */
+const objectLists = [
+  "resources",
+  "bases",
+  "components",
+  "generators",
+  "configMapGenerator",
+  "secretGenerator",
+];
 
 /** A YAML file that is no manifest is an error. If it were skipped, a typo would prune its objects. */
 export async function renderManifests(context: RenderContext): Promise<readonly ManifestObject[]> {
@@ -38,7 +56,7 @@ export async function renderManifests(context: RenderContext): Promise<readonly 
       );
     texts.push({ name, text });
   }
-  return readObjects(texts);
+  return readObjects(texts, context.warn);
 }
 
 export function listManifests(checkout: Checkout, directory: string): readonly string[] {
@@ -52,7 +70,7 @@ export async function renderKustomization(
   context: RenderContext,
   file: string,
 ): Promise<readonly ManifestObject[]> {
-  await decryptReferences(context, context.directory, new Set());
+  await prepareReferences(context, context.directory, new Set());
   const output = await runOnCheckout(context, file, [
     "kustomize",
     "build",
@@ -60,14 +78,15 @@ export async function renderKustomization(
     "--load-restrictor=LoadRestrictionsNone",
     join(sandboxRoot, context.directory),
   ]);
-  return readOutput(file, output);
+  return readOutput(context, file, output);
 }
 
 /**
  * Decrypts the files that a kustomization and its bases name. That has to precede the build, whose
- * changes would invalidate their MACs.
+ * changes would invalidate their MACs. Also checks the manifests among them, since Kustomize
+ * reports a missing `---` without its file.
  */
-async function decryptReferences(
+async function prepareReferences(
   context: RenderContext,
   directory: string,
   seen: Set<string>,
@@ -77,13 +96,14 @@ async function decryptReferences(
   const file = checkout.findFile(real, kustomizationNames);
   if (file === undefined || seen.has(file)) return;
   seen.add(file);
-  const kustomization = await readMapping(context, file);
+  const kustomization = await readMapping(context, file, objectLists);
   if (kustomization["helmCharts"])
     throw new RenderError(
       "render_failed",
       `${file}: \`helmCharts\` is not supported. Commit the chart, and use it as the source's path.`,
     );
-  for (const reference of listReferences(kustomization)) {
+  const { manifests, others } = listReferences(kustomization);
+  for (const reference of [...manifests, ...others]) {
     if (/^(?:[\w+:]+:\/\/|[\w-]+@[\w.-]+:|github\.com\/)/.test(reference))
       throw new RenderError(
         "render_failed",
@@ -91,29 +111,56 @@ async function decryptReferences(
       );
     const path = joinPath(real, reference);
     const kind = withPlace(file, () => checkout.kindOf(path));
-    if (kind === "directory") await decryptReferences(context, path, seen);
-    if (kind === "file") await decryptor.read(path, context);
+    if (kind === "directory") await prepareReferences(context, path, seen);
+    if (kind !== "file") continue;
+    const content = await decryptor.read(path, context);
+    if (!manifests.has(reference)) continue;
+    for (const document of readValidDocuments({ name: path, text: content.toString() })) {
+      refuseMergedObjects(document);
+      warnOfRepeatedKeys(document, context.warn);
+    }
   }
 }
 
-function listReferences(kustomization: JsonObject): readonly string[] {
+function listReferences(kustomization: JsonObject) {
   const pick = (from: readonly unknown[], ...keys: string[]): readonly unknown[] =>
     from.filter(isObject).flatMap((each) => keys.flatMap((key) => each[key] ?? []));
   const top = (...keys: string[]) => pick([kustomization], ...keys);
   const generators = top("secretGenerator", "configMapGenerator");
-  return [
-    ...top("resources", "bases", "components", "patchesStrategicMerge"),
-    ...pick(top("patches", "patchesJson6902"), "path"),
-    ...pick(generators, "env", "envs"),
-    ...pick(generators, "files").map((each) => String(each).replace(/^[^=]*=/, "")),
-  ].flatMap((each) => (typeof each === "string" && !each.includes("\n") ? each : []));
+  const paths = (entries: readonly unknown[]) =>
+    new Set(
+      entries.flatMap((entry) => (typeof entry === "string" && !entry.includes("\n") ? entry : [])),
+    );
+  return {
+    manifests: paths([
+      ...top("resources", "bases", "components", "patchesStrategicMerge"),
+      ...pick(top("patches", "patchesJson6902"), "path"),
+    ]),
+    others: paths([
+      ...pick(generators, "env", "envs"),
+      ...pick(generators, "files").map((entry) => String(entry).replace(/^[^=]*=/, "")),
+    ]),
+  };
 }
 
-export async function readMapping(context: RenderContext, file: string): Promise<JsonObject> {
-  const value = parseYaml((await context.decryptor.read(file, context)).toString(), {
-    subject: file,
-  });
-  return isObject(value) ? value : {};
+/** Reads a file that lists what to render under the keys `lists`. */
+export async function readMapping(
+  context: RenderContext,
+  name: string,
+  lists: readonly string[],
+): Promise<JsonObject> {
+  const text = (await context.decryptor.read(name, context)).toString();
+  const [document, second] = readDocuments({ name, text }).filter(({ value }) => value !== null);
+  if (document === undefined) return {};
+  if (second)
+    throw errorAt(
+      second,
+      second.firstLine,
+      "only one document of this file is used. Merge the two.",
+    );
+  refuseRepeatedLists(document, lists);
+  warnOfRepeatedKeys(document, context.warn);
+  return asObject(document.value);
 }
 
 /** Runs a program that sees the decrypted files in place of the encrypted ones. */
@@ -131,8 +178,12 @@ export async function runOnCheckout(
 }
 
 /** Reads a program's output, whose line numbers are not those of `file`. */
-export function readOutput(file: string, text: string): readonly ManifestObject[] {
-  return readObjects([{ name: `the output of ${file}`, text }]).map(({ object }) => ({
+export function readOutput(
+  { warn }: RenderContext,
+  file: string,
+  text: string,
+): readonly ManifestObject[] {
+  return readObjects([{ name: `the output of ${file}`, text }], warn).map(({ object }) => ({
     object,
     place: file,
   }));

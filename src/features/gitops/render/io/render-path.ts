@@ -1,18 +1,17 @@
 // Detects the format of a source's path, and renders it.
 
 import { basename, dirname } from "node:path";
-import { defaultFiles, isKubernetesManifest } from "../../../../compose/load/file-kinds.ts";
+import {
+  defaultFiles,
+  isKubernetesManifest,
+  kustomizationNames,
+} from "../../../../compose/load/file-kinds.ts";
 import type { ManifestObject } from "../../../kubernetes/client/manifests.ts";
 import { RenderError, type RenderedCompose, type RenderedObjects } from "../rendered.ts";
 import { joinPath } from "./checkout.ts";
 import { renderChart } from "./render-chart.ts";
 import type { RenderContext } from "./render-context.ts";
-import {
-  kustomizationNames,
-  listManifests,
-  renderKustomization,
-  renderManifests,
-} from "./render-objects.ts";
+import { listManifests, renderKustomization, renderManifests } from "./render-objects.ts";
 
 export async function renderPath(
   base: Omit<RenderContext, "directory" | "files">,

@@ -2,6 +2,8 @@
 
 import { parseAllDocuments, visit } from "yaml";
 import type { Abortable } from "../../../../lib/index.ts";
+import { readValidDocuments } from "../../../kubernetes/client/documents.ts";
+import { refuseMergedObjects } from "../../../kubernetes/client/repeated-keys.ts";
 import { maxEncryptedFiles } from "../limits.ts";
 import { redactValues } from "../redact.ts";
 import { RenderError } from "../rendered.ts";
@@ -58,6 +60,9 @@ export class Decryptor {
       },
     ).catch((error: unknown) => {
       if (!(error instanceof RenderError) || error.code !== "render_failed") throw error;
+      // Keys are not encrypted, so manifests that were joined without `---` can be recognized.
+      for (const document of readValidDocuments({ name: path, text: stored.toString() }))
+        refuseMergedObjects(document);
       // The errors of sops can quote a decrypted value, or an unkeyed hash of all values.
       throw new RenderError(
         "render_failed",
