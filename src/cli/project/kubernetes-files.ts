@@ -2,7 +2,11 @@
 
 import { globSync, readdirSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { isKubernetesManifest, kustomizationNames } from "../../compose/load/file-kinds.ts";
+import {
+  isKubernetesManifest,
+  kustomizationNames,
+  selectDocuments,
+} from "../../compose/load/file-kinds.ts";
 import { CliError } from "../session/cli-error.ts";
 import type { Session } from "../session/session.ts";
 import { readTextFile } from "../session/text-file.ts";
@@ -30,7 +34,8 @@ export function expandDirectories<Flags extends { readonly file?: readonly strin
   if (flags.file === undefined) return flags;
   const { workingDirectory } = session;
   const file = flags.file.flatMap((name) => {
-    const files = listEntries(session, name).filter((entry) => /\.(?:ya?ml|json)$/.test(entry));
+    const warn = (text: string) => session.note(`warning: ${text}\n`);
+    const files = selectDocuments(listEntries(session, name), warn);
     refuseKustomization([name, ...files]);
     return files.some((entry) => isManifest(session, entry)) ? files : name;
   });

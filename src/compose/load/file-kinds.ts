@@ -16,6 +16,20 @@ export const defaultOverrides = [
 
 export const kustomizationNames = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
+/** The YAML and JSON files among those of a directory. As in kubectl, the case matters. */
+export function selectDocuments(
+  names: readonly string[],
+  warn: (text: string) => void,
+): readonly string[] {
+  const { read = [], skipped = [] } = Object.groupBy(
+    names.filter((name) => /\.(?:ya?ml|json)$/i.test(name)),
+    (name) => (/\.[a-z]+$/.test(name) ? "read" : "skipped"),
+  );
+  for (const name of skipped)
+    warn(`${name}: the file is not read. Write its extension in lower case.`);
+  return read;
+}
+
 export function isKubernetesManifest({ text }: { readonly text: string }): boolean {
   if (/^\s*\{\s*"/.test(text))
     return /"apiVersion"\s*:/.test(text) && !/"services"\s*:\s*\{/.test(text);

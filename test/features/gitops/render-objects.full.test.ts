@@ -199,6 +199,7 @@ t.test(
 
     const accepted = [
       [{ "app/a.yaml": repeated }, ["app/a.yaml:7"]],
+      [{ "app/a.yaml": configMap("a"), "app/b.YAML": configMap("b") }, ["app/b.YAML"]],
       [
         { ...helm, "app/values.yaml": "a: 1\na: 2", "app/templates/a.yaml": repeated },
         ["app/values.yaml:2", "the output of app/templates/a.yaml:9"],

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { join } from "node:path";
-import { kustomizationNames } from "../../../../compose/load/file-kinds.ts";
+import { kustomizationNames, selectDocuments } from "../../../../compose/load/file-kinds.ts";
 import { formatBytes } from "../../../../lib/units.ts";
 import {
   errorAt,
@@ -18,7 +18,7 @@ import {
 import { asObject, isObject, type JsonObject } from "../../../kubernetes/schema/json.ts";
 import { maxOutputBytes } from "../limits.ts";
 import { RenderError } from "../rendered.ts";
-import { type Checkout, joinPath, withPlace } from "./checkout.ts";
+import { joinPath, withPlace } from "./checkout.ts";
 import type { RenderContext } from "./render-context.ts";
 import { runSandboxed, sandboxRoot } from "./sandbox.ts";
 
@@ -34,10 +34,10 @@ const objectLists = [
 
 /** A YAML file that is no manifest is an error. If it were skipped, a typo would prune its objects. */
 export async function renderManifests(context: RenderContext): Promise<readonly ManifestObject[]> {
-  const { checkout, decryptor, directory, files } = context;
+  const { decryptor, files } = context;
   const texts = [];
   let size = 0;
-  for (const name of files.length > 0 ? files : listManifests(checkout, directory)) {
+  for (const name of files.length > 0 ? files : listManifests(context)) {
     const bytes = await decryptor.read(name, context);
     if (!isUtf8(bytes))
       throw new RenderError("render_failed", `${name} is not UTF-8 text. Convert it.`);
@@ -59,11 +59,11 @@ export async function renderManifests(context: RenderContext): Promise<readonly 
   return readObjects(texts, context.warn);
 }
 
-export function listManifests(checkout: Checkout, directory: string): readonly string[] {
-  return checkout
+export function listManifests({ checkout, directory, warn }: RenderContext): readonly string[] {
+  const visible = checkout
     .listFiles(directory, (name) => !/(?:^|\/)\./.test(name))
-    .filter((name) => /\.(?:ya?ml|json)$/.test(name))
     .map((name) => join(directory, name));
+  return selectDocuments(visible, warn);
 }
 
 export async function renderKustomization(

@@ -45,8 +45,9 @@ export async function renderPath(
 }
 
 /** These files would fail as manifests. The usual cause is a path that was left out. */
-function refuseNestedProjects({ checkout, directory }: RenderContext): void {
-  const nested = listManifests(checkout, directory).find((file) =>
+function refuseNestedProjects(context: RenderContext): void {
+  const { checkout } = context;
+  const nested = listManifests(context).find((file) =>
     defaultFiles.includes(basename(file))
       ? !isKubernetesManifest({ text: checkout.read(file).toString() })
       : ["Chart.yaml", ...kustomizationNames].includes(basename(file)),
