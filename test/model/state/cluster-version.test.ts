@@ -47,7 +47,7 @@ t.test("a snapshot keeps the cluster version, and an older daemon refuses it", (
   t.same(decodeState(encodeState(raised)).state, raised);
   const newer = encodeState({ ...state, rules: maxClusterVersion + 1 });
   t.throws(() => decodeState(newer), {
-    message: /format 8, but this daemon reads only up to 7\. Upgrade it/,
+    message: `format ${maxClusterVersion + 1}, but this daemon reads only up to ${maxClusterVersion}. Upgrade it`,
   });
   t.end();
 });
@@ -56,7 +56,9 @@ t.test("a daemon stops before applying an unsupported cluster version", (t) => {
   const store = new ClusterStore();
   store.apply({ index: 1, data: encodeCommand({ ...bootstrap, rules: maxClusterVersion }) });
   const data = encodeCommand({ kind: "raise_rules", rules: maxClusterVersion + 1 });
-  t.throws(() => store.apply({ index: 2, data }), { message: /cluster version 8.*Upgrade it/ });
+  t.throws(() => store.apply({ index: 2, data }), {
+    message: new RegExp(`cluster version ${maxClusterVersion + 1}.*Upgrade it`),
+  });
   t.equal(store.state.get().index, 1);
   t.end();
 });

@@ -1,10 +1,11 @@
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { gunzipSync } from "node:zlib";
 import t from "tap";
 import { emptyClusterState } from "../../../src/model/state/cluster-state.ts";
-import { applyAuthorized, applyUnreadable } from "../../../src/model/state/fsm/apply.ts";
+import { apply, applyAuthorized, applyUnreadable } from "../../../src/model/state/fsm/apply.ts";
 import { decodeCommand, decodeEntry } from "../../../src/model/state/fsm/command-codec.ts";
 import { decodeState, encodeState } from "../../../src/model/state/fsm/snapshot.ts";
 import { ClusterStore } from "../../../src/model/state/index.ts";
@@ -57,6 +58,21 @@ for (const file of readdirSync(directory)) {
     },
   );
 }
+
+t.test("raising any state of 0.3 to cluster version 8 changes nothing that it has", async (t) => {
+  const store = new ClusterStore();
+  const changedKeys = new Set<string>();
+  for (const line of readLines("0.3.gz")) {
+    const index = store.state.get().index + 1;
+    store.apply({ index, data: Buffer.from(line.split(" ")[1] ?? "", "base64") });
+    const before = decodeState(encodeState(store.state.get())).state;
+    const { state } = apply(before, index + 1, { kind: "raise_rules", rules: 8 });
+    const after = decodeState(encodeState(state)).state;
+    for (const [key, value] of Object.entries(before))
+      if (!isDeepStrictEqual(value, Reflect.get(after, key))) changedKeys.add(key);
+  }
+  t.strictSame([...changedKeys].sort(), ["index", "rules"]);
+});
 
 /**
  * The indexes of each log's rejected entries, by error code. Clients act on the code, so it must
