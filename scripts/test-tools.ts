@@ -18,11 +18,11 @@ const packages: Readonly<Record<Tier, Readonly<Record<string, string>>>> = {
     gcc: "/usr/bin/gcc",
     "libc6-dev": "/usr/include/netdb.h",
     "musl-tools": "/usr/bin/musl-gcc",
-  },
-  full: {
     "btrfs-progs": "mkfs.btrfs",
     restic: "/usr/bin/restic",
     "openssh-server": "/usr/sbin/sshd",
+  },
+  full: {
     bubblewrap: "bwrap",
     acl: "setfacl",
     attr: "setfattr",

@@ -1,6 +1,7 @@
-import { spawnSync } from "node:child_process";
-import { mkdirSync, symlinkSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
+import { brotliDecompressSync } from "node:zlib";
 import { root } from "../../scripts/run.ts";
 
 export const release = "7f83205";
@@ -16,4 +17,13 @@ export function checkOutRelease(directory: string, commit = release): string | u
   spawnSync("tar", ["-x", "-C", path], { input: archive.stdout });
   symlinkSync(join(root, "node_modules"), join(path, "node_modules"));
   return join(path, "bin", "skein");
+}
+
+export function archiveOf(name: string): string {
+  return join(import.meta.dirname, `${name}.tar.br`);
+}
+
+export function extractArchive(name: string, directory: string): void {
+  const input = brotliDecompressSync(readFileSync(archiveOf(name)));
+  execFileSync("tar", ["-x", "--xattrs", "-C", directory], { input });
 }

@@ -1,7 +1,5 @@
-import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { brotliDecompressSync } from "node:zlib";
 import t, { type Test } from "tap";
 import { DemoNode, request, skein } from "../../scripts/demo/cluster.ts";
 import { makeDirectories } from "../../scripts/demo/image.ts";
@@ -13,7 +11,7 @@ import type {
 } from "../../src/api/contract/index.ts";
 import { SyncStateStore } from "../../src/features/file-sync/io/sync-state.ts";
 import { areAllVoters, clusterDirectory, formCluster, until } from "../e2e/process-cluster.ts";
-import { checkOutRelease, release } from "./release.ts";
+import { checkOutRelease, extractArchive, release } from "./release.ts";
 
 /**
  * Tests compatibility with released versions: their stored data, and their daemons in a mixed
@@ -34,8 +32,7 @@ function nodesIn(directory: string, program?: readonly string[]): readonly DemoN
 
 function unpack(t: Test, name: string): string {
   const directory = clusterDirectory(t);
-  const packed = readFileSync(new URL(`${name}.tar.br`, import.meta.url));
-  spawnSync("tar", ["-x", "-C", directory], { input: brotliDecompressSync(packed) });
+  extractArchive(name, directory);
   return directory;
 }
 
