@@ -45,9 +45,9 @@ const scheduler: readonly Bug[] = [
   {
     name: "stops the old task before the new image is pulled",
     seeds: 60,
-    file: "scheduler/fill-slots.ts",
-    find: 'if (first.cause === "revision" && awaitsImage(draft, slotState)) return false;',
-    replace: "",
+    file: "scheduler/rollout/stop-first.ts",
+    find: "findAwaitedImage(draft.view, slot)",
+    replace: "undefined",
   },
   {
     name: "updates all slots at once",

@@ -4,6 +4,8 @@
 import { backoffMs, type NodeId, type ServiceKey, type TaskId } from "../lib/index.ts";
 import { reportedFailure } from "../model/reasons/failure.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
+import type { FailureCode } from "../model/reasons/schemas.ts";
+import { claimSpecsOf } from "../model/state/claims/claim-mounts.ts";
 import {
   activeRolloutSpec,
   findUnmetConstraint,
@@ -14,7 +16,7 @@ import {
   templateOf,
 } from "../model/state/index.ts";
 import type { PlanDraft } from "./plan-draft.ts";
-import type { SchedulerView } from "./scheduler-view.ts";
+import { isUpToDate, type SchedulerView } from "./scheduler-view.ts";
 import type { SlotState } from "./slots.ts";
 import { failedReason, notStartedReason, wasNotStarted } from "./stop-reasons.ts";
 
@@ -109,6 +111,18 @@ export function isFailing(view: SchedulerView, service: Service, task: Task): bo
   return restarts - forgiven >= 2 && !isStable;
 }
 
+/** How long a task that reports no failure is expected to become ready. */
+const expectedStartMs = 120_000;
+
+/** Whether a task is not ready, and no longer just starting. */
+export function hasFailedToServe(draft: PlanDraft, service: Service, task: Task): boolean {
+  const { view } = draft;
+  if (view.isReady(task) || !view.isAlive(task.nodeId)) return false;
+  if (hasStartFailed(view, task) || isFailing(view, service, task)) return true;
+  draft.wakeAt(task.createdAtMs + expectedStartMs);
+  return view.hasPassed(task.createdAtMs + expectedStartMs);
+}
+
 /**
  * Counts the restarts of each task of the newest revision. A task that is down counts one more,
  * whether it is about to restart or is kept for debugging.
@@ -159,12 +173,28 @@ export function rescheduleFailedStart(draft: PlanDraft, task: Task): boolean {
   const { startFailures = 0, phase } = status ?? {};
   const isDue = startFailures >= startsBeforeMove || (phase === "failed" && startFailures > 0);
   if (!isDue || service === undefined || isTiedToNodes(service)) return false;
-  // A pod waits where it is for its image, values and volumes.
-  if (service.spec.template.sandbox !== undefined) return false;
+  if (waitsInPlace(view, service, task)) return false;
   if (!hasOtherEligibleNode(view, service, task) || !isNodeFault(view, service, task)) return false;
   const name = view.node(task.nodeId)?.node.name ?? task.nodeId;
   draft.stop(task, notStartedReason(name, reportedFailure(status)));
   return true;
+}
+
+/** The failed starts that another node may not have. */
+const nodeFailures: ReadonlySet<FailureCode> = new Set(["no_space", "port_in_use", "start_failed"]);
+
+/** Whether a pod that cannot start stays on its node, and is retried there. */
+function waitsInPlace(view: SchedulerView, service: Service, task: Task): boolean {
+  const { template, batch } = service.spec;
+  if (template.sandbox === undefined) return false;
+  // A bare Pod is never replaced, and a Job's pod may have done a part of its work.
+  if (template.sandbox.naming.kind === "fixed" || batch !== undefined) return true;
+  // Its volumes decide where it runs.
+  if (claimSpecsOf(template).length > 0) return true;
+  // Its replacement would get the newest revision, which may be worse.
+  if (!isUpToDate(service, task.revision)) return true;
+  // A missing image or value is missing on every node, and may still arrive.
+  return !nodeFailures.has(reportedFailure(view.status(task))?.reason ?? "unknown");
 }
 
 /**

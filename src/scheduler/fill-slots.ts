@@ -1,7 +1,7 @@
 // Creates the task for an empty slot, and replaces tasks that are lost, draining or outdated.
 
 import type { ServiceKey, TaskId } from "../lib/index.ts";
-import { reservationOf, type TaskTemplate } from "../model/spec/index.ts";
+import { reservationOf } from "../model/spec/index.ts";
 import { hasStableNames } from "../model/spec/pods/pod-update.ts";
 import {
   activeRolloutSpec,
@@ -12,6 +12,7 @@ import {
   templateOf,
 } from "../model/state/index.ts";
 import { findUnmetDependency } from "./dependencies.ts";
+import { awaitsBudget } from "./drain.ts";
 import {
   explainBackoff,
   explainDependency,
@@ -20,30 +21,31 @@ import {
   explainWaitingForStop,
   type PlacementRefusal,
 } from "./explain/pending.ts";
-import { countPlacementFailures, isFailing, recentFailures, retryAtMs } from "./failures.ts";
+import { isFailing, recentFailures, retryAtMs } from "./failures.ts";
 import { findLostOriginal, findNamesake, isFenced, mayRunUnobserved } from "./fencing.ts";
-import { awaitsImage } from "./image-prefetch.ts";
-import { fitsWhenEmpty, storageRefusals } from "./placement/feasibility.ts";
-import { type Placement, placeTask } from "./placement/placement.ts";
-import type { PlacementRequest } from "./placement/placement-request.ts";
+import type { Placement } from "./placement/placement.ts";
 import { preempt } from "./placement/preemption.ts";
 import { exclusiveStorage } from "./placement/previous-writers.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import { chooseRevisionForEmptySlot, isCanaryFull } from "./rollout/canary.ts";
-import { findLastVolumeHolder, requiresStopFirst } from "./rollout/update-order.ts";
-import type { LeavingCause, SlotState } from "./slots.ts";
+import { chooseFallback } from "./rollout/fallback.ts";
+import { mayStopFirst } from "./rollout/stop-first.ts";
+import { requiresStopFirst } from "./rollout/update-order.ts";
+import { atRevision, findLastOccupant } from "./rollout/working-revision.ts";
+import { isUpToDate } from "./scheduler-view.ts";
+import { buildRequest, newestRevision, placeSlot, type TargetRevision } from "./slot-request.ts";
+import { isDisplaced, type LeavingCause, type SlotState } from "./slots.ts";
 import {
   dependencyReason,
   replacesLostReason,
   updateReason,
+  wasDisrupted,
   wasPreempted,
   wasStoppedFirst,
   wasStoppedForLock,
 } from "./stop-reasons.ts";
 
 const unmetReason = "Its node does not meet the constraints any more.";
-
-type TargetRevision = { readonly revision: number; readonly template: TaskTemplate };
 
 /** Finds the stopped predecessor that a slot must wait for, if tasks must not overlap. */
 function findStoppingPredecessor(
@@ -82,7 +84,8 @@ export function fillSlot(
     draft.explain(explain(slotState, draft.view.nodeNameOf(before)));
     return true;
   }
-  const target = chooseRevisionForEmptySlot(draft, slotState.service, service);
+  const preferred = chooseRevisionForEmptySlot(draft, slotState.service, service);
+  const target = withFallback(draft, service, slotState, all, preferred);
   if (target.revision === service.revision && waitsForDependency(draft, service, slotState))
     return false;
   if (isBackingOff(draft, slotState, target)) return false;
@@ -129,20 +132,7 @@ export function replaceSlotTask(
   ) {
     const next = chooseSuccessorRevision(draft, service, first);
     if (isBackingOff(draft, slotState, next)) return false;
-    if (!fitsWhenEmpty(draft.view, { service, template: next.template, only: slotState.only })) {
-      explainIfUnplaceable(draft, slotState, placeSlot(draft, service, slotState, all, next, []));
-      return false;
-    }
-    const refusals = storageRefusals(
-      draft.view,
-      draft.usages,
-      buildRequest(draft, service, slotState, all, next, []),
-    );
-    if (refusals.length > 0) {
-      draft.explain(explainUnplaceable(slotState, refusals));
-      return false;
-    }
-    if (first.cause === "revision" && awaitsImage(draft, slotState)) return false;
+    if (!mayStopFirst(draft, atRevision(service, next.revision), slotState, all)) return false;
     for (const { task } of slotState.leaving) {
       draft.stop(task, first.cause === "revision" ? updateReason(service) : dependencyReason);
     }
@@ -152,37 +142,24 @@ export function replaceSlotTask(
     for (const { task } of slotState.leaving) draft.stopLost(task);
     return true;
   }
-  const target = chooseSuccessorRevision(draft, service, first);
+  const preferred = chooseSuccessorRevision(draft, service, first);
+  const target = withFallback(draft, service, slotState, all, preferred);
   if (isBackingOff(draft, slotState, target)) return false;
   const placement = placeSlot(draft, service, slotState, all, target, []);
-  // On shared storage a move would have two writers, as a start-first update would.
-  const movesWriter =
-    (first.cause === "drain" || first.cause === "constraint") &&
-    exclusiveStorage(draft.view.state, service, target.template, slotState.slot).some(
-      ({ isRoaming }) => !isRoaming,
-    );
-  if (
-    placement.kind === "placed" &&
-    (isFenced(service) || movesWriter || hasStableNames(service.spec))
-  ) {
-    for (const { task, cause } of slotState.leaving) draft.stop(task, fencedReason(cause));
-    return true;
-  }
   if (placement.kind === "placed") {
-    const original = findLostOriginal(draft, service, slotState);
-    const before = original ?? first.task;
-    createTask(draft, slotState, placement, target, describeReplacement(draft, first), before.id);
-    if (before.id === first.task.id) return true;
-    // The state machine allows a new task beside one running task of its revision, but not two.
-    if (first.cause === "lost") draft.stopLost(first.task);
-    else if (first.cause === "constraint") draft.stop(first.task, unmetReason);
+    if (!mayOverlap(draft, service, first, target))
+      return stopForMove(draft, atRevision(service, target.revision), slotState, all);
+    startSuccessor(draft, service, slotState, placement, target);
     return true;
   }
+  // The planner of volume groups asks the same budget before it begins the move.
+  const awaitsMove = placement.refusals.some(({ awaits }) => awaits === "move");
+  if (awaitsMove && awaitsBudget(draft, slotState, first.task)) return false;
   const mustStopFirst =
     isBlockedByOwnPorts(draft, service, slotState, all, target) ||
     isBlockedByFailingTask(draft, service, slotState, target, placement.refusals);
   if (mustStopFirst) {
-    if (awaitsImage(draft, slotState)) return false;
+    if (!mayStopFirst(draft, service, slotState, all)) return false;
     for (const { task } of slotState.leaving) draft.stop(task, updateReason(service));
     return true;
   }
@@ -191,14 +168,100 @@ export function replaceSlotTask(
     const request = buildRequest(draft, service, slotState, all, target, []);
     if (preempt(draft, request, placement.refusals)) return true;
   }
-  explainIfUnplaceable(draft, slotState, placement);
+  draft.explain(explainUnplaceable(slotState, placement.refusals));
   return false;
 }
 
-function explainIfUnplaceable(draft: PlanDraft, slotState: SlotState, placement: Placement): void {
-  if (placement.kind === "unplaceable") {
-    draft.explain(explainUnplaceable(slotState, placement.refusals));
+/**
+ * Replaces an old task that was deleted, or has to leave its node, while its successor does not
+ * serve. Whichever of the two new tasks serves first takes over.
+ */
+export function restoreOldTask(
+  draft: PlanDraft,
+  service: Service,
+  slotState: SlotState,
+  all: readonly SlotState[],
+): void {
+  const { staying, leaving } = slotState;
+  const isUnreadySuccessor = (task: Task) =>
+    isUpToDate(service, task.revision) && !draft.view.isReady(task);
+  if (!staying.every(isUnreadySuccessor) || !leaving.every(isDisplaced)) return;
+  const old = leaving[0]?.task ?? findLastOccupant(draft, service, slotState);
+  if (old === undefined || (old.desired === "stopped" && !wasDisrupted(old))) return;
+  const target = chooseFallback(draft, service, slotState, all);
+  if (target === undefined) return;
+  const placement = placeSlot(draft, service, slotState, all, target, []);
+  if (placement.kind === "placed") startSuccessor(draft, service, slotState, placement, target);
+  else draft.explain(explainUnplaceable(slotState, placement.refusals));
+}
+
+/** Prefers the fallback to the newest revision, unless only the newest finds a node. */
+function withFallback(
+  draft: PlanDraft,
+  service: Service,
+  slotState: SlotState,
+  all: readonly SlotState[],
+  preferred: TargetRevision,
+): TargetRevision {
+  const isUpdate = !slotState.leaving.every(isDisplaced);
+  if (isUpdate || preferred.revision !== service.revision) return preferred;
+  // A running migration may have changed the data under the old revision.
+  if (findUnmetDependency(draft, slotState.service, service) !== undefined) return preferred;
+  const fallback = chooseFallback(draft, service, slotState, all);
+  if (fallback === undefined) return preferred;
+  const fits = (target: TargetRevision) =>
+    placeSlot(draft, service, slotState, all, target, []).kind === "placed";
+  return fits(fallback) || !fits(preferred) ? fallback : preferred;
+}
+
+/** Whether a task may keep running until its successor serves. */
+function mayOverlap(
+  { view }: PlanDraft,
+  service: Service,
+  { task, cause }: SlotState["leaving"][number],
+  { template }: TargetRevision,
+): boolean {
+  if (isFenced(service) || hasStableNames(service.spec)) return false;
+  if (cause !== "drain" && cause !== "constraint") return true;
+  // On shared storage a move would have two writers, as a start-first update would.
+  const storage = exclusiveStorage(view.state, service, template, task.slot);
+  return storage.every(({ isRoaming }) => isRoaming);
+}
+
+/** Stops tasks whose successor has found another node. Returns whether it did. */
+function stopForMove(
+  draft: PlanDraft,
+  service: Service,
+  slotState: SlotState,
+  all: readonly SlotState[],
+): boolean {
+  const { leaving } = slotState;
+  const isUpdate = leaving.some(({ task }) => !isUpToDate(service, task.revision));
+  if (isUpdate && !mayStopFirst(draft, service, slotState, all)) return false;
+  if (leaving.some(({ task, cause }) => cause === "drain" && awaitsBudget(draft, slotState, task)))
+    return false;
+  for (const { task, cause } of leaving) draft.stop(task, fencedReason(cause));
+  return true;
+}
+
+function startSuccessor(
+  draft: PlanDraft,
+  service: Service,
+  slotState: SlotState,
+  placement: Extract<Placement, { readonly kind: "placed" }>,
+  target: TargetRevision,
+): void {
+  const [first] = slotState.leaving;
+  if (first === undefined) {
+    createTask(draft, slotState, placement, target, "Serves until its slot is updated.");
+    return;
   }
+  const before = findLostOriginal(draft, service, slotState) ?? first.task;
+  createTask(draft, slotState, placement, target, describeReplacement(draft, first), before.id);
+  if (before.id === first.task.id) return;
+  // The state machine allows a new task beside one running task of its revision, but not two.
+  if (first.cause === "lost") draft.stopLost(first.task);
+  else if (first.cause === "constraint") draft.stop(first.task, unmetReason);
 }
 
 /** The stop reason of the slot's last preempted task, if any. */
@@ -259,43 +322,6 @@ function isBlockedByFailingTask(
   return (["cpuMillis", "memoryBytes"] as const).every(
     (what) => (needs[what] ?? 0) <= capacity[what] - used[what] + (freed[what] ?? 0),
   );
-}
-
-function placeSlot(
-  draft: PlanDraft,
-  ...target: [Service, SlotState, readonly SlotState[], TargetRevision, readonly Task[]]
-): Placement {
-  return placeTask(draft.view, draft.usages, buildRequest(draft, ...target));
-}
-
-function buildRequest(
-  draft: PlanDraft,
-  service: Service,
-  slotState: SlotState,
-  all: readonly SlotState[],
-  { revision, template }: TargetRevision,
-  leaving: readonly Task[],
-): PlacementRequest {
-  const key = slotState.service;
-  // Leaving tasks do not count as siblings, so successors spread as if they were already gone.
-  const leavingIds = new Set<TaskId>();
-  for (const each of all) for (const { task } of each.leaving) leavingIds.add(task.id);
-  const emptied = draft
-    .stoppedTasks(key)
-    .filter((task) => task.slot === slotState.slot && wasStoppedFirst(task));
-  const dataNode = findLastVolumeHolder(draft, slotState)?.nodeId;
-  return {
-    service,
-    template,
-    slot: slotState.slot,
-    siblings: draft.countSiblings(key, leavingIds),
-    // Ignore failures: on another node, a failing database might start, but empty.
-    failures:
-      dataNode === undefined ? countPlacementFailures(draft, slotState, revision) : new Map(),
-    only: slotState.only,
-    preferredNode: dataNode ?? emptied.at(-1)?.nodeId,
-    leaving: new Set(leaving.map(({ id }) => id)),
-  };
 }
 
 function createTask(
@@ -363,7 +389,7 @@ function chooseSuccessorRevision(
     (cause !== "revision" && isCanaryFull(draft, leaving.service, service));
   const own = isHeld ? templateOf(draft.view.stateFor(leaving.service), leaving) : undefined;
   return own === undefined
-    ? { revision: service.revision, template: service.spec.template }
+    ? newestRevision(service)
     : { revision: leaving.revision, template: own };
 }
 

@@ -2,37 +2,47 @@
 
 import {
   clusterVersionOf,
+  findUnmetConstraint,
   imagesToPrefetch,
   maxImagePrefetches,
   type Task,
 } from "../model/state/index.ts";
-import { explainAwaitedImage, explainMissingImage } from "./explain/pending.ts";
-import type { PlanDraft } from "./plan-draft.ts";
+import {
+  explainAwaitedImage,
+  explainMissingImage,
+  type PendingReplica,
+} from "./explain/pending.ts";
 import type { SchedulerView } from "./scheduler-view.ts";
 import type { SlotState } from "./slots.ts";
 
 /** After this many failed pulls, the revision counts as faulty. */
 const maxPullFailures = 3;
 
+/** The cluster versions from which a daemon prefetches images. */
+const prefetchMinVersions = { service: 2, pod: 8 };
+
 /**
- * Whether a slot's leaving task must keep running because its node lacks the successor's image.
- * Otherwise nothing would serve during the pull, or ever again if the image does not exist.
+ * Explains that a slot's leaving task must keep running because its node lacks the successor's
+ * image. Otherwise nothing would serve during the pull, or ever again if the image does not exist.
  */
-export function awaitsImage(draft: PlanDraft, slotState: SlotState): boolean {
-  const { view } = draft;
-  for (const { task } of slotState.leaving) {
-    const missing = missingImages(view, task)[0];
+export function findAwaitedImage(view: SchedulerView, slot: SlotState): PendingReplica | undefined {
+  for (const { task } of slot.leaving) {
+    const [missing] = missingImages(view, task);
     if (missing === undefined) continue;
     const { image, failures, message = "" } = missing;
-    const nodeName = view.node(task.nodeId)?.node.name ?? task.nodeId;
-    if (failures === 0) {
-      draft.explain(explainAwaitedImage(slotState, { image, nodeName }));
-    } else {
-      draft.explain(explainMissingImage(slotState, { image, nodeName, message }));
-    }
-    return true;
+    const nodeName = view.nodeNameOf(task);
+    return failures === 0
+      ? explainAwaitedImage(slot, { image, nodeName })
+      : explainMissingImage(slot, { image, nodeName, message });
   }
-  return false;
+  return undefined;
+}
+
+/** Whether some node is prefetching an image, or has failed to. */
+export function isReportedMissing(view: SchedulerView, image: string): boolean {
+  return view.nodesInOrder.some(({ node }) =>
+    view.report(node.id)?.images?.some((pull) => pull.image === image && !pull.isThere),
+  );
 }
 
 /** Whether a task's node has repeatedly failed to pull its successor's image. */
@@ -52,9 +62,15 @@ export function isPrefetching(view: SchedulerView, { leaving }: SlotState): bool
 
 function missingImages(view: SchedulerView, task: Task) {
   const report = view.report(task.nodeId);
-  // Older daemons do not prefetch, and a full list may be incomplete.
-  if (report === undefined || clusterVersionOf(report) < 2) return [];
+  const node = view.node(task.nodeId);
+  const spec = view.service(task.service)?.spec;
+  if (report === undefined || node === undefined || spec === undefined) return [];
+  const isPod = spec.template.sandbox !== undefined;
+  if (clusterVersionOf(report) < prefetchMinVersions[isPod ? "pod" : "service"]) return [];
+  // The update moves the pod, and its image may exist only on or for the nodes that it selects.
+  if (isPod && findUnmetConstraint(spec, node) !== undefined) return [];
   const known = new Map((report.images ?? []).map((each) => [each.image, each]));
+  // A full list may be incomplete.
   if (known.size >= maxImagePrefetches) return [];
   return imagesToPrefetch(view.state, task, view.status(task))
     .map((image) => known.get(image) ?? { image, isThere: false, failures: 0, message: "" })

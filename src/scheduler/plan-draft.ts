@@ -194,6 +194,11 @@ export class PlanDraft {
     this.#touch(task.service);
   }
 
+  /** Whether a task is stopped once this plan is applied. */
+  stops({ service, id }: Task): boolean {
+    return this.#load(service).byId.get(id)?.desired !== "running";
+  }
+
   /** Stops an unreachable task, which may or may not still be running. */
   stopLost(task: Task): void {
     this.stop(task, `Its ${this.view.lostComponent(task)} was lost.`);

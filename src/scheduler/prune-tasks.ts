@@ -13,11 +13,12 @@ import {
 import { maxRetainedFailures, recentFailures } from "./failures.ts";
 import { awaitClaimLeases } from "./fencing.ts";
 import type { PlanDraft } from "./plan-draft.ts";
-import { isRestorable } from "./rollout/pod-slots.ts";
 import { wasStoppedForUpdate } from "./rollout/rollout.ts";
+import { findAbandonedAttempt } from "./rollout/scale-down.ts";
 import { findLastVolumeHolder } from "./rollout/update-order.ts";
+import { decidesNextRevision } from "./rollout/working-revision.ts";
 import { isUpToDate } from "./scheduler-view.ts";
-import { wasPreempted, wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
+import { wasDisrupted, wasPreempted, wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
 
 /** Maximum retention of a failed task, for backoff and for display. */
 const failureRetentionMs = 600_000;
@@ -65,16 +66,19 @@ function isNeeded(draft: PlanDraft, service: Service, task: Task): boolean {
     explainsEmptySlot(draft, service, task) ||
     keepsSlot(draft, service, task) ||
     awaitsRestore(draft, service, task) ||
+    findAbandonedAttempt(draft, service) === task ||
     locatesAnonymousVolumes(draft, service, task)
   );
 }
 
-/** Until its slot has another pod, only a disrupted one shows that the slot was not updated yet. */
+/** During a rollout, a slot's last task determines the revision of its next one. */
 function awaitsRestore(draft: PlanDraft, service: Service, task: Task): boolean {
-  return (
-    isRestorable(service, task) &&
-    !draft.runningTasks(task.service).some(({ slot }) => slot === task.slot)
-  );
+  if (service.spec.mode.kind !== "replicated") return false;
+  const filled = new Set(draft.runningTasks(task.service).map(({ slot }) => slot));
+  const isMissed = filled.has(task.slot)
+    ? wasDisrupted(task)
+    : filled.size < desiredReplicas(service);
+  return isMissed && decidesNextRevision(draft, service, task);
 }
 
 /**

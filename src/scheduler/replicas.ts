@@ -1,6 +1,6 @@
 // Scales a service: chooses the replicas to stop and the slots to fill.
 
-import { type NodeId, pluralize, type ServiceKey } from "../lib/index.ts";
+import type { NodeId, ServiceKey } from "../lib/index.ts";
 import { wasStoppedAsFailed } from "../model/reasons/legacy/state.ts";
 import {
   activeRolloutSpec,
@@ -12,8 +12,9 @@ import {
 import { mayRunUnobserved, revokeClaimLeases } from "./fencing.ts";
 import { pinningVolumes } from "./placement/shared-volumes.ts";
 import { countByNode, type PlanDraft } from "./plan-draft.ts";
-import { isRestorable } from "./rollout/pod-slots.ts";
 import { isStable } from "./rollout/rollout.ts";
+import { awaitsFirstAttempt, stopExcessTask } from "./rollout/scale-down.ts";
+import { decidesNextRevision } from "./rollout/working-revision.ts";
 import { emptySlot, globalSlots, occupiedSlots, type SlotState, tasksAt } from "./slots.ts";
 import { wasStoppedFirst, wasStoppedForLock } from "./stop-reasons.ts";
 
@@ -42,13 +43,13 @@ export function prepareSlots(
 function stopExcessReplicas(draft: PlanDraft, key: ServiceKey, service: Service): void {
   const desired = desiredReplicas(service);
   const occupied = occupiedSlots(draft, key, service);
-  if (occupied.length <= desired) return;
+  if (occupied.length <= desired || awaitsFirstAttempt(draft, service)) return;
   let slots = occupied.map((slot) => describeCandidate(draft, service, slot));
   const siblings = new Map(countByNode(slots.flatMap(({ tasks }) => tasks)));
   while (slots.length > desired && !draft.isFull) {
     const victim = chooseVictim(service, slots, siblings);
     for (const task of victim.tasks) {
-      draft.stop(task, `Scaled down to ${pluralize(desired, "replica")}.`);
+      stopExcessTask(draft, service, task);
       siblings.set(task.nodeId, (siblings.get(task.nodeId) ?? 0) - 1);
     }
     slots = slots.filter((each) => each !== victim);
@@ -99,7 +100,7 @@ function vacantSlots(
 function reservesSlot(draft: PlanDraft, service: Service, task: Task): boolean {
   if (task.desired === "running") return false;
   if (wasStoppedAsFailed(task)) return task.revision === service.revision;
-  if (isRestorable(service, task)) return true;
+  if (decidesNextRevision(draft, service, task)) return true;
   if (wasStoppedFirst(task) || wasStoppedForLock(task)) return true;
   return (
     activeRolloutSpec(service).order === "stop-first" &&

@@ -2,6 +2,7 @@
 
 import { diffMaps } from "../lib/persistent-map.ts";
 import { type NodeReport, type Observations, sameValue } from "../model/state/index.ts";
+import { drainDeadlineOf } from "../model/state/scheduling/drain-pacing.ts";
 
 /** Fields that change often and never affect a plan. Any other field may, including future ones. */
 const ignoredFields = [
@@ -26,8 +27,10 @@ export function areReportsEquivalent(
   left: Observations["reports"],
   right: Observations["reports"],
 ): boolean {
-  return diffMaps(left, right).every(({ before, after }) =>
-    sameValue({ ...before, ...blanks }, { ...after, ...blanks }),
+  return diffMaps(left, right).every(
+    ({ before, after }) =>
+      sameValue({ ...before, ...blanks }, { ...after, ...blanks }) &&
+      drainDeadlineOf(before) === drainDeadlineOf(after),
   );
 }
 
@@ -46,5 +49,6 @@ export function traitsOf(report: NodeReport) {
     isEngineSilent,
     isUpgrading,
     lacksPodFilter: report.lacksPodFilter,
+    drainDeadlineMs: drainDeadlineOf(report),
   };
 }

@@ -30,6 +30,11 @@ export function tasksAt({ staying, leaving }: SlotState): readonly Task[] {
   return [...staying, ...leaving.map(({ task }) => task)];
 }
 
+/** Whether a task has to leave because of its node, and so cannot wait for its turn. */
+export function isDisplaced({ cause }: SlotState["leaving"][number]): boolean {
+  return cause === "lost" || cause === "drain";
+}
+
 export function emptySlot(service: ServiceKey, slot: number): SlotState {
   return { service, slot, only: undefined, staying: [], leaving: [] };
 }

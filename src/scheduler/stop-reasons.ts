@@ -86,3 +86,13 @@ export function wasDisrupted(task: Task): boolean {
   const code = stopCodeOf(task);
   return code === "deleted" || code === "evicted" || code === "displaced" || code === "preempted";
 }
+
+/** Whether a rollout stopped this task without waiting for its successor. */
+export function wasUpdated(task: Task): boolean {
+  return wasStoppedFirst(task) || stopCodeOf(task) === "replaced";
+}
+
+export function wasScaledDown(task: Task): boolean {
+  const code = stopCodeOf(task);
+  return code === "scaled_down" || code === "never_ready";
+}

@@ -26,6 +26,7 @@ import {
   maxClusterVersion,
   type NodeReport,
   type Observations,
+  onsetKeys,
   type StorageProbe,
   sameValue,
   storageOfTask,
@@ -63,6 +64,8 @@ export type FakeClusterOptions = {
   /** The wall clock error of each node, and of the leader over time. */
   readonly nodeAheadMs?: (node: NodeId) => number;
   readonly leaderAheadMs?: (nowMs: number) => number;
+  /** Whether nodes report that they can keep replicated volumes. */
+  readonly hasPools?: boolean;
   readonly startMs?: { readonly min: number; readonly max: number };
   readonly capacity?: { readonly cpuMillis: number; readonly memoryBytes: number };
 };
@@ -98,6 +101,9 @@ export class FakeCluster {
   /** The volumes and paths that exist, by `NODE:NAME`. */
   readonly disks = new Map<string, Partial<StorageProbe>>();
   readonly withoutPodFilter = new Set<string>();
+  /** The nodes that run release 0.3, which prefetches no images for pods. */
+  readonly onRelease03 = new Set<string>();
+  readonly #drainingSinceMs = new Map<NodeId, number>();
   readonly #members = new Map<NodeId, Member>();
   readonly #capacities = new Map<NodeId, NodeReport["capacity"]>();
   readonly #platforms = new Map<NodeId, NodeReport["platform"]>();
@@ -289,6 +295,9 @@ export class FakeCluster {
       if (isHere && !known.has(task)) this.#containers.delete(task);
     }
     this.#applied.set(id, this.state.index);
+    if (this.state.nodes.get(id)?.eligibility === "drain")
+      this.#drainingSinceMs.getOrInsert(id, this.now);
+    else this.#drainingSinceMs.delete(id);
   }
 
   #stepTask(task: Task): void {
@@ -381,6 +390,10 @@ export class FakeCluster {
       .flatMap((task) => this.#containers.get(task.id)?.status ?? [])
       .map((status) => ({ ...status, sinceMs: status.sinceMs + aheadMs }));
     const capacity = this.#options.capacity ?? { cpuMillis: 4_000, memoryBytes: 8 * GiB };
+    const isOld = this.onRelease03.has(id);
+    const hasPods = this.state.services.values().some(({ spec }) => spec.template.sandbox);
+    const prefetched = isOld && hasPods ? [] : imagesToPrefetchOnNode(this.state, id, tasks);
+    const sinceMs = this.#drainingSinceMs.get(id);
     return {
       nodeId: id,
       skeinVersion: "0.1.0",
@@ -396,12 +409,14 @@ export class FakeCluster {
         .map((task) => task.id),
       ...(this.withoutPodFilter.has(id) && { lacksPodFilter: true }),
       ...(this.#silentEngines.has(id) ? { isEngineSilent: true } : {}),
-      rules: maxClusterVersion,
+      ...(this.#options.hasPools && { replication: { freeBytes: 1_000 * GiB, pools: [] } }),
+      rules: isOld ? 7 : maxClusterVersion,
+      ...(sinceMs && { onsets: [{ key: onsetKeys.drain, sinceMs }] }),
       volumes: [...listStorageToProbe(this.state)].map((name) => {
         const found = this.disks.get(`${id}:${name}`);
         return { name, isThere: found !== undefined, ...found };
       }),
-      images: [...imagesToPrefetchOnNode(this.state, id, tasks)].map((image) => ({
+      images: [...prefetched].map((image) => ({
         image,
         ...(this.#options.imageOf?.(image) ?? { isThere: true, failures: 0 }),
       })),

@@ -153,9 +153,8 @@ t.test("an update stops first only if an eligible node is large enough", async (
     template: { reservations: { cpuMillis: 4_000, memoryBytes: 8 * GiB } },
   };
   const n1 = sized(1);
-  for (const n2 of [{}, { report: null }])
-    t.strictSame(planSteps(large, { a: {} }, { n1, n2 }), ["stop a"]);
-  for (const n2 of [sized(3_999), sized(4_000, 8 * GiB - 1)])
+  t.strictSame(planSteps(large, { a: {} }, { n1 }), ["stop a"]);
+  for (const n2 of [{ report: null }, sized(3_999), sized(4_000, 8 * GiB - 1)])
     t.strictSame(planSteps(large, { a: {} }, { n1, n2 }), []);
   t.strictSame(planSteps({ ...large, ...notOn("n2") }, { a: {} }, { n1 }), []);
   t.strictSame(planSteps({ ...large, ...globalMode }, { a: {}, b: { on: "n2" } }, { n1 }), [
@@ -284,7 +283,13 @@ t.test("an emptied slot stops counting once another slot takes its capacity", as
 t.test("while a rollout is paused, new and moved tasks get the running revision", async (t) => {
   const service = { revision: 4, ...paused };
   t.strictSame(planSteps(service, { a: {} }, { n1: draining }), ["start web.1 r1 on n2"]);
-  t.strictSame(planSteps({ revision: 4 }, { a: {} }, { n1: draining }), ["start web.1 r4 on n2"]);
+  const proven = { a: {}, b: { slot: 2, revision: 4, on: "n2" } };
+  t.strictSame(planSteps({ revision: 4, replicas: 2 }, proven, { n1: draining }), [
+    "start web.1 r4 on n2",
+  ]);
+  t.strictSame(planSteps({ ...service, replicas: 2 }, proven, { n1: draining }), [
+    "start web.1 r1 on n2",
+  ]);
   t.strictSame(
     planSteps(
       { ...service, replicas: 4 },

@@ -62,7 +62,7 @@ t.test("the last stopped old task is kept until the new ones are stable", async 
   const { steps, wakesInMs } = planOnce({ revision: 2 }, beside(upFor(4_999)));
   t.strictSame([steps, wakesInMs], [["forget a", "forget c"], 1]);
   t.strictSame(prunedIds({ revision: 2 }, beside(upFor(5_000))), ["a", "b", "c"]);
-  t.strictSame(prunedIds({ revision: 2, ...paused }, old), ["a", "b", "c"]);
+  t.strictSame(prunedIds({ revision: 2, ...paused }, beside(starting)), ["a", "b", "c"]);
   t.strictSame(
     prunedIds({ revision: 2, mode: { kind: "global-job", retries: 0 } }, { a: emptied }),
     ["a"],
@@ -96,8 +96,10 @@ t.test("a task stopped for an update is pruned if its slot would be empty anyway
   }
 });
 
-t.test("a preempted task of an older revision is pruned", async (t) => {
-  t.strictSame(prunedIds({ revision: 2, ...paused }, { a: preempted }), ["a"]);
+t.test("a preempted task of an older revision is kept until its slot is refilled", async (t) => {
+  const service = { revision: 2, ...paused };
+  t.strictSame(prunedIds(service, { a: preempted }), []);
+  t.strictSame(prunedIds(service, { a: preempted, b: {} }), ["a"]);
 });
 
 t.test("an empty slot's pending reason names the task that preempted it", async (t) => {

@@ -218,6 +218,14 @@ function explainWait(
     const remedy = `check the PersistentVolumeClaims of namespace ${namespace}`;
     return { cause: "a claim that is missing, unbound or taken", remedy };
   }
+  if (reason === "config_unavailable") {
+    const remedy = "create it, or correct the reference";
+    return { cause: `the ${details.object}, which does not exist`, remedy };
+  }
+  if (reason === "revision_unready") {
+    const remedy = "deploy a fix, roll back, or restart the service to try again";
+    return { cause: "a fix, because none of its new tasks became ready", remedy };
+  }
   const { dependency: name, condition } = details;
   if (name === undefined || condition === undefined) return undefined;
   const blocker = findDependencyBlocker(context, serviceKey(namespace, name), broken);

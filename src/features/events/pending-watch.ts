@@ -45,9 +45,9 @@ export class PendingWatch {
   }
 }
 
-function signatureOf({ service, cause, nodes, retryAtMs = 0 }: PendingEventSource): string {
+function signatureOf({ service, reason, nodes, retryAtMs = 0 }: PendingEventSource): string {
   const refusals = nodes.map(({ nodeName, code }) => `${nodeName}:${code}`).sort();
-  return [service, cause, retryAtMs, ...refusals].join(" ");
+  return [service, reason, retryAtMs, ...refusals].join(" ");
 }
 
 /** A pending task has a name, but no id yet. */

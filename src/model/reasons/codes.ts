@@ -36,6 +36,10 @@ export const pendingCodes = {
   awaiting_claim: "A claim that it mounts is missing, unbound, being deleted or in exclusive use.",
   fetching_image: "The node is fetching the image before it stops the old task.",
   image_unavailable: "The node cannot fetch the image, so the old task keeps running.",
+  config_unavailable:
+    "A ConfigMap, Secret, key or ServiceAccount is missing, so the old task keeps running.",
+  revision_unready: "No task of the new revision became ready, so the old task keeps running.",
+  disruption_budget: "A drain waits until a disruption budget lets it stop the pod.",
   dependency: "A service in `depends_on` has not met its condition.",
   unknown,
 } as const;
@@ -123,5 +127,8 @@ export const pendingCauses = {
   fetching_image: "waiting_for_stop",
   image_unavailable: "waiting_for_dependency",
   awaiting_claim: "waiting_for_dependency",
+  config_unavailable: "waiting_for_dependency",
+  revision_unready: "waiting_for_dependency",
+  disruption_budget: "waiting_for_dependency",
   dependency: "waiting_for_dependency",
 } as const;

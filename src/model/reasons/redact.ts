@@ -45,6 +45,7 @@ export function redactFailure(
 }
 
 const publicPendingDetails = [
+  "object",
   "task",
   "node",
   "image",
@@ -73,6 +74,9 @@ function publicPendingMessage({ reason, message, details }: PendingReason): stri
     case "awaiting_stop":
     case "locating_storage":
     case "awaiting_claim":
+    case "config_unavailable":
+    case "revision_unready":
+    case "disruption_budget":
     case "fetching_image":
       return message;
     case "image_unavailable":

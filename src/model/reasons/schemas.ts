@@ -61,6 +61,8 @@ export const pendingReasonSchema = z.object({
     image: text,
     /** The volume whose data ties the task to certain nodes. */
     volume: text,
+    /** What a pod lacks: `Secret shop/db`. */
+    object: text,
     /** The awaited service, in the same namespace. */
     dependency: text,
     condition: z.enum(["started", "healthy", "completed"]).optional().catch(undefined),

@@ -1,12 +1,21 @@
 import type { NodeId } from "../../lib/index.ts";
-import { containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
-import { activeRolloutSpec, type ClusterState, templateOf } from "./cluster-state.ts";
+import { containerImages, containersOf, isJobMode, type TaskTemplate } from "../spec/index.ts";
+import { isExemptFromUpdate, rolloutLimits } from "../spec/pods/pod-update.ts";
+import { claimSpecsOf } from "./claims/claim-mounts.ts";
+import {
+  activeRolloutSpec,
+  type ClusterState,
+  type Service,
+  serviceKeyOf,
+  templateOf,
+} from "./cluster-state.ts";
 import { staticHostPorts } from "./held-resources.ts";
 import { usersOfGroup } from "./replication/desired-groups.ts";
 import { groupsOf } from "./replication/groups.ts";
 import { areRevisionsEquivalent } from "./revision-equivalence.ts";
+import { desiredReplicas } from "./scaling.ts";
 import type { Task, TaskStatus } from "./task.ts";
-import { tasksOnNode } from "./task-indexes.ts";
+import { tasksOf, tasksOnNode } from "./task-indexes.ts";
 import { writesSyncedFiles } from "./volumes/synced-volumes.ts";
 
 /**
@@ -23,15 +32,32 @@ export function imagesToPrefetch(
   const before = templateOf(state, task);
   if (service === undefined || before === undefined || task.desired === "stopped") return [];
   const { mode, template } = service.spec;
-  if (isJobMode(mode) || template.sandbox || service.rollout === "paused") return [];
+  // A job's tasks are never updated: each run has its own.
+  if (isJobMode(mode)) return [];
+  if (areRevisionsEquivalent(service, task.revision, service.revision)) return [];
+  // These rollouts leave the task running.
+  if (service.rollout === "paused" || service.pausedAtRevision !== undefined) return [];
+  if (isExemptFromUpdate(service.spec, task.slot)) return [];
   const stopsFirst =
     activeRolloutSpec(service).order === "stop-first" ||
     status?.holdsVolumes === true ||
     writesSyncedFiles(state, task) ||
-    staticHostPorts(template).length > 0;
-  if (!stopsFirst || areRevisionsEquivalent(service, task.revision, service.revision)) return [];
-  const known = imagesOf(before);
-  return [...imagesOf(template).difference(known)];
+    staticHostPorts(template).length > 0 ||
+    claimSpecsOf(template).length > 0 ||
+    allowsUnavailablePods(state, service);
+  return stopsFirst ? [...requiredImages(template).difference(requiredImages(before))] : [];
+}
+
+function allowsUnavailablePods({ nodes }: ClusterState, service: Service): boolean {
+  const { spec } = service;
+  const desired = spec.mode.kind === "global" ? nodes.size : desiredReplicas(service);
+  return spec.update.pods !== undefined && rolloutLimits(spec, desired).maxUnavailable > 0;
+}
+
+/** Omits the image volumes of a Compose service, which older daemons would never report. */
+function requiredImages(template: TaskTemplate): Set<string> {
+  if (template.sandbox === undefined) return imagesOf(template);
+  return new Set(containersOf(template).flatMap((member) => containerImages(member.template)));
 }
 
 /** Returns the images to prefetch for all tasks and standby copies of a node. */
@@ -48,8 +74,14 @@ export function imagesToPrefetchOnNode(
   // A failover must not depend on a registry, or on the failed node's copy of a built image.
   for (const group of groupsOf(state).values()) {
     if (!group.standbys.includes(node)) continue;
-    for (const { template } of usersOfGroup(state, group).services)
-      for (const image of imagesOf(template)) images.add(image);
+    for (const spec of usersOfGroup(state, group).services) {
+      // During a rollout, a task moves with its old revision.
+      const inUse = tasksOf(state, serviceKeyOf(spec)).flatMap(
+        (task) => templateOf(state, task) ?? [],
+      );
+      for (const template of new Set([spec.template, ...inUse]))
+        for (const image of imagesOf(template)) images.add(image);
+    }
   }
   return images;
 }

@@ -1,12 +1,13 @@
 // Builds the reasons why a replica is pending, and suggests remedies. 0.2 nodes and clients parse
 // how these messages begin: see `model/reasons/legacy/pending.ts`.
 
-import type { NodeId, ServiceKey } from "../../lib/index.ts";
-import { shellQuoteIfNeeded } from "../../lib/index.ts";
+import { type NodeId, type ServiceKey, shellQuoteIfNeeded } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { pendingCauses } from "../../model/reasons/codes.ts";
 import type { PendingReason } from "../../model/reasons/schemas.ts";
 import { compareText } from "../../model/state/index.ts";
+import type { ExhaustedBudget } from "../../model/state/scheduling/budgets.ts";
+import { drainBudgetWaitMinutes } from "../../model/state/scheduling/drain-pacing.ts";
 
 export type RefusalCode =
   | "not_alive"
@@ -61,7 +62,8 @@ export type PendingReplica = PendingReason & {
    * - `unplaceable`: no node can take it now. `nodes` has the reason for each.
    * - `backing_off`: it failed recently and is retried at `retryAtMs`.
    * - `waiting_for_stop`: its predecessor must stop first, or its node is not ready for it.
-   * - `waiting_for_dependency`: a dependency is not met, or its image or claim is unavailable.
+   * - `waiting_for_dependency`: a dependency is not met, its image, claim or configuration is
+   *   unavailable, or its predecessor may not stop.
    */
   readonly cause: "unplaceable" | "backing_off" | "waiting_for_stop" | "waiting_for_dependency";
   readonly nodes: readonly PlacementRefusal[];
@@ -183,6 +185,25 @@ export function explainMissingImage(
 ): PendingReplica {
   const predicate = `is not updated: ${nodeName} cannot fetch ${image}: ${message}`;
   return buildPending(replica, "image_unavailable", predicate, { node: nodeName, image });
+}
+
+export function explainMissingInput(replica: Replica, object: string): PendingReplica {
+  const predicate = `is not updated: the ${object} does not exist. Create it, or correct the reference.`;
+  return buildPending(replica, "config_unavailable", predicate, { object });
+}
+
+export function explainUnprovenRevision(replica: Replica, revision: number): PendingReplica {
+  const predicate = `is not updated: no task of revision ${revision} has become ready. Deploy a fix, roll back, or restart the service to try again.`;
+  return buildPending(replica, "revision_unready", predicate);
+}
+
+export function explainExhaustedBudget(
+  replica: Replica,
+  node: string,
+  { name, required, ready }: ExhaustedBudget,
+): PendingReplica {
+  const predicate = `stays on ${node}: its disruption budget ${name} needs ${required} ready and has ${ready}. A drain waits up to ${drainBudgetWaitMinutes} minutes for budgets.`;
+  return buildPending(replica, "disruption_budget", predicate, { node });
 }
 
 /** `text` continues "waits for". */

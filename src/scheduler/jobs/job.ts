@@ -3,7 +3,7 @@
 import { backoffMs, type NodeId, type ServiceKey } from "../../lib/index.ts";
 import { encodeRunFailure, stopPrefixes } from "../../model/reasons/legacy/state.ts";
 import type { ServiceSpec, TaskTemplate } from "../../model/spec/index.ts";
-import { type BatchSpec } from "../../model/spec/pods/batch-spec.ts";
+import type { BatchSpec } from "../../model/spec/pods/batch-spec.ts";
 import { hasStableNames, runsAtMostOnce } from "../../model/spec/pods/pod-update.ts";
 import {
   countResults,
@@ -13,13 +13,13 @@ import {
   type Service,
   type Task,
 } from "../../model/state/index.ts";
-import { type RunFailureCause } from "../../model/state/job-run.ts";
+import type { RunFailureCause } from "../../model/state/job-run.ts";
 import { explainBackoff, explainUnplaceable } from "../explain/pending.ts";
 import { failuresByNode, rescheduleFailedStart } from "../failures.ts";
 import { placeTask } from "../placement/placement.ts";
 import { preempt } from "../placement/preemption.ts";
 import { countByNode, type PlanDraft } from "../plan-draft.ts";
-import { atRevision } from "../rollout/pod-slots.ts";
+import { atRevision } from "../rollout/working-revision.ts";
 import { replacesLostReason, wasNotStarted } from "../stop-reasons.ts";
 import { deleteExpiredRuns, findExceededLimit } from "./batch.ts";
 import { startDueRuns } from "./job-schedule.ts";

@@ -1,4 +1,4 @@
-import { type NodeId, pluralize } from "../../lib/index.ts";
+import { pluralize } from "../../lib/index.ts";
 import { formatBytes, formatCpus, formatCpusCompact } from "../../lib/units.ts";
 import { formatPortClaim, isLoopback, reservationOf, runsPerNode } from "../../model/spec/index.ts";
 import {
@@ -8,6 +8,7 @@ import {
   fullTaskName,
   type NodeReport,
   staticHostPorts,
+  type Task,
 } from "../../model/state/index.ts";
 import { needsPodFilter } from "../../model/state/policies/task-policy.ts";
 import { findPriority } from "../../model/state/scheduling/priority-classes.ts";
@@ -18,7 +19,7 @@ import { checkDevices, type DeviceRequirements, deviceRequirements } from "./dev
 import type { NodeUsage, NodeUsages } from "./node-usage.ts";
 import type { PlacementRequest } from "./placement-request.ts";
 import { topologyRefusals } from "./pod-topology.ts";
-import { locateMounts, storageConstraints } from "./storage-constraints.ts";
+import { locateClaims, locateMounts, storageConstraints } from "./storage-constraints.ts";
 import type { StorageConstraint } from "./storage-search.ts";
 
 type Shortage = Pick<PlacementRefusal, "code" | "message" | "missing" | "tooSmall">;
@@ -76,7 +77,7 @@ export function checkFeasibility(
   }
   const brokenRule = needs.topology[node.id];
   if (brokenRule !== undefined) return refuse("pod_topology", brokenRule);
-  const usage = usages.of(node.id);
+  const usage = needs.isReleased ? usages.without(node.id, needs.isReleased) : usages.of(node.id);
   // Check devices before the shortages that trigger preemption, which would not help here.
   const lacking = checkDevices(needs.devices, report.equipment, usage.resources);
   if (lacking !== undefined) return refuse("equipment", lacking);
@@ -86,7 +87,7 @@ export function checkFeasibility(
     return { ...refuse(code, message), ...amounts };
   }
   if (needs.ports.length === 0) return undefined;
-  const port = findPortConflict(view, usages, { ...request, ...needs }, node.id);
+  const port = findPortConflict(view, usage, { ...request, ...needs });
   return port === undefined ? undefined : refuse("host_port_in_use", port);
 }
 
@@ -112,26 +113,31 @@ export function fitsWhenEmpty(
 }
 
 /**
- * The refusals of all nodes if none has all mounts of a task; otherwise empty. An update asks this
- * before it stops a task whose successor could not start.
+ * The refusals of all nodes, if none could take a task even after the request's leaving tasks and
+ * the preemptible ones have exited.
  */
-export function storageRefusals(
+export function refusalsAfterStop(
   view: SchedulerView,
   usages: NodeUsages,
   request: PlacementRequest,
-): readonly PlacementRefusal[] {
-  const { spec } = request.service;
-  const volumes =
-    request.only === undefined ? locateMounts(view, usages, { ...request, spec }) : [];
-  const hasAll = (candidate: NodeInfo) =>
-    volumes.every(({ nodes }) => nodes.includes(candidate.node.id)) &&
-    (request.only !== undefined || !candidate.node.isCordoned) &&
-    findUnmetConstraint(spec, candidate) === undefined;
-  if (view.nodesInOrder.some(hasAll)) return [];
-  const needs = { ...taskRequirements(view, usages, request), volumes };
-  return view.nodesInOrder.flatMap(
-    (node) => checkFeasibility(view, usages, request, node, needs) ?? [],
-  );
+  isPreemptible: (task: Task) => boolean,
+): readonly PlacementRefusal[] | undefined {
+  const { only, leaving, service } = request;
+  // Locks and previous writers end by themselves, so only the location of the data counts.
+  const locate = only === undefined ? locateMounts : locateClaims;
+  const needs = {
+    ...taskRequirements(view, usages, request),
+    volumes: locate(view, usages, { ...request, spec: service.spec }),
+    isReleased: (task: Task) => leaving.has(task.id) || isPreemptible(task),
+  };
+  const refusals: PlacementRefusal[] = [];
+  for (const candidate of view.nodesInOrder) {
+    if (only !== undefined && candidate.node.id !== only) continue;
+    const refusal = checkFeasibility(view, usages, request, candidate, needs);
+    if (refusal === undefined) return undefined;
+    refusals.push(refusal);
+  }
+  return refusals;
 }
 
 /** The task's node-independent requirements, computed once per placement. */
@@ -144,6 +150,8 @@ export type TaskRequirements = {
   /** The priority class that the pod names, if it does not exist. */
   readonly missingClass: string | undefined;
   readonly topology: ReturnType<typeof topologyRefusals>;
+  /** Selects the tasks whose resources count as free. */
+  readonly isReleased?: (task: Task) => boolean;
 };
 
 export function taskRequirements(
@@ -234,14 +242,11 @@ function findMissingAddress({ template }: PlacementRequest, { portAddresses }: N
 
 function findPortConflict(
   view: SchedulerView,
-  usages: NodeUsages,
+  usage: NodeUsage,
   { ports, leaving, template }: TaskRequirements & PlacementRequest,
-  nodeId: NodeId,
 ): string | undefined {
   for (const key of ports) {
-    const holder = findPortHolders(usages.of(nodeId).hostPorts, key).find(
-      ({ id }) => !leaving.has(id),
-    );
+    const holder = findPortHolders(usage.hostPorts, key).find(({ id }) => !leaving.has(id));
     if (holder !== undefined) {
       return `host port ${key} is in use by ${fullTaskName(view.state, holder)}`;
     }

@@ -1,7 +1,6 @@
 import type { NodeId, ServiceKey, TaskId } from "../../lib/index.ts";
-import type { TaskTemplate } from "../../model/spec/index.ts";
-import { type GenericResource, sumResources } from "../../model/spec/index.ts";
-import { type Claim } from "../../model/state/claims/claims.ts";
+import { type GenericResource, sumResources, type TaskTemplate } from "../../model/spec/index.ts";
+import type { Claim } from "../../model/state/claims/claims.ts";
 import {
   type ClusterState,
   findLocation,
@@ -44,7 +43,7 @@ export class NodeUsages {
   readonly #committed: ReadonlyMap<NodeId, NodeUsage>;
   /** The nodes that this plan has changed or measured. */
   readonly #usages = new Map<NodeId, NodeUsage>();
-  readonly #added = new Set<TaskId>();
+  readonly #added = new Map<TaskId, { readonly task: Task; readonly held: HeldResources }>();
   readonly #planned = new Map<ServiceKey, Task[]>();
   /** By storage name, then by the slot of its location or its persistent volume. */
   readonly #claimants = new Map<string, Map<number | string, NodeId>>();
@@ -69,6 +68,14 @@ export class NodeUsages {
       this.#committed.get(nodeId) ??
       this.#usages.getOrInsert(nodeId, measureUsage(this.#view, nodeId))
     );
+  }
+
+  /** The usage of a node once some of its committed tasks have exited. */
+  without(nodeId: NodeId, isReleased: (task: Task) => boolean): NodeUsage {
+    let usage = measureUsage(this.#view, nodeId, isReleased);
+    for (const { task, held } of this.#added.values())
+      if (task.nodeId === nodeId) usage = withTask(usage, task, held);
+    return usage;
   }
 
   /** The node that has a volume, or will have it once the plan is applied. */
@@ -154,17 +161,21 @@ export class NodeUsages {
   /** Reserves resources for a task that is not committed yet. */
   add(task: Task, held: HeldResources): void {
     if (this.#added.has(task.id)) return;
-    this.#added.add(task.id);
+    this.#added.set(task.id, { task, held });
     this.#planned.getOrInsert(task.service, []).push(task);
     this.#usages.set(task.nodeId, withTask(this.of(task.nodeId), task, held));
   }
 }
 
 /** Sums the resources that a node's committed tasks hold. */
-export function measureUsage(view: SchedulerView, nodeId: NodeId): NodeUsage {
+export function measureUsage(
+  view: SchedulerView,
+  nodeId: NodeId,
+  isReleased?: (task: Task) => boolean,
+): NodeUsage {
   const { state } = view;
   return tasksOnNode(state, nodeId)
-    .filter((task) => holdsResources(task, view))
+    .filter((task) => holdsResources(task, view) && !isReleased?.(task))
     .reduce((usage, task) => withTask(usage, task, taskResources(state, task)), noUsage);
 }
 

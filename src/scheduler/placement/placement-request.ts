@@ -15,6 +15,6 @@ export type PlacementRequest = {
   readonly only: NodeId | undefined;
   /** The predecessor's node, which has the image and possibly the only copy of its data. */
   readonly preferredNode?: NodeId | undefined;
-  /** Tasks whose host ports will be free by then. */
+  /** Tasks that will have exited by then: their host ports and affinity rules do not count. */
   readonly leaving: ReadonlySet<TaskId>;
 };

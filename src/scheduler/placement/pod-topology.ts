@@ -165,8 +165,9 @@ function coversNamespace(view: SchedulerView, term: AffinityTerm, home: string, 
   return term.namespaces.some((each) => matchesSelector(each, namespaceLabels(view.state, other)));
 }
 
-/** A pod on a draining node stays until its successor is placed, so it must not stand in its way. */
+/** A pod that is being replaced stays until its successor fits, so it must not stand in its way. */
 function isMoving({ request }: Context, { task, node }: PlacedPod): boolean {
+  if (request.leaving.has(task.id)) return true;
   return node.node.eligibility === "drain" && task.service === serviceKeyOf(request.service.spec);
 }
 

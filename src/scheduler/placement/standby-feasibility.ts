@@ -14,6 +14,7 @@ import {
   poolStatusOf,
 } from "../../model/state/replication/standby-rules.ts";
 import type { VolumeGroup } from "../../model/state/replication/volume-group.ts";
+import { atRevision } from "../rollout/working-revision.ts";
 import {
   defaultSchedulerSettings,
   SchedulerView,
@@ -98,8 +99,12 @@ function findRefusal(cluster: Cluster, group: VolumeGroup, id: NodeId): string |
   const { mounts } = usersOfGroup(cluster.state, group);
   const replicas = new Map(mounts.map((mount) => [`${mount.service}#${mount.slot}`, mount]));
   for (const [name, { service: key, slot }] of replicas) {
-    const service = state.services.get(key);
-    if (service?.spec.mode.kind !== "replicated") continue;
+    const newest = state.services.get(key);
+    if (newest?.spec.mode.kind !== "replicated") continue;
+    // A held update must not block the move of the task that it has yet to replace.
+    const inSlot = tasksOf(cluster.state, key).filter((task) => task.slot === slot && !task.held);
+    const current = inSlot.find(({ desired }) => desired === "running") ?? inSlot[0];
+    const service = atRevision(newest, current?.revision);
     const { spec, revision } = service;
     const { template } = spec;
     const others = tasksOf(state, key).filter(

@@ -128,7 +128,11 @@ export function locateMounts(
   return [...locateClaims(view, usages, replica), ...data, ...system];
 }
 
-function locateClaims(view: SchedulerView, usages: NodeUsages, { spec, template, slot }: Replica) {
+export function locateClaims(
+  view: SchedulerView,
+  usages: NodeUsages,
+  { spec, template, slot }: Replica,
+) {
   // A claim has one location, so its data counts wherever the other replicas run.
   const replica = { spec, template, slot, siblings: new Map() };
   return [

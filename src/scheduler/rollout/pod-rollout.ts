@@ -2,26 +2,21 @@
 // What differs is which slot goes next, and that failures never end a rollout.
 
 import type { ServiceKey } from "../../lib/index.ts";
-import { stopPrefixes } from "../../model/reasons/legacy/state.ts";
 import { hasStableNames, rolloutLimits } from "../../model/spec/pods/pod-update.ts";
-import type { Service, Task } from "../../model/state/index.ts";
-import { explainWaitingForStop } from "../explain/pending.ts";
+import { type Service, serviceKeyOf, type Task } from "../../model/state/index.ts";
+import { explainWaitingForStop, type PendingReplica } from "../explain/pending.ts";
+import { hasFailedToServe } from "../failures.ts";
 import { fillSlot } from "../fill-slots.ts";
 import { blocksSuccessor } from "../placement/previous-writers.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { prepareSlots } from "../replicas.ts";
 import { isUpToDate } from "../scheduler-view.ts";
-import type { SlotState } from "../slots.ts";
+import { type SlotState, tasksAt } from "../slots.ts";
 import { planOrdinals } from "./ordinals.ts";
-import {
-  atRevision,
-  isAvailable,
-  isRestorable,
-  keepFilled,
-  outdatedPod,
-  stopForUpdate,
-} from "./pod-slots.ts";
+import { isAvailable, keepFilled, outdatedPod, stopForUpdate } from "./pod-slots.ts";
 import { stopRedundantTasks } from "./rollout.ts";
+import { findStopBlocker, mayStopFirst } from "./stop-first.ts";
+import { atRevision } from "./working-revision.ts";
 
 export function planPods(draft: PlanDraft, key: ServiceKey, newest: Service): void {
   if (newest.pausedAtRevision === 0) return;
@@ -34,56 +29,67 @@ export function planPods(draft: PlanDraft, key: ServiceKey, newest: Service): vo
 function planReplicas(draft: PlanDraft, key: ServiceKey, service: Service): readonly SlotState[] {
   const { view } = draft;
   const { pods, monitorMs } = service.spec.update;
-  const isOutdated = (task: Task) => !isUpToDate(service, task.revision);
-  if (pods?.kind === "recreate") {
-    for (const task of draft.runningTasks(key).filter(isOutdated))
-      if (!draft.isFull) stopForUpdate(draft, service, task);
-  } else if (pods?.kind === "rolling" && service.spec.mode.kind === "replicated") {
-    // A slot has room for one successor, so an outdated pod cannot also start its own replacement.
-    for (const task of draft.runningTasks(key).filter(isOutdated)) {
-      if (view.isLost(task) || view.node(task.nodeId)?.node.eligibility === "drain")
-        draft.stop(task, stopPrefixes.displaced);
-    }
-  }
   const slots = prepareSlots(draft, key, service)
     // A node that is down gets its pod when it returns, and does not hold up the others.
     .filter(({ only }) => !only || !view.isDown(only))
     .map((slot) => stopRedundantTasks(draft, service, slot, () => monitorMs));
-  const barrier =
-    pods?.kind === "recreate" &&
-    draft
-      .tasksOf(key)
-      .find((task) => isOutdated(task) && !view.hasEnded(task) && !view.isLost(task));
-  if (barrier) {
-    for (const slot of slots.filter(({ staying }) => staying.length === 0))
-      draft.explain(explainWaitingForStop(slot, view.nodeNameOf(barrier)));
-  } else if (pods?.kind === "rolling") rollSlots(draft, service, slots);
+  if (pods?.kind === "recreate") recreateSlots(draft, service, slots);
+  else if (pods?.kind === "rolling") rollSlots(draft, service, slots);
   else for (const slot of slots) keepFilled(draft, service, slot, slots);
   return slots;
 }
 
-/** A slot that the rollout has yet to finish. Its `old` pod may be a disrupted one. */
+/** Stops all old pods together, and starts the new ones once they have exited. */
+function recreateSlots(draft: PlanDraft, service: Service, slots: readonly SlotState[]): void {
+  const { view } = draft;
+  const key = serviceKeyOf(service.spec);
+  const isOutdated = (task: Task) => !isUpToDate(service, task.revision);
+  const old = draft.runningTasks(key).filter(isOutdated);
+  const due = slots.filter((slot) => tasksAt(slot).some(isOutdated));
+  const reachable = due.filter((slot) => !tasksAt(slot).every((pod) => view.isDown(pod.nodeId)));
+  const checked = reachable.length > 0 ? reachable : due;
+  if (!checked.every((slot) => mayStopFirst(draft, service, slot, slots))) {
+    const held = atRevision(service, old[0]?.revision);
+    for (const slot of slots) keepFilled(draft, held, slot, slots);
+    return;
+  }
+  for (const task of old) if (!draft.isFull) stopForUpdate(draft, service, task);
+  if (old.length > 0) return;
+
+  const barrier = draft
+    .tasksOf(key)
+    .find((task) => isOutdated(task) && !view.hasEnded(task) && !view.isLost(task));
+  for (const slot of slots) {
+    // If the first slot has fallen back to an old revision, the others follow in the next plan.
+    if (draft.runningTasks(key).some(isOutdated)) return;
+    if (barrier === undefined) keepFilled(draft, service, slot, slots);
+    else if (slot.staying.length === 0)
+      draft.explain(explainWaitingForStop(slot, view.nodeNameOf(barrier)));
+  }
+}
+
+/** A slot that the rollout has yet to finish. */
 type DueSlot = { readonly slot: SlotState; readonly old: Task; readonly isUp: boolean };
 
-/**
- * Stops old pods within `maxUnavailable`, and starts new ones beside others within `maxSurge`. A
- * disrupted old pod that the rollout could not have stopped is restored. Otherwise each deletion or
- * node failure would advance a rollout whose new pods never work.
- */
+/** Stops old pods within `maxUnavailable`, and starts new ones beside others within `maxSurge`. */
 function rollSlots(draft: PlanDraft, service: Service, slots: readonly SlotState[]): void {
   const due: DueSlot[] = [];
-  const updated: SlotState[] = [];
+  const others: SlotState[] = [];
   for (const slot of slots) {
-    const old = outdatedPod(slot) ?? findDisruptedPod(draft, service, slot);
-    if (old === undefined) updated.push(slot);
-    else due.push({ slot, old, isUp: old.desired === "running" && draft.view.isReady(old) });
+    const old = outdatedPod(slot);
+    if (old === undefined) others.push(slot);
+    else due.push({ slot, old, isUp: draft.view.isReady(old) });
   }
-  for (const slot of updated) keepFilled(draft, service, slot, slots);
-  if (due.length === 0) return;
+  for (const slot of others) keepFilled(draft, service, slot, slots);
+  if (due.length === 0 || service.pausedAtRevision !== undefined) return;
 
-  // Pods that do not serve go first, which costs no availability.
+  // Pods that do not serve go first, which costs no availability. Of those, the pods of a later
+  // revision are the less likely to recover.
   due.sort(
-    (a, b) => Number(a.isUp) - Number(b.isUp) || a.slot.staying.length - b.slot.staying.length,
+    (a, b) =>
+      Number(a.isUp) - Number(b.isUp) ||
+      b.old.revision - a.old.revision ||
+      a.slot.staying.length - b.slot.staying.length,
   );
   const limits = rolloutLimits(service.spec, slots.length);
   const { maxSurge, maxUnavailable } = due.some(({ old }) =>
@@ -91,34 +97,50 @@ function rollSlots(draft: PlanDraft, service: Service, slots: readonly SlotState
   )
     ? { maxSurge: 0, maxUnavailable: Math.max(1, limits.maxUnavailable) }
     : limits;
-  const spare =
-    maxUnavailable - updated.filter((slot) => !isAvailable(draft, service, slot)).length;
-  const mayAdvance = service.pausedAtRevision === undefined;
-  for (const { slot, old } of due.splice(0, mayAdvance ? Math.max(0, spare) : 0)) {
+  const spare = maxUnavailable - others.filter((slot) => !isAvailable(draft, service, slot)).length;
+  const held = new Map<SlotState, PendingReplica>();
+  for (const { slot, old } of due.splice(0, Math.max(0, spare))) {
     if (draft.isFull) return;
-    if (old.desired === "running") stopForUpdate(draft, service, old);
-    keepFilled(draft, service, { ...slot, leaving: [] }, slots);
+    const blocker = findStopBlocker(draft, service, slot, slots);
+    if (blocker === undefined) {
+      stopForUpdate(draft, service, old);
+      keepFilled(draft, service, { ...slot, leaving: [] }, slots);
+    } else held.set(slot, blocker);
   }
 
-  const waiting = due.filter(({ slot }) => slot.staying.length === 0);
-  const surge = mayAdvance ? maxSurge - (due.length - waiting.length) : 0;
-  for (const { slot } of waiting.slice(0, Math.max(0, surge)))
-    if (!draft.isFull) fillSlot(draft, service, slot, slots);
-
-  for (const { slot, old } of due) {
-    const fits = slot.staying.length === 0 || surge >= 0;
-    if (old.desired === "stopped" && fits && !draft.isFull)
-      fillSlot(draft, atRevision(service, old.revision), slot, slots);
-  }
+  const remaining = [...due.map(({ slot }) => slot), ...held.keys()];
+  const surged = surgeSlots(draft, service, { remaining, all: slots, maxSurge });
+  for (const [slot, blocker] of held) if (!surged.includes(slot)) draft.explain(blocker);
 }
 
-/** The pod of the last completed revision that a slot has lost to something other than the rollout. */
-function findDisruptedPod(draft: PlanDraft, service: Service, slot: SlotState): Task | undefined {
-  if (slot.only !== undefined || slot.leaving.length > 0) return undefined;
-  const pod = draft
-    .stoppedTasks(slot.service)
-    .find((task) => task.slot === slot.slot && isRestorable(service, task));
-  return pod && !isAvailable(draft, service, slot) ? pod : undefined;
+type Surge = {
+  /** The slots whose old pod keeps running. */
+  readonly remaining: readonly SlotState[];
+  readonly all: readonly SlotState[];
+  readonly maxSurge: number;
+};
+
+/** Keeps `maxSurge` new pods beside old ones. Returns the slots that it tried to give one. */
+function surgeSlots(
+  draft: PlanDraft,
+  service: Service,
+  { remaining, all, maxSurge }: Surge,
+): readonly SlotState[] {
+  const extra = remaining.flatMap(({ staying }) => staying);
+  // A scale-down lowers the limit.
+  for (const pod of extra.slice(maxSurge)) {
+    if (hasFailedToServe(draft, service, pod)) draft.stop(pod, "Another task does the same work.");
+  }
+  // The next plan counts the pods that this one has restored.
+  const isRestoring = draft
+    .runningTasks(serviceKeyOf(service.spec))
+    .some((pod) => pod.createdAtIndex === undefined && !isUpToDate(service, pod.revision));
+  if (isRestoring) return [];
+  const next = remaining
+    .filter(({ staying }) => staying.length === 0)
+    .slice(0, Math.max(0, maxSurge - extra.length));
+  for (const slot of next) if (!draft.isFull) fillSlot(draft, service, slot, all);
+  return next;
 }
 
 /** Commits a rollout's completion, and whether it has passed its progress deadline. */

@@ -10,14 +10,20 @@ import {
   templateOf,
 } from "../../model/state/index.ts";
 import { desiredTaskCount } from "../eligible-nodes.ts";
-import { countRestarts, isFailing, isSkippedByRollout, recentFailures } from "../failures.ts";
+import {
+  countRestarts,
+  hasFailedToServe,
+  isFailing,
+  isSkippedByRollout,
+  recentFailures,
+} from "../failures.ts";
 import { mayReturn } from "../fencing.ts";
-import { fillSlot, replaceSlotTask } from "../fill-slots.ts";
+import { fillSlot, replaceSlotTask, restoreOldTask } from "../fill-slots.ts";
 import { hasFailedPrefetch, isPrefetching } from "../image-prefetch.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { wasWokenByUpdate } from "../scale-to-zero.ts";
 import { isUpToDate } from "../scheduler-view.ts";
-import type { SlotState } from "../slots.ts";
+import { isDisplaced, type SlotState } from "../slots.ts";
 import { wasStoppedFirst } from "../stop-reasons.ts";
 import { canaryQuota } from "./canary.ts";
 import { advanceMove, findMove } from "./move.ts";
@@ -29,6 +35,7 @@ import {
   type UpdateMonitor,
 } from "./update-monitor.ts";
 import { requiresStopFirst } from "./update-order.ts";
+import { isRestored } from "./working-revision.ts";
 
 /** Maximum number of blocked slots that one plan skips. */
 const maxSkippedSlots = 20;
@@ -109,6 +116,7 @@ function advanceSlot(
 ): boolean {
   const { staying, leaving } = slotState;
   if (staying.length > 0) {
+    restoreOldTask(draft, service, slotState, all);
     // A global task on a lost node may never start, and must not block the rollout.
     return !staying.some(
       (task) =>
@@ -122,8 +130,7 @@ function advanceSlot(
       fillSlot(draft, service, slotState, all) || wasEmptiedByUpdate(draft, service, slotState)
     );
   }
-  const isUrgent = leaving.some(({ cause }) => cause === "lost" || cause === "drain");
-  return isUrgent && replaceSlotTask(draft, service, slotState, all);
+  return leaving.some(isDisplaced) && replaceSlotTask(draft, service, slotState, all);
 }
 
 /**
@@ -175,9 +182,7 @@ export function stopRedundantTasks(
   for (const task of duplicates) {
     if (!isKeptForDebugging(draft, task)) draft.stop(task, "Another task does the same work.");
   }
-  if (kept === undefined) {
-    return stopOutdatedDuplicates(draft, service, stopLostDuplicates(draft, service, slotState));
-  }
+  if (kept === undefined) return stopLeavingDuplicates(draft, service, slotState);
   const isDone = canTakeOver(draft, service, slotState, { task: kept, monitor });
   // Lost tasks wait too: their node may return with them before the successor serves.
   const leaving = slotState.leaving.filter((each) => {
@@ -186,7 +191,34 @@ export function stopRedundantTasks(
     if (isDone) draft.stop(task, formatStopReason(draft, service, each, kept));
     return !isDone;
   });
-  return { ...slotState, staying: [kept], leaving };
+  const remaining = { ...slotState, staying: [kept], leaving };
+  const areOutdated = leaving.every(({ task }) => !isUpToDate(service, task.revision));
+  return areOutdated ? stopLeavingDuplicates(draft, service, remaining) : remaining;
+}
+
+function stopLeavingDuplicates(draft: PlanDraft, service: Service, slot: SlotState): SlotState {
+  if (slot.leaving.length < 2) return slot;
+  const moved = advanceOutdatedMove(draft, service, slot);
+  return stopOutdatedDuplicates(draft, service, stopLostDuplicates(draft, service, moved));
+}
+
+/**
+ * Stops a displaced task once its outdated replacement serves. Until then the slot is planned as if
+ * it had only the replacement.
+ */
+function advanceOutdatedMove(draft: PlanDraft, service: Service, slot: SlotState): SlotState {
+  for (const original of slot.leaving.filter(isDisplaced)) {
+    const { id, revision } = original.task;
+    const replacement = slot.leaving.find(
+      ({ task, cause }) =>
+        cause === "revision" && task.replaces === id && task.revision <= revision,
+    )?.task;
+    if (replacement === undefined) continue;
+    if (draft.view.isReady(replacement))
+      draft.stop(original.task, formatStopReason(draft, service, original, replacement));
+    return { ...slot, leaving: slot.leaving.filter((other) => other !== original) };
+  }
+  return slot;
 }
 
 /** Whether a task has been serving for the monitor period. */
@@ -259,9 +291,7 @@ function updateNextBatch(
 ): void {
   const due = slots.filter(
     ({ staying, leaving }) =>
-      staying.length === 0 &&
-      leaving.length > 0 &&
-      leaving.every(({ cause }) => cause !== "lost" && cause !== "drain"),
+      staying.length === 0 && leaving.length > 0 && !leaving.some(isDisplaced),
   );
   if (due.length === 0) return;
   const { parallelism, delayMs } = activeRolloutSpec(service);
@@ -280,8 +310,18 @@ function updateNextBatch(
     if (draft.isFull || remaining === 0) return;
     if (replaceSlotTask(draft, service, slotState, slots)) remaining -= 1;
     // This slot is effectively empty and next in line, so do not take down a serving one instead.
-    else if (!isServing(draft, slotState) && isPrefetching(draft.view, slotState)) remaining -= 1;
+    else if (isAboutToServe(draft, service, slotState)) remaining -= 1;
   }
+}
+
+/** Whether a slot does not serve, but only waits for its image or for a restored task to start. */
+function isAboutToServe(draft: PlanDraft, service: Service, slot: SlotState): boolean {
+  if (isServing(draft, slot)) return false;
+  const isStarting = (task: Task) =>
+    draft.view.isAlive(task.nodeId) &&
+    isRestored(service, task) &&
+    !hasFailedToServe(draft, service, task);
+  return isPrefetching(draft.view, slot) || slot.leaving.some(({ task }) => isStarting(task));
 }
 
 /** Whether the previous batch has served for less than `delayMs`. */

@@ -86,9 +86,9 @@ t.test("a slot being filled or moved counts against an update's parallelism", as
   const away = { t1: {}, t2: { slot: 2, on: "n3" } };
   t.strictSame(planSteps(updatingService(2), slots(1)), ["start web.2 r2 on n2"]);
   for (const n3 of [lost, draining]) {
-    t.strictSame(planSteps(updatingService(2), away, { n3 }), ["start web.2 r2 on n2"]);
+    t.strictSame(planSteps(updatingService(2), away, { n3 }), ["start web.2 r1 on n2"]);
     t.strictSame(planSteps(updatingService(2, { parallelism: 3 }), away, { n3 }), [
-      "start web.2 r2 on n2",
+      "start web.2 r1 on n2",
       "start web.1 r2 on n1",
     ]);
   }

@@ -152,7 +152,7 @@ t.test("a good update", async (t) => {
     );
   });
 
-  t.test("that supersedes another keeps the old task, even if its node drains", async (t) => {
+  t.test("that supersedes another keeps the old revision, even if its node drains", async (t) => {
     const cluster = new FakeCluster(["n1", "n2", "n3"], { startMs: { min: 0, max: 1 } });
     const mode = { kind: "replicated", replicas: 1 } as const;
     const put = (image: string) =>
@@ -166,7 +166,9 @@ t.test("a good update", async (t) => {
     t.equal(cluster.serving().length, 2, "the second has come up just now");
     put("web:3");
     cluster.run(1_000);
-    t.ok(cluster.running().some(({ id }) => id === old?.id));
+    t.ok(
+      cluster.serving().some(({ revision, desired }) => revision === 1 && desired === "running"),
+    );
     cluster.run(30_000, () => t.ok(cluster.serving().length >= 1));
     t.strictSame(
       cluster.running().map(({ revision }) => revision),
@@ -215,7 +217,7 @@ t.test("a stop-first update", async (t) => {
   });
 
   for (const parallelism of [1, 2]) {
-    const name = `[E3] that fits nowhere leaves all but ${parallelism} serving, until it is fixed`;
+    const name = `[E3] that fits nowhere stops nothing, and its fix ${parallelism} at a time`;
     t.test(name, async (t) => {
       const cluster = new FakeCluster(["n1", "n2", "n3"], { seed: parallelism });
       const spec = { mode, update: stopFirst(parallelism) };
@@ -224,13 +226,8 @@ t.test("a stop-first update", async (t) => {
       cluster.run(6_000);
       cluster.put({ ...spec, template: needing(4_000) });
       const atLeast = () => t.ok(cluster.serving().length >= 6 - parallelism);
-      cluster.run(60_000, atLeast);
-      t.equal(cluster.serving().length, 6 - parallelism);
-      t.equal(
-        cluster.lastPlan.explanations.get(web)?.length,
-        parallelism,
-        "the empty slots have pending reasons",
-      );
+      cluster.run(60_000, () => t.equal(cluster.serving().length, 6));
+      t.equal(cluster.lastPlan.explanations.get(web)?.length, 6, "each slot says why it waits");
       cluster.put({ ...spec, template: next });
       cluster.run(120_000, atLeast);
       t.equal(cluster.serving().length, 6);

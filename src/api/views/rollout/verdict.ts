@@ -126,12 +126,14 @@ function checkPending(
   const has = (cause: PendingSlot["cause"]) => slots.some((slot) => slot.cause === cause);
   // A job has its own retry limit, and its run reports the failure.
   if (job === null && has("backing_off")) return { reason: "BackingOff" };
-  // An ordinal that waits for a lower one is part of a normal start.
-  const pending = slots.filter(
-    ({ cause, reason }) =>
-      cause === "unplaceable" ||
-      (cause === "waiting_for_dependency" && !(spec.update.pods && reason === "dependency")),
-  );
+  // An ordinal that waits for a lower one is part of a normal start, and a budget of a drain.
+  const pending = slots
+    .filter(({ reason }) => reason !== "disruption_budget")
+    .filter(
+      ({ cause, reason }) =>
+        cause === "unplaceable" ||
+        (cause === "waiting_for_dependency" && !(spec.update.pods && reason === "dependency")),
+    );
   if (pending.length === 0) return undefined;
   return { reason: has("unplaceable") ? "Unschedulable" : "WaitingForDependency", pending };
 }

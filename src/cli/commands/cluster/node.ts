@@ -189,7 +189,9 @@ async function followDrain(
   for (;;) {
     const node = await pollNode(session, name, moves);
     if (isEmpty(node, moves)) return node;
-    const isMoving = moves.isProgressing && node.eligibility === "drain";
+    // The wait for a budget has a deadline, so the drain is not stuck.
+    const isPaced = listBudgetWaits(node).length > 0;
+    const isMoving = isPaced || (moves.isProgressing && node.eligibility === "drain");
     if (isMoving) progressedAt = session.now();
     const text = node.taskList.length === 0 ? shown : formatProgress(node);
     if (text !== shown) {
@@ -271,11 +273,19 @@ function formatWaiting({ taskList }: NodeDetail): string {
   return `A task stays until its replacement is ready, which a rollout may delay.\n${lines.join("")}`;
 }
 
-function formatProgress({ name, taskList }: NodeDetail): string {
+function listBudgetWaits({ name, pendingReasons = [] }: NodeDetail): readonly string[] {
+  return pendingReasons
+    .filter(({ reason, details }) => reason === "disruption_budget" && details.node === name)
+    .map(({ message }) => message);
+}
+
+function formatProgress(node: NodeDetail): string {
+  const { name, taskList } = node;
   const names = taskList.map((task) => `${task.namespace}/${task.name}`);
   const some = names.slice(0, 5).join(", ");
   const more = names.length > 5 ? ` and ${names.length - 5} more` : "";
-  return `${name}: ${pluralize(taskList.length, "task")} left: ${some}${more}`;
+  const remaining = `${name}: ${pluralize(taskList.length, "task")} left: ${some}${more}`;
+  return [remaining, ...listBudgetWaits(node)].join("\n  ");
 }
 
 /** `skein node cordon NAME` */

@@ -38,9 +38,12 @@ export function listPendingSlots(
   const slots = new Map<string, PendingReason>();
   for (const reason of reasons) {
     const name = reason.details.task?.slice(key.length + 1);
-    // No pod exists yet for an ordinal that awaits its turn, or for a retry that is not due.
+    // No pod exists yet for an ordinal that awaits its turn, or for a retry or move that is not due.
     const isDeferred =
-      reason.reason === "backing_off" || (hasFixedNames && reason.reason === "dependency");
+      reason.reason === "backing_off" ||
+      reason.reason === "disruption_budget" ||
+      reason.reason === "revision_unready" ||
+      (hasFixedNames && reason.reason === "dependency");
     if (name && !filled.has(name) && !isDeferred) slots.set(name, reason);
   }
   // If the list was cut off, the other empty slots wait for the same reason.

@@ -1,6 +1,7 @@
 import type { IDeployment } from "kubernetes-models/apps/v1/Deployment";
+import { pendingCodes } from "../../../model/reasons/codes.ts";
 import { rolloutLimits, toPodUpdate } from "../../../model/spec/pods/pod-update.ts";
-import type { Service } from "../../../model/state/index.ts";
+import { type Service, serviceKeyOf } from "../../../model/state/index.ts";
 import { ageColumn, nameColumn } from "../columns.ts";
 import type { Findings } from "../findings.ts";
 import { nameOf } from "../object.ts";
@@ -140,7 +141,7 @@ function observe({ metadata, spec }: Deployment, service: Service, view: View) {
   const isDone = Object.values(counts).every((count) => count === desired);
   const conditions = [
     availability(view, service, counts.availableReplicas),
-    progress(service, isDone),
+    progress(view, service, isDone),
   ];
   return {
     metadata: { annotations: { [revisionAnnotation]: `${targetRevisionOf(service)}` } },
@@ -178,7 +179,7 @@ function availability(view: View, service: Service, available: number) {
 }
 
 /** Clients match the reasons. */
-function progress(service: Service, isDone: boolean) {
+function progress({ pending }: View, service: Service, isDone: boolean) {
   const recorded = service.progress?.revision === service.revision ? service.progress : undefined;
   const { name } = dependentOf(service, "ReplicaSet", revisionHashOf(service));
   const describe = (status: string, reason: string, predicate: string) => ({
@@ -191,7 +192,12 @@ function progress(service: Service, isDone: boolean) {
     return describe("Unknown", "DeploymentPaused", "is paused");
   if (isDone || recorded?.state === "complete")
     return describe("True", "NewReplicaSetAvailable", "is complete");
-  return recorded?.state === "stalled"
-    ? describe("False", "ProgressDeadlineExceeded", "has made no progress within its deadline")
-    : describe("True", "ReplicaSetUpdated", "is in progress");
+  const unfinished =
+    recorded?.state === "stalled"
+      ? describe("False", "ProgressDeadlineExceeded", "has made no progress within its deadline")
+      : describe("True", "ReplicaSetUpdated", "is in progress");
+  // Every role reads this, so it explains the code and quotes no message.
+  const [wait] = pending.get(serviceKeyOf(service.spec)) ?? [];
+  if (wait === undefined) return unfinished;
+  return { ...unfinished, message: `${unfinished.message} ${pendingCodes[wait.reason]}` };
 }

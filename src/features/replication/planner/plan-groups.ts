@@ -15,14 +15,18 @@ import { findPinnedStorage, poolStatusOf } from "../../../model/state/replicatio
 import type { VolumeGroup } from "../../../model/state/replication/volume-group.ts";
 import { chooseMoveTarget, chooseStandbys } from "./choose-standbys.ts";
 import { isDown, mayRetry } from "./conditions.ts";
+import { createDrainPacer } from "./drain-pacer.ts";
 import { planConversion, planNewGroup } from "./plan-conversions.ts";
 import { planFailover } from "./plan-failover.ts";
 import type { PlanInput } from "./plan-input.ts";
 
 /** Returns at most one command for each group. */
 export function planGroups(input: PlanInput): readonly GroupCommand[] {
+  const mayMove = createDrainPacer(input);
   const updates = [...groupsOf(input.state).values()].flatMap((group) => {
     const change = isDeleted(group) ? undefined : planGroup(input, group);
+    const isMove = change?.kind === "begin" && change.request.kind === "move";
+    if (isMove && !mayMove(group)) return [];
     return change === undefined ? [] : updateGroup(group, change);
   });
   const created = desiredGroups(input.state).flatMap(

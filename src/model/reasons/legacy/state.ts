@@ -18,7 +18,11 @@ export const stopPrefixes = {
   deleted: "Deleted on request.",
   evicted: "Evicted on request.",
   abandoned: "Its node was down for too long.",
+  /** Only release 0.3 writes it. */
   displaced: "Its node became unavailable during a rollout.",
+  replaced: "Replaced by revision ",
+  scaled_down: "Scaled down to ",
+  never_ready: "Scaled down before it became ready.",
 } as const;
 
 export const storageStopReason = "Its data is not on its node.";
@@ -81,7 +85,7 @@ const routine = [
   /^The (?:job is suspended|run (?:was deleted|exceeded its deadline of [\w .]+))$/,
   /^Its data is not on its node$/,
   /^(?:Rebalanced|The move was cancelled: the new task [a-z ]+)$/,
-  /^Scaled down to \d+ replicas?$/,
+  /^Scaled down (?:to \d+ replicas?|before it became ready)$/,
   /^(?:Another task does the same work|The task on \S+ has done its work)$/,
   /^Run \d+ (?:of the job (?:has succeeded|has failed|is over)|was still going on|took its place)$/,
   /^(?:The last \d+ runs are kept|\d+ earlier due times were missed)$/,

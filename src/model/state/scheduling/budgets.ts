@@ -63,17 +63,34 @@ function countExpected(
     .size;
 }
 
+export type ExhaustedBudget = {
+  readonly name: string;
+  readonly required: number;
+  readonly ready: number;
+};
+
+/** The first budget that forbids stopping a task. */
+export function findExhaustedBudget(
+  state: ClusterState,
+  task: Task,
+  isReady: (task: Task) => boolean,
+): ExhaustedBudget | undefined {
+  for (const budget of budgetsOf(state, task)) {
+    if (!isReady(task) && budget.record.alwaysEvictsUnready) continue;
+    const { ready, required } = measureBudget(state, budget, isReady);
+    if (ready.length - Number(isReady(task)) >= required) continue;
+    return { name: budget.name, required, ready: ready.length };
+  }
+  return undefined;
+}
+
 /** Says which budget forbids a task's eviction, if one does. */
 export function checkEviction(
   state: ClusterState,
   task: Task,
   isReady: (task: Task) => boolean,
 ): string | undefined {
-  for (const budget of budgetsOf(state, task)) {
-    if (!isReady(task) && budget.record.alwaysEvictsUnready) continue;
-    const { ready, required } = measureBudget(state, budget, isReady);
-    if (ready.length - Number(isReady(task)) >= required) continue;
-    return `Cannot evict pod ${podIdentity(state, task)?.name}: its disruption budget ${budget.name} needs ${required} ready and has ${ready.length}. Wait for more pods to become ready, or change the budget.`;
-  }
-  return undefined;
+  const budget = findExhaustedBudget(state, task, isReady);
+  if (budget === undefined) return undefined;
+  return `Cannot evict pod ${podIdentity(state, task)?.name}: its disruption budget ${budget.name} needs ${budget.required} ready and has ${budget.ready}. Wait for more pods to become ready, or change the budget.`;
 }

@@ -183,3 +183,21 @@ t.test("a converged workload is not planned again", async (t) => {
   t.equal(taskIds(api).length, 8);
   t.strictSame(api.cluster.lastPlanned, []);
 });
+
+t.test("an ordered scale-down keeps an unready pod while a lower one is unready", async (t) => {
+  await using api = await startWith(set("a"));
+  for (const { id } of api.cluster.running(web).slice(1))
+    api.cluster.setStatus(id, { health: "unhealthy" });
+  await settle(api, set("a", { replicas: 1 }));
+  t.equal(images(api).join(""), "aaa");
+  await settle(api, set("b", { replicas: 1 }));
+  t.equal(images(api).join(""), "b", "a new template ends the wait");
+});
+
+t.test("the Progressing condition says why an update is held", async (t) => {
+  const spec = { strategy: { type: "Recreate" } };
+  await using api = await startWith(deployment("a", spec));
+  await settle(api, withImage("Deployment", "b", spec, { serviceAccountName: "absent" }));
+  const { status } = await api.get("Deployment", "web");
+  t.match(status.conditions.at(-1).message, /ServiceAccount is missing/);
+});
