@@ -16,6 +16,9 @@ export const workloads = [
 
 type Workload = (typeof workloads)[number];
 
+/** More than any node has. */
+export const oversizedCpuMillis = 500_000;
+
 const probe = {
   action: { kind: "command" as const, argv: ["check"] },
   initialDelayMs: 0,
@@ -79,7 +82,9 @@ function drawTemplate(view: UserView, { kind, name }: Workload, mayStall: boolea
     name,
   ).template;
   const isJob = kind === "Job";
-  const hangs = mayStall && view.random.next() < 0.15;
+  const fault = mayStall ? view.random.next() : 1;
+  const hangs = fault < 0.15;
+  const isOversized = !hangs && !isJob && fault < 0.25;
   const behaviour: Behaviour = {
     warmMs: hangs ? 3_600_000 : pick(view, [0, 1_000]),
     endsAfterMs: isJob ? 3_000 : 0,
@@ -108,7 +113,7 @@ function drawTemplate(view: UserView, { kind, name }: Workload, mayStall: boolea
     ...base,
     image: isJob ? "completes" : hangs ? "hangs" : "serves",
     environment: { BEHAVIOUR: JSON.stringify(behaviour) },
-    reservations: { cpuMillis: 100 },
+    reservations: { cpuMillis: isOversized ? oversizedCpuMillis : 100 },
     restart: { ...base.restart, condition: isJob ? pick(view, ["none", "on-failure"]) : "any" },
     isHealthCheckDisabled: true,
     lifecycle: { readiness: probe, ...pick(view, [{}, { liveness: probe }]) },

@@ -12,10 +12,11 @@ import {
 } from "../../src/model/state/index.ts";
 import { findObject } from "../../src/model/state/objects/stored-object.ts";
 import { isUpToDate } from "../../src/scheduler/scheduler-view.ts";
+import { wasUpdated } from "../../src/scheduler/stop-reasons.ts";
 import type { SimCluster } from "./cluster.ts";
 import { serviceOf, taskOf } from "./engine.ts";
 import { deleteObject, type ObjectArea, pick, putObject } from "./object-area.ts";
-import { drawPodSpec, workloads } from "./pod-specs.ts";
+import { drawPodSpec, oversizedCpuMillis, workloads } from "./pod-specs.ts";
 import { namespace } from "./services.ts";
 
 const autoscaler = { kind: "HorizontalPodAutoscaler", name: "web", namespace };
@@ -51,7 +52,7 @@ export const workloadArea: ObjectArea = {
   },
   repair: (view) =>
     workloads.map((each) => putObject(view, each, { spec: drawPodSpec(view, each, false) })),
-  checkEntry: ({ after }) => checkObjects(after),
+  checkEntry: ({ after }) => [...checkObjects(after), ...checkUpdateStops(after)],
   checkAlways: (cluster) => [...checkOrdinals(cluster), ...checkContainers(cluster)],
   *checkConverged(cluster) {
     for (const { name } of workloads) {
@@ -76,6 +77,19 @@ function* checkObjects(state: ClusterState): Iterable<string> {
     const isScaled = spec.mode.replicas > 0 && findObject(state, autoscaler) !== undefined;
     if (isScaled !== (spec.autoscale !== undefined))
       yield `${name} and its autoscaler are out of step`;
+  }
+}
+
+/** No pod of the completed revision stops for a template that fits on no node. */
+function* checkUpdateStops(state: ClusterState): Iterable<string> {
+  for (const [key, { spec, completedRevision, pausedAtRevision }] of state.services) {
+    const isOversized = spec.template.reservations.cpuMillis === oversizedCpuMillis;
+    if (!isOversized || pausedAtRevision !== undefined) continue;
+    for (const task of tasksOf(state, key)) {
+      const isUpdatedNow = task.stoppedAtIndex === state.index && wasUpdated(task);
+      if (isUpdatedNow && task.revision === completedRevision)
+        yield `${task.id} of ${key} was stopped for a pod that fits nowhere`;
+    }
   }
 }
 

@@ -64,7 +64,18 @@ export class Workload {
     const measure = () => {
       fewest = Math.min(fewest, this.serving().length);
     };
-    this.cluster.run(ms, measure, 1_000);
+    // Steps grow while the scheduler decides nothing, which keeps long waits cheap.
+    const { cluster } = this;
+    const endMs = cluster.now + ms;
+    let stepMs = 1_000;
+    while (cluster.now < endMs) {
+      const decisions = cluster.commands.length;
+      cluster.run(1, measure, 1);
+      stepMs = cluster.commands.length > decisions ? 1_000 : Math.round(stepMs * 1.3);
+      cluster.advance(Math.min(stepMs, endMs - cluster.now));
+      measure();
+    }
+    cluster.run(1, measure, 1);
     this.api.sync();
     return fewest;
   }

@@ -1,0 +1,79 @@
+import t from "tap";
+import { simulateGroups } from "../../src/features/replication/what-if/simulate-groups.ts";
+import { KubeHarness } from "../features/kubernetes/harness.ts";
+import { storageClass } from "../features/kubernetes/storage/manifests.ts";
+import { firstServing, unstartable } from "./operations.ts";
+import { type Row, testParity } from "./table.ts";
+import { Workload } from "./workload.ts";
+
+const replicatedByDefault = {
+  ...storageClass("safe", { parameters: { copies: "2" } }),
+  metadata: {
+    name: "safe",
+    annotations: { "storageclass.kubernetes.io/is-default-class": "true" },
+  },
+};
+
+function groupInput({ cluster: { state, observations, now } }: Workload) {
+  return { state, observations, voters: 3, nowMs: now };
+}
+
+/** Runs the scheduler and the planner of volume groups. Returns the fewest serving replicas. */
+function runWithGroups(web: Workload): number {
+  let fewest = Infinity;
+  for (let round = 0; round < 16; round += 1) {
+    for (const command of simulateGroups(groupInput(web))) web.cluster.submit(command);
+    fewest = Math.min(fewest, web.run(5_000));
+  }
+  return fewest;
+}
+
+testParity(
+  Object.entries(unstartable).flatMap(([fault, change]) =>
+    ["move", "failover"].map(
+      (operation): Row => ({
+        situation: `a replica keeps its revision in a ${operation} while ${fault} holds its update`,
+        options: { hasPools: true },
+        alsoFor: ["Recreate"],
+        run: async (web) => {
+          await web.api.apply(replicatedByDefault);
+          await web.submit({ volume: "data", file: { volumes: { data: { "x-copies": 2 } } } });
+          runWithGroups(web);
+          await web.deploy(change);
+          const { nodeId } = firstServing(web);
+          if (operation === "move") web.cluster.drain(nodeId);
+          else web.cluster.setMember(nodeId, "failed");
+          runWithGroups(web);
+          return web
+            .serving()
+            .map((task) => ({ revision: task.revision, hasMoved: task.nodeId !== nodeId }));
+        },
+        expected: [{ revision: 1, hasMoved: true }],
+      }),
+    ),
+  ),
+);
+
+t.test("a drain moves the replicated claims of a StatefulSet within its budget", async (t) => {
+  await using api = await KubeHarness.start({ nodes: ["n1"], hasPools: true });
+  const web = new Workload("StatefulSet", api);
+  const budget = { maxUnavailable: 1, selector: { matchLabels: { app: "web" } } };
+  const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } };
+  await api.apply(replicatedByDefault, {
+    apiVersion: "policy/v1",
+    kind: "PodDisruptionBudget",
+    metadata: { name: "web" },
+    spec: budget,
+  });
+  await web.submit({
+    replicas: 2,
+    container: { volumeMounts: [{ name: "data", mountPath: "/data" }] },
+    spec: { volumeClaimTemplates: [{ metadata: { name: "data" }, spec: claim }] },
+  });
+  runWithGroups(web);
+  web.cluster.join("n2");
+  runWithGroups(web);
+  web.cluster.drain("n1");
+  t.equal(runWithGroups(web), 1);
+  t.strictSame(web.cluster.perNode(web.key), { n2: 2 });
+});
