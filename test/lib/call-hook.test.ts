@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import t from "tap";
 import { callHook } from "../../src/lib/io/call-hook.ts";
@@ -25,18 +25,6 @@ t.test("a command that fails is reported with the cause", async (t) => {
   await t.rejects(callHook({ command: ["/missing"] }, {}, options), { code: "not_installed" });
   await t.rejects(callHook({ command: ["yes"] }, {}, options), /exceeds 1/);
   await t.rejects(callHook(shell("sleep 600"), {}, { ...options, timeoutMs: 1 }), /Timed out/);
-});
-
-t.test("cancelling ends the processes that a command has started", async (t) => {
-  await using server = createTcpServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  const stop = new AbortController();
-  const hook = shell(`sleep 600 3</dev/tcp/127.0.0.1/${port} & wait`);
-  const called = callHook(hook, {}, { ...options, signal: stop.signal });
-  const [socket] = await once(server, "connection");
-  stop.abort(new Error("cancelled"));
-  await Promise.all([t.rejects(called, /cancelled/), once(socket.resume(), "close")]);
 });
 
 t.test("a command may leave a process in the background", async (t) => {

@@ -56,7 +56,7 @@ t.test("a failing DNS hook is reported with its last line of stderr", async (t) 
   const hook = join(t.testdir(), "hook");
   const present = () =>
     presentDnsChallenge(hook, { ...challenge, type: "dns-01" }, { signal, logger });
-  await t.rejects(present(), { code: "setup", message: /ENOENT/ });
+  await t.rejects(present(), { code: "setup", message: /hook is not installed/ });
   writeFileSync(hook, '#!/bin/sh\necho "cannot $*" >&2; exit 1\n', { mode: 0o755 });
   await t.rejects(present(), { message: /cannot present _acme-challenge\.a\.test\. answer/ });
 });

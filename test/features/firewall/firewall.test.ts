@@ -140,7 +140,7 @@ t.test(
     t.strictSame(await notify(hook, [1, 2]), [[1, 2], []]);
     t.strictSame(await notify(hook, [1, 2]), [undefined, undefined], "no change, no call");
     t.strictSame(await notify(hook, [2, 3]), [[3], [1]]);
-    await t.rejects(notify(hook, [2, 4], "broken"), /hook failed \(3\): no quota/);
+    await t.rejects(notify(hook, [2, 4], "broken"), /hook ended with status 3: no quota/);
     t.strictSame(await notify(start(), [2]), [[2], [4, 3]]);
   },
 );

@@ -1,7 +1,14 @@
 // Solves DNS-01 challenges by running the operator's `--dns-hook` program.
 
-import { execFile } from "node:child_process";
-import { type Abortable, type Logger, messageOf } from "../../../lib/index.ts";
+import {
+  type Abortable,
+  isTimeout,
+  type Logger,
+  messageOf,
+  withTimeout,
+} from "../../../lib/index.ts";
+import { runCommand } from "../../../lib/io/run-command.ts";
+import { systemClock } from "../../../lib/io/system.ts";
 import { CertificateError } from "../../../model/state/certificates/errors.ts";
 import type { Challenge } from "../types.ts";
 
@@ -16,17 +23,16 @@ export async function presentDnsChallenge(
 ): Promise<AsyncDisposable> {
   const name = `_acme-challenge.${host.replace(/^\*\./, "")}.`;
   const run = (action: keyof typeof timeoutsMs) =>
-    new Promise<void>((resolve, reject) => {
-      const options = { signal, timeout: timeoutsMs[action], killSignal: "SIGKILL" } as const;
-      execFile(program, [action, name, answer], options, (error, _output, stderr) => {
-        if (error === null) return resolve();
-        const fallback = error.killed ? "timed out" : `exited with ${error.code}`;
-        reject(new Error(stderr.trim().split("\n").at(-1) || fallback));
-      }).stdin?.end();
-    });
+    withTimeout(systemClock, { timeoutMs: timeoutsMs[action], signal }, (limit) =>
+      runCommand([program, action, name, answer], {
+        env: process.env,
+        errorLine: "last",
+        signal: limit,
+      }),
+    );
   await run("present").catch((error: unknown) => {
     throw new CertificateError("setup", {
-      cause: `The DNS hook failed: ${messageOf(error)}`,
+      cause: `The DNS hook failed: ${isTimeout(error) ? "timed out" : messageOf(error)}`,
       remedy: `Test it on the leader: ${program} present ${name} test`,
     });
   });

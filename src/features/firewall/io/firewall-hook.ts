@@ -1,11 +1,13 @@
 // Runs the operator's `--firewall-hook` program, which manages an external firewall.
 
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { z } from "zod";
 import type { FirewallPort } from "../../../api/contract/index.ts";
 import { firewallPortSchema } from "../../../api/contract/network/firewall.ts";
+import { deadline, messageOf } from "../../../lib/index.ts";
 import { writeFileAtomicSync } from "../../../lib/io/atomic-file.ts";
+import { runCommand } from "../../../lib/io/run-command.ts";
+import { systemClock } from "../../../lib/io/system.ts";
 import { sameValue } from "../../../model/state/index.ts";
 import { readStateFile } from "../../../transport/io/state-file.ts";
 
@@ -53,23 +55,22 @@ export class FirewallHook {
     this.#mayBeOpen = ports;
   }
 
-  #run(input: string, signal: AbortSignal): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const options = { signal, timeout: timeoutMs, killSignal: "SIGKILL" } as const;
-    const child = execFile(this.#program, [], options, (error, _, stderr) => {
-      if (error === null) return resolve();
-      const outcome = error.killed ? "timed out after one minute" : (error.code ?? error.signal);
-      const detail =
-        stderr.trim().split("\n").at(-1)?.slice(0, 200) || "run it manually to see why";
-      reject(
-        new Error(
-          `The firewall hook ${this.#program} failed (${outcome}): ${detail}. Fix the hook; the daemon keeps retrying.`,
-        ),
+  async #run(input: string, signal: AbortSignal): Promise<void> {
+    const reason = new Error(`${this.#program} timed out after one minute`);
+    using limit = deadline(systemClock, { timeoutMs, signal, reason });
+    try {
+      await runCommand([this.#program], {
+        input: `${input}\n`,
+        env: process.env,
+        errorLine: "last",
+        signal: limit.signal,
+      });
+    } catch (cause) {
+      throw new Error(
+        `The firewall hook failed: ${messageOf(cause)}. Fix the hook; the daemon keeps retrying.`,
+        { cause },
       );
-    });
-    // The hook is not required to read its input.
-    child.stdin?.on("error", () => undefined).end(`${input}\n`);
-    return promise;
+    }
   }
 }
 

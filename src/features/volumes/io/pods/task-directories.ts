@@ -7,9 +7,9 @@ import { dirname, join, resolve } from "node:path";
 import { isPathWithin, readMounts } from "../../../../agent/runtime/io/mount-table.ts";
 import type { FileOwner } from "../../../../agent/runtime/user-remap.ts";
 import { type Abortable, type TaskId, taskId } from "../../../../lib/index.ts";
+import { runCommand } from "../../../../lib/io/run-command.ts";
 import type { MountSpec } from "../../../../model/spec/index.ts";
 import { podScratchPath } from "../../../../node/paths.ts";
-import { runTool } from "./run-tool.ts";
 import { openSubpath, pathOfHandle } from "./untrusted-tree.ts";
 
 /** Ids are the host's. `root` is who containers see as root, and `gid` is the pod's `fsGroup`. */
@@ -84,7 +84,7 @@ export class TaskDirectories {
     await unmountAll(path, access);
     if ((await source.stat()).isDirectory()) await mkdir(path, { recursive: true });
     else await writeFile(path, "", { flag: "a" });
-    await runTool(["mount", "--no-canonicalize", "--bind", pathOfHandle(source), path], access);
+    await runCommand(["mount", "--no-canonicalize", "--bind", pathOfHandle(source), path], access);
     return path;
   }
 
@@ -98,7 +98,7 @@ export class TaskDirectories {
     if (!existsSync(scratch)) return;
     // A container with bidirectional propagation may have left mounts behind.
     await unmountAll(await realpath(scratch), options);
-    await runTool(["rm", "-rf", "--one-file-system", scratch], options);
+    await runCommand(["rm", "-rf", "--one-file-system", scratch], options);
   }
 
   /** For a node that leaves, after its containers were removed. */
@@ -139,7 +139,7 @@ async function isMounted(path: string): Promise<boolean> {
 async function mountMemory(path: string, settings: string, options: Abortable): Promise<void> {
   if (await isMounted(path)) return;
   await mkdir(path, { recursive: true, mode: 0o711 });
-  await runTool(["mount", "-t", "tmpfs", "-o", settings, "skein", path], options);
+  await runCommand(["mount", "-t", "tmpfs", "-o", settings, "skein", path], options);
 }
 
 async function unmountAll(directory: string, options: Abortable): Promise<void> {
@@ -150,7 +150,7 @@ async function unmountAll(directory: string, options: Abortable): Promise<void> 
       .sort();
     if (outermost === undefined) return;
     // Otherwise the removal of submounts would propagate to the directories that were bound.
-    await runTool(["mount", "--no-canonicalize", "--make-rprivate", outermost], options);
-    await runTool(["umount", "--no-canonicalize", "--lazy", outermost], options);
+    await runCommand(["mount", "--no-canonicalize", "--make-rprivate", outermost], options);
+    await runCommand(["umount", "--no-canonicalize", "--lazy", outermost], options);
   }
 }

@@ -3,6 +3,7 @@
 import { lookup } from "node:dns/promises";
 import { posix } from "node:path";
 import { type Abortable, messageOf } from "../../../../lib/index.ts";
+import { runCommand } from "../../../../lib/io/run-command.ts";
 import { isSharedVolume, storageKind } from "../../../../model/spec/index.ts";
 import { originalSuffix } from "../../../../model/spec/storage/pool-names.ts";
 import {
@@ -13,7 +14,6 @@ import {
 import { usesOfVolume } from "../../../../model/state/index.ts";
 import type { LocalVolumes } from "../local-volumes.ts";
 import type { VolumeDeps } from "../volume-deps.ts";
-import { runTool } from "./run-tool.ts";
 
 type Mount = PersistentVolume["record"]["mount"];
 
@@ -80,7 +80,7 @@ async function runInShare(
   const command = [...shareCommands[action], `/tmp/${source}`];
   try {
     const resolved = o.replace(`addr=${server}`, `addr=${(await lookup(server)).address}`);
-    await runTool(
+    await runCommand(
       ["unshare", "--mount", "sh", "-c", script, "sh", resolved, share, ...command],
       options,
     );
