@@ -1,18 +1,9 @@
 // A daemon in the storage simulation.
 
-import { hash } from "node:crypto";
 import { type Agent, startAgent, startImagePrefetch } from "../../src/agent/index.ts";
 import type { ContainerRequest } from "../../src/agent/runtime/index.ts";
-import { isSandbox } from "../../src/agent/runtime/sandbox.ts";
-import { deferPools } from "../../src/features/replication/io/start-replication.ts";
-import { startGroupPlanner } from "../../src/features/replication/planner/group-planner.ts";
 import type { ReplicatorDeps } from "../../src/features/replication/replicator/deps.ts";
-import {
-  type Replicator,
-  startReplicator,
-} from "../../src/features/replication/replicator/replicator.ts";
-import { runVolumes } from "../../src/features/volumes/io/start-volumes.ts";
-import type { Bytes } from "../../src/lib/blob-ref.ts";
+import type { Replicator } from "../../src/features/replication/replicator/replicator.ts";
 import { type Abortable, Cell, messageOf, silentLogger } from "../../src/lib/index.ts";
 import { ClusterStore, maxClusterVersion, noObservations } from "../../src/model/state/index.ts";
 import { startAckLoop } from "../../src/node/acks/ack-loop.ts";
@@ -20,17 +11,15 @@ import { startAcks } from "../../src/node/acks/start-acks.ts";
 import type { ReplicationStatus } from "../../src/node/acks/upstream.ts";
 import { watchSettled } from "../../src/node/consensus/settled.ts";
 import { createSubmit } from "../../src/node/consensus/submit.ts";
-import { combineFeatures } from "../../src/node/feature.ts";
 import { type FenceWatch, startFenceWatch } from "../../src/node/fencing/fence-watch.ts";
+import { runWithLease } from "../../src/node/fencing/run-with-lease.ts";
 import type { WatchdogClient } from "../../src/node/fencing/watchdog.ts";
 import { startReportLoop } from "../../src/node/report/report-loop.ts";
 import { type SchedulerLoop, startSchedulerLoop } from "../../src/scheduler/index.ts";
-import type { BlobStore } from "../../src/transport/blobs/blob-store.ts";
-import { ContentError } from "../../src/transport/blobs/errors.ts";
-import { ContentService } from "../../src/transport/blobs/index.ts";
 import type { PeerNetwork } from "../../src/transport/index.ts";
 import { never, type SimProcess } from "../gossip/process.ts";
 import type { StorageContext } from "./context.ts";
+import { type DaemonVolumes, startDaemonVolumes } from "./daemon-volumes.ts";
 import type { StorageEngine } from "./engine.ts";
 
 export type ReplicationParts = Pick<ReplicatorDeps, "store" | "peers"> & {
@@ -65,12 +54,12 @@ export class StorageDaemon {
   });
   readonly isLeader = new Cell(false);
   readonly process: SimProcess;
-  readonly content: ContentService;
-  readonly volumes: ReturnType<typeof runVolumes>;
+  readonly content: DaemonVolumes["content"];
+  readonly volumes: DaemonVolumes["volumes"];
   readonly parts;
   scheduler: SchedulerLoop | undefined;
   replicator: Replicator | undefined;
-  readonly #replicatorStarted = Promise.withResolvers<Replicator>();
+  readonly #storage: DaemonVolumes;
   /** The number of containers between their first prestart hook and their start. */
   starting = 0;
   readonly #context: StorageContext;
@@ -88,14 +77,6 @@ export class StorageDaemon {
     const catchUp = (abortable: Abortable) => propose(undefined, abortable);
     store.restore(snapshot.bytes, snapshot.index);
     this.process = process;
-    this.content = new ContentService({
-      store: createMemoryBlobStore(),
-      network,
-      voters: () => [],
-      nameOf: String,
-      clock,
-      signal,
-    });
     const { observations, deliverAcks } = startAcks({
       self,
       state,
@@ -126,17 +107,15 @@ export class StorageDaemon {
         tokenNow: clock.now,
       }),
     };
-    this.volumes = runVolumes({
+    this.#storage = startDaemonVolumes(context, {
       ...this.parts,
       network,
       catchUp,
       dataDirectory,
-      content: this.content,
-      recordEvent: (_reason, _volume, message) =>
-        context.trace.line(() => `${self} reports: ${message}`),
-      beforeFilling: async () => undefined,
-      ...(options.replication && { pools: deferPools(() => this.#replicatorStarted.promise) }),
+      hasPools: options.replication !== undefined,
     });
+    this.content = this.#storage.content;
+    this.volumes = this.#storage.volumes;
     this.#start().catch((error: unknown) => context.time.reportViolation(messageOf(error)));
   }
 
@@ -147,18 +126,13 @@ export class StorageDaemon {
   }
 
   async #start(): Promise<void> {
-    const { parts, volumes } = this;
+    const { parts } = this;
     const context = this.#context;
     const scheduler = await startSchedulerLoop(parts);
     this.scheduler = scheduler;
     const { replication } = this.#options;
     const fence = replication && (await this.#replicate(replication));
-    const { prestart, sandboxPrestart } = combineFeatures([
-      volumes,
-      { prestart: (request, options) => this.#syncFiles(request, options) },
-      { prestart: volumes.claimStorage },
-      ...(replication ? [{ prestart: volumes.bindPaths }] : []),
-    ]);
+    const run = fence ? runWithLease(parts.runtime, fence) : parts.runtime.run.bind(parts.runtime);
     const agent = await startAgent({
       ...parts,
       clusterId: parts.state.get().clusterId,
@@ -171,12 +145,7 @@ export class StorageDaemon {
         using _check = this.#options.onPrestart(request);
         this.starting += 1;
         try {
-          return await parts.runtime.run(
-            await (isSandbox(request) ? sandboxPrestart : prestart)(request, options),
-            fence
-              ? { ...options, mayStart: () => fence.confirmLease(request.taskId, options) }
-              : options,
-          );
+          return await run(await this.#storage.prestart(request, options), options);
         } catch (error) {
           context.trace.line(() => `${parts.self} refuses ${request.name}: ${messageOf(error)}`);
           if (!options.signal.aborted) context.count("wait: start refused");
@@ -191,24 +160,10 @@ export class StorageDaemon {
 
   async #replicate(replication: ReplicationParts): Promise<FenceWatch> {
     const barrier = (options: Abortable) => this.#options.propose(undefined, options);
-    const parts = { ...this.parts, ...replication, barrier };
-    const fence = startFenceWatch(parts);
-    const host = {
-      ...(await this.volumes.loadReplicationHost()),
-      enforcesLease: fence.enforcesLease,
-    };
-    this.replicator = startReplicator({ ...parts, host });
-    this.#replicatorStarted.resolve(this.replicator);
-    startGroupPlanner({ ...parts, raft: { status: new Cell({ voters: [1, 2, 3] }) } });
+    const fence = startFenceWatch({ ...this.parts, watchdog: replication.watchdog, barrier });
+    const raft = { status: new Cell({ voters: [1, 2, 3] }) };
+    this.replicator = await this.#storage.replicate({ ...replication, raft, fence });
     return fence;
-  }
-
-  /** Stands in for file sync, which creates the volume of a synced folder. */
-  async #syncFiles(request: ContainerRequest, options: Abortable): Promise<ContainerRequest> {
-    for (const { source: name, delivery } of request.template.mounts) {
-      if (name && delivery) await this.parts.runtime.volumes.create({ name }, options);
-    }
-    return request;
   }
 
   #report({ statuses, hasListed, isEngineDown }: Agent): void {
@@ -250,29 +205,4 @@ export class StorageDaemon {
       warnings: () => [],
     });
   }
-}
-
-/** Creates an in-memory blob store for the archives of copies and imports. */
-function createMemoryBlobStore(): BlobStore {
-  const blobs = new Map<string, Buffer>();
-  async function put(bytes: Bytes) {
-    const all = Buffer.concat(await Array.fromAsync(bytes));
-    const digest = `sha256:${hash("sha256", all)}`;
-    blobs.set(digest, all);
-    return { digest, size: all.length };
-  }
-  async function* read(digest: string, offset = 0) {
-    const bytes = blobs.get(digest);
-    if (bytes === undefined) throw new ContentError("not_found", `There is no blob ${digest}.`);
-    yield bytes.subarray(offset);
-  }
-  return {
-    put,
-    read,
-    readFrom: read,
-    has: (digest) => blobs.has(digest),
-    digests: () => [...blobs.keys()],
-    resume: async (_blob, rest) => void (await put(rest(0))),
-    remove: async (digest) => void blobs.delete(digest),
-  };
 }

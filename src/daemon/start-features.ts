@@ -32,8 +32,9 @@ import { startVolumes } from "../features/volumes/io/start-volumes.ts";
 import { blobHandlers } from "../node/blob-handlers.ts";
 import { watchDigests } from "../node/consensus/digest-watch.ts";
 import type { NodeContext } from "../node/context.ts";
-import { combineFeatures, type Feature } from "../node/feature.ts";
+import { combineFeatures, type PrestartHook } from "../node/feature.ts";
 import { watchDataDirectory } from "../node/identity/data-watch.ts";
+import { orderPrestartHooks } from "../node/prestart.ts";
 import { startReporting } from "../node/report/start-reporting.ts";
 import { startNodeAgent } from "../node/start-agent.ts";
 import { startRouting } from "../node/start-routing.ts";
@@ -50,12 +51,19 @@ export async function startFeatures(context: NodeContext, events: EventRecorder)
   // Starts before everything that removes containers.
   const savedLogs = startSavingLogs(context);
   const replication = startReplication(context);
-  const { secrets, images, imageChecks, volumes, clusterBackup, workload, forKubernetes } =
-    startWorkloadFeatures(context, events, replication, savedLogs);
+  const {
+    secrets,
+    images,
+    imageChecks,
+    volumes,
+    clusterBackup,
+    workload,
+    prestart,
+    forKubernetes,
+  } = startWorkloadFeatures(context, events, replication, savedLogs.prestart);
   const { agent, fence } = await startNodeAgent(context, {
     gate,
-    prestart: workload.prestart,
-    sandboxPrestart: workload.sandboxPrestart,
+    prestart,
     ensureImage: images.ensure,
     onIncident: (incident) => recordIncident(context, events, incident),
   });
@@ -128,7 +136,7 @@ function startWorkloadFeatures(
   context: NodeContext,
   events: EventRecorder,
   { pools }: Replication,
-  savedLogs: Pick<Feature, "prestart">,
+  logOrigin: PrestartHook,
 ) {
   const secrets = startSecrets(context);
   const certificates = startCertificates(context, secrets);
@@ -160,29 +168,30 @@ function startWorkloadFeatures(
     valueSets: secrets.valueSets,
     readApiAuthority: async () => (await apiCertificate()).ca,
   };
-  // The claim comes first, because creating a subpath writes to its volume.
-  const binding = combineFeatures([
-    { prestart: volumes.claimStorage },
-    { prestart: volumes.bindPaths },
-  ]);
-  // Prestart hooks run in this order.
+  const takeover = startTakeover(context);
+  const prestart = orderPrestartHooks({
+    templates: createTemplatePrestart(context),
+    logOrigin,
+    image: images.prestart,
+    takeover: takeover.prestart,
+    volumesFrom: findVolumeSources(context),
+    volumes,
+    fileSync: fileSync.prestart,
+    secrets: secrets.prestart,
+    httpPort: reserveHttpPort(context),
+    podInputs: startPodInputs(context, values),
+  });
   const workload = combineFeatures([
-    { prestart: createTemplatePrestart(context) },
-    savedLogs,
     images,
-    startTakeover(context),
-    { prestart: findVolumeSources(context) },
+    takeover,
     volumes,
     backups,
     fileSync,
     secrets,
-    { prestart: reserveHttpPort(context), sandboxPrestart: reserveHttpPort(context) },
     certificates,
     clusterBackup,
     registries,
     imageChecks,
-    // Last, so that a task that cannot start here binds no storage to this node.
-    startPodInputs(context, values, binding.prestart),
     {
       handlers: bindHandlers(objectBackupHandlers, {
         ...context,
@@ -198,6 +207,7 @@ function startWorkloadFeatures(
     volumes,
     clusterBackup,
     workload,
+    prestart,
     forKubernetes: { ...values, apiCertificate },
   };
 }

@@ -6,7 +6,7 @@ import type { NodeWarning } from "../model/reasons/schemas.ts";
 
 /**
  * Runs before every start of a container: provides what the container needs and returns the
- * amended request. If it throws, the start fails with that error.
+ * amended request. If it throws, the start fails with that error. `prestart.ts` lists them all.
  */
 export type PrestartHook = (
   request: ContainerRequest,
@@ -20,9 +20,6 @@ export type Warnings = () => readonly NodeWarning[];
 export type Feature = {
   /** API handlers by route name. The API server checks that every route has one. */
   readonly handlers?: object;
-  readonly prestart?: PrestartHook;
-  /** Runs in place of `prestart` for a pod's sandbox container. */
-  readonly sandboxPrestart?: PrestartHook;
   /** Problems of this node. They are gossiped in its report. */
   readonly warnings?: Warnings;
   /** Problems that only appear in this node's response to `skein status`. */
@@ -34,22 +31,12 @@ type MergedHandlers<Features> = Features extends readonly [infer First, ...infer
       MergedHandlers<Rest>
   : object;
 
-/** Combines features into one. Prestart hooks run in order, each on the result of the one before. */
+/** Combines features into one. */
 export function combineFeatures<const Features extends readonly Feature[]>(
   features: Features,
 ): Required<Feature> & { readonly handlers: MergedHandlers<Features> } {
-  const chain =
-    (kind: "prestart" | "sandboxPrestart"): PrestartHook =>
-    async (planned, options) => {
-      let request = planned;
-      for (const feature of features)
-        request = (await feature[kind]?.(request, options)) ?? request;
-      return request;
-    };
   return {
     handlers: Object.assign({}, ...features.map(({ handlers }) => handlers)),
-    prestart: chain("prestart"),
-    sandboxPrestart: chain("sandboxPrestart"),
     warnings: () => features.flatMap((feature) => feature.warnings?.() ?? []),
     statusWarnings: () => features.flatMap((feature) => feature.statusWarnings?.() ?? []),
   };

@@ -5,15 +5,14 @@ import { networkProbes } from "../agent/io/probes.ts";
 import { ProcSocketScanner } from "../agent/io/proc-socket-scanner.ts";
 import { openRunCounterFile } from "../agent/io/run-counter-file.ts";
 import { readInboundConnections } from "../agent/io/socket-tables.ts";
-import type { ContainerRuntime } from "../agent/runtime/index.ts";
 import { chooseRuntime } from "../agent/runtime/io/choose-runtime.ts";
-import { isSandbox } from "../agent/runtime/sandbox.ts";
 import { kernelCounters } from "../lib/stats/io/kernel-counters.ts";
 import { startDrainWatch } from "../proxy/controller/drain-watch.ts";
 import type { StartGate } from "../proxy/controller/start-gate.ts";
 import type { LocalContext, NodeContext } from "./context.ts";
 import type { PrestartHook } from "./feature.ts";
 import { type FenceWatch, startFenceWatch } from "./fencing/fence-watch.ts";
+import { runWithLease } from "./fencing/run-with-lease.ts";
 import { connectWatchdog } from "./fencing/watchdog-client.ts";
 import { wildcardHost } from "./settings.ts";
 
@@ -39,14 +38,13 @@ export async function startRuntime(
 
 type AgentHooks = Required<Pick<AgentOptions, "ensureImage" | "onIncident">> & {
   readonly prestart: PrestartHook;
-  readonly sandboxPrestart: PrestartHook;
   readonly gate: StartGate;
 };
 
 /** Starts the agent on this node's runtime, with connection draining and fencing. */
 export async function startNodeAgent(
   context: NodeContext,
-  { ensureImage, onIncident, prestart, sandboxPrestart, gate }: AgentHooks,
+  { ensureImage, onIncident, prestart, gate }: AgentHooks,
 ): Promise<{ readonly agent: Agent; readonly fence: FenceWatch }> {
   const { self, state, observations, isSettled, raft, proxy, runtime, clock, resources } = context;
   const logger = context.logger.child({ part: "agent" });
@@ -73,15 +71,7 @@ export async function startNodeAgent(
       logger,
     }),
   );
-  // Checked last, because the daemon may have hung during any earlier step of the start.
-  const runWithLease: ContainerRuntime["run"] = (request, options) =>
-    runtime.run(request, {
-      ...options,
-      mayStart: async () => {
-        await options.mayStart?.();
-        await fence.confirmLease(request.taskId, options);
-      },
-    });
+  const run = runWithLease(runtime, fence);
   const agent = resources.use(
     await startAgent({
       self,
@@ -91,8 +81,8 @@ export async function startNodeAgent(
       runtime,
       ensureImage,
       run: async (planned, options) => {
-        const request = await (isSandbox(planned) ? sandboxPrestart : prestart)(planned, options);
-        return await gate.run({ run: runWithLease }, request, options);
+        const request = await prestart(planned, options);
+        return await gate.run({ run }, request, options);
       },
       probes: networkProbes,
       counters: kernelCounters,

@@ -4,8 +4,8 @@ import { removeExecDirectory } from "../../../lib/io/exec-directory.ts";
 import { lazy } from "../../../lib/lazy.ts";
 import { tasksOnNode } from "../../../model/state/index.ts";
 import type { NodeContext } from "../../../node/context.ts";
-import type { Feature, PrestartHook } from "../../../node/feature.ts";
 import { podFilesPath } from "../../../node/paths.ts";
+import type { PrestartHooks } from "../../../node/prestart.ts";
 import { createNodeSigner } from "../../../transport/io/pki/node-signer.ts";
 import type { PodInputsDeps } from "./pod-inputs.ts";
 
@@ -18,8 +18,7 @@ const exitPollMs = 3_000;
 export function startPodInputs(
   context: NodeContext,
   sources: Pick<PodInputsDeps, "valueSets" | "readApiAuthority">,
-  bindVolumes: PrestartHook,
-) {
+): PrestartHooks["podInputs"] {
   const { self, state, isSettled, removedBy, clock, logger, resources } = context;
   const directory = podFilesPath(self);
   resources.defer(async () => {
@@ -51,12 +50,10 @@ export function startPodInputs(
     return { inputs, controller };
   });
   if (existsSync(directory)) load().catch(context.onFatal);
-  return {
-    prestart: async (request, options) => {
-      if (request.pod === undefined) return await bindVolumes(request, options);
-      const { inputs, controller } = await load();
-      // A source may change, or the task may stop, while its files are written.
-      return await inputs.prepare(request, bindVolumes, options).finally(() => controller.wake());
-    },
-  } satisfies Feature;
+  return async (request, bindVolumes, options) => {
+    if (request.pod === undefined) return await bindVolumes(request, options);
+    const { inputs, controller } = await load();
+    // A source may change, or the task may stop, while its files are written.
+    return await inputs.prepare(request, bindVolumes, options).finally(() => controller.wake());
+  };
 }
