@@ -180,7 +180,7 @@ t.test("logs distinguishes Docker's -n and kubectl's -p from a namespace", async
   );
   await t.rejects(
     logs(cluster({ namespace: "web" }).session, [], { projectName: "web" }),
-    /skein logs web$/,
+    /skein logs --previous web$/,
   );
 });
 

@@ -34,23 +34,28 @@ export async function explainRolloutFailure(
   const { namespace, name, updated, desired } = service;
   const key = `${namespace}/${name}`;
   const withEvents = async (summary: string) => {
-    const causes = await findFailureCauses(context, service, filter);
-    return new ServiceError(name, "failed", [summary, ...causes].join("\n  "));
+    const failures = await findFailures(context, service, filter);
+    // The most recent distinct causes. A manual pause has none.
+    const causes = [...new Set(failures.map(formatCause).reverse())].slice(0, maxReasons);
+    const hasNoOutput =
+      verdict.reason === "Paused" ||
+      (failures.length > 0 &&
+        failures.every(({ reason }) => reason === "StartFailed" || reason === "Pending"));
+    // Only `--since` finds the logs of tasks that have been removed.
+    const logs = hasNoOutput ? "" : `; for their output: skein logs ${key} --since 1h`;
+    return new ServiceError(name, "failed", [summary + logs, ...causes].join("\n  "));
   };
-  // Only `--since` finds the logs of tasks that have been removed.
-  const failedError = (how: string) =>
-    withEvents(
-      `The update of ${name} ${how}: new tasks failed. See: skein events ${key}; for their output: skein logs ${key} --since 1h`,
-    );
+  const haltedError = (how: string) =>
+    withEvents(`The update of ${name} ${how}. See: skein events ${key}`);
   switch (verdict.reason) {
     case "Complete":
     case "CanaryReady":
     case "InProgress":
       return undefined;
     case "RolledBack":
-      return await failedError("was rolled back");
+      return await haltedError("was rolled back: new tasks failed");
     case "UpdateFailed":
-      return await failedError("was paused");
+      return await haltedError("was paused: new tasks failed");
     case "Paused":
       if (service.spec.batch)
         return new ServiceError(
@@ -58,12 +63,10 @@ export async function explainRolloutFailure(
           "failed",
           `${name} is suspended. Change suspend or parallelism in its manifest.`,
         );
-      return await withEvents(
-        `The update of ${name} was paused manually; to continue: skein rollout resume ${key}. See: skein events ${key}`,
-      );
+      return await haltedError(`was paused manually; to continue: skein rollout resume ${key}`);
     case "BackingOff":
       return await withEvents(
-        `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}; for their output: skein logs ${key} --since 1h`,
+        `The tasks of ${name} fail to start or keep exiting. The cluster keeps retrying. See: skein ps ${key}`,
       );
     case "JobFailed":
       return await failedRunError(context, service, verdict.run);
@@ -96,11 +99,11 @@ function dependencyFailedError({ name, running, updated }: ServiceView, job: str
 }
 
 /** Reads the causes from events, since a rollback removes the failed tasks. */
-async function findFailureCauses(
+async function findFailures(
   context: RolloutContext,
   service: ServiceView,
   { since, revisionOf }: FailureFilter,
-): Promise<readonly string[]> {
+): Promise<readonly EventView[]> {
   const { signal, client } = context;
   const { namespace, name } = service;
   const when = { since: since.toISOString(), limit: 100 };
@@ -108,7 +111,7 @@ async function findFailureCauses(
   const { events } = await client.call("listEvents", { query, signal });
   const followed = revisionOf(service);
   // Filter by revision: an earlier update may have just failed. `Pending` events have no revision.
-  const failures = events.filter(
+  return events.filter(
     ({ object, revision, reason, pending }) =>
       object.startsWith("task/") &&
       // The wait for a dependency ended before any task could fail.
@@ -117,8 +120,6 @@ async function findFailureCauses(
       reason !== "HookFailed" &&
       (followed === undefined || revision === followed || reason === "Pending"),
   );
-  // The most recent distinct causes. A manual pause has none.
-  return [...new Set(failures.map(formatCause).reverse())].slice(0, maxReasons);
 }
 
 /** The cause in a task's warning event, without the time of the next attempt. */
