@@ -109,7 +109,8 @@ export class AlertEvaluator {
    */
   evaluate(inputs: AlertInputs, { isPeriodic = false } = {}): AlertEvaluation {
     const { state, observations, nowMs } = inputs;
-    const taskObservations = this.#taskObserver.update(state, observations, nowMs);
+    const uptimeMs = nowMs - inputs.startedAtMs;
+    const taskObservations = this.#taskObserver.update(state, observations, nowMs, uptimeMs);
     const rollbackTarget = (subject: EvaluatedService) =>
       this.#rollbackChecker.findTarget(inputs, subject);
     const context = { ...inputs, taskObservations, rollbackTarget };

@@ -18,6 +18,8 @@ import {
 export type TaskObservation = ObservedTask & {
   /** The task is desired and serving, has had no failure, and is on an active node. */
   readonly isHealthy: boolean;
+  /** The observer's uptime when it first saw the task in its current run and phase. */
+  readonly firstSeenMs: number;
 };
 
 /** Tasks by service. A list keeps its identity until one of its tasks changes. */
@@ -45,8 +47,15 @@ export class TaskObserver {
     { readonly observation: TaskObservation; readonly fingerprint: string }
   >();
   #byService: TaskObservations = new Map();
+  #uptimeMs = 0;
 
-  update(state: ClusterState, observations: Observations, nowMs: number): TaskObservations {
+  update(
+    state: ClusterState,
+    observations: Observations,
+    nowMs: number,
+    uptimeMs: number,
+  ): TaskObservations {
+    this.#uptimeMs = uptimeMs;
     const before = this.#nodes;
     this.#nodes = snapshotNodes(state, observations, nowMs, before);
     const changed = new Set<ServiceKey>();
@@ -81,7 +90,13 @@ export class TaskObserver {
       if (cached.fingerprint === fingerprint) return cached.observation;
     }
     const isHealthy = isActive && runsCleanly({ task, status, isReachable });
-    const observation = { task, status, isReachable, isHealthy };
+    const before = cached?.observation;
+    const isSameRun =
+      before?.isReachable === isReachable &&
+      before.status?.restarts === status?.restarts &&
+      before.status?.phase === status?.phase;
+    const firstSeenMs = isSameRun ? before.firstSeenMs : this.#uptimeMs;
+    const observation = { task, status, isReachable, isHealthy, firstSeenMs };
     this.#cache.set(task.id, { observation, fingerprint });
     return observation;
   }

@@ -71,7 +71,7 @@ function awaitsUpdate(subject: EvaluatedService, { recovery }: OpenAlert): boole
 function hasTaskRecovered(
   context: AlertContext,
   { templates }: Service,
-  { task, status, isReachable }: TaskObservation,
+  { task, status, isReachable, firstSeenMs }: TaskObservation,
   alert: OpenAlert,
 ): boolean {
   if (!isReachable || status === undefined) return false;
@@ -83,5 +83,11 @@ function hasTaskRecovered(
   const mayBePresumed = isUnchanged && status.sinceMs <= alert.recordedAtMs;
   if (mayBePresumed && !hasRechecked(context, task.nodeId, alert)) return false;
   const requiredMs = isUnchanged ? stableMs : Math.min(stableMs, minStableMs);
-  return requiredMs === 0 || elapsedMs(status.sinceMs, context.nowMs) >= requiredMs;
+  // By a clock that is behind, a task looks stable as soon as it starts. So the time is measured
+  // here, and a node that has not been watching waits for the leader to end the alert.
+  const { nowMs, startedAtMs, log } = context;
+  const ranMs = log.hasQuorum
+    ? nowMs - startedAtMs - firstSeenMs
+    : elapsedMs(status.sinceMs, nowMs);
+  return requiredMs === 0 || ranMs >= requiredMs;
 }

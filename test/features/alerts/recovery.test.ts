@@ -120,3 +120,12 @@ t.test("healthy replicas say nothing about a failing one that awaits its success
   harness.inputOverrides = { state: { ...world.state, tasks } };
   t.equal(harness.query()[0]?.reason, "crash_loop");
 });
+
+t.test("a clock that is behind does not make a crashing task look stable", async (t) => {
+  const { world, harness, set } = deploy();
+  set({ ...crashing, sinceMs: world.now });
+  harness.record(2);
+  set({ restarts: 6, message: "", sinceMs: world.now - 25_000 });
+  t.strictSame(harness.record(8), ["crash_loop"]);
+  t.equal(harness.record(5).at(-1), "");
+});
