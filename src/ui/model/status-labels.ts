@@ -199,6 +199,8 @@ function isDown(service: LiveService, mirror: Mirror): boolean {
 
 /** Short labels by alert reason. A newer daemon may send other reasons. */
 const alertLabels: Readonly<Record<string, string>> = {
+  no_backend: "route fails",
+  job_overdue: "run overdue",
   engine_silent: "engine down",
   disk_full: "disk full",
   port_closed: "port closed",
