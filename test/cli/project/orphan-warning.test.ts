@@ -25,7 +25,7 @@ async function collectWarnings(t: Test, others: readonly string[], text = file) 
           status: statusWith({ hasQuorum: true }),
           plan: { ...response, services: [], pending: [], isComplete: true },
           nameless: [],
-          blockedPorts: [],
+          "blocked-ports": [],
         };
         yield JSON.stringify(responses[path.split("/").at(-1) ?? ""] ?? response);
       })(),

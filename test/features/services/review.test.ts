@@ -114,7 +114,6 @@ t.test("a token is not told the backup repository of a storage class", async (t)
     value: { kind: "secret", name: "key" },
     version: 1,
     body,
-    goesWithUsers: false,
     nowMs: 0,
   });
   await api.apply({ ...replicatedClass, parameters: { backupTo: "/vault", backupSecret: "key" } });
