@@ -342,6 +342,7 @@ const mayImport = {
     "lib",
     "transport",
     "model/reasons",
+    "model/spec",
     "model/state",
     "scheduler",
     "agent/runtime",

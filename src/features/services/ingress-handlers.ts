@@ -27,7 +27,6 @@ import {
   parseFrontendKey,
   publishedByFrontends,
 } from "../../model/state/frontends/frontend.ts";
-import { listPortsPublishedFor } from "../../model/state/frontends/select-pods.ts";
 import {
   isScaledToZero,
   isServing,
@@ -36,6 +35,7 @@ import {
   taskName,
   tasksOf,
 } from "../../model/state/index.ts";
+import { listPublishedPortsOf } from "../../model/state/network/published-ports.ts";
 import { describeObject } from "../../model/state/objects/stored-object.ts";
 import { activeRules } from "../../model/state/routes/active-rules.ts";
 import type { FactsSource } from "../../node/facts.ts";
@@ -187,11 +187,7 @@ function explainFailingFrontend(facts: ClusterFacts, port: number): Outcome | un
 /** Returns undefined if no service publishes the port. */
 function explainPublishedPort({ state, observations }: ClusterFacts, url: URL, port: number) {
   const claims = [...state.services].flatMap(([key, service]) =>
-    [
-      ...service.spec.ports,
-      ...service.spec.template.hostPorts,
-      ...listPortsPublishedFor(state, service),
-    ]
+    [...listPublishedPortsOf(state, service), ...service.spec.template.hostPorts]
       .filter((each) => isHttpPort(each, port))
       .map(({ address }) => ({ key, service, address })),
   );
